@@ -35,7 +35,7 @@ class Node:
             s.bind(("127.0.0.1", 0))
             self.port = int(s.getsockname()[1])
         command = [binary, "--port", str(self.port), "--dir", self.folder, "--save", "", "--enable-debug-command", "yes",
-                   "--repl-diskless-sync-delay", "0", *more]
+                   "--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0", *more]
         self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, cwd=self.folder)
         for _ in range(500):
             try:

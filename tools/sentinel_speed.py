@@ -61,8 +61,8 @@ class Group:
             self.run(port, [path, "--sentinel"])
 
     def run(self, port: int, words: List[str]) -> None:
-        self.processes[port] = subprocess.Popen([self.binary, *words], cwd=self.folder, stdout=subprocess.DEVNULL,
-                                                stderr=subprocess.DEVNULL)
+        self.processes[port] = subprocess.Popen([self.binary, *words, "--bind", "127.0.0.1"], cwd=self.folder,
+                                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def start_server(self, port: int, primary: int) -> None:
         follow = ["--replicaof", "127.0.0.1 %d" % primary] if port != primary else []

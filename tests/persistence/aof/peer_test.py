@@ -48,7 +48,7 @@ class Peer:
     def __init__(self, program, folder, *more):
         self.port = keel.free_port()
         self.process = subprocess.Popen(
-            [program, "--port", str(self.port), "--dir", folder, "--logfile", "peer.log", "--enable-debug-command", "yes",
+            [program, "--bind", "127.0.0.1", "--port", str(self.port), "--dir", folder, "--logfile", "peer.log", "--enable-debug-command", "yes",
              "--save", "", *more], stdout=subprocess.DEVNULL, preexec_fn=keel._die_with_parent)
         self.folder = folder
 
