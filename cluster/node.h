@@ -43,6 +43,7 @@ struct Node {
 
     bool in_handshake = false;    // its id is made up until it answers
     bool wants_meeting = false;   // it has to learn of this node
+    bool was_forgotten = false;   // meeting it ended a ban
     bool has_no_address = false;  // another node answered there
     bool may_not_stand = false;   // it says that it never takes over
     bool is_suspect = false;      // it does not answer this node,

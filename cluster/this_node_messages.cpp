@@ -15,6 +15,13 @@ namespace {
 
 bool is_loopback_ip(const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; }
 
+// Whether the node was added again after a ban began. Bans travel in whole seconds, rounded down by each node that
+// passes them on, so `begun_us` may be too early. A meeting within that margin counts only if it ended a ban here.
+bool is_met_after(const Node& node, std::int64_t begun_us) {
+    constexpr std::int64_t kMarginUs = 3'000'000;
+    return node.met_us != 0 && node.met_us > begun_us + (node.was_forgotten ? 0 : kMarginUs);
+}
+
 }  // namespace
 
 Endpoint ThisNode::endpoint(const std::string& ip, std::uint16_t port, std::uint16_t other, std::uint16_t bus) const {
@@ -183,7 +190,7 @@ void ThisNode::note_own_address(const Link& link, Kind kind) {
 void ThisNode::greet(const Link& link, const Message& message) {
     const Endpoint at =
         endpoint(message.ip.empty() ? link.remote_ip : message.ip, message.port, message.other_port, message.bus_port);
-    bans_.erase(message.sender);
+    const bool was_forgotten = bans_.erase(message.sender) != 0;
     constexpr std::size_t kMostAtOnce = 20;
     std::size_t begun = 0;  // by others: each makes this node connect to where it says
     for (const Node* const node : others()) {
@@ -196,6 +203,7 @@ void ThisNode::greet(const Link& link, const Message& message) {
     node.shard = node.id;
     node.at = at;
     node.in_handshake = true;
+    node.was_forgotten = was_forgotten;
     node.reads_extensions = message.reads_extensions;
     node.known_us = clock_.steady_us();
 }
@@ -208,7 +216,7 @@ bool ThisNode::finish_handshake(Link& link, const Message& message, std::int64_t
         drop(node);
         return false;
     }
-    bans_.erase(message.sender);
+    if (bans_.erase(message.sender) != 0) node.was_forgotten = true;
     nodes_.rename(node, message.sender);
     node.met_us = now;
     node.shard = node.id;
@@ -335,8 +343,8 @@ void ThisNode::hear_extensions(Node& sender, const Message& message, std::int64_
         const auto until_us = now + static_cast<std::int64_t>(std::min(one.for_s, kMostSeconds)) * kSecondUs;
         if (node == nullptr || node == &sender || node == nodes_.self().primary) continue;
         const std::int64_t begun_us = until_us - static_cast<std::int64_t>(settings_.blacklist_ttl_s) * kSecondUs;
-        if (node->met_us > begun_us) continue;  // it was added again since
-        if (node->is_self) {                    // nobody there calls this node any more, so it calls nobody either
+        if (is_met_after(*node, begun_us)) continue;
+        if (node->is_self) {  // nobody there calls this node any more, so it calls nobody either
             log_notice("Node {} has forgotten this node, which forgets it as well", sender.text());
             if (node->primary == &sender) lost_primary_ = sender.id;
             bans_[sender.id] = {until_us, false};

@@ -199,6 +199,33 @@ TEST_CASE("cluster node: a replica that was forgotten and added again is a repli
     CHECK(pair.node.why_not_standing().empty());
 }
 
+TEST_CASE("cluster node: of MEET and FORGET within one second, the later one counts") {
+    Pair pair;
+    const auto meet_third = [&] {
+        pair.node.meet({.ip = "10.0.0.3", .port = 1, .tls_port = 0, .bus_port = 2});
+        pair.node.on_connected(pair.host.last, "10.0.0.1");
+        Message pong = pair.message(Kind::pong, kThird);
+        pong.slots = {};
+        REQUIRE(pair.hear(pair.host.last, pong));
+        REQUIRE(pair.node.nodes().find(kThird) != nullptr);
+    };
+    Message ban = pair.message(Kind::ping);
+    ban.sends_extensions = true;
+    ban.extensions.forgotten = {{kThird, 59}};  // of 60 seconds, rounded down
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    pair.pass(100);
+
+    meet_third();
+    pair.pass(100);
+    REQUIRE(pair.hear(1, ban));
+    CHECK(pair.node.nodes().find(kThird) == nullptr);
+
+    pair.pass(100);
+    meet_third();
+    REQUIRE(pair.hear(1, ban));
+    CHECK(pair.node.nodes().find(kThird) != nullptr);
+}
+
 TEST_CASE("cluster node: a replica without all data refuses to take over at once") {
     Pair pair;
     pair.follow_other();
