@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Tries the same thing in several groups of servers at once, since most of the time is spent waiting."""
+import math
 import threading
 from typing import Callable, List, Protocol, TypeVar
 
@@ -18,7 +19,7 @@ def times(make: Callable[[], Group], once: Callable[[Group], float], tries: int,
     def work() -> None:
         group = make()
         try:
-            for _ in range(max(1, tries // groups)):
+            for _ in range(max(1, math.ceil(tries / groups))):
                 figures.append(once(group))
         finally:
             group.stop()
