@@ -151,6 +151,8 @@ void ThisNode::carry_out(const SlotOrder& order) {
         case What::belongs: {
             Node& leader = nodes_.leader();
             const bool was_ours = nodes_.owner(slot) == &leader;
+            // The new owner draws an epoch that this node has not heard of yet. If the slot comes back, that one is taken.
+            if (was_ours && !self.is_replica && nodes_.leaves_to(slot) == node) ++current_epoch_;
             if (!host_.has_keys(slot)) nodes_.set_leaving(slot, nullptr);
             assign(slot, node);
             if (node == &leader && nodes_.arrives_from(slot) != nullptr) {

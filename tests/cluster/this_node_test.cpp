@@ -226,6 +226,24 @@ TEST_CASE("cluster node: of MEET and FORGET within one second, the later one cou
     CHECK(pair.node.nodes().find(kThird) != nullptr);
 }
 
+TEST_CASE("cluster node: a slot that is handed back at once outranks the claim that is still on its way") {
+    using What = ThisNode::SlotOrder::What;
+    Pair pair;
+    const Node& self = pair.node.nodes().self();
+    pair.node.carry_out({.what = What::leaves, .slot = 7, .node = kOther});
+    pair.node.carry_out({.what = What::belongs, .slot = 7, .node = kOther});
+    Message claim = pair.message(Kind::pong);
+    claim.epoch = claim.current_epoch = 3;
+    claim.slots.set(7);
+    pair.node.carry_out({.what = What::arrives, .slot = 7, .node = kOther});
+    pair.node.carry_out({.what = What::belongs, .slot = 7, .node = self.id});
+    CHECK(self.epoch > claim.epoch);
+
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    REQUIRE(pair.hear(1, claim));
+    CHECK(pair.node.nodes().owner(7) == &self);
+}
+
 TEST_CASE("cluster node: a replica without all data refuses to take over at once") {
     Pair pair;
     pair.follow_other();
