@@ -49,6 +49,11 @@ class BlockView {
 
     // Deleted entries are shown too. `at` null: no more.
     [[nodiscard]] BlockEntry first() const noexcept { return read(entries_); }
+    // Offsets count from the first entry, so they stay true when the block moves or its counters grow.
+    [[nodiscard]] BlockEntry at_offset(std::size_t offset) const noexcept { return read(entries_ + offset); }
+    [[nodiscard]] std::size_t offset_of(const BlockEntry& entry) const noexcept {
+        return static_cast<std::size_t>(entry.at - entries_);
+    }
     [[nodiscard]] BlockEntry last() const noexcept { return before(list_.end()); }
     [[nodiscard]] BlockEntry next(const BlockEntry& entry) const noexcept { return read(behind(entry)); }
     [[nodiscard]] BlockEntry prev(const BlockEntry& entry) const noexcept { return before(entry.at); }

@@ -64,13 +64,16 @@ void Stream::append(StreamId id, FieldWords words, const BlockLimits& limits) {
 // ---- Removing ----
 
 Stream::Blocks::iterator Stream::drop_block(Blocks::iterator at) {
+    if (at == blocks_.begin()) first_offset_ = 0;
     Listpack::free(at->second);
     return blocks_.erase(at);
 }
 
 void Stream::find_first() {
     Walk walk{*this, kMinId, kMaxId};
-    first_id_ = walk.next() ? walk.id() : kMinId;
+    const bool found = walk.next();
+    first_id_ = found ? walk.id() : kMinId;
+    if (found && walk.at_ == blocks_.begin()) first_offset_ = walk.block().offset_of(walk.entry());
 }
 
 bool Stream::erase(StreamId id) {
@@ -129,11 +132,11 @@ std::optional<StreamId> Stream::trim_bound(const Trim& trim) const {
     return std::nullopt;
 }
 
-// The block stays: it holds the bound.
+// Of the first block. It stays: it holds the bound.
 std::uint64_t Stream::trim_within(Blocks::iterator at, const Trim& trim) {
     const BlockView block{at->first, at->second};
     std::int64_t removed = 0;
-    for (BlockEntry entry = block.first(); entry.at != nullptr; entry = block.next(entry)) {
+    for (BlockEntry entry = block.at_offset(first_offset_); entry.at != nullptr; entry = block.next(entry)) {
         if (trim.by == Trim::By::length ? length_ <= trim.length : entry.id >= trim.id) break;
         if (entry.deleted) continue;
         mark_deleted(entry);
@@ -244,7 +247,8 @@ Stream::Walk::Walk(const Stream& stream, StreamId from, StreamId to, Way way)
 bool Stream::Walk::enter_block() {
     if (at_ == stream_.blocks_.end()) return false;
     view_.emplace(at_->first, at_->second);
-    entry_ = way_ == Way::up ? view_->first() : view_->last();
+    const std::size_t offset = at_ == stream_.blocks_.begin() ? stream_.first_offset_ : 0;
+    entry_ = way_ == Way::up ? view_->at_offset(offset) : view_->last();
     return true;
 }
 

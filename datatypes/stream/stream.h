@@ -131,6 +131,7 @@ class Stream {
     Blocks blocks_;
     std::uint64_t length_ = 0;
     StreamId first_id_;
+    std::size_t first_offset_ = 0;    // in the first block: all entries before it are deleted
     std::unique_ptr<Groups> groups_;  // most streams have none
 };
 

@@ -149,6 +149,21 @@ TEST_CASE("stream: beside a map, thousands of steps", "[stream]") {
     CHECK(play.stream.blocks().empty());
 }
 
+TEST_CASE("stream: a queue that loses its first entry with each new one", "[stream]") {
+    Play play{7};
+    play.limits = {.bytes = 0, .entries = 200};  // the counters of a block change their size at 128
+    for (int step = 0; step < 700; ++step) {
+        play.add();
+        if (play.model.size() <= 150) continue;
+        if (step % 3 == 0)
+            REQUIRE(play.stream.erase(play.model.begin()->first));
+        else
+            REQUIRE(play.stream.trim({.by = Trim::By::length, .length = 150}) == 1);
+        play.model.erase(play.model.begin());
+        check_equal(play.stream, play.model);
+    }
+}
+
 TEST_CASE("stream: ranges begin and end where they should", "[stream]") {
     Play play{7};
     play.limits.entries = 5;
