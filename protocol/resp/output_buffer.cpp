@@ -18,6 +18,9 @@ constexpr std::size_t kMoveDeferred = 4096;
 // Less room than this behind a deferred mark is not worth sharing the tail's allocation.
 constexpr std::size_t kWorthSplitting = 256;
 
+// Output of this size fits a short chunk, with the room that replies reserve beyond their bytes.
+constexpr std::size_t kShortOutput = 192;
+
 void* allocate_bytes(std::size_t bytes) {
     void* memory = std::malloc(bytes);
     if (!memory) throw std::bad_alloc{};
@@ -65,7 +68,8 @@ OutputBuffer::Chunk* OutputBuffer::allocate(std::size_t bytes) {
 
 // Chunks grow from 4 to 32 KiB; more is only taken when more is asked for.
 char* OutputBuffer::grow(std::size_t n) {
-    const std::size_t usual = chunks_ == 0 ? kFirstChunk : chunks_ == 1 ? 4 * kFirstChunk : kLargestChunk;
+    std::size_t usual = chunks_ == 1 ? 4 * kFirstChunk : kLargestChunk;
+    if (chunks_ == 0) usual = was_short_ && n <= kShortOutput ? kShortChunk : kFirstChunk;
     const std::size_t size = std::max(usual, n + sizeof(Chunk));
     Chunk* chunk = allocate(size);
     push_tail(chunk, reinterpret_cast<char*>(chunk) + size);
@@ -136,7 +140,7 @@ void OutputBuffer::append(OutputBuffer&& other) {
 }
 
 OutputBuffer::Mark OutputBuffer::begin_deferred() {
-    if (!tail_) static_cast<void>(grow(1));
+    if (!tail_) static_cast<void>(grow(kDeferredRoom + kWorthSplitting));
     Chunk* const before = tail_;
     char* const place = write_ + (-reinterpret_cast<std::uintptr_t>(write_) & (alignof(Chunk) - 1));
     constexpr std::size_t kNeeds = sizeof(Chunk) + kDeferredRoom + kWorthSplitting;
@@ -213,6 +217,7 @@ void OutputBuffer::pop_head() noexcept {
 
 void OutputBuffer::consume(std::size_t n) noexcept {
     KEEL_DCHECK(n <= bytes() && open_marks_ == 0);
+    was_short_ = bytes() <= kShortOutput;
     while (head_) {
         Chunk* const chunk = head_;
         const bool last = chunk == tail_;

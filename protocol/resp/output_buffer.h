@@ -10,6 +10,9 @@
 // A chunk and its bytes are one allocation. A value too large for its neighbours gets a chunk of its own size and is
 // copied once; a shared block (a message to many, a large string) is not copied at all, its chunk only refers to it.
 //
+// A client whose last output was short begins with a short chunk. Chunks of 4 KiB lie on a page each and compete for the
+// same lines of the processor's cache, which hundreds of clients with one short reply each would pay for.
+//
 // A deferred length. The header of an array whose length is known only after it was written must stand before it:
 // begin_deferred() opens a new chunk inside the room of the tail and leaves a gap in front of its bytes;
 // end_deferred() writes the header into that gap, or closes the gap by moving bytes when they are few.
@@ -61,6 +64,7 @@ class SharedChunk {
 class OutputBuffer {
   public:
     static constexpr std::size_t kFirstChunk = 4096;     // bytes of an allocation, its header included
+    static constexpr std::size_t kShortChunk = 320;      // in its place, if the last output was short
     static constexpr std::size_t kLargestChunk = 32768;  // still served by jemalloc's thread cache
     static constexpr std::size_t kLarge = 16384;         // from here on bytes get a chunk of their own
     static constexpr std::size_t kDeferredRoom = 32;     // the longest header of a deferred length
@@ -155,7 +159,8 @@ class OutputBuffer {
     Chunk* tail_ = nullptr;
     std::size_t allocated_ = 0;
     std::uint32_t chunks_ = 0;
-    std::uint32_t open_marks_ = 0;
+    std::uint16_t open_marks_ = 0;
+    bool was_short_ = false;  // the output that was consumed last
 };
 
 }  // namespace keel

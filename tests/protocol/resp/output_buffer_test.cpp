@@ -48,6 +48,20 @@ TEST_CASE("output buffer: holds nothing before the first byte and after the last
     CHECK(out.chunk_count() == 0);
 }
 
+TEST_CASE("output buffer: the first chunk is short if the last output was") {
+    OutputBuffer out;
+    out.append("+OK\r\n");
+    out.consume(5);
+    out.append("+OK\r\n");
+    CHECK(out.memory_bytes() == OutputBuffer::kShortChunk);
+    const std::string more(1000, 'x');
+    out.append(more);
+    CHECK(pending(out) == "+OK\r\n" + more);
+    out.consume(out.bytes());
+    out.append("+OK\r\n");
+    CHECK(out.memory_bytes() == OutputBuffer::kFirstChunk);
+}
+
 TEST_CASE("output buffer: chunks grow with what waits") {
     OutputBuffer out;
     std::string expected;
