@@ -31,6 +31,11 @@ std::string reason_of_failure() {
     return text.data();
 }
 
+// SSL_get_error() needs an empty queue of errors. Looking at it is cheaper than clearing all its places.
+void forget_failures() {
+    if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 // The BIO through which OpenSSL reads raw_ and writes into scratch_->sealed.
@@ -139,10 +144,11 @@ ssize_t TlsChannel::receive(int fd, std::span<char> room) {
 void TlsChannel::read_records(std::span<char> room, std::size_t& got) {
     while (got < room.size()) {
         std::size_t bytes = 0;
-        ERR_clear_error();
+        forget_failures();
         const int outcome = SSL_read_ex(ssl_.get(), room.data() + got, room.size() - got, &bytes);
         if (outcome == 1) {
             got += bytes;
+            if (raw_.empty() && SSL_has_pending(ssl_.get()) == 0) return;
             continue;
         }
         const int why = SSL_get_error(ssl_.get(), outcome);
@@ -197,7 +203,7 @@ bool TlsChannel::seal(std::span<const iovec> pieces, std::size_t most, std::size
     std::size_t gathered = 0;
     const auto write = [&](const char* from, std::size_t size) {
         std::size_t written = 0;
-        ERR_clear_error();
+        forget_failures();
         if (SSL_write_ex(ssl_.get(), from, size, &written) == 1) return true;
         fail(reason_of_failure());
         return false;
