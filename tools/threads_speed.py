@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures what I/O threads take off the thread that runs commands.
 
-    tools/bench threads [--only get,set,tls_get] [--scale X] [--peer BINARY,BINARY...]
+    tools/bench threads [--only get,set,tls_get] [--scale X] [--rounds N] [--peer BINARY,BINARY...]
 
 Microseconds of processor time for a request: of the main thread, and of all threads. 200 connections of redis-benchmark send
 single requests, and wait for each reply. keel runs with `io-threads` 1 and 4, peers with one thread: where threads of theirs
@@ -12,19 +12,16 @@ How fast the main thread could serve is a projection: it holds on a machine wher
 import os
 import shutil
 import socket
+import statistics
 import subprocess
 import tempfile
 import time
 from typing import Dict, List, Tuple
 
+from gate import free_port
+
 KINDS = ["get", "set", "tls_get"]
 Figures = Dict[str, Dict[str, float]]
-
-
-def free_port() -> int:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return int(s.getsockname()[1])
 
 
 class Server:
@@ -84,14 +81,17 @@ def measure(binary: str, threads: int, kind: str, requests: int) -> Dict[str, fl
         server.stop()
 
 
-def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Figures]:
+def run(servers: Dict[str, str], only: List[str], scale: float, rounds: int) -> Dict[str, Figures]:
+    """Medians of rounds in which the servers take turns."""
+    setups = [(name, threads) for name in servers for threads in ((1, 4) if name.startswith("keel") else (1,))]
     results: Dict[str, Figures] = {}
     for kind in only or KINDS:
         results[kind] = {}
-        for name, binary in servers.items():
-            for threads in (1, 4) if name == "keel" else (1,):
-                label = "%s, %d" % (name, threads)
-                results[kind][label] = measure(binary, threads, kind, int(500_000 * scale))
-                figures = "  ".join("%s %.2f" % item for item in results[kind][label].items())
-                print("%-8s %-18s %s" % (kind, label, figures), flush=True)
+        measured = [[measure(servers[name], threads, kind, int(500_000 * scale)) for name, threads in setups]
+                    for _ in range(rounds)]
+        for setup, tries in zip(setups, zip(*measured)):
+            label = "%s, %d" % setup
+            results[kind][label] = {key: statistics.median(one[key] for one in tries) for key in tries[0]}
+            figures = "  ".join("%s %.2f" % item for item in results[kind][label].items())
+            print("%-8s %-18s %s" % (kind, label, figures), flush=True)
     return results
