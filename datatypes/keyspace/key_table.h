@@ -171,6 +171,8 @@ class KeyTable {
     [[nodiscard]] Figures figures() const;
 
   private:
+    friend class KeysAhead;
+
     static constexpr unsigned kCrowded = 64;    // keys of a segment, which is looked at from then on
     static constexpr unsigned kLookEvery = 32;  // ... each time that it has so many more
     static constexpr unsigned kMostCrowded = 1024;

@@ -67,9 +67,8 @@ void TransactionCommands::run(Session& session, CommandQueue& queue) {
     const std::span<Call> kept = queue.kept();
     // What still lies in its batch was fetched with it.
     if (kept.size() > 1) {
-        for (const int stage : {1, 2}) {
-            for (const Call& call : kept) server_.dispatcher.prefetch_key(call, session, stage);
-        }
+        for (const Call& call : kept) server_.dispatcher.want_key(call, session);
+        server_.dispatcher.prefetch_keys();
     }
     session.deny_blocking = true;
     for (Call& call : kept) run(session, call);

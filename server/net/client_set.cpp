@@ -564,9 +564,8 @@ void ClientSet::protocol_error(Connection& connection) {
 // ---- Batches ----
 
 void ClientSet::fetch_ahead() {
-    for (const int stage : {1, 2}) {
-        for (const Item& item : batch_) dispatcher_.prefetch_key(item.call, *item.connection, stage);
-    }
+    for (const Item& item : batch_) dispatcher_.want_key(item.call, *item.connection);
+    dispatcher_.prefetch_keys();
     bool members = false;
     for (Item& item : batch_) members = dispatcher_.prefetch_value(item.call, *item.connection) || members;
     if (!members) return;

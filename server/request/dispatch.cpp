@@ -49,17 +49,9 @@ void Dispatcher::resolve(Call& call, Command* command) const {
     call.first_key_hash = hash_key(call.words[first]);
 }
 
-void Dispatcher::prefetch_key(const Call& call, const Session& session, int stage) {
-    if (call.first_key_at == 0) return;
-    // Requests for one key often come together: a queue, a set.
-    std::uint64_t& last = stage == 1 ? fetched_line_ : fetched_key_;
+void Dispatcher::prefetch_keys() {
     fetched_entry_ = nullptr;
-    if (std::exchange(last, call.first_key_hash) == call.first_key_hash) return;
-    const auto& table = server_.keyspace.db(session.db_index).table();
-    if (stage == 1)
-        table.prefetch_line(call.first_key_hash);
-    else
-        table.prefetch_item(call.first_key_hash);
+    keys_ahead_.fetch();
 }
 
 namespace {

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
+#include "datatypes/keyspace/keys_ahead.h"
 #include "server/acl/access_log.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/request/call.h"
@@ -43,8 +44,11 @@ class Dispatcher {
     // The same when the command (a container, if there is one) is known already; null: there is none.
     void resolve(Call& call, Command* command) const;
     // Asking ahead for the memory that the requests of a batch will touch: each step goes to what the step before it
-    // asked for, so take each for the whole batch. The line of the key (stage 1), its entry (2) ...
-    void prefetch_key(const Call& call, const Session& session, int stage);
+    // asked for, so take each for the whole batch. The first keys are named, then their entries are fetched ...
+    void want_key(const Call& call, const Session& session) {
+        if (call.first_key_at != 0) keys_ahead_.add(cx_.keyspace.db(session.db_index).table(), call.first_key_hash);
+    }
+    void prefetch_keys();
     // ... the value of it, if it has members; true if one of them is to be fetched, too ...
     bool prefetch_value(Call& call, const Session& session);
     // ... and of that the line (1) and the member itself (2): the first that a hash command names, the last of others
@@ -171,10 +175,9 @@ class Dispatcher {
     std::uint64_t lap_ = 0;            // when what runs began, in ticks: where what ran before it ended
     const Call* running_ = nullptr;
     const Session* running_session_ = nullptr;
-    // The hashes of the keys that were fetched ahead last: their lines, their entries, their values. The entry is known only
-    // while values are fetched, when no command runs.
-    std::uint64_t fetched_line_ = 0;
-    std::uint64_t fetched_key_ = 0;
+    KeysAhead keys_ahead_;
+    // The hash and the entry of the key whose value was fetched ahead last. The entry is known only while values are fetched,
+    // when no command runs.
     std::uint64_t fetched_value_ = 0;
     const Entry* fetched_entry_ = nullptr;
     std::int64_t moment_us_ = 0;        // see moment_us(); 0 until a command inside of the running one asks

@@ -67,9 +67,8 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
         call.first_word = request.first;
         resolve(call);
     }
-    for (const int stage : {1, 2}) {
-        for (const Call& call : calls_) server_.dispatcher.prefetch_key(call, session_, stage);
-    }
+    for (const Call& call : calls_) server_.dispatcher.want_key(call, session_);
+    server_.dispatcher.prefetch_keys();
     Outcome outcome;
     for (Call& call : calls_) {
         outcome.status = take(call);
