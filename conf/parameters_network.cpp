@@ -33,6 +33,8 @@ void add_listening(Rows& rows) {
                           "Read and write many sockets with one system call, where the kernel offers io_uring."));
     rows.push_back(integer("io-threads", net<&Network::io_threads>, {1, 256}, {},
                            "Threads that receive, parse and send, with the one that runs commands; 1: it does all."));
+    rows.push_back(integer("io-batch-wait-us", net<&Network::io_batch_wait_us>, {0, 1000}, {},
+                           "Microseconds that requests of many busy clients may wait for each other; 0: none."));
     rows.push_back(yes_no("io-threads-always-active", net<&Network::io_threads_always_active>, ParameterFlag::hidden,
                           "Give I/O threads single requests, too (for tests)."));
     rows.push_back(string("unixsocket", net<&Network::unix_socket>, ParameterFlag::immutable,

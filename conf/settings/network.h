@@ -22,6 +22,7 @@ struct Network {
     bool io_uring = true;         // where the kernel lets us
     std::int32_t io_threads = 1;  // with the one that runs commands; 1: it does all
     bool io_threads_always_active = false;
+    std::int32_t io_batch_wait_us = 0;  // at most; 0: requests never wait for others
     std::uint32_t new_connections_per_cycle = 10;
     std::uint32_t new_tls_connections_per_cycle = 1;
 };

@@ -17,4 +17,12 @@ namespace keel {
     asm volatile("");
 }
 
+// All lines from `begin` up to `end`, which lies behind it.
+[[gnu::always_inline]] inline void prefetch_between(const void* begin, const void* end) noexcept {
+    constexpr std::size_t kLine = 64;
+    const std::size_t bytes = reinterpret_cast<std::uintptr_t>(end) - reinterpret_cast<std::uintptr_t>(begin);
+    for (std::size_t at = 0; at < bytes; at += kLine) prefetch(begin, at);
+    prefetch(begin, bytes - 1);
+}
+
 }  // namespace keel

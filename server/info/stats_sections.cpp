@@ -80,6 +80,7 @@ void write_denied(const Stats& stats, InfoText& out) {
 void write_threads(const Stats& stats, InfoText& out) {
     out.field("io_threaded_reads_processed", stats.threaded_reads);
     out.field("io_threaded_writes_processed", stats.threaded_writes);
+    out.field("io_batch_waits", stats.batch_waits);
     out.field("reply_buffer_shrinks", 0);  // all have one size
     out.field("reply_buffer_expands", 0);
 }

@@ -64,6 +64,7 @@ struct Stats {
     std::uint64_t writes = 0;
     std::uint64_t threaded_reads = 0;   // part of reads
     std::uint64_t threaded_writes = 0;  // part of writes
+    std::uint64_t batch_waits = 0;      // io-batch-wait-us
     std::uint64_t error_replies = 0;
     std::uint64_t evicted_clients = 0;
     std::uint64_t output_limit_disconnections = 0;

@@ -2,6 +2,7 @@
 #include "server/net/client_set.h"
 
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -106,12 +107,28 @@ void ClientSet::wait_for_ready(int most_ms) {
     ready_count_ += static_cast<std::size_t>(std::max(count, 0));
 }
 
+void ClientSet::wait_for_batch(int most_ms) {
+    const std::int64_t wait_us = batch_wait_.next_us(clock_.steady_us(), settings_.network.io_batch_wait_us);
+    if (wait_us > 0 && most_ms != 0) {
+        // Linux lets the sleep of a thread last 50 us longer, unless it is told otherwise.
+        if (stats_.batch_waits++ == 0) prctl(PR_SET_TIMERSLACK, 1UL);
+        const timespec time{0, wait_us * 1000};
+        nanosleep(&time, nullptr);
+    }
+    wait_for_ready(most_ms);
+    for (const epoll_event& event : std::span{ready_.data(), ready_count_}) {
+        if (event.data.ptr != nullptr) batch_wait_.note(static_cast<Connection*>(event.data.ptr)->arrivals);
+    }
+}
+
 bool ClientSet::wait(int most_ms) {
     if (threads_wanted_ != settings_.network.io_threads) [[unlikely]]
         set_threads();
     ready_count_ = 0;
     if (threads_ != nullptr)
         wait_beside_threads(most_ms);
+    else if (settings_.network.io_batch_wait_us > 0)
+        wait_for_batch(most_ms);
     else
         wait_for_ready(most_ms);
     bool rang = false;

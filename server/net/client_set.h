@@ -242,7 +242,7 @@ class ClientSet {
     std::size_t take_jobs();
     void take_sent(const IoSend& sent);
     void run_returned();
-    void take_returned(IoJob& job, const IoReceive& got, char* at);
+    void take_returned(IoJob& job, const IoReceive& got);
     void take_receive(Connection& connection, const IoReceive& got);
     void end_receive(Connection& connection);
     void run_parsed(Connection& connection, IoJob& job, const IoReceive& got, Bytes input);
@@ -250,6 +250,7 @@ class ClientSet {
     void settle();
 
     void wait_for_ready(int most_ms);
+    void wait_for_batch(int most_ms);
     void begin_share();
     [[nodiscard]] bool batches_io() { return settings_.network.io_uring && io_.open(); }
     void receive_ahead();
@@ -331,6 +332,7 @@ class ClientSet {
     std::uint64_t next_id_ = 1;
     std::map<std::uint64_t, std::unique_ptr<Connection>> by_id_;
 
+    BatchWait batch_wait_;
     IoBatch io_;
     std::array<Received, 256> ahead_;  // beside ready_
     std::size_t ahead_end_ = 0;        // up to here reads were made ahead, where they could be

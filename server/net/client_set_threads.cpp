@@ -35,12 +35,25 @@ namespace keel {
 namespace {
 constexpr std::size_t kWorthThreads = 8;  // operations: for fewer the loop's own calls take no longer than a wake-up
 constexpr std::size_t kLeastInJob = 8;
-constexpr std::size_t kAhead = 2;  // operations, while one is looked at
+constexpr std::size_t kAhead = 4;  // operations, while one is looked at
 
-// What is kept of a connection has left the nearest caches since its last turn.
 void fetch(const void* connection) {
-    constexpr std::size_t kLine = 64;
-    for (std::size_t at = 0; at < sizeof(Connection); at += kLine) prefetch(connection, at);
+    if (connection != nullptr) prefetch_hot(*static_cast<const Connection*>(connection));
+}
+
+// The head of its first chunk of output, which is freed, stands before the bytes.
+void fetch(const IoSend& sent) {
+    fetch(sent.connection);
+    prefetch(sent.pieces[0].iov_base);
+}
+
+// Another core wrote the requests.
+void fetch(const IoJob& job, const IoReceive& got) {
+    fetch(got.connection);
+    if (got.call_count == 0) return;
+    const Call* const call = &job.calls[got.first_call];
+    prefetch_between(call, call + 1);
+    prefetch(got.bytes);
 }
 }  // namespace
 
@@ -182,12 +195,8 @@ bool ClientSet::lends_write(Connection& connection) {
     const bool first = job == nullptr;
     if (job_to_fill(job) == nullptr) return false;
     if (first) job->rings = job->large = large;
-    IoSend& send = job->sends.emplace_back();
-    send.connection = &connection;
-    send.fd = connection.fd;
-    send.tls = connection.tls.get();
+    IoSend& send = job->sends.emplace_back(&connection, connection.fd, connection.tls.get());
     send.piece_count = static_cast<std::uint32_t>(connection.output.gather(send.pieces.data(), send.pieces.size()));
-    send.bytes = 0;
     for (std::size_t i = 0; i < send.piece_count; ++i) {
         send.pieces[i].iov_len = std::min(send.pieces[i].iov_len, most - send.bytes);
         send.bytes += send.pieces[i].iov_len;
@@ -206,8 +215,10 @@ std::size_t ClientSet::take_jobs() {
     std::size_t count = 0;
     while (IoJob* const job = threads_->take_finished()) {
         count += job->sends.size();
+        for (std::size_t i = 0; i < std::min(job->sends.size(), kAhead); ++i) fetch(job->sends[i]);
+        for (std::size_t i = 0; i < std::min(job->receives.size(), kAhead); ++i) fetch(*job, job->receives[i]);
         for (std::size_t i = 0; i < job->sends.size(); ++i) {
-            if (i + kAhead < job->sends.size()) fetch(job->sends[i + kAhead].connection);
+            if (i + kAhead < job->sends.size()) fetch(job->sends[i + kAhead]);
             take_sent(job->sends[i]);
         }
         if (job->receives.empty())
@@ -257,8 +268,8 @@ void ClientSet::run_returned() {
             continue;
         }
         const std::size_t at = receive_at_++;
-        if (at + kAhead < job.receives.size()) fetch(job.receives[at + kAhead].connection);
-        take_returned(job, job.receives[at], job.room(at));
+        if (at + kAhead < job.receives.size()) fetch(job, job.receives[at + kAhead]);
+        take_returned(job, job.receives[at]);
     }
     run_batch();
     for (IoJob* job : returned_) threads_->free_job(job);
@@ -266,17 +277,17 @@ void ClientSet::run_returned() {
     returned_at_ = 0;
 }
 
-void ClientSet::take_returned(IoJob& job, const IoReceive& got, char* at) {
+void ClientSet::take_returned(IoJob& job, const IoReceive& got) {
     Connection& connection = *got.connection;
     take_receive(connection, got);
     if (connection.buried) return end_receive(connection);
     if (share_spent() || !reads_shared(connection)) [[unlikely]] {
-        keep_received(connection, {at, got.result});
+        keep_received(connection, {got.bytes, got.result});
     } else {
         std::size_t bytes = 0;
         ++stats_.reads;
         if (received(connection, got.result, -got.result, IoJob::kReadBytes, bytes))
-            run_parsed(connection, job, got, {at, bytes});
+            run_parsed(connection, job, got, {got.bytes, bytes});
     }
     end_receive(connection);
 }
@@ -307,6 +318,7 @@ void ClientSet::run_parsed(Connection& connection, IoJob& job, const IoReceive& 
     for (std::uint32_t i = 0; i < got.call_count; ++i) {
         if (session.parked != Parked::no || session.closing || session.close_after_reply || stopped_) break;
         const Call& call = job.calls[got.first_call + i];
+        prefetch(call.words.data());
         batch_.push_back(Item{&connection, call.first_word, call.words.size(), call});
         taken = static_cast<std::size_t>(call.raw.data() - input.data()) + call.raw.size();
         if (batch_.size() < kBatch) continue;
@@ -334,10 +346,9 @@ void ClientSet::keep_returned() {
     for (; returned_at_ < returned_.size(); ++returned_at_, receive_at_ = 0) {
         IoJob& job = *returned_[returned_at_];
         while (receive_at_ < job.receives.size()) {
-            const std::size_t at = receive_at_++;
-            const IoReceive& got = job.receives[at];
+            const IoReceive& got = job.receives[receive_at_++];
             take_receive(*got.connection, got);
-            if (!got.connection->buried) keep_received(*got.connection, {job.room(at), got.result});
+            if (!got.connection->buried) keep_received(*got.connection, {got.bytes, got.result});
             end_receive(*got.connection);
         }
     }

@@ -13,7 +13,7 @@ namespace keel {
 
 Connection::Connection(std::uint64_t session_id, int socket, std::unique_ptr<TlsChannel> channel,
                        const RequestLimits& limits, std::size_t share_bytes)
-    : Session(session_id), tls(std::move(channel)), parser(limits), output_mark(share_bytes) {
+    : Session(session_id), tls(std::move(channel)), output_mark(share_bytes), parser(limits) {
     fd = socket;
 }
 

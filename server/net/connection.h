@@ -20,7 +20,9 @@
 #include <memory>
 #include <span>
 
+#include "datatypes/encodings/prefetch.h"
 #include "protocol/resp/request_parser.h"
+#include "server/net/batch_wait.h"
 #include "server/net/pending_input.h"
 #include "server/session/session.h"
 
@@ -46,15 +48,10 @@ struct Connection final : Session {
     int sent_ahead = kNotAhead;
 
     std::unique_ptr<TlsChannel> tls;
-    Bytes refusal;  // it is told this, and closed, as soon as its TLS stands
-    RequestParser parser;
     PendingInput input;  // bytes of requests that did not run yet
 
     std::uint32_t events = 0;    // what epoll is asked for
-    std::size_t accounted = 0;   // memory of this one in the sum of all
     std::size_t output_mark;     // with so much output its next request waits: its share of a turn, or all it may hold
-    std::int64_t began_ms = 0;   // see ClientSet::is_overdue(); 0: it holds nothing unfinished
-    std::size_t large_bytes = 0;  // of large arguments that are not complete, or whose command waits
     bool ending = false;         // the peer closed its sending side: EPOLLRDHUP says nothing new
     bool ended = false;          // and all that it sent was read; it may still read itself
     bool output_queued = false;  // in the list of those to be written this turn, or as soon as there is a share left
@@ -72,6 +69,21 @@ struct Connection final : Session {
     bool sending = false;    // a thread sends its output
     bool news = false;       // meanwhile there was more to read,
     bool more_said = false;  //   or to write
+
+    RequestParser parser;
+    BatchWait::Arrivals arrivals;
+    Bytes refusal;  // it is told this, and closed, as soon as its TLS stands
+    std::size_t accounted = 0;   // memory of this one in the sum of all
+    std::int64_t began_ms = 0;   // see ClientSet::is_overdue(); 0: it holds nothing unfinished
+    std::size_t large_bytes = 0;  // of large arguments that are not complete, or whose command waits
 };
+
+// What each request touches has left the nearest caches since the connection's last turn. It stands at the beginning of the
+// session, and from `sent_ahead` to the parser's stage.
+inline void prefetch_hot(const Connection& connection) {
+    prefetch_between(&connection, &connection.input_bytes);
+    prefetch_between(&connection.sent_ahead, &connection.parser);
+    prefetch(&connection.parser, sizeof(RequestLimits));
+}
 
 }  // namespace keel

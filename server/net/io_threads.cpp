@@ -11,7 +11,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <system_error>
 #include <utility>
 
@@ -68,6 +70,19 @@ int send_one(IoSend& one) {
 }
 
 }  // namespace
+
+// Short receives move up behind the one before them: the loop then reads a few lines of one page, not a page for each.
+void IoJob::pack_received() {
+    constexpr std::size_t kShort = 1024;
+    char* end = nullptr;
+    for (std::size_t i = 0; i < receives.size(); ++i) {
+        IoReceive& one = receives[i];
+        const auto size = static_cast<std::size_t>(std::max(one.result, 0));
+        one.bytes = room(i);
+        if (end != nullptr && size <= kShort) one.bytes = static_cast<char*>(std::memmove(end, one.bytes, size));
+        end = one.bytes + size;
+    }
+}
 
 // ---- Queue ----
 
@@ -288,6 +303,7 @@ void IoThreads::run(IoJob& job, IoBatch& batch, std::unique_ptr<TlsScratch>& scr
             if (one.result == IoBatch::kNotDone) one.result = send_one(one);
         }
     }
+    job.pack_received();
     for (std::size_t i = 0; i < job.receives.size(); ++i) {
         if (job.receives[i].parses && job.receives[i].result > 0) parse(job, i);
     }
@@ -300,7 +316,7 @@ void IoThreads::run(IoJob& job, IoBatch& batch, std::unique_ptr<TlsScratch>& scr
 void IoThreads::parse(IoJob& job, std::size_t receive) const {
     IoReceive& one = job.receives[receive];
     RequestParser parser{RequestLimits{.max_bulk_bytes = job.max_bulk_bytes}};
-    Bytes input{job.room(receive), static_cast<std::size_t>(one.result)};
+    Bytes input{one.bytes, static_cast<std::size_t>(one.result)};
     one.first_call = static_cast<std::uint32_t>(job.requests_.size());
     while (!input.empty() && parser.next(input, job.words_) == RequestParser::Outcome::complete) {
         const Request& request = parser.request();

@@ -53,19 +53,23 @@ struct IoReceive {
     bool was_cut = false;
     bool tls_has_news = true;  // of a handshake, of what is unsent, or more to be had
     int result = 0;            // bytes, or -errno
+    char* bytes = nullptr;     // in its job
     std::uint32_t first_call = 0;
     std::uint32_t call_count = 0;
 };
 
 struct IoSend {
+    // Leaves the pieces as they are: zeroing them costs the loop more than filling in the one that most replies have.
+    IoSend(Connection* of, int socket, TlsChannel* channel) : connection(of), fd(socket), tls(channel) {}
+
     Connection* connection;
     int fd;
-    std::uint32_t piece_count;
-    std::array<iovec, IoBatch::kMostPieces> pieces;
-    std::size_t bytes;  // of all pieces
+    std::uint32_t piece_count = 0;
+    std::size_t bytes = 0;  // of all pieces
     TlsChannel* tls;
     int result = 0;           // bytes, or -errno
     bool tls_unsent = false;  // the socket has not taken all of it yet
+    std::array<iovec, IoBatch::kMostPieces> pieces;
 };
 
 class IoJob {
@@ -84,16 +88,18 @@ class IoJob {
     bool rings = true;   // the loop goes on as soon as it is done
     std::size_t max_bulk_bytes = 0;
 
-    // Where the bytes of that receive lie.
+  private:
+    friend class IoThreads;
+    // A line between two, or all would begin in the same few lines of the processor's cache.
+    static constexpr std::size_t kStride = kReadBytes + 64;
+
+    // Where that receive reads to.
     [[nodiscard]] char* room(std::size_t receive) {
         if (!room_) room_ = std::make_unique<MappedBytes>(kMostReceives * kStride);
         return room_->data() + receive * kStride;
     }
 
-  private:
-    friend class IoThreads;
-    // A line between two, or all would begin in the same few lines of the processor's cache.
-    static constexpr std::size_t kStride = kReadBytes + 64;
+    void pack_received();
 
     std::unique_ptr<MappedBytes> room_;
     std::vector<Request> requests_;

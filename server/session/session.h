@@ -56,16 +56,11 @@ class Session : public Caller {
     Reply reply;
 
     // Who.
-    std::string name;
     std::shared_ptr<const acl::User> rights;  // its user; null: one that may do nothing (it is not from a client)
     [[nodiscard]] Bytes user_name() const;
     [[nodiscard]] bool reads_all_keys(const Command& command, std::span<const Bytes> words) const override;
-    std::string lib_name;
-    std::string lib_ver;
     bool authenticated = false;
     bool known = false;         // has been authenticated at some time: RESET leaves that as it is
-    std::string peer_address;   // "127.0.0.1:1234", "/path:0"
-    std::string local_address;  // where it connected to
     int fd = -1;
     bool unix_socket = false;
     bool loopback = false;
@@ -92,7 +87,6 @@ class Session : public Caller {
     std::uint32_t channels = 0;
     std::uint32_t patterns = 0;
     std::uint32_t shard_channels = 0;
-    std::size_t further_replies = 0;         // of SUBSCRIBE and its kin, beyond the first of each command
     std::unique_ptr<Subscriber> subscriber;  // null while it listens to nothing; PubSub's
     [[nodiscard]] bool subscribed() const { return channels + patterns + shard_channels != 0; }
 
@@ -101,23 +95,31 @@ class Session : public Caller {
     [[nodiscard]] bool in_transaction() const { return transaction && transaction->open; }
 
     // Figures for CLIENT LIST.
-    std::int64_t created_ms = 0;
     std::int64_t last_used_ms = 0;
     const Command* last_command = nullptr;
     std::uint64_t commands = 0;
     std::uint64_t bytes_in = 0;
     std::uint64_t bytes_out = 0;
-    std::uint64_t written_to = 0;  // the stream's end behind its last write (CommandStream::position); 0: none
-    // Set when the errors just replied are counted already: as how many failures of the command they count.
-    std::optional<std::uint64_t> failures;
+    std::size_t held_bytes = 0;         // of messages that wait for the end of its command
+    std::size_t output_peak_bytes = 0;  // the most output that waited at the end of a turn
+    ReplyMarks reply_marks;             // which part of the output waits for the AOF
+
+    // A request that an I/O thread has parsed reads nothing from here on: see prefetch_hot().
     std::size_t input_bytes = 0;        // unparsed input held
     std::size_t input_capacity = 0;     // memory held for input
     std::size_t argument_bytes = 0;     // of the request being gathered
-    std::size_t held_bytes = 0;         // of messages that wait for the end of its command
     std::size_t waiting_bytes = 0;      // of the command that waits for keys
     std::size_t transport_bytes = 0;    // what its TLS holds
-    std::size_t output_peak_bytes = 0;  // the most output that waited at the end of a turn
-    ReplyMarks reply_marks;             // which part of the output waits for the AOF
+    std::string name;
+    std::string lib_name;
+    std::string lib_ver;
+    std::string peer_address;   // "127.0.0.1:1234", "/path:0"
+    std::string local_address;  // where it connected to
+    std::int64_t created_ms = 0;
+    std::uint64_t written_to = 0;  // the stream's end behind its last write (CommandStream::position); 0: none
+    std::size_t further_replies = 0;         // of SUBSCRIBE and its kin, beyond the first of each command
+    // Set when the errors just replied are counted already: as how many failures of the command they count.
+    std::optional<std::uint64_t> failures;
     std::int64_t soft_limit_since_ms = 0;  // when the output first passed its soft limit; 0: it is below
 
     // Where the next byte of output will stand, counted from the connection's first.

@@ -46,8 +46,7 @@ IoReceive receive(const Ends& from, bool parses = true) {
 }
 
 IoSend send(const Ends& to, const std::string& bytes) {
-    IoSend one{};
-    one.fd = to.both[0];
+    IoSend one{nullptr, to.both[0], nullptr};
     one.piece_count = 2;
     one.pieces[0] = {const_cast<char*>(bytes.data()), bytes.size() / 2};
     one.pieces[1] = {const_cast<char*>(bytes.data()) + bytes.size() / 2, bytes.size() - bytes.size() / 2};
@@ -107,7 +106,9 @@ TEST_CASE("io threads: a receive comes back with its whole requests, resolved") 
         CHECK(first.first_key_hash == 2);
         CHECK(first.words[1] == "k");
         CHECK(first.raw == get);
-        CHECK(first.raw.data() == job->room(0));
+        CHECK(first.raw.data() == job->receives[0].bytes);
+        CHECK(job->receives[1].bytes == job->receives[0].bytes + job->receives[0].result);
+        CHECK(Bytes{job->receives[4].bytes, ping.size()} == ping);
         CHECK(job->calls[1].words[0] == "PING");
         threads.free_job(job);
     }
