@@ -215,6 +215,7 @@ class ThisNode {
     void hear_slots(Node& sender, const Message& message);
     void hear_gossip(Node& sender, const Message& message, std::int64_t now);
     void hear_extensions(Node& sender, const Message& message, std::int64_t now);
+    void ban_unknown(const std::string& id, std::int64_t until_us);
     void hear_verdict(const Node& sender, const Message& message, std::int64_t now);
     void hear_update(const Message& message, std::int64_t now);
     void tell_of_owner(Node& to, const Node& owner);

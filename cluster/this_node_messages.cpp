@@ -341,6 +341,7 @@ void ThisNode::hear_extensions(Node& sender, const Message& message, std::int64_
         constexpr std::int64_t kSecondUs = 1'000'000;
         constexpr std::uint64_t kMostSeconds = 1'000'000'000;
         const auto until_us = now + static_cast<std::int64_t>(std::min(one.for_s, kMostSeconds)) * kSecondUs;
+        if (node == nullptr) ban_unknown(one.id, until_us);
         if (node == nullptr || node == &sender || node == nodes_.self().primary) continue;
         const std::int64_t begun_us = until_us - static_cast<std::int64_t>(settings_.blacklist_ttl_s) * kSecondUs;
         if (is_met_after(*node, begun_us)) continue;
@@ -355,6 +356,16 @@ void ThisNode::hear_extensions(Node& sender, const Message& message, std::int64_
         drop(*node);
         changed();
     }
+}
+
+// The forgotten node may have heard of this one already. It is sent away when it calls, and gossip does not bring it in.
+void ThisNode::ban_unknown(const std::string& id, std::int64_t until_us) {
+    constexpr std::size_t kMostBans = 1000;
+    if (bans_.size() >= kMostBans || bans_.contains(id)) return;
+    for (const Node* const node : others()) {
+        if (node->in_handshake && node->was_forgotten) return;  // that may be the same node, which joins again
+    }
+    bans_[id] = {until_us, true};
 }
 
 // ---- Roles and slots

@@ -11,8 +11,8 @@ import time
 
 import pytest
 
-from clusters import (TIMEOUT_MS, Router, agreed, ask, at, cli, cluster, cluster_info, fill, form, id_of, join, key_in, missing,
-                      order, primary_of, ranges, slot_of, start_node, view)
+from clusters import (TIMEOUT_MS, Router, address_of, agreed, ask, at, cli, cluster, cluster_info, fill, form, id_of, join,
+                      key_in, missing, order, primary_of, ranges, slot_of, start_node, view)
 from faults import hurt
 from group import replication, syncs
 from keel import PATIENCE, keel_only, wait_for
@@ -282,6 +282,18 @@ def test_forget_on_one_node_is_enough_and_lasts(start):
     wait_for(lambda: all(forgotten not in view(node) for node in nodes[:3]), 10, 0.05, "a node that all have forgotten")
     time.sleep(4)
     assert all(len(view(node)) == 3 for node in nodes[:3])
+
+
+@keel_only
+def test_a_node_that_is_forgotten_before_all_know_it_leaves(start):
+    nodes = cluster(start, 3)
+    late = start_node(start)
+    name = id_of(late)
+    order(nodes[0], "MEET", *address_of(late))
+    wait_for(lambda: name in view(nodes[0]), 10, 0.002, "a node that has joined")
+    order(nodes[0], "FORGET", name)
+    time.sleep(1)  # in which it hears of the others
+    wait_for(lambda: [len(view(node)) for node in [*nodes, late]] == [3, 3, 3, 1], 15, 0.1, "a node that is alone")
 
 
 def test_a_primary_without_replicas_gets_one_of_another(start):
