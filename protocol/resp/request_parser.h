@@ -98,6 +98,8 @@ class RequestParser {
 
     // After error: the reply. The parser takes no more input until reset().
     [[nodiscard]] bool failed() const noexcept { return error_.has_value(); }
+    // No request is under way.
+    [[nodiscard]] bool at_start() const noexcept { return stage_ == Stage::start; }
     [[nodiscard]] const Error& error() const noexcept { return *error_; }
 
     // After incomplete: the length of the argument under way, when it is large and no block was adopted for it.

@@ -122,8 +122,10 @@ void ClientSet::wait_for_batch(int most_ms) {
 }
 
 bool ClientSet::wait(int most_ms) {
-    if (threads_wanted_ != settings_.network.io_threads) [[unlikely]]
+    if (threads_wanted_ != settings_.network.io_threads) [[unlikely]] {
         set_threads();
+        most_ms = 0;  // what the old threads brought back is still to be served
+    }
     ready_count_ = 0;
     if (threads_ != nullptr)
         wait_beside_threads(most_ms);

@@ -16,6 +16,9 @@
 //   3. A connection that ends is freed, and its socket closed, after its last operation is back.
 //   4. While a script runs for long (truth 9 of client_set.h), and when the process ends, nothing is lent.
 //   5. Requests that run lie in their job, which is kept until the batch is over.
+//   6. A lent send takes a few pieces, a write of the loop a whole share. So short output is lent only if one send takes all
+//      of it, as its return wakes nobody. Long output is lent only for clients that asked for it: the others would fall
+//      behind what is pushed to them.
 #include <sched.h>
 
 #include <algorithm>
@@ -54,6 +57,11 @@ void fetch(const IoJob& job, const IoReceive& got) {
     const Call* const call = &job.calls[got.first_call];
     prefetch_between(call, call + 1);
     prefetch(got.bytes);
+}
+
+bool gets_unasked_output(const Session& session) {
+    return session.client_class != ClientClass::normal || session.subscribed() || session.monitor ||
+           session.tracker != nullptr;
 }
 }  // namespace
 
@@ -142,7 +150,7 @@ bool ClientSet::lends_read(Connection& connection) {
     job->receives.push_back(IoReceive{.connection = &connection,
                                       .fd = connection.fd,
                                       .tells = connection.unix_socket,
-                                      .parses = connection.authenticated,
+                                      .parses = connection.authenticated && connection.parser.at_start(),
                                       .tls = connection.tls.get()});
     connection.reading = true;
     ++lent_;
@@ -178,7 +186,7 @@ void ClientSet::lend_writes() {
     threads_->wake();
 }
 
-// Where more is to be done than sending, the loop does it: what is about to end, or waits for the disk.
+// Where more is to be done than sending, the loop does it: what is about to end, or waits for the disk. See also 6.
 bool ClientSet::lends_write(Connection& connection) {
     if (connection.close_after_reply || connection.ended || connection.ending || connection.output.empty())
         return false;
@@ -190,6 +198,7 @@ bool ClientSet::lends_write(Connection& connection) {
     // What goes beyond is sent after its return.
     const std::size_t most = connection.tls != nullptr ? TlsChannel::kSealBytes : kShareBytes;
     const bool large = connection.output.bytes() > kShortReply;
+    if (large ? gets_unasked_output(connection) : connection.output.chunk_count() > IoBatch::kMostPieces) return false;
     IoJob* own = nullptr;  // a large one delays no other
     IoJob*& job = large ? own : sends_;
     const bool first = job == nullptr;

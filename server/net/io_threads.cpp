@@ -27,6 +27,7 @@ namespace keel {
 namespace {
 
 constexpr std::size_t kWorthUring = 3;  // operations; for fewer a call each is as quick
+constexpr unsigned kLargeEvery = 4;
 
 // A thread begins with its maker's mask, so there is no moment in which it could take a signal. Faults of its own are
 // reported like all others.
@@ -228,9 +229,9 @@ void IoThreads::sleep(std::uint32_t seen) {
     waking_ = false;
 }
 
-IoJob* IoThreads::claim() {
-    IoJob* job = short_.take();
-    if (job == nullptr) job = large_.take();
+IoJob* IoThreads::claim(bool large_first) {
+    IoJob* job = (large_first ? large_ : short_).take();
+    if (job == nullptr) job = (large_first ? short_ : large_).take();
     if (job != nullptr && (!short_.empty() || !large_.empty())) wake_one();
     return job;
 }
@@ -240,11 +241,12 @@ void IoThreads::work(std::size_t number) noexcept {
     register_thread_memory();
     IoBatch batch;
     std::unique_ptr<TlsScratch> scratch;
-    for (;;) {
+    for (unsigned done = 0;;) {
         const std::uint32_t seen = posted_.load();
-        if (IoJob* const job = claim(); job != nullptr) {
+        if (IoJob* const job = claim(done % kLargeEvery == kLargeEvery - 1); job != nullptr) {
             run(*job, batch, scratch);
             finish(job);
+            ++done;
         } else if (stop_) {
             break;
         } else {

@@ -13,7 +13,8 @@
 //   2. Each operation is tried once, as recv and send on a non-blocking socket are. No thread waits for a client.
 //   3. A thread without work sleeps. The loop wakes one at most, once a turn (wake), and a thread that finds more work
 //      wakes the next. Those that are awake take what is submitted without that.
-//   4. Jobs that are `large` run when no other one waits: a short reply does not wait for a long one.
+//   4. Jobs that are `large` let others go first, so that a short reply seldom waits for a long one. They do not starve:
+//      each fourth job of a thread is a large one, if one waits.
 //
 // Not here: which operations are worth a thread, and what becomes of their results (client_set_threads.cpp).
 #pragma once
@@ -168,7 +169,7 @@ class IoThreads {
 
     void gather_finished();
     void work(std::size_t number) noexcept;
-    IoJob* claim();
+    IoJob* claim(bool large_first);
     void wake_one();
     void sleep(std::uint32_t seen);
     void run(IoJob& job, IoBatch& batch, std::unique_ptr<TlsScratch>& scratch);

@@ -69,6 +69,46 @@ def test_half_requests_and_mistakes_among_many(server):
             assert c.read() == b"second"
 
 
+@pytest.mark.parametrize("messages", [20, 40])  # short output, and long
+def test_many_messages_leave_in_one_write(server, messages):
+    """Each message is a piece of the output. A few pieces a turn would leave subscribers behind."""
+    publisher, *subscribers = connected(server, 11)
+    for c in subscribers:
+        c("SUBSCRIBE", "c")
+    assert publisher("CONFIG", "RESETSTAT") == "OK"
+    assert publisher("EVAL", "for i = 1, ARGV[1] do redis.call('PUBLISH', 'c', ARGV[2]) end", 0, messages, "x" * 600) is None
+    for c in subscribers:
+        assert [c.read() for _ in range(messages)] == [[b"message", b"c", b"x" * 600]] * messages
+    assert int(server.info("stats")["total_writes_processed"]) < 3 * len(subscribers)
+
+
+def test_a_request_inside_of_an_unfinished_one_does_not_run(start):
+    server = start({"io-threads": 4, "io-threads-always-active": "yes"})
+    with server.client() as c, server.client() as other:
+        three_of_four = b"*4" + encode("SET", "k", "x" * 100_000)[2:]
+        c.send_raw(three_of_four)
+        wait_for(lambda: b"tot-net-in=%d " % len(three_of_four) in other("CLIENT", "LIST"))
+        assert c("ECHO", "hi") == Error("ERR Protocol error: expected '$', got '*'")
+
+
+def test_requests_under_way_do_not_wait_for_the_cron_when_their_number_changes(start):
+    server = start({"io-threads": 4, "io-threads-always-active": "no", "hz": 1})
+    changer, *clients = connected(server, 30)
+    numbers = [3, 4] * 15
+
+    def all_changes_are_made():
+        request = encode("CONFIG", "SET", "io-threads", numbers.pop())
+        changer.send_raw(request[:5])  # the loop reads the rest itself, while threads read for the others
+        assert clients[0]("PING") == "PONG"
+        with stopped(server):
+            changer.send_raw(request[5:])
+            for c in clients:
+                c.send("PING")
+        assert [c.read() for c in [changer, *clients]] == ["OK"] + ["PONG"] * len(clients)
+        return not numbers
+    wait_for(all_changes_are_made, 10, what="thirty changes")
+
+
 def test_their_number_changes_under_load(server):
     """Every request has its reply, in order, whatever the number was meanwhile."""
     wrong = []

@@ -114,6 +114,25 @@ TEST_CASE("io threads: a receive comes back with its whole requests, resolved") 
     }
 }
 
+TEST_CASE("io threads: a large job does not wait for all short ones") {
+    std::atomic<bool> all_submitted{false};
+    IoThreads threads{1, [&](Call&) { all_submitted.wait(false); }};
+    const Ends first;
+    first.say("*1\r\n$4\r\nPING\r\n");
+    for (int i = 0; i < 20; ++i) {
+        IoJob* const job = threads.new_job();
+        job->max_bulk_bytes = 1000;
+        if (i == 0) job->receives = {receive(first)};
+        job->large = i == 19;
+        threads.submit(job);
+    }
+    all_submitted = true;
+    all_submitted.notify_all();
+    int before = 0;
+    while (!next_finished(threads)->large) ++before;
+    CHECK(before == 3);
+}
+
 TEST_CASE("io threads: whatever is given to them comes back once") {
     constexpr int kRounds = 400;
     IoThreads threads{3, note_words};
