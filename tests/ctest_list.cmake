@@ -26,7 +26,8 @@ if(KEEL_ASAN_DIR)
   set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan" TIMEOUT 900)
 endif()
 # A report does not end the program, whose exit status tells of it, nor does the fork of a program with threads.
-set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:second_deadlock_stack=1")
+# A child that slept before its exit would keep the lock of a killed server.
+set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=0:second_deadlock_stack=1")
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_test(NAME tsan.unit COMMAND ${KEEL_TSAN_DIR}/tests/keel_unit_tests

@@ -109,8 +109,9 @@ def test_volatile_ttl_takes_the_nearest_deadline(c):
 
 @keel_only
 def test_volatile_ttl_is_exact(c):
+    now = int(c("TIME")[0])
     for i in range(1000):
-        c("SET", "k:%d" % i, VALUE, "EX", 10_000 + (i * 7919) % 1000)
+        c("SET", "k:%d" % i, VALUE, "EXAT", now + 10_000 + (i * 7919) % 1000)
     limit(c, 0, "volatile-ttl")
     fill(c, 300, "new", "EX", "100000")
     left = [c("EXISTS", "k:%d" % i) for i in sorted(range(1000), key=lambda i: (i * 7919) % 1000)]

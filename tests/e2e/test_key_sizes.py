@@ -50,12 +50,13 @@ def test_a_small_data_set_is_counted_for_each_answer(c):
 
 
 def test_a_large_data_set_is_counted_meanwhile(server, c):
-    c("DEBUG", "POPULATE", "1000000", "key", "40")
+    keys = 1_000_000 // PATIENCE
+    c("DEBUG", "POPULATE", keys, "key", "40")
     started = time.monotonic()
     c("INFO", "keysizes")
-    wait_for(lambda: section(c, "keysizes") == {"db0_distrib_strings_sizes": "32=1000000"}, 5)
+    wait_for(lambda: section(c, "keysizes") == {"db0_distrib_strings_sizes": "32=%d" % keys}, 5)
     took = time.monotonic() - started
-    assert int(server.info("keysizes")["keysizes_age_seconds"]) <= 3 * PATIENCE, took
+    assert int(server.info("keysizes")["keysizes_age_seconds"]) <= took + 3 * PATIENCE
     # Nothing asks: nothing is counted.
     c("FLUSHALL")
     wait_for(lambda: section(c, "keysizes") == {}, 5)

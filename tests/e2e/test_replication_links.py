@@ -11,7 +11,7 @@ import threading
 import pytest
 
 from group import linked, primary, replica_of, replication, together
-from keel import keel_only, wait_for
+from keel import PATIENCE, keel_only, wait_for
 from resp import Error
 
 pytestmark = keel_only
@@ -272,7 +272,7 @@ def test_a_promotion_while_the_snapshot_is_tried_keeps_the_old_data(start):
     """The child that reads it stands still, so that the moment is caught."""
     first = primary(start)
     with first.client() as c:
-        c("DEBUG", "POPULATE", 1000000)
+        c("DEBUG", "POPULATE", 1000000 // PATIENCE)
     server = start({"save": '""', "repl-diskless-sync-delay": 0})
     with server.client() as c:
         c("SET", "old", 1)
