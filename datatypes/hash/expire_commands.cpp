@@ -39,27 +39,28 @@ void reply_codes(Context& cx, const std::vector<std::int64_t>& codes) {
 
 // ---- Setting ----
 
-enum class Condition : std::uint8_t { none, nx, xx, gt, lt };
+struct Condition {
+    bool nx = false;
+    bool xx = false;
+    bool gt = false;
+    bool lt = false;
+};
 
 // No deadline counts as later than any other.
 bool allows(Condition condition, UnixMs present, UnixMs wanted) {
-    const bool has_one = present != kNoDeadline;
-    switch (condition) {
-        case Condition::none: return true;
-        case Condition::nx: return !has_one;
-        case Condition::xx: return has_one;
-        case Condition::gt: return has_one && wanted > present;
-        case Condition::lt: return !has_one || wanted < present;
-    }
-    return false;
+    if (present == kNoDeadline) return !condition.xx && !condition.gt;
+    return !condition.nx && (!condition.gt || wanted > present) && (!condition.lt || wanted < present);
 }
 
-Condition read_condition(Args& args) {
-    if (args.accept("NX")) return Condition::nx;
-    if (args.accept("XX")) return Condition::xx;
-    if (args.accept("GT")) return Condition::gt;
-    if (args.accept("LT")) return Condition::lt;
-    return Condition::none;
+// Stops at a flag that differs from an earlier one, except on replay: Valkey propagates XX together with GT or LT.
+void read_condition(Args& args, Condition& out) {
+    const auto accept = [&](Bytes keyword, bool& flag) {
+        const bool conflicts = !flag && (out.nx || out.xx || out.gt || out.lt) && !args.logged();
+        if (conflicts || !args.accept(keyword)) return false;
+        return flag = true;
+    };
+    while (accept("NX", out.nx) || accept("XX", out.xx) || accept("GT", out.gt) || accept("LT", out.lt)) {
+    }
 }
 
 struct Outcome {
@@ -103,12 +104,14 @@ void finish_expire(Context& cx, Bytes key, Opened& hash, UnixMs at, const Outcom
 
 Status expire_fields(Context& cx, Clocking clocking) {
     const Key key = cx.next_key();
-    const Bytes amount = cx.args.next<Bytes>();
-    KEEL_TRY(const UnixMs at, moment(cx, amount, clocking));
-    const Condition condition = read_condition(cx.args);
-    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsZero));
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::hash));
+    KEEL_TRY(const UnixMs at, moment(cx, cx.args.next<Bytes>(), clocking));
+    Condition condition;
+    read_condition(cx.args, condition);
+    KEEL_TRY(const std::span<const Bytes> names, read_counted_fields(cx.args, errors::kNumFieldsZero));
+    read_condition(cx.args, condition);
+    if (cx.args.more()) return errors::kNumFieldsMismatch;
     if (entry == nullptr) return reply_no_fields(cx, names.size());
 
     Opened hash{cx, key, entry};
@@ -134,7 +137,12 @@ Status hpexpireat(Context& cx) { return expire_fields(cx, Clocking::pxat); }
 // The deadlines less `base`, in units of which a begun one counts whole.
 Status reply_deadlines(Context& cx, std::int64_t unit_ms, UnixMs base) {
     const Key key = cx.next_key();
-    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsNotPositive));
+    auto parsed = read_fields(cx.args, errors::kNumFieldsNotPositive);
+    if (!parsed) {
+        KEEL_TRY(expect_type(cx.read(key), Type::hash));  // WRONGTYPE takes precedence, as in Redis
+        return std::move(parsed).error();
+    }
+    const std::span<const Bytes> names = *parsed;
     KEEL_TRY(const Entry* entry, open_to_read(cx, key, names));
     if (entry == nullptr) return reply_no_fields(cx, names.size());
 
@@ -165,9 +173,9 @@ Status hpexpiretime(Context& cx) { return reply_deadlines(cx, 1, 0); }
 // HPERSIST key FIELDS numfields field [field ...]
 Status hpersist(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsNotPositive));
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::hash));
+    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsNotPositive));
     if (entry == nullptr) return reply_no_fields(cx, names.size());
 
     Opened hash{cx, key, entry};

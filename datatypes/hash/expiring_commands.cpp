@@ -39,9 +39,9 @@ Status reply_nulls(Context& cx, std::size_t count) {
 // HGETDEL key FIELDS numfields field [field ...]
 Status hgetdel(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsNotPositive));
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::hash));
+    KEEL_TRY(const std::span<const Bytes> names, read_fields(cx.args, errors::kNumFieldsNotPositive));
     if (entry == nullptr) return reply_nulls(cx, names.size());
 
     Opened hash{cx, key, entry};
@@ -66,20 +66,28 @@ Status hgetdel(Context& cx) {
 struct GetexOptions {
     bool persist = false;
     std::optional<Clocking> clocking;
-    Bytes amount{};
+    UnixMs at = kNoDeadline;
     std::span<const Bytes> names{};
 };
 
-Result<GetexOptions> read_getex(Args& args) {
-    GetexOptions out;
+// Reads the expiry option if one comes next and none came before.
+Status read_getex_expiry(const Context& cx, Args& args, GetexOptions& out) {
+    if (out.clocking || out.persist) return {};
+    out.persist = args.accept("PERSIST");
+    if (out.persist || args.left() < 2) return {};
     out.clocking = clocking_of(args.peek());
-    if (out.clocking) {
-        args.skip(1);
-        if (args.more()) out.amount = args.next<Bytes>();
-    } else {
-        out.persist = args.accept("PERSIST");
-    }
-    KEEL_TRY(out.names, read_fields(args, errors::kNumFieldsNotPositive));
+    if (!out.clocking) return {};
+    args.skip(1);
+    KEEL_TRY(out.at, moment(cx, args.next<Bytes>(), *out.clocking));
+    return {};
+}
+
+Result<GetexOptions> read_getex(const Context& cx, Args& args) {
+    GetexOptions out;
+    KEEL_TRY(read_getex_expiry(cx, args, out));
+    KEEL_TRY(out.names, read_counted_fields(args, errors::kNumFieldsNotPositive));
+    KEEL_TRY(read_getex_expiry(cx, args, out));
+    if (args.more()) return errors::kNumFieldsMismatch;
     return out;
 }
 
@@ -116,14 +124,11 @@ void finish_getex(Context& cx, Bytes key, Opened& hash, const GetexOptions& opti
 // HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS numfields field [field ...]
 Status hgetex(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const GetexOptions options, read_getex(cx.args));
-    UnixMs at = kNoDeadline;
-    if (options.clocking) {
-        KEEL_TRY(at, moment(cx, options.amount, *options.clocking));
-    }
     Entry* entry = cx.read(key);
     if (entry == nullptr) entry = cx.write(key);  // a miss may be a key that is due: then it goes now
     KEEL_TRY(expect_type(entry, Type::hash));
+    KEEL_TRY(const GetexOptions options, read_getex(cx, cx.args));
+    const UnixMs at = options.at;
     if (entry == nullptr) return reply_nulls(cx, options.names.size());
 
     Opened hash{cx, key, entry};
@@ -152,14 +157,14 @@ struct SetexOptions {
     [[nodiscard]] bool has_time() const { return keep || clocking; }
 };
 
-// The pairs behind FIELDS, to the end of the request.
+// The pairs after FIELDS. Options may follow them.
 Result<std::span<const Bytes>> read_pairs(const Context& cx, Args& args) {
     if (!args.more()) return errors::kNumFieldsInvalid;
     const auto count = parse_integer(args.next<Bytes>());
     if (!count || *count < 1) return errors::kNumFieldsInvalid;
-    const auto pairs = args.rest();
-    const bool matches = pairs.size() % 2 == 0 && pairs.size() / 2 == static_cast<std::uint64_t>(*count);
-    if (!matches) return errors::wrong_arity(cx.command->name());
+    if (static_cast<std::uint64_t>(*count) > args.left() / 2) return errors::wrong_arity(cx.command->name());
+    const auto pairs = args.words().subspan(args.position(), 2 * static_cast<std::size_t>(*count));
+    args.skip(pairs.size());
     return pairs;
 }
 
@@ -175,8 +180,9 @@ Status read_key_condition(SetexOptions& out, bool exists) {
     return {};
 }
 
+// Valkey accepts and propagates a repeated option; the last value counts.
 Status read_time(const Context& cx, Args& args, SetexOptions& out) {
-    if (out.has_time()) return errors::kOneFieldTime;
+    if (out.has_time() && !args.logged()) return errors::kOneFieldTime;
     out.clocking = clocking_of(args.next<Bytes>());
     if (!args.more()) return errors::kExpireMissing;
     KEEL_TRY(out.at, moment(cx, args.next<Bytes>(), *out.clocking));
@@ -186,11 +192,9 @@ Status read_time(const Context& cx, Args& args, SetexOptions& out) {
 Result<SetexOptions> read_setex(const Context& cx, Args& args) {
     SetexOptions out;
     while (args.more()) {
-        if (args.accept("FIELDS")) {
+        if (out.pairs.empty() && args.accept("FIELDS")) {
             KEEL_TRY(out.pairs, read_pairs(cx, args));
-            return out;
-        }
-        if (args.accept("FNX")) {
+        } else if (args.accept("FNX")) {
             KEEL_TRY(read_condition(out, SetexOptions::Condition::all_absent));
         } else if (args.accept("FXX")) {
             KEEL_TRY(read_condition(out, SetexOptions::Condition::all_present));
@@ -201,13 +205,14 @@ Result<SetexOptions> read_setex(const Context& cx, Args& args) {
         } else if (clocking_of(args.peek())) {
             KEEL_TRY(read_time(cx, args, out));
         } else if (args.accept("KEEPTTL")) {
-            if (out.has_time()) return errors::kOneFieldTime;
+            if (out.has_time() && !args.logged()) return errors::kOneFieldTime;
             out.keep = true;
         } else {
-            return errors::unknown_argument(args.peek());
+            return out.pairs.empty() ? errors::unknown_argument(args.peek()) : errors::wrong_arity(cx.command->name());
         }
     }
-    return errors::kFieldsMissing;
+    if (out.pairs.empty()) return errors::kFieldsMissing;
+    return out;
 }
 
 bool allows(Opened& hash, bool exists, const SetexOptions& options) {

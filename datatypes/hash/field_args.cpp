@@ -29,12 +29,19 @@ Result<UnixMs> moment(const Context& cx, Bytes amount, Clocking clocking) {
     return base + *read * unit_ms;
 }
 
-Result<std::span<const Bytes>> read_fields(Args& args, const ErrorText& bad_count) {
+Result<std::span<const Bytes>> read_counted_fields(Args& args, const ErrorText& bad_count) {
     if (!args.accept("FIELDS") || !args.more()) return errors::kFieldsMissing;
     const auto count = parse_integer(args.next<Bytes>());
     if (!count || *count < 1) return bad_count;
-    const auto fields = args.rest();
-    if (static_cast<std::uint64_t>(*count) != fields.size()) return errors::kNumFieldsMismatch;
+    if (static_cast<std::uint64_t>(*count) > args.left()) return errors::kNumFieldsMismatch;
+    const auto fields = args.words().subspan(args.position(), static_cast<std::size_t>(*count));
+    args.skip(fields.size());
+    return fields;
+}
+
+Result<std::span<const Bytes>> read_fields(Args& args, const ErrorText& bad_count) {
+    KEEL_TRY(const auto fields, read_counted_fields(args, bad_count));
+    if (args.more()) return errors::kNumFieldsMismatch;
     return fields;
 }
 

@@ -31,6 +31,8 @@ enum class Clocking : std::uint8_t { ex, px, exat, pxat };
 // Reads FIELDS numfields field [field ...] to the end of the request. `bad_count` is what a count that is no positive
 // integer is answered with.
 [[nodiscard]] Result<std::span<const Bytes>> read_fields(Args& args, const ErrorText& bad_count);
+// The same, but leaves the arguments after the fields unread: Redis 8.8 accepts options there.
+[[nodiscard]] Result<std::span<const Bytes>> read_counted_fields(Args& args, const ErrorText& bad_count);
 
 // For log and replicas: the words, and behind them how many fields there are and which.
 void replicate_fields(Context& cx, std::initializer_list<Bytes> words, const std::vector<Bytes>& fields);

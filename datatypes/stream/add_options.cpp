@@ -166,6 +166,11 @@ Result<AddOptions> read_add_options(Context& cx, For command) {
         // Redis tells its replicas and its log which id the message was given.
         if (out.producer_at != 0 && out.id_given && !cx.caller->is_obeyed) return kProducerWithId;
     }
+    // Redis and Valkey propagate `~ n LIMIT m` as `= k LIMIT m`, where k already reflects the limit.
+    if (out.limited && !out.trim.approximate && out.trim.by != Trim::By::none && args.logged()) {
+        out.trim.most = 0;
+        return out;
+    }
     KEEL_TRY(check(out, command, cx.settings));
     return out;
 }

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Argument forms that Redis and Valkey write to their AOF and replication stream, and that keel must replay."""
+import glob
+
+import pytest
+
+from aof import again
+from keel import keel_only
+from resp import Error, encode
+
+pytestmark = keel_only
+FUTURE_MS = 4_000_000_000_000
+
+
+def replayed(start, commands):
+    """A client of a server that has loaded these commands from its AOF."""
+    server = start({"appendonly": "yes"})
+    server.kill()
+    server.wait_exit()
+    (path,) = glob.glob(server.file("appendonlydir/*.incr.aof"))
+    with open(path, "ab") as aof:
+        aof.writelines(encode(*command.split()) for command in commands)
+    again(server)
+    return server.client()
+
+
+def test_limit_with_an_exact_threshold_is_ignored_on_replay(start):
+    commands = ["XADD %s MAXLEN = %d LIMIT 100 %d-0 f v" % (key, i, i) for key in "abc" for i in range(1, 51)]
+    with replayed(start, commands + ["XTRIM b MAXLEN = 7 LIMIT 2", "XTRIM c LIMIT 2 MINID = 41-0"]) as c:
+        assert [c("XLEN", key) for key in "abc"] == [50, 7, 10]
+        assert "without the special ~" in c("XTRIM", "a", "MAXLEN", "=", 7, "LIMIT", 2)
+
+
+@pytest.mark.parametrize("command", [
+    "HSETEX h FIELDS 1 a 1 PXAT %d", "HSETEX h FXX FIELDS 1 a 1 PXAT %d", "HSETEX h PXAT %d FIELDS 1 a 1 FXX",
+    "HGETEX h FIELDS 1 a PXAT %d", "HPEXPIREAT h %d FIELDS 1 a NX", "HPEXPIREAT h %d LT LT FIELDS 1 a LT"])
+def test_hash_options_may_follow_the_fields(c, command):
+    c("HSET", "h", "a", 1)
+    assert not isinstance(c(*(command % FUTURE_MS).split()), Error)
+    assert c("HPEXPIRETIME", "h", "FIELDS", 1, "a") == [FUTURE_MS]
+
+
+def test_repeated_and_combined_hash_options_of_valkey_are_replayed(start):
+    with replayed(start, ["HSETEX h EXAT 1 PXAT %d FIELDS 2 a 1 b 1" % FUTURE_MS,
+                          "HSETEX h KEEPTTL KEEPTTL FIELDS 2 a 2 c 2",
+                          "HPEXPIREAT h %d XX LT FIELDS 2 b c" % (FUTURE_MS - 1)]) as c:
+        assert c("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "c") == [FUTURE_MS, FUTURE_MS - 1, -1]
+        assert c("HGET", "h", "a") == b"2"
