@@ -40,7 +40,7 @@ Result<ClusterNode*> ClusterCommands::node() const {
 
 Status ClusterCommands::asking(Context& cx) {
     KEEL_TRY(node());
-    session_of(cx).asking = true;
+    session_of(cx).asking = Asking::next_request;
     cx.reply().ok();
     return {};
 }

@@ -30,7 +30,9 @@ bool is_ipv6_client(const Session& session) { return session.local_address.start
 
 }  // namespace
 
-bool SlotRouter::session_is_special(const Session& session) { return session.asking || session.in_transaction(); }
+bool SlotRouter::session_is_special(const Session& session) {
+    return session.asking != Asking::no || session.in_transaction();
+}
 
 bool SlotRouter::has_more_keys(const Call& call) { return call.command->is(Flag::movablekeys); }
 
@@ -42,10 +44,13 @@ bool SlotRouter::is_redirect(Bytes error) {
 
 // ASKING counts for the next command, or for the whole transaction that it begins.
 Status SlotRouter::look(Session& session, const Call& call) {
-    const bool is_asking = session.asking;
+    const bool is_asking = session.asking == Asking::next_request;
     const bool goes_on = session.in_transaction() ? !is_command(call, "exec") && !is_command(call, "discard")
                                                   : is_command(call, "multi");
-    if (!goes_on) session.asking = false;
+    if (!is_asking)
+        session.asking = Asking::no;
+    else if (!goes_on)
+        session.asking = Asking::current_request;
     return route(session, call, is_asking);
 }
 
@@ -121,7 +126,7 @@ Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
     Keys keys;
     add_keys(call, client.db_index, keys);
     if (keys.slot == -1) return {};
-    const Status routed = route(client, call, client.asking);
+    const Status routed = route(client, call, client.asking != Asking::no);
     if (!routed) {
         const Error& error = routed.error();
         if (error.is(errors::kClusterDown)) return kScriptDown;

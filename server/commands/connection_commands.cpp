@@ -155,7 +155,8 @@ Status ConnectionCommands::reset(Context& cx) {
     session.db_index = 0;
     session.name.clear();
     session.no_evict = session.no_touch = session.import_source = false;
-    session.asking = session.reads_replica = false;
+    session.asking = Asking::no;
+    session.reads_replica = false;
     acl::greet(server_.users, session);
     cx.reply().simple("RESET");
     return {};

@@ -470,8 +470,10 @@ Ran Dispatcher::execute(Session& session, Call& call) {
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
         return Ran::done;
     const Verdict verdict = check_gates(session, call);
-    if (verdict == Verdict::park) [[unlikely]]
+    if (verdict == Verdict::park) [[unlikely]] {
+        if (session.asking == Asking::current_request) session.asking = Asking::next_request;  // it is routed again
         return Ran::parked;
+    }
     begin_reply(session);
     if (verdict == Verdict::refuse) [[unlikely]] {
         reject(session, call, std::move(refusal_).error());

@@ -45,6 +45,9 @@ enum class Parked : std::uint8_t {
     output,   // it has much to read before more is done for it
 };
 
+// The request or transaction that ASKING applies to. The current one keeps it for the commands of its scripts.
+enum class Asking : std::uint8_t { no, next_request, current_request };
+
 class Session : public Caller {
   public:
     explicit Session(std::uint64_t session_id) : id(session_id), reply(output) {}
@@ -65,9 +68,8 @@ class Session : public Caller {
     bool unix_socket = false;
     bool loopback = false;
     bool tls = false;
-    // In a cluster: ASKING was the command before, or stands before this transaction; READONLY.
-    bool asking = false;
-    bool reads_replica = false;
+    Asking asking = Asking::no;
+    bool reads_replica = false;  // READONLY
 
     // How.
     ClientClass client_class = ClientClass::normal;
