@@ -334,13 +334,8 @@ void ThisNode::look_at_handover(std::int64_t now) {
         election_ = {};
         return;
     }
-    if (!nodes_.self().is_replica) {
-        const Node* const replica = nodes_.find(handover_.replica);
-        if (replica != nullptr && (replica->inbound != 0 || (replica->link != 0 && links_.at(replica->link).is_open)))
-            return;
-        log_warning("The replica that was to take over is gone: writes go on");
-        return end_handover();
-    }
+    // The primary stays paused even without a bus link to the replica, which can still win the election.
+    if (!nodes_.self().is_replica) return;
     if (nodes_.self().primary == nullptr) return end_handover();  // it was forgotten meanwhile
     constexpr std::int64_t kRepeatUs = 500'000;
     if (!handover_.is_forced && !handover_.offset && now - handover_.asked_us >= kRepeatUs) {

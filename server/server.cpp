@@ -548,7 +548,7 @@ bool Server::abort_shutdown() {
     if (!awaited_shutdown) return false;
     awaited_shutdown.reset();
     shutdown_signal.reset();
-    pause.release();
+    pause.release(Pause::Reason::shutdown);
     clients.wake_all(Parked::paused);
     return true;
 }

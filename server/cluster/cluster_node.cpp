@@ -106,7 +106,7 @@ void ClusterNode::work() {
         rules_.tick();
         foreign_.look(now);
     }
-    foreign_.work();
+    if (!server_.pause.active()) foreign_.work();
     orders_.settle();
     if (!waiting_.empty()) answer_waiters();
     if (!std::exchange(has_changed_, false)) [[likely]]
@@ -212,8 +212,11 @@ void ClusterNode::lead() {
 bool ClusterNode::leads() const { return !server_.replicator.follows(); }
 
 void ClusterNode::hold_writes(bool on) {
-    if (on) return server_.pause.hold(Pause::Reason::failover);
-    server_.pause.release();
+    if (on) {
+        server_.stream.hand_over();  // the announced offset must include the writes of this event-loop iteration
+        return server_.pause.hold(Pause::Reason::failover);
+    }
+    server_.pause.release(Pause::Reason::failover);
     server_.clients.wake_all(Parked::paused);
 }
 

@@ -92,7 +92,7 @@ void SlotOrders::look_for_new_replicas() {
 }
 
 void SlotOrders::settle() {
-    if (!server_.replicator.follows()) look_for_new_replicas();
+    if (!server_.replicator.follows() && !server_.replicator.is_offset_frozen()) look_for_new_replicas();
     if (waiters_.empty()) [[likely]]
         return;
     const std::int64_t now_us = server_.clock.steady_us();

@@ -95,8 +95,8 @@ void server(const Server& server, InfoText& out) {
 }
 
 Bytes pause_reason(const Pause& pause) {
-    if (pause.held_for() == Pause::Reason::failover) return "failover_in_progress";
-    if (pause.held_for() == Pause::Reason::shutdown) return "shutdown_in_progress";
+    if (pause.is_held_for(Pause::Reason::failover)) return "failover_in_progress";
+    if (pause.is_held_for(Pause::Reason::shutdown)) return "shutdown_in_progress";
     return pause.active() ? "client_pause" : "none";
 }
 

@@ -131,7 +131,7 @@ void Failover::give_up(Bytes why) {
 
 void Failover::end() {
     state_ = State::none;
-    server_.pause.release();
+    server_.pause.release(Pause::Reason::failover);
     server_.clients.wake_all(Parked::paused);
 }
 

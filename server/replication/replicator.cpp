@@ -568,7 +568,11 @@ bool Replicator::replicas_lag() const {
 void Replicator::ask_for_acks() {
     std::string command;
     append_request(command, {"REPLCONF", "GETACK", "*"});
-    parts_->server.stream.tell_replicas(command);
+    parts_->tell_replicas(command);
+}
+
+bool Replicator::is_offset_frozen() const {
+    return parts_->server.cluster && parts_->server.pause.is_held_for(Pause::Reason::failover);
 }
 
 bool Replicator::child_running() const { return parts_->sender.running(); }

@@ -126,6 +126,8 @@ class Replicator {
     // A replica that is online has not confirmed all that was done.
     [[nodiscard]] bool replicas_lag() const;
     void ask_for_acks();
+    // During CLUSTER FAILOVER the replica waits for exactly the announced offset, so nothing may enter the stream.
+    [[nodiscard]] bool is_offset_frozen() const;
     // Of the backlog and of what waits to be applied: neither causes evictions.
     [[nodiscard]] std::uint64_t memory_bytes() const;
     // Keys with a deadline that clients of this writable replica made.

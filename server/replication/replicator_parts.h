@@ -100,9 +100,7 @@ struct Replicator::Parts final : repl::Node::Host {
     bool begin_snapshot(const repl::SnapshotWish& wish) override;
     void stop_snapshot() override { sender.stop(); }
     void tell_replicas(Bytes command) override {
-        // A replica that takes over in a cluster waits for one offset, which must stand still.
-        if (server.cluster && server.pause.held_for() == Pause::Reason::failover) return;
-        server.stream.tell_replicas(command);
+        if (!owner.is_offset_frozen()) server.stream.tell_replicas(command);
     }
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
     [[nodiscard]] std::uint64_t field_deadline_changes() const override {

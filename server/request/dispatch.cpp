@@ -315,7 +315,8 @@ Dispatcher::Verdict Dispatcher::check_paused(Session& session, Call& call) {
         return Verdict::pass;
     const Command& command = *call.command;
     const Flag flags = wanted_flags(session, call);
-    const bool writes = has(flags, Flag::write) || has(flags, Flag::may_replicate);
+    const bool writes = has(flags, Flag::write) || has(flags, Flag::may_replicate) ||
+                        (server_.replicator.is_offset_frozen() && command.name() == "cluster|setslot");
     if (server_.pause.mode() == Pause::Mode::writes && !writes) return Verdict::pass;
     if (command.parent() != nullptr && command.parent()->spec().name == "client" && command.spec().name == "unpause")
         return Verdict::pass;

@@ -14,7 +14,7 @@ namespace keel {
 class Pause {
   public:
     enum class Mode : std::uint8_t { none, writes, all };
-    enum class Reason : std::uint8_t { none, shutdown, failover };
+    enum class Reason : std::uint8_t { shutdown = 1, failover = 2 };
 
     // CLIENT PAUSE. A later end or a stricter mode wins over what is in force, never the reverse.
     void begin(Mode mode, std::int64_t until_ms) {
@@ -33,18 +33,18 @@ class Pause {
     }
 
     // The server's own pause: writes wait.
-    void hold(Reason why) { held_for_ = why; }
-    void release() { held_for_ = Reason::none; }
-    [[nodiscard]] Reason held_for() const { return held_for_; }
+    void hold(Reason why) { held_for_ |= static_cast<unsigned>(why); }
+    void release(Reason why) { held_for_ &= ~static_cast<unsigned>(why); }
+    [[nodiscard]] bool is_held_for(Reason why) const { return (held_for_ & static_cast<unsigned>(why)) != 0; }
 
-    [[nodiscard]] Mode mode() const { return held_for_ == Reason::none ? mode_ : std::max(mode_, Mode::writes); }
+    [[nodiscard]] Mode mode() const { return held_for_ == 0 ? mode_ : std::max(mode_, Mode::writes); }
     [[nodiscard]] bool active() const { return mode() != Mode::none; }
     // When the clients' pause ends; 0: there is none.
     [[nodiscard]] std::int64_t until_ms() const { return until_ms_; }
 
   private:
     Mode mode_ = Mode::none;
-    Reason held_for_ = Reason::none;
+    unsigned held_for_ = 0;  // a bit for each Reason
     std::int64_t until_ms_ = 0;
 };
 
