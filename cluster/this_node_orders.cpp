@@ -188,6 +188,8 @@ void ThisNode::reset(bool hard) {
     if (self.is_replica) {
         nodes_.make_primary(self);
         host_.lead();
+    } else if (!host_.leads()) {  // a primary that is still asking its voters
+        host_.lead();
     }
     election_ = {};
     end_handover();

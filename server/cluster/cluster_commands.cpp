@@ -204,6 +204,8 @@ Status ClusterCommands::reset(Context& cx) {
     if (cx.args.more()) return errors::kSyntax;
     const bool is_replica = cluster->rules().nodes().self().is_replica;
     if (!is_replica && server_.keyspace.keys() > 0) return kHasKeys;
+    if (const Status left = server_.replicator.leave_group(); !left)
+        return Error{fmt::format("ERR Can't leave the voter group: {}", left.error().text())};
     cluster->rules().reset(hard);
     if (is_replica) {  // its data was its primary's
         server_.keyspace.clear(true);

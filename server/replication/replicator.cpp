@@ -103,7 +103,9 @@ void Replicator::end() {
     if (!voters.active()) return;
     repl::VoterRecord record = voters.record();
     record.clean_end = parts_->node.log_end();
-    if (!voters.is_recovering()) parts_->voter_file.save_now(record.text());
+    if (voters.is_recovering()) return;
+    if (const Status saved = parts_->voter_file.save_now(record.text()); !saved)
+        log_warning("{}", saved.error().text());
 }
 
 // ---- The role

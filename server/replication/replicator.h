@@ -60,6 +60,9 @@ class Replicator {
     // `takes_over`: it is a replica that is asked to lead.
     void follow(const std::string& host, std::int32_t port, bool takes_over = false);
     void lead();
+    // Before the data is discarded: disconnects from the primary and takes a new voter id that belongs to no group. Changes
+    // nothing if the voter file cannot be written.
+    [[nodiscard]] Status leave_group();
     [[nodiscard]] bool follows() const { return follows_; }
     // It was primary when it ended, and asks the other voters whether it still is.
     [[nodiscard]] bool asks_again() const { return asks_again_; }

@@ -53,6 +53,21 @@ Status Replicator::look_at_voters() {
     return {};
 }
 
+Status Replicator::leave_group() {
+    repl::VoterGroup& voters = parts_->node.voters();
+    if (voters.active()) {
+        repl::VoterRecord record;
+        record.id = secret_hex(40);
+        KEEL_TRY(parts_->voter_file.save_now(record.text()));
+        voters.stop();
+        voters.begin(std::move(record), false);
+        look_at_settings();
+    }
+    parts_->keep_old_data();
+    parts_->node.link().stop();
+    return {};
+}
+
 void Replicator::Parts::follow_by_itself(const repl::Address& primary) {
     Replication& settings = server.config.edit(server.settings.replication);
     settings.primary_host = primary.host;

@@ -45,8 +45,9 @@ void VoterFile::save(std::string text, std::function<void(Status)> done) {
                        std::move(done));
 }
 
-void VoterFile::save_now(const std::string& text) const {
-    if (const Status written = write(files_, path_, text); !written) log_warning("{}", written.error().text());
+Status VoterFile::save_now(const std::string& text) const {
+    background_.drain();
+    return write(files_, path_, text);
 }
 
 // Behind a save() that is under way.

@@ -25,8 +25,8 @@ class VoterFile {
     // None: there is no file. An error: it can't be read, so that nobody knows what was promised.
     [[nodiscard]] Result<std::optional<repl::VoterRecord>> load() const;
     void save(std::string text, std::function<void(Status)> done);
-    // The same, at once.
-    void save_now(const std::string& text) const;
+    // The same, but waits for the disk, after any save() in progress.
+    [[nodiscard]] Status save_now(const std::string& text) const;
     void remove();
 
   private:
