@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "replication/history.h"
 
@@ -42,7 +43,8 @@ std::optional<LogEnd> parse_end(Bytes text) {
 std::optional<Address> read_address(Bytes text) {
     const auto port = parse_integer(take_word(text, ','));
     if (!port || *port <= 0 || *port > 65535 || (!text.empty() && !is_host(text))) return std::nullopt;
-    return Address{std::string{text}, static_cast<std::int32_t>(*port)};
+    // Voter files and lists of earlier releases have IPv6 hosts in brackets.
+    return Address{std::string{without_brackets(text)}, static_cast<std::int32_t>(*port)};
 }
 
 bool read_epoch(Bytes text, std::uint64_t& epoch) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "replication/history.h"
 
@@ -28,7 +29,7 @@ repl::Address replica_in(Bytes text) {
     while (!text.empty()) {
         Bytes value = repl::take_word(text, ',');
         const Bytes name = repl::take_word(value, '=');
-        if (name == "ip" && is_host(value)) out.host = value;
+        if (name == "ip" && is_host(without_brackets(value))) out.host = without_brackets(value);
         if (name == "port") out.port = port_of(value);
     }
     return out;

@@ -8,6 +8,7 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
+#include "protocol/base/host.h"
 #include "server/request/transaction.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
@@ -171,8 +172,7 @@ std::string SlotRouter::ip_of(const cluster::Node& node, const Session& caller) 
                                                 : (v6 ? node.client_ipv6 : node.client_ipv4);
     if (!announced.empty()) return announced;
     if (!node.is_self || !node.at.ip.empty() || session.unix_socket) return node.at.ip;
-    const std::string host = session.local_address.substr(0, session.local_address.rfind(':'));
-    return v6 ? host.substr(1, host.size() - 2) : host;  // where this client found it
+    return std::string{host_part(session.local_address)};  // where this client found it
 }
 
 SlotRouter::Place SlotRouter::place_of(const cluster::Node& node, const Session& caller) const {

@@ -9,6 +9,7 @@
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "persistence/aof/place_line.h"
+#include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -71,6 +72,8 @@ void Replicator::forget_loaded() { parts_->loaded_place.reset(); }
 Status Replicator::begin() {
     Parts& parts = *parts_;
     const Replication& settings = parts.server.settings.replication;
+    // CONFIG REWRITE of earlier releases could write an IPv6 primary in brackets.
+    parts.server.config.edit(settings).primary_host = std::string{without_brackets(settings.primary_host)};
     const bool leads = settings.primary_host.empty();
     KEEL_TRY(parts.join_voters(parts.loaded_place));
     if (const auto place = std::exchange(parts.loaded_place, std::nullopt)) {
@@ -269,7 +272,7 @@ repl::Replica& Replicator::Parts::replica_of(Session& session) {
     owner.look_at_activity();
     repl::Replica& replica = node.replicas().at(session.id, *output);
     // Until it says another one.
-    if (replica.host.empty()) replica.host = session.peer_address.substr(0, session.peer_address.rfind(':'));
+    if (replica.host.empty()) replica.host = host_part(session.peer_address);
     return replica;
 }
 

@@ -7,6 +7,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "protocol/base/host.h"
 #include "server/replication/replicator_parts.h"
 
 namespace keel {
@@ -81,14 +82,14 @@ repl::Address Replicator::Parts::own_address() const {
         if (!own.host.empty()) break;
         const Session* const session = server.clients.find(replica->session);
         if (session == nullptr || session->unix_socket) continue;
-        own.host = session->local_address.substr(0, session->local_address.rfind(':'));
+        own.host = host_part(session->local_address);
     }
     return own;
 }
 
 void Replicator::on_question(Session& session, Bytes question) {
     Server& server = parts_->server;
-    const std::string from = session.peer_address.substr(0, session.peer_address.rfind(':'));
+    const Bytes from = host_part(session.peer_address);
     parts_->node.voters().on_question(question, from, [&server, id = session.id](const std::string& line) {
         Session* const asker = server.clients.find(id);
         if (asker == nullptr || asker->closing) return;

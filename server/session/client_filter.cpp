@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "datatypes/command/args.h"
+#include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/errors.h"
 #include "server/session/client_info.h"
@@ -20,13 +21,6 @@ constexpr Bytes kNot = "NOT-";
 
 bool has_all(const std::string& letters, const std::string& some) {
     return std::all_of(some.begin(), some.end(), [&](char c) { return letters.find(c) != std::string::npos; });
-}
-
-// "10.0.0.1" of "10.0.0.1:5000", "::1" of "[::1]:5000"
-Bytes ip_of(Bytes address) {
-    address = address.substr(0, address.rfind(':'));
-    const bool bracketed = address.starts_with('[') && address.ends_with(']');
-    return bracketed ? address.substr(1, address.size() - 2) : address;
 }
 
 // A number of seconds, 1 or more.
@@ -137,7 +131,7 @@ bool ClientFilter::agree(const Traits& traits, const Session& session, bool expe
     const bool has_db = !traits.db || (session.db_index == *traits.db) == expected;
     return has_id && has_type && has_db && is(traits.user, session.user_name()) &&
            is(traits.address, session.peer_address) && is(traits.local_address, session.local_address) &&
-           is(traits.ip, ip_of(session.peer_address)) && is(traits.name, session.name) &&
+           is(traits.ip, host_part(session.peer_address)) && is(traits.name, session.name) &&
            is(traits.lib_name, session.lib_name) && is(traits.lib_ver, session.lib_ver) &&
            (traits.flags.empty() || has(client_flags(session), traits.flags)) &&
            has(session.understands_redirect ? "r" : "", traits.capabilities);
