@@ -210,6 +210,7 @@ Status ClusterCommands::reset(Context& cx) {
     if (is_replica) {  // its data was its primary's
         server_.keyspace.clear(true);
         server_.effects.flushed(-1);
+        server_.effects.replicate_as(0, {"FLUSHALL"});
     }
     cx.reply().ok();
     return {};

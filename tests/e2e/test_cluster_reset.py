@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Removing a replica from a cluster empties that node and no other."""
+import pathlib
 import signal
 
-from clusters import agreed, at, cli, cluster, fill, id_of, missing
+from clusters import agreed, at, cli, cluster, fill, id_of, missing, order
 from group import replication, restarted, together
 from keel import keel_only, plain_only, wait_for
 
@@ -24,3 +25,13 @@ def test_del_node_of_a_voter_keeps_the_data_of_the_shard(start):
     assert missing([primary, kept], data) == []
     with primary.client() as c:
         assert c.pipeline([["SET", "later", 1], ["WAIT", 1, 10000]]) == ["OK", 1]
+
+
+def test_a_reset_replica_restarts_from_its_aof(start):
+    _, replica = nodes = cluster(start, 1, 1, config={"appendonly": "yes"})
+    fill(nodes)
+    together(*nodes)
+    order(replica, "RESET")
+    assert restarted(replica).info("keyspace") == {}
+    aof = b"".join(file.read_bytes() for file in pathlib.Path(replica.dir).glob("appendonlydir/*.incr.aof"))
+    assert b"FLUSHALL" in aof and b"RESET" not in aof
