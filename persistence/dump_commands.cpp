@@ -5,6 +5,7 @@
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
 namespace keel {
@@ -116,7 +117,7 @@ Status DumpCommands::restore(Context& cx) {
     std::string scratch;
     const Result<ValueRef> value = rdb::restore_value(payload, cx.settings, scratch);
     if (!value) {
-        log_verbose("RESTORE of {} refused: {}", quoted(key.text), value.error().text());
+        log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), value.error().text());
         return kBadFormat;
     }
 

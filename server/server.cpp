@@ -18,6 +18,7 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
@@ -235,6 +236,7 @@ void Server::apply_settings() {
     keyspace.lazy_expire = memory.lazy_expire;
     keyspace.lazy_overwrite = memory.lazy_server_del;
     purge_in_background(memory.jemalloc_bg_thread);
+    hide_user_data(settings.logging.hide_user_data);
     const CommandLog& logged = settings.command_log;
     call_logs.slow.trim(logged.slow_max_entries);
     call_logs.large_request.trim(logged.large_request_max_entries);

@@ -16,6 +16,7 @@
 #include "datatypes/keyspace/lazy_free.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
 #include "protocol/resp/errors.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
@@ -541,7 +542,7 @@ void ClientSet::limit_large_unknown(Connection& connection) {
     of(*oldest).large_unknown = false;
     if (!counts(of(*oldest))) return;
     log_verbose("Closing a client that has not authenticated, as many hold large requests that are unfinished: {}",
-                client_line(*oldest, clock_.wall_ms()));
+                client_log_line(*oldest, clock_.wall_ms()));
     close(*oldest);
 }
 
@@ -557,7 +558,7 @@ void ClientSet::note_input(Connection& connection) {
     if (held <= settings_.clients.query_buffer_limit_bytes || session.client_class == ClientClass::primary) return;
     ++stats_.query_limit_disconnections;
     log_warning("Closing client that reached max query buffer length: {} ({} bytes)",
-                client_line(session, clock_.wall_ms()), held);
+                client_log_line(session, clock_.wall_ms()), held);
     close(session);
 }
 
@@ -573,7 +574,8 @@ void ClientSet::account(Connection& connection) {
 void ClientSet::protocol_error(Connection& connection) {
     Session& session = connection;
     const Error& error = connection.parser.error();
-    log_verbose("Protocol error ({}) from client: {}", error.text(), client_line(session, clock_.wall_ms()));
+    log_verbose("Protocol error ({}) from client: {}", user_data(error.text()),
+                client_log_line(session, clock_.wall_ms()));
     session.reply.error(error);
     stats_.count_error(error.text());
     session.close_after_reply = true;
@@ -711,7 +713,7 @@ void ClientSet::cron(std::int64_t now_ms) {
         check_output(connection);
         if (is_overdue(connection, now_ms)) {
             log_verbose("Closing a client that has not authenticated, nor finished what it began: {}",
-                        client_line(session, clock_.wall_ms()));
+                        client_log_line(session, clock_.wall_ms()));
             close(session);
             continue;
         }
@@ -760,7 +762,7 @@ void ClientSet::evict_clients() {
     std::size_t total = memory_bytes_;
     for (Connection* connection : largest) {
         if (total <= limit) return;
-        log_notice("Evicting client: {}", client_line(*connection, clock_.wall_ms()));
+        log_notice("Evicting client: {}", client_log_line(*connection, clock_.wall_ms()));
         ++stats_.evicted_clients;
         total -= connection->accounted;
         close(*connection);

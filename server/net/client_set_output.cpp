@@ -55,7 +55,7 @@ void ClientSet::check_output(Session& session) {
 void ClientSet::close_for_output(Session& session) {
     ++stats_.output_limit_disconnections;
     log_warning("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.",
-                client_line(session, clock_.wall_ms()));
+                client_log_line(session, clock_.wall_ms()));
     close(session);
 }
 

@@ -11,6 +11,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
 #include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
 #include "server/acl/access.h"
 #include "server/acl/user.h"
 #include "server/cluster/cluster_node.h"
@@ -160,7 +161,7 @@ Status Runner::run(Context& cx, const Program& program, std::span<const Bytes> k
     session_.output.clear();
     program.vm->collect_some();
     if (std::exchange(writing_, false)) {  // it ended in the middle of the reply: what was sent of it is no reply
-        log_warning("The reply of a script could not be written, its client's connection ends: {}", error_text_);
+        log_warning("The reply of a script could not be written, its client's connection ends: {}", user_data(error_text_));
         server_.clients.close(client);
         return {};
     }

@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "datatypes/command/registry.h"
+#include "protocol/base/user_data.h"
 #include "server/session/session.h"
 
 namespace keel {
@@ -58,7 +59,8 @@ OutputFigures output_figures(const OutputBuffer& output) {
 
 }  // namespace
 
-std::string client_line(const Session& session, std::int64_t now_ms) {
+std::string client_line(const Session& session, std::int64_t now_ms, bool for_log) {
+    const auto shown = [for_log](Bytes name) { return for_log ? user_data(name) : std::string{name}; };
     const auto seconds_since = [now_ms](std::int64_t then_ms) {
         return std::max<std::int64_t>(now_ms - then_ms, 0) / 1000;
     };
@@ -66,7 +68,7 @@ std::string client_line(const Session& session, std::int64_t now_ms) {
     std::string line;
     line.reserve(512);
     line += fmt::format("id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} capa={} db={}", session.id,
-                        session.peer_address, session.local_address, session.fd, session.name,
+                        session.peer_address, session.local_address, session.fd, shown(session.name),
                         seconds_since(session.created_ms), seconds_since(session.last_used_ms), client_flags(session),
                         session.understands_redirect ? "r" : "", session.db_index);
     line += fmt::format(" sub={} psub={} ssub={} multi={} watch={}", session.channels, session.patterns,
@@ -81,7 +83,7 @@ std::string client_line(const Session& session, std::int64_t now_ms) {
                         out.buffer_used, out.list_chunks, out.list_bytes, session.memory_bytes());
     line += fmt::format(
         " events={}{} cmd={} user={} redir={} resp={}", session.reads ? "r" : "", session.writes ? "w" : "",
-        session.last_command == nullptr ? Bytes{"NULL"} : session.last_command->name(), session.user_name(),
+        session.last_command == nullptr ? Bytes{"NULL"} : session.last_command->name(), shown(session.user_name()),
         session.tracker ? static_cast<std::int64_t>(session.tracker->redirect) : -1, session.reply.protocol());
     line += fmt::format(" lib-name={} lib-ver={} tot-net-in={} tot-net-out={} tot-cmds={}", session.lib_name,
                         session.lib_ver, session.bytes_in, session.bytes_out, session.commands);

@@ -22,7 +22,11 @@ namespace keel {
 class Session;
 enum class ClientClass : std::uint8_t;
 
-[[nodiscard]] std::string client_line(const Session& session, std::int64_t now_ms);
+[[nodiscard]] std::string client_line(const Session& session, std::int64_t now_ms, bool for_log = false);
+// The same under `hide-user-data-from-log`.
+[[nodiscard]] inline std::string client_log_line(const Session& session, std::int64_t now_ms) {
+    return client_line(session, now_ms, true);
+}
 
 // The letters of the flags column, "N" if there is none.
 [[nodiscard]] std::string client_flags(const Session& session);
