@@ -2,7 +2,7 @@
 """Replication with Redis and Valkey, in both directions: all data, only what is missing, through chains, over TLS, and a move
 of a server that is written to.
 
-redis-server 7.0 plays by default. KEEL_NEWEST_PEERS names a folder with redis8-server and valkey-server for the newest two.
+peers.py lists the servers. Tests with a peer that is not installed are skipped.
 """
 import os
 import time
@@ -10,6 +10,7 @@ import time
 import pytest
 
 import keel
+import peers
 from certificates import Authority, directives
 from group import Counters, digest, linked, primary, replica_of, replication, syncs, together
 from keel import PATIENCE, free_port, keel_only, wait_for
@@ -17,14 +18,14 @@ from resp import Error
 
 pytestmark = [keel_only, keel.plain_only, pytest.mark.skipif(not keel.PEER, reason="no redis-server to replicate with")]
 
-NEWEST = os.environ.get("KEEL_NEWEST_PEERS", "")
-PEERS = {"redis-7.0": keel.PEER}
-if NEWEST:
-    PEERS.update({"redis-8": os.path.join(NEWEST, "redis8-server"), "valkey-9": os.path.join(NEWEST, "valkey-server")})
-KNOW_FIELD_DEADLINES = ["redis-8", "valkey-9"]
-PROGRAMS = dict(PEERS, keel=None)
+PEERS = peers.NAMES
+KNOW_FIELD_DEADLINES = ["redis-8.0", "redis-8.8", "valkey-9.1"]
 PAIRS = [(a, b) for peer in PEERS for a, b in (("keel", peer), (peer, "keel"))]
 all_pairs = pytest.mark.parametrize("first, second", PAIRS, ids=["%s to %s" % pair for pair in PAIRS])
+
+
+def program(name):
+    return None if name == "keel" else peers.binary(name)
 
 
 def fill(server):
@@ -51,9 +52,9 @@ def write_some(server):
 
 @all_pairs
 def test_all_data_then_what_is_missing(start, first, second):
-    leader = primary(start, binary=PROGRAMS[first])
+    leader = primary(start, binary=program(first))
     fill(leader)
-    follower = replica_of(start, leader, binary=PROGRAMS[second])
+    follower = replica_of(start, leader, binary=program(second))
     together(leader, follower)
     write_some(leader)
     together(leader, follower)
@@ -72,11 +73,11 @@ def test_all_data_then_what_is_missing(start, first, second):
 
 @pytest.mark.parametrize("peer", PEERS)
 def test_keel_between_two_others(start, peer):
-    first = primary(start, binary=PEERS[peer])
+    first = primary(start, binary=program(peer))
     fill(first)
     middle = replica_of(start, first)
     linked(middle)
-    last = replica_of(start, middle, binary=PEERS[peer])
+    last = replica_of(start, middle, binary=program(peer))
     together(first, middle, last)
     write_some(first)
     together(first, middle, last)
@@ -85,7 +86,7 @@ def test_keel_between_two_others(start, peer):
 @pytest.mark.parametrize("peer", PEERS)
 def test_a_replaced_primary_follows_without_a_snapshot(start, peer):
     """Roles change twice, and each time only the stream goes on."""
-    old = primary(start, binary=PEERS[peer])
+    old = primary(start, binary=program(peer))
     fill(old)
     new = replica_of(start, old)
     together(old, new)
@@ -105,16 +106,16 @@ def test_a_replica_writes_its_letter_into_the_log(start):
     follower.wait_log(r":S .* MASTER <-> REPLICA sync: Finished with success")
 
 
-@pytest.mark.skipif(not NEWEST, reason="KEEL_NEWEST_PEERS names no folder")
-@pytest.mark.parametrize("peer, setting", [("redis-8", "repl-rdb-channel"), ("valkey-9", "dual-channel-replication-enabled")])
+@pytest.mark.parametrize("peer, setting", [("redis-8.0", "repl-rdb-channel"), ("redis-8.8", "repl-rdb-channel"),
+                                           ("valkey-9.1", "dual-channel-replication-enabled")])
 @pytest.mark.parametrize("keel_leads", [True, False], ids=["from keel", "to keel"])
 def test_the_snapshot_over_a_second_connection(start, peer, setting, keel_leads):
-    first = primary(start, {setting: "yes"}, binary=None if keel_leads else PEERS[peer])
+    first = primary(start, {setting: "yes"}, binary=None if keel_leads else program(peer))
     fill(first)
     with first.client() as c:
         c("DEBUG", "POPULATE", 200000, "more", 100)
     clients = Counters(first, 2)
-    follower = replica_of(start, first, {setting: "yes"}, binary=PEERS[peer] if keel_leads else None)
+    follower = replica_of(start, first, {setting: "yes"}, binary=program(peer) if keel_leads else None)
     linked(follower)
     clients.stop()
     if keel_leads:
@@ -168,14 +169,14 @@ def test_a_replica_that_was_away_does_not_get_them_from_the_backlog(start):
     assert syncs(first)[0] == full + 1
 
 
-@pytest.mark.parametrize("peer", [peer for peer in PEERS if peer in KNOW_FIELD_DEADLINES])
+@pytest.mark.parametrize("peer", KNOW_FIELD_DEADLINES)
 def test_deadlines_of_fields_with_those_who_know_them(start, peer):
     for one, other in (("keel", peer), (peer, "keel")):
-        first = primary(start, binary=PROGRAMS[one])
+        first = primary(start, binary=program(one))
         with first.client() as c:
             c("HSET", "hash", "f", 1, "g", 2)
             c("HPEXPIRE", "hash", 10 ** 7, "FIELDS", 1, "f")
-            follower = replica_of(start, first, binary=PROGRAMS[other])
+            follower = replica_of(start, first, binary=program(other))
             linked(follower)
             c("HPEXPIRE", "hash", 2 * 10 ** 7, "FIELDS", 1, "g")
             c("HINCRBY", "hash", "f", 5)
@@ -211,9 +212,9 @@ def tls_replica_of(start, authority, first_tls_port, binary=None):
                          ids=["%s to %s" % pair for pair in PAIRS + [("keel", "keel")]])
 def test_links_over_tls(start, authority, first, second):
     config = with_tls(authority)
-    leader = primary(start, config, binary=PROGRAMS[first])
+    leader = primary(start, config, binary=program(first))
     fill(leader)
-    follower = tls_replica_of(start, authority, config["tls-port"], PROGRAMS[second])
+    follower = tls_replica_of(start, authority, config["tls-port"], program(second))
     together(leader, follower)
     with follower.client() as c:  # where Sentinel and others, who speak TLS, too, can reach it
         assert "port=%s," % c("CONFIG", "GET", "tls-port")[1].decode() in replication(leader)["slave0"]
@@ -245,10 +246,10 @@ def test_a_primary_with_a_strange_certificate_is_not_followed(start, authority):
 
 @all_pairs
 def test_a_move_under_load(start, first, second):
-    old = primary(start, binary=PROGRAMS[first])
+    old = primary(start, binary=program(first))
     fill(old)
     clients = Counters(old)
-    new = replica_of(start, old, binary=PROGRAMS[second])
+    new = replica_of(start, old, binary=program(second))
     linked(new)
     time.sleep(0.5)
     with old.client() as c, new.client() as d:
@@ -274,7 +275,7 @@ def test_a_move_under_load(start, first, second):
 
 @pytest.mark.parametrize("peer", PEERS)
 def test_failover_of_the_peer_to_a_keel_replica(start, peer):
-    old = primary(start, binary=PEERS[peer])
+    old = primary(start, binary=program(peer))
     fill(old)
     new = replica_of(start, old)
     together(old, new)
@@ -332,6 +333,7 @@ def test_the_sentinel_of_redis_replaces_a_keel_primary(start, voters):
     together(old, *replicas)
     port = free_port()
     sentinel = start(binary=keel.PEER, args=["--sentinel"], base=False, config={
+        "bind": "127.0.0.1",
         "port": port, "sentinel monitor": "group 127.0.0.1 %d 1" % old.port, "sentinel down-after-milliseconds": "group 1000",
         "sentinel failover-timeout": "group 10000"})
     with sentinel.client() as s:

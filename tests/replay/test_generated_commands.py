@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Generated write commands run on a source server; a target loads the result in every possible way and must have equal data.
+
+    source --+-- replication stream --> target --> the replica's own AOF --> keel
+             +-- full resynchronization, incremental AOF, rewritten AOF (commands or RDB), RDB file --> target
+
+A peer does not always propagate all of its state. Where a second server of the same peer also differs from the source,
+keel may match either of them. KEEL_ROUNDS sets the number of seeds, and KEEL_SEED the first one.
+"""
+import collections
+import os
+import re
+import shutil
+
+import pytest
+
+import aof
+import dataset
+import group
+import keel
+import peers
+from workload import Workload
+
+PAIRS = [("keel", "keel")] + [pair for peer in peers.NAMES for pair in ((peer, "keel"), ("keel", peer))]
+FIRST_SEED = int(os.environ.get("KEEL_SEED", 1))
+SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("KEEL_ROUNDS", 1)))
+RUNS = [(*pair, seed) for seed in SEEDS for pair in PAIRS]
+CONFIG = {"loglevel": "notice", "always-show-logo": "no", "hz": 200, "repl-diskless-sync-delay": 0, "auto-aof-rewrite-percentage": 0}
+# The value of rdb-compatible-with for files that a peer has to load.
+FILE_FORMATS = {"redis-7.0": "redis-7.0", "redis-8.0": "redis-7.4", "valkey-9.1": "valkey-9"}
+
+
+class Run:
+    """A source server that has run the workload, with a replica that was connected throughout."""
+
+    def __init__(self, source_name, target_name, seed):
+        self.source_name, self.target_name, self.seed = source_name, target_name, seed
+        self.servers = []
+
+    def start(self, name, config):
+        self.servers.append(keel.Server({**CONFIG, **config}, binary=None if name == "keel" else peers.binary(name)))
+        return self.servers[-1]
+
+    def start_replica(self, name, **config):
+        replica = self.start(name, {"replicaof": "127.0.0.1 %d" % self.source.port, **config})
+        group.linked(replica)
+        return replica
+
+    def write(self, directory):
+        # Small stream nodes let approximate trimming remove entries. Targets keep the default size.
+        config = {"appendonly": "yes", "stream-node-max-entries": 2}
+        if self.target_name in FILE_FORMATS:
+            config["rdb-compatible-with"] = FILE_FORMATS[self.target_name]
+        self.source = self.start(self.source_name, config)
+        self.replica = self.start_replica(self.target_name, appendonly="yes")
+        self.workload = Workload(self.source, self.seed, field_ttls="redis-7.0" not in (self.source_name, self.target_name))
+        self.workload.run()
+        self.expected = dataset.of(self.source)
+        self.incremental_aof = copy_aof(self.source, directory)
+
+    def load(self, name, directory):
+        """Starts a server on a copy of the files in `directory`."""
+        copy = shutil.copytree(directory, "%s-%d" % (directory, len(self.servers)))
+        return self.start(name, {"dir": copy, "appendonly": "yes" if os.path.isdir(os.path.join(copy, aof.FOLDER)) else "no"})
+
+    def check(self, target, start_control):
+        """`start_control(name)` starts a server that gets the data in the same way as `target`."""
+        actual = dataset.of(target)
+        found = dataset.differences(self.expected, actual)
+        if found and self.source_name != "keel":
+            from_control = dataset.differences(dataset.of(start_control(self.source_name)), actual)
+            found = {where: values for where, values in found.items() if where in from_control}
+        problems = failed_commands(target) + self.describe(found)
+        if problems:
+            pytest.fail("\n".join(problems), pytrace=False)
+
+    def check_files(self, directory):
+        self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory))
+
+    def describe(self, found):
+        """One example for each property and last command, shortest case first."""
+        kinds = collections.defaultdict(list)
+        for (db, key, name), values in sorted(found.items(), key=lambda item: len(str(self.workload.commands_for(item[0][1])))):
+            commands = self.workload.commands_for(key)
+            text = "; ".join(" ".join(str(word)[:24] for word in command) for command in commands)
+            kinds[name, commands[-1][0] if commands else ""].append(
+                "%s of %r in db %d after: %s\n    source: %.300r\n    target: %.300r" % (name, key, db, text, *values))
+        return ["%d like: %s" % (len(examples), examples[0]) for examples in kinds.values()]
+
+
+def copy_aof(server, directory):
+    with server.client() as c:  # flushes and closes the file
+        assert c("CONFIG", "SET", "appendonly", "no") == "OK" and c("PING") == "PONG"
+    shutil.copytree(server.file(aof.FOLDER), os.path.join(directory, aof.FOLDER))
+    return directory
+
+
+def failed_commands(server):
+    info = server.info()
+    counters = ["%s:%s" % (name, info[name]) for name in ("aof_load_commands_failed", "master_commands_failed", "unexpected_error_replies")
+                if info.get(name, "0") != "0"]
+    return counters and counters + sorted(set(re.findall(r" # (.*(?:CRITICAL|fail).*)", server.log())))[:10]
+
+
+def stop(servers):
+    problems = [server.stop() for server in reversed(servers)]
+    assert not any(problems), "\n".join(problems)
+
+
+@pytest.fixture(scope="module", params=RUNS, ids=["%s_to_%s_seed%d" % run for run in RUNS])
+def run(request, tmp_path_factory):
+    run = Run(*request.param)
+    request.addfinalizer(lambda: stop(run.servers))
+    run.write(tmp_path_factory.mktemp("incremental"))
+    return run
+
+
+def test_every_write_command_and_option_was_accepted(run):
+    assert run.workload.never_accepted() == []
+
+
+def test_replication_stream(run):
+    keel.wait_for(lambda: group.position(run.replica) == group.position(run.source) or failed_commands(run.replica), 30, 0.05)
+    if group.position(run.replica) != group.position(run.source) and run.target_name == "keel":
+        assert failed_commands(run.replica) == []
+    run.check(run.replica, lambda name: run.load(name, run.incremental_aof))
+    assert run.replica.log().count("sync: Finished with success") == 1, "unplanned full resynchronization"
+
+
+def test_aof_of_the_replica(run, tmp_path):
+    keel.wait_for(lambda: group.position(run.replica) == group.position(run.source), 30, 0.05)
+    aof.rewritten(run.replica, 0)
+    run.check(run.load("keel", copy_aof(run.replica, tmp_path)), lambda name: run.load(name, run.incremental_aof))
+
+
+def test_full_resynchronization(run):
+    run.check(run.start_replica(run.target_name), run.start_replica)
+
+
+def test_incremental_aof(run):
+    run.check_files(run.incremental_aof)
+
+
+@pytest.mark.parametrize("preamble", ["no", "yes"], ids=["commands", "preamble"])
+def test_rewritten_aof(run, tmp_path, preamble):
+    rewrites = int(aof.persistence(run.source)["aof_rewrites"])
+    with run.source.client() as c:
+        assert c("CONFIG", "SET", "aof-use-rdb-preamble", preamble) == "OK"
+        assert c("BGREWRITEAOF").startswith("Background")
+    aof.rewritten(run.source, rewrites + 1)
+    assert aof.persistence(run.source)["aof_last_bgrewrite_status"] == "ok"
+    run.check_files(copy_aof(run.source, tmp_path))
+
+
+def test_rdb_file(run, tmp_path):
+    with run.source.client() as c:
+        assert c("SAVE") == "OK"
+    shutil.copy(run.source.file("dump.rdb"), tmp_path)
+    run.check_files(tmp_path)
