@@ -92,7 +92,7 @@ void add_process(Rows& rows) {
     rows.push_back(
         yes_no("activerehashing", process<&Process::active_rehashing>, {}, "Grow and shrink tables in idle time too."));
     rows.push_back(string("hash-seed", process<&Process::hash_seed>, ParameterFlag::immutable,
-                          "Fixes the secret of hashing, so that SCAN order is the same on several servers."));
+                          "Seed of the hash secret, for repeatable tests. Empty: a random secret."));
     rows.push_back(yes_no("import-mode", process<&Process::import_mode>, {},
                           "Data is being copied in: nothing expires or is evicted by itself."));
 }

@@ -21,6 +21,7 @@
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
 #include "conf/settings/tls.h"
+#include "datatypes/encodings/hash.h"
 #include "protocol/base/log.h"
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
@@ -187,6 +188,14 @@ Status finish_sentinel(Config& config, sentinel::Setup& setup) {
     return setup.finish(fmt::format("keel {}", kKeelVersion));
 }
 
+// Must run before the Server is constructed: no table and no thread exists yet.
+void choose_hash_secret(const Process& settings) {
+    if (settings.hash_seed.empty())
+        set_random_hash_secret();
+    else
+        set_hash_seed(settings.hash_seed);
+}
+
 int run(int argc, const char* const* argv) {
     RealMachine machine;
     Config config{machine, fmt::format("keel {}", kKeelVersion)};
@@ -212,6 +221,7 @@ int run(int argc, const char* const* argv) {
     if (facts.sentinel) {
         if (const Status read = finish_sentinel(config, *facts.sentinel); !read) return fail(read.error().text());
     }
+    choose_hash_secret(config.settings().process);
     return serve(config, std::move(facts));
 }
 

@@ -35,7 +35,7 @@ struct Process {
     std::string ignored_warnings;
     bool import_mode = false;  // data is being copied in: nothing expires by itself
     bool active_rehashing = true;
-    std::string hash_seed;  // fixes the secret of hashing, so that SCAN order is the same everywhere
+    std::string hash_seed;  // empty: a random hash secret
 };
 
 struct Logging {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/encodings/hash.h"
 
-#include <algorithm>
 #include <array>
 
 #include "datatypes/encodings/hash_inline.h"
@@ -31,8 +30,8 @@ constexpr std::array<std::uint8_t, kHashSecretBytes> fixed_secret() {
 
 alignas(64) constinit std::array<std::uint8_t, kHashSecretBytes> detail::hash_secret = fixed_secret();
 
-void set_hash_secret(std::span<const std::uint8_t, kHashSecretBytes> secret) noexcept {
-    std::copy(secret.begin(), secret.end(), detail::hash_secret.begin());
+void set_hash_seed(Bytes seed) noexcept {
+    XXH3_generateSecret(detail::hash_secret.data(), detail::hash_secret.size(), seed.data(), seed.size());
 }
 
 void set_random_hash_secret() { fill_secret(detail::hash_secret); }

@@ -15,13 +15,18 @@ namespace keel {
 
 inline constexpr std::size_t kHashSecretBytes = 192;
 
-// Sets the secret. Once, before the first table holds an item: tables don't notice a change. Until then the
-// secret is a fixed one, known to all: good for tests only.
-void set_hash_secret(std::span<const std::uint8_t, kHashSecretBytes> secret) noexcept;
-
-// The same with bytes from the kernel's generator: what the server does at its start.
+// One of these two is called once, before any table holds an item and before any thread starts. Until then the secret
+// is a public constant, which is for unit tests only.
 void set_random_hash_secret();
+// Derives the secret from `seed` (the hash-seed setting).
+void set_hash_seed(Bytes seed) noexcept;
 
 [[nodiscard]] std::uint64_t hash_bytes(Bytes bytes) noexcept;
+
+// For standard containers whose keys come from clients: std::hash has no secret.
+struct BytesHash {
+    using is_transparent = void;
+    std::size_t operator()(Bytes bytes) const { return hash_bytes(bytes); }
+};
 
 }  // namespace keel

@@ -67,7 +67,7 @@ Status read_options(Args& args, Bytes key, MigrateRequest& request) {
 // Of the keys that are named, each once, those that are there.
 std::vector<std::string> keys_here(Context& cx, std::span<const Bytes> named) {
     std::vector<std::string> keys;
-    std::unordered_set<Bytes> seen;
+    std::unordered_set<Bytes, BytesHash> seen;
     for (const Bytes key : named) {
         if (seen.insert(key).second && cx.read(key) != nullptr) keys.emplace_back(key);
     }

@@ -17,6 +17,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "datatypes/encodings/hash.h"
 #include "protocol/base/bytes.h"
 
 namespace keel {
@@ -42,13 +43,9 @@ class TopKeys {
         std::uint64_t base;
         [[nodiscard]] std::uint64_t at_most() const { return seen + base; }
     };
-    struct Hash {
-        using is_transparent = void;
-        std::size_t operator()(Bytes key) const { return std::hash<Bytes>{}(key); }
-    };
     void forget_lighter_half();
 
-    std::unordered_map<std::string, Seen, Hash, std::equal_to<>> keys_;
+    std::unordered_map<std::string, Seen, BytesHash, std::equal_to<>> keys_;
     std::uint64_t floor_ = 0;
     std::uint64_t total_ = 0;
 };

@@ -21,12 +21,10 @@ TEST_CASE("hash: equal bytes hash alike, others apart, at every length") {
 
 TEST_CASE("hash: another secret gives other hashes, the same secret the same ones") {
     // The tables of other tests live only inside their cases, so a change of secret between cases is allowed.
-    std::array<std::uint8_t, kHashSecretBytes> secret{};
-    for (std::size_t i = 0; i < secret.size(); ++i) secret[i] = static_cast<std::uint8_t>(i * 37 + 11);
-    set_hash_secret(secret);
+    set_hash_seed("seed");
     const auto first = hash_bytes("user:1000");
     set_random_hash_secret();
     CHECK(hash_bytes("user:1000") != first);
-    set_hash_secret(secret);
+    set_hash_seed("seed");
     CHECK(hash_bytes("user:1000") == first);
 }
