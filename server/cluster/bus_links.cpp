@@ -69,7 +69,7 @@ void BusLinks::take(int socket) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
     std::unique_ptr<TlsChannel> tls;
-    if (server_.settings.tls.cluster) tls = server_.loop->tls.accept();
+    if (server_.settings.tls.cluster) tls = server_.loop->tls.accept_on_bus();
     if (static_cast<std::size_t>(strangers) >= kMostStrangers || (server_.settings.tls.cluster && tls == nullptr)) {
         ::close(socket);
         return;

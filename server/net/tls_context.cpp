@@ -219,6 +219,14 @@ Result<TlsContext::ContextPtr> TlsContext::make(const Tls& settings) {
     return context;
 }
 
+// A separate context has its own session cache and ticket keys. A session that was established on the client port
+// without a certificate therefore cannot be resumed on the bus.
+Result<TlsContext::ContextPtr> TlsContext::make_for_bus(const Tls& settings) {
+    KEEL_TRY(ContextPtr context, make(settings));
+    SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    return context;
+}
+
 Result<TlsContext::ContextPtr> TlsContext::make_for_links(const Tls& settings) {
     ERR_clear_error();
     ContextPtr context{SSL_CTX_new(TLS_client_method())};
@@ -233,14 +241,19 @@ Result<TlsContext::ContextPtr> TlsContext::make_for_links(const Tls& settings) {
 Status TlsContext::configure(const Tls& settings) {
     marks_ = marks_of(settings);  // before they are read: a change meanwhile shows
     ContextPtr clients;
+    ContextPtr bus;
     ContextPtr links;
     if (settings.port != 0) {
         KEEL_TRY(clients, make(settings));
+    }
+    if (settings.cluster && !settings.cert_file.empty()) {
+        KEEL_TRY(bus, make_for_bus(settings));
     }
     if (settings.replication || settings.cluster) {
         KEEL_TRY(links, make_for_links(settings));
     }
     if (clients) context_ = std::move(clients);  // kept should the port go
+    bus_ = std::move(bus);
     links_ = std::move(links);
     if (!scratch_) scratch_ = std::make_unique<TlsScratch>();
     return {};
@@ -248,6 +261,11 @@ Status TlsContext::configure(const Tls& settings) {
 
 std::unique_ptr<TlsChannel> TlsContext::accept() {
     SSL* ssl = SSL_new(context_.get());
+    return ssl == nullptr ? nullptr : std::make_unique<TlsChannel>(ssl, *scratch_);
+}
+
+std::unique_ptr<TlsChannel> TlsContext::accept_on_bus() {
+    SSL* ssl = bus_ == nullptr ? nullptr : SSL_new(bus_.get());
     return ssl == nullptr ? nullptr : std::make_unique<TlsChannel>(ssl, *scratch_);
 }
 

@@ -49,6 +49,8 @@ class TlsContext {
 
     // The server's end of a new connection. configured() must be true; null if memory is short.
     [[nodiscard]] std::unique_ptr<TlsChannel> accept();
+    // The same for the cluster bus, which always requires a verified certificate. Null unless `tls-cluster` is on.
+    [[nodiscard]] std::unique_ptr<TlsChannel> accept_on_bus();
     // The client's end of a link to another server, whose certificate an authority of ours must have signed. Null if
     // neither `tls-replication` nor `tls-cluster` is on, or the files could not be read.
     [[nodiscard]] std::unique_ptr<TlsChannel> connect();
@@ -69,9 +71,11 @@ class TlsContext {
     };
     using ContextPtr = std::unique_ptr<SSL_CTX, FreeContext>;
     static Result<ContextPtr> make(const Tls& settings);
+    static Result<ContextPtr> make_for_bus(const Tls& settings);
     static Result<ContextPtr> make_for_links(const Tls& settings);
 
     ContextPtr context_;
+    ContextPtr bus_;
     ContextPtr links_;
     std::unique_ptr<TlsScratch> scratch_;
     std::string marks_;  // what the files looked like when they were read, or when reading them failed

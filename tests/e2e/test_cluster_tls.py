@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A cluster whose nodes speak only TLS, with each other and with their replicas. Every second node is a Redis."""
+import socket
+import ssl
+import struct
+
 import pytest
 
 from certificates import Authority, directives
@@ -51,3 +55,36 @@ def test_a_stranger_without_a_certificate_stays_outside(start, authority):
     assert "ertificate" in reason[0]
     assert cluster_info(first)["cluster_known_nodes"] == "1"
     stranger.remove()
+
+
+def connect(port, context, session=None):
+    plain = socket.create_connection(("127.0.0.1", port), 30)
+    return context.wrap_socket(plain, server_hostname="localhost", session=session)
+
+
+def bus_answers_ping(node, context, session=None):
+    """Sends a PING without gossip to the node's bus port."""
+    length = 2256
+    ping = struct.pack(">4sIHHHH24x40s", b"RCmb", length, 1, node.port, 0, 0, b"a" * 40).ljust(length, b"\0")
+    try:
+        with connect(node.port + 10000, context, session) as link:
+            link.sendall(ping)
+            return link.recv(4) == b"RCmb"
+    except (ssl.SSLError, ConnectionError):
+        return False
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("auth_clients", ["no", "optional"])
+def test_the_bus_requires_a_certificate_even_if_clients_need_none(start, authority, auth_clients, version):
+    node = start_secure(start, authority, "keel", tls_auth_clients=auth_clients)
+    assert bus_answers_ping(node, tls_client(authority, "server"))
+    anonymous = tls_client(authority)
+    anonymous.maximum_version = version
+    assert not bus_answers_ping(node, anonymous)
+    with connect(node.port, anonymous) as client:
+        client.sendall(b"PING\r\n")
+        assert client.recv(7) == b"+PONG\r\n"
+        with connect(node.port, anonymous, client.session) as resumed:
+            assert resumed.session_reused
+            assert not bus_answers_ping(node, anonymous, client.session)
