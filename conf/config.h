@@ -67,7 +67,7 @@ class Config {
     // Whether `dir` was said, and is more than "here" (./): this folder was chosen for this server.
     [[nodiscard]] bool names_directory() const { return names_directory_; }
 
-    // One line for the log for each thing said that keel does nothing with.
+    // One warning for each ignored setting or directive that was loaded.
     [[nodiscard]] const std::vector<std::string>& notes() const { return notes_; }
 
     // Where a line stands. In this order, though an include may come behind a line of the main file: what a later source
@@ -133,7 +133,8 @@ class Config {
     Status directive(Bytes name, std::span<const std::string> words, Source source);
     Status after_load();
     Status change_directory(const std::string& directory);
-    void note_foreign(const Parameter& parameter);
+    void add_note(std::string note);
+    [[nodiscard]] bool is_module_setting(Bytes name) const;
 
     Status check_names(std::span<const std::pair<Bytes, Bytes>> pairs, Caller caller,
                        std::vector<const Parameter*>& out) const;
@@ -152,6 +153,7 @@ class Config {
     std::string file_;
     Spot spot_;
     bool sentinel_ = false;
+    bool has_loadmodule_ = false;
     bool save_said_ = false;
     bool names_directory_ = false;
     std::map<const Parameter*, std::string> included_;  // said in a file that the main one includes: as it was loaded

@@ -173,6 +173,7 @@ Status Config::say(const Parameter& parameter, std::span<const std::string> word
     if (parameter.name() == "save" && !std::exchange(save_said_, true)) settings_->snapshot.save.clear();
     const std::string old_directory = settings_->process.directory;
     KEEL_TRY(parameter.set(*settings_, words, Origin::file));
+    for (std::string& warning : parameter.warnings(words)) add_note(std::move(warning));
     if (parameter.name() == "dir") {
         const std::string directory = std::exchange(settings_->process.directory, old_directory);
         KEEL_TRY(change_directory(directory));
@@ -184,7 +185,13 @@ Status Config::say(const Parameter& parameter, std::span<const std::string> word
 
 Status Config::directive(Bytes name, std::span<const std::string> words, Source source) {
     for (const Bytes dropped : kDropped) {
-        if (name == dropped && words.size() == 1) return {};
+        if (name != dropped || words.size() != 1) continue;
+        add_note(fmt::format("The setting '{}' is ignored. It is obsolete in Redis, too.", name));
+        return {};
+    }
+    if (is_module_setting(name) && !words.empty()) {
+        add_note(fmt::format("The setting '{}' is ignored. It belongs to a module.", name));
+        return {};
     }
     if (name == "sentinel") {
         if (words.empty()) return {};  // --sentinel: what we are, not a setting
@@ -196,9 +203,20 @@ Status Config::directive(Bytes name, std::span<const std::string> words, Source 
     }
     const auto found = directives_.find(name);
     if (found != directives_.end()) return found->second(words, source);
-    const Bytes why = name == "loadmodule" ? "keel loads no modules" : "nothing here reads this directive";
-    notes_.push_back(fmt::format("'{} {}' has no effect: {}", name, words[0], why));
+    if (name == "loadmodule") {
+        has_loadmodule_ = true;
+        add_note(fmt::format("'loadmodule {}' is ignored. keel loads no modules: the module's commands and data types "
+                             "are not available.", words[0]));
+    }
     return {};
+}
+
+// Only after a loadmodule line: without one, such a name is more likely a typo (ts-port).
+bool Config::is_module_setting(Bytes name) const {
+    constexpr std::array<Bytes, 4> kPrefixes = {"search-", "ts-", "bf-", "cf-"};  // the modules of Redis 8
+    const auto is_prefix = [name](Bytes prefix) { return name.starts_with(prefix); };
+    return has_loadmodule_ &&
+           (name.find('.') != Bytes::npos || std::any_of(kPrefixes.begin(), kPrefixes.end(), is_prefix));
 }
 
 bool Config::is_directive(Bytes name) {
@@ -211,15 +229,10 @@ Status Config::after_load() {
     if (settings_->cluster.enabled && !settings_->replication.primary_host.empty()) {
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, kReplicaInCluster)};
     }
-    for (const Parameter& parameter : parameters()) {
-        if (parameter.is(ParameterFlag::foreign) && !parameter.is_default(*settings_)) note_foreign(parameter);
-    }
     return {};
 }
 
-void Config::note_foreign(const Parameter& parameter) {
-    std::string note =
-        fmt::format("'{} {}' has no effect: {}", parameter.name(), parameter.text(*settings_), parameter.help());
+void Config::add_note(std::string note) {
     for (const std::string& known : notes_) {
         if (known == note) return;
     }

@@ -185,11 +185,12 @@ class AnyOf final : public Kind {
         return {};
     }
     [[nodiscard]] std::string text(const Settings& settings) const override {
-        const std::uint8_t bits = field_.read(settings);
+        std::uint8_t bits = field_.read(settings);
         if (bits == 0) return std::string{words_[0].word};
         std::string out;
         for (const auto& [word, value] : words_) {
-            if (value == 0 || (bits & value) == 0) continue;
+            if (value == 0 || (bits & value) != value) continue;
+            bits ^= value;  // a name may stand for several bits
             if (!out.empty()) out += ' ';
             out += word;
         }
@@ -291,6 +292,24 @@ Parameter&& Parameter::unless(Veto veto) && {
 Parameter&& Parameter::adjusted(Adjust adjust) && {
     adjust_ = adjust;
     return std::move(*this);
+}
+
+Parameter&& Parameter::ignoring(Bytes value, Bytes reason) && {
+    ignored_values_.emplace_back(value, reason);
+    return std::move(*this);
+}
+
+std::vector<std::string> Parameter::warnings(std::span<const std::string> arguments) const {
+    if (is(ParameterFlag::ignored)) return {fmt::format("The setting '{}' is ignored. {}", name_, help_)};
+    std::vector<std::string> out;
+    for (const auto& [value, reason] : ignored_values_) {
+        for (const std::string& argument : arguments) {
+            const Words values = split_value(lower(argument), Origin::file);
+            if (std::find(values.begin(), values.end(), value) != values.end())
+                out.push_back(fmt::format("The value '{}' of '{}' is ignored. {}", value, name_, reason));
+        }
+    }
+    return out;
 }
 
 Status Parameter::set(Settings& settings, std::span<const std::string> words, Origin origin) const {

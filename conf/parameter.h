@@ -60,7 +60,7 @@ enum class ParameterFlag : std::uint16_t {
     multi_word = 8,    // the value is a list of words
     sensitive = 16,    // never shown in logs, SLOWLOG or MONITOR
     not_loading = 32,  // CONFIG SET answers LOADING while data is loaded
-    foreign = 64,      // kept for the peers' files; keel does nothing with it
+    ignored = 64,      // has no effect and warns when set; the help text gives the reason
     reread = 128,      // names a file: setting it to the same name reads the file again
 };
 
@@ -111,11 +111,15 @@ class Parameter {
 
     using Adjust = void (*)(Settings& settings);
     Parameter&& adjusted(Adjust adjust) &&;  // run after a value was stored
+    Parameter&& ignoring(Bytes value, Bytes reason) &&;  // a value that is accepted, but has no effect
 
     [[nodiscard]] Bytes name() const { return name_; }
     [[nodiscard]] const std::vector<Bytes>& aliases() const { return aliases_; }
     [[nodiscard]] Bytes help() const { return help_; }
     [[nodiscard]] bool is(ParameterFlag flag) const { return flags_.has(flag); }
+
+    // One warning if the setting is ignored; otherwise one for each ignored value among `arguments`.
+    [[nodiscard]] std::vector<std::string> warnings(std::span<const std::string> arguments) const;
 
     // `words` as the file gives them: one, unless the parameter is multi_word (then a single word may hold
     // several, parted by blanks). Truth 1.
@@ -136,6 +140,7 @@ class Parameter {
     Bytes name_;
     std::vector<Bytes> aliases_;
     Bytes help_;
+    std::vector<std::pair<Bytes, Bytes>> ignored_values_;  // with their reasons
     std::unique_ptr<Kind> kind_;
     Check check_ = nullptr;
     Veto veto_ = nullptr;

@@ -24,8 +24,9 @@ void add_membership(Rows& rows) {
     rows.push_back(string("cluster-config-file", clu<&Cluster::config_file>, ParameterFlag::immutable,
                           "File in which the node keeps what it knows of the cluster.")
                        .checked(checks::cluster_file));
-    rows.push_back(choice("cluster-config-save-behavior", clu<&Cluster::config_save>, kSaveBehavior, {},
-                          "Stop if that file cannot be written, or go on."));
+    rows.push_back(choice("cluster-config-save-behavior", clu<&Cluster::config_save>, kSaveBehavior,
+                          ParameterFlag::ignored,
+                          "If nodes.conf cannot be written, the node keeps running and retries."));
     rows.push_back(integer("cluster-databases", clu<&Cluster::databases>, {1, kMaxInt}, ParameterFlag::immutable,
                            "Number of databases in cluster mode."));
     rows.push_back(integer("cluster-port", clu<&Cluster::bus_port>, kPort, ParameterFlag::immutable,
@@ -94,9 +95,9 @@ void add_announcement(Rows& rows) {
 void add_slots(Rows& rows) {
     rows.push_back(yes_no("cluster-slot-stats-enabled", clu<&Cluster::slot_stats>, {}, "Count the use of each slot."));
     rows.push_back(integer("cluster-slot-migration-log-max-len", clu<&Cluster::slot_migration_log_entries>,
-                           {0, kMaxLong}, {}, "Finished slot migrations that are remembered."));
+                           {0, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));
     rows.push_back(memory("slot-migration-max-failover-repl-bytes", clu<&Cluster::slot_migration_failover_bytes>,
-                          {-1, kMaxLong}, {}, "Unsent bytes at which a slot migration may switch over; -1 any."));
+                          {-1, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));
 }
 
 }  // namespace

@@ -31,8 +31,8 @@ void add_memory(Rows& rows) {
                            "How slowly the use counter of a key grows."));
     rows.push_back(integer("lfu-decay-time", memory_of<&Memory::lfu_decay_minutes>, {0, kMaxInt}, {},
                            "Minutes after which the use counter of a key falls by one."));
-    rows.push_back(integer("active-expire-effort", memory_of<&Memory::active_expire_effort>, {1, 10}, {},
-                           "How hard we look for expired keys."));
+    rows.push_back(integer("active-expire-effort", memory_of<&Memory::active_expire_effort>, {1, 10},
+                           ParameterFlag::ignored, "Keys are indexed by expiry time, not sampled."));
     rows.push_back(yes_no("lazyfree-lazy-eviction", memory_of<&Memory::lazy_eviction>, {},
                           "Free evicted values in the background."));
     rows.push_back(

@@ -12,123 +12,123 @@ constexpr auto theirs = field<&Settings::foreign, Member>;
 
 void add_threads(Rows& rows) {
     rows.push_back(yes_no("io-threads-do-reads", theirs<&Foreign::io_threads_do_reads>,
-                          {ParameterFlag::foreign, ParameterFlag::immutable}, "I/O threads read in any case."));
+                          {ParameterFlag::ignored, ParameterFlag::immutable}, "I/O threads always read."));
     rows.push_back(integer("events-per-io-thread", theirs<&Foreign::events_per_io_thread>, {0, kMaxInt},
-                           {ParameterFlag::foreign, ParameterFlag::hidden},
+                           {ParameterFlag::ignored, ParameterFlag::hidden},
                            "I/O threads work as soon as several clients are served at once."));
     rows.push_back(integer("prefetch-batch-max-size", theirs<&Foreign::prefetch_batch_max_size>, {0, 128},
-                           ParameterFlag::foreign, "The loop prefetches as it sees fit."));
+                           ParameterFlag::ignored, "The prefetch batch size is fixed."));
     rows.push_back(integer("min-io-threads-avoid-copy-reply", theirs<&Foreign::min_io_threads_avoid_copy_reply>,
-                           {0, kMaxInt}, {ParameterFlag::foreign, ParameterFlag::hidden},
-                           "Large replies are shared anyway."));
+                           {0, kMaxInt}, {ParameterFlag::ignored, ParameterFlag::hidden},
+                           "Large replies are never copied."));
     rows.push_back(memory("min-string-size-avoid-copy-reply", theirs<&Foreign::min_string_size_avoid_copy_reply_bytes>,
-                          {0, kMaxLong}, {ParameterFlag::foreign, ParameterFlag::hidden},
-                          "Large replies are shared anyway."));
+                          {0, kMaxLong}, {ParameterFlag::ignored, ParameterFlag::hidden},
+                          "Large replies are never copied."));
     rows.push_back(memory("min-string-size-avoid-copy-reply-threaded",
                           theirs<&Foreign::min_string_size_avoid_copy_reply_threaded_bytes>, {0, kMaxLong},
-                          {ParameterFlag::foreign, ParameterFlag::hidden}, "Large replies are shared anyway."));
+                          {ParameterFlag::ignored, ParameterFlag::hidden}, "Large replies are never copied."));
 }
 
 void add_defrag(Rows& rows) {
-    rows.push_back(yes_no("activedefrag", theirs<&Foreign::active_defrag>, ParameterFlag::foreign,
-                          "Memory is compacted whenever it pays."));
+    rows.push_back(yes_no("activedefrag", theirs<&Foreign::active_defrag>, ParameterFlag::ignored,
+                          "Defragmentation is always automatic."));
     rows.push_back(memory("active-defrag-ignore-bytes", theirs<&Foreign::defrag_ignore_bytes>, {1, kMaxLong},
-                          ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                          ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-threshold-lower", theirs<&Foreign::defrag_threshold_lower>, {0, 1000},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-threshold-upper", theirs<&Foreign::defrag_threshold_upper>, {0, 1000},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-cycle-min", theirs<&Foreign::defrag_cycle_min>, {1, 99},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-cycle-max", theirs<&Foreign::defrag_cycle_max>, {1, 99},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-cycle-us", theirs<&Foreign::defrag_cycle_us>, {0, 100000},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
     rows.push_back(integer("active-defrag-max-scan-fields", theirs<&Foreign::defrag_max_scan_fields>, {1, kMaxLong},
-                           ParameterFlag::foreign, "Memory is compacted whenever it pays."));
+                           ParameterFlag::ignored, "Defragmentation is always automatic."));
 }
 
 void add_transport(Rows& rows) {
     rows.push_back(integer("socket-mark-id", theirs<&Foreign::socket_mark_id>, {0, kMaxUint},
-                           {ParameterFlag::foreign, ParameterFlag::immutable}, "Sockets carry no mark."));
-    rows.push_back(yes_no("mptcp", theirs<&Foreign::mptcp>, {ParameterFlag::foreign, ParameterFlag::immutable},
-                          "Plain TCP only."));
+                           {ParameterFlag::ignored, ParameterFlag::immutable}, "Sockets carry no mark."));
+    rows.push_back(yes_no("mptcp", theirs<&Foreign::mptcp>, {ParameterFlag::ignored, ParameterFlag::immutable},
+                          "keel has no MPTCP."));
     rows.push_back(yes_no("repl-mptcp", theirs<&Foreign::repl_mptcp>,
-                          {ParameterFlag::foreign, ParameterFlag::immutable}, "Plain TCP only."));
-    rows.push_back(string("rdma-bind", theirs<&Foreign::rdma_bind>, ParameterFlag::foreign, "No RDMA."));
-    rows.push_back(integer("rdma-port", theirs<&Foreign::rdma_port>, kPort, ParameterFlag::foreign, "No RDMA."));
+                          {ParameterFlag::ignored, ParameterFlag::immutable}, "keel has no MPTCP."));
+    rows.push_back(string("rdma-bind", theirs<&Foreign::rdma_bind>, ParameterFlag::ignored, "keel has no RDMA."));
+    rows.push_back(integer("rdma-port", theirs<&Foreign::rdma_port>, kPort, ParameterFlag::ignored, "keel has no RDMA."));
     rows.push_back(integer("rdma-completion-vector", theirs<&Foreign::rdma_completion_vector>, {-1, 1024},
-                           {ParameterFlag::foreign, ParameterFlag::immutable}, "No RDMA."));
+                           {ParameterFlag::ignored, ParameterFlag::immutable}, "keel has no RDMA."));
     rows.push_back(memory("rdma-rx-size", theirs<&Foreign::rdma_rx_bytes>, {64 << 10, 16 << 20},
-                          {ParameterFlag::foreign, ParameterFlag::immutable}, "No RDMA."));
+                          {ParameterFlag::ignored, ParameterFlag::immutable}, "keel has no RDMA."));
     rows.push_back(yes_no("extended-redis-compatibility", theirs<&Foreign::extended_redis_compatibility>,
-                          ParameterFlag::foreign, "keel always shows the Redis version it is compatible with."));
+                          ParameterFlag::ignored, "keel always shows the Redis version it is compatible with."));
     rows.push_back(integer("cluster-compatibility-sample-ratio", theirs<&Foreign::cluster_compatibility_sample_ratio>,
-                           {0, 100}, ParameterFlag::foreign, "Commands are not sampled for cluster compatibility."));
+                           {0, 100}, ParameterFlag::ignored, "Commands are not sampled for cluster compatibility."));
 }
 
 // Redis 8.4 to 8.10.
 void add_newer(Rows& rows) {
-    constexpr ParameterFlags kHidden{ParameterFlag::foreign, ParameterFlag::hidden};
-    constexpr ParameterFlags kImmutable{ParameterFlag::foreign, ParameterFlag::immutable};
-    constexpr Bytes kArrays = "There is no type array.";
-    constexpr Bytes kBackups = "There is no command BACKUP.";
+    constexpr ParameterFlags kHidden{ParameterFlag::ignored, ParameterFlag::hidden};
+    constexpr ParameterFlags kImmutable{ParameterFlag::ignored, ParameterFlag::immutable};
+    constexpr Bytes kArrays = "keel has no array type.";
+    constexpr Bytes kBackups = "keel has no BACKUP command.";
     constexpr Bytes kHashes = "Hashes share no templates of field names.";
     constexpr Bytes kProducers = "XADD has no IDMP.";
-    constexpr Bytes kSlots = "Slots are not migrated.";
+    constexpr Bytes kSlots = "keel has no atomic slot migration; use MIGRATE.";
     rows.push_back(integer("aof-load-corrupt-tail-max-size", theirs<&Foreign::aof_load_corrupt_tail_max_bytes>,
-                           {0, kMaxLong}, ParameterFlag::foreign, "Only a cut end is repaired: aof-load-truncated."));
+                           {0, kMaxLong}, ParameterFlag::ignored, "Only a cut end is repaired: aof-load-truncated."));
     rows.push_back(
-        integer("array-slice-size", theirs<&Foreign::array_slice_size>, {256, 65536}, ParameterFlag::foreign, kArrays));
+        integer("array-slice-size", theirs<&Foreign::array_slice_size>, {256, 65536}, ParameterFlag::ignored, kArrays));
     rows.push_back(
-        integer("array-sparse-kmax", theirs<&Foreign::array_sparse_kmax>, {0, 256}, ParameterFlag::foreign, kArrays));
+        integer("array-sparse-kmax", theirs<&Foreign::array_sparse_kmax>, {0, 256}, ParameterFlag::ignored, kArrays));
     rows.push_back(
-        integer("array-sparse-kmin", theirs<&Foreign::array_sparse_kmin>, {0, 256}, ParameterFlag::foreign, kArrays));
+        integer("array-sparse-kmin", theirs<&Foreign::array_sparse_kmin>, {0, 256}, ParameterFlag::ignored, kArrays));
     rows.push_back(integer("backup-sealed-ttl", theirs<&Foreign::backup_sealed_ttl_s>, {0, kMaxLong},
-                           ParameterFlag::foreign, kBackups));
+                           ParameterFlag::ignored, kBackups));
     rows.push_back(string("backupdirname", theirs<&Foreign::backup_folder>, kImmutable, kBackups));
     rows.push_back(string("preload-file", theirs<&Foreign::preload_file>, kImmutable, kBackups));
     rows.push_back(yes_no("cluster-bus-port-protected-mode", theirs<&Foreign::cluster_bus_protected_mode>,
-                          ParameterFlag::foreign, "TLS or a network of its own protects the bus."));
+                          ParameterFlag::ignored, "TLS or a network of its own protects the bus."));
     rows.push_back(memory("cluster-slot-migration-handoff-max-lag-bytes",
-                          theirs<&Foreign::slot_migration_handoff_max_lag_bytes>, {0, kMaxLong}, ParameterFlag::foreign,
+                          theirs<&Foreign::slot_migration_handoff_max_lag_bytes>, {0, kMaxLong}, ParameterFlag::ignored,
                           kSlots));
     rows.push_back(integer("cluster-slot-migration-max-archived-tasks",
                            theirs<&Foreign::slot_migration_max_archived_tasks>, {1, kMaxInt}, kHidden, kSlots));
     rows.push_back(integer("cluster-slot-migration-sync-buffer-drain-timeout",
                            theirs<&Foreign::slot_migration_drain_ms>, {0, kMaxLong}, kHidden, kSlots));
     rows.push_back(integer("cluster-slot-migration-write-pause-timeout",
-                           theirs<&Foreign::slot_migration_write_pause_ms>, {0, kMaxLong}, ParameterFlag::foreign,
+                           theirs<&Foreign::slot_migration_write_pause_ms>, {0, kMaxLong}, ParameterFlag::ignored,
                            kSlots));
     rows.push_back(integer("hash-max-template-entries", theirs<&Foreign::hash_max_template_entries>, {0, kMaxLong},
-                           ParameterFlag::foreign, kHashes));
+                           ParameterFlag::ignored, kHashes));
     rows.push_back(integer("hash-min-template-entries", theirs<&Foreign::hash_min_template_entries>, {0, kMaxLong},
-                           ParameterFlag::foreign, kHashes));
+                           ParameterFlag::ignored, kHashes));
     rows.push_back(integer("hash-rdb-load-max-template-entries", theirs<&Foreign::hash_load_max_template_entries>,
-                           {0, kMaxLong}, ParameterFlag::foreign, kHashes));
+                           {0, kMaxLong}, ParameterFlag::ignored, kHashes));
     rows.push_back(integer("hash-rdb-load-min-template-entries", theirs<&Foreign::hash_load_min_template_entries>,
-                           {0, kMaxLong}, ParameterFlag::foreign, kHashes));
+                           {0, kMaxLong}, ParameterFlag::ignored, kHashes));
     rows.push_back(integer("hash-rdb-load-template-disassembly-threshold",
                            theirs<&Foreign::hash_load_template_disassembly_threshold>, {0, kMaxLong},
-                           ParameterFlag::foreign, kHashes));
-    rows.push_back(yes_no("key-memory-histograms", theirs<&Foreign::key_memory_histograms>, ParameterFlag::foreign,
-                          "INFO has no histograms of keys."));
+                           ParameterFlag::ignored, kHashes));
+    rows.push_back(yes_no("key-memory-histograms", theirs<&Foreign::key_memory_histograms>, ParameterFlag::ignored,
+                          "INFO has no histograms of memory per key."));
     rows.push_back(yes_no("lazyexpire-nested-arbitrary-keys", theirs<&Foreign::lazy_expire_nested_arbitrary_keys>,
                           kHidden, "Keys expire on time, wherever a command runs."));
-    rows.push_back(integer("lookahead", theirs<&Foreign::lookahead>, {1, kMaxInt}, ParameterFlag::foreign,
-                           "The loop prefetches as it sees fit."));
+    rows.push_back(integer("lookahead", theirs<&Foreign::lookahead>, {1, kMaxInt}, ParameterFlag::ignored,
+                           "The prefetch batch size is fixed."));
     rows.push_back(integer("slowlog-entry-max-argc", theirs<&Foreign::slowlog_entry_max_arguments>, {2, kMaxInt},
-                           ParameterFlag::foreign, "32 arguments of a slow command are kept."));
+                           ParameterFlag::ignored, "32 arguments of a slow command are kept."));
     rows.push_back(integer("slowlog-entry-max-string-len", theirs<&Foreign::slowlog_entry_max_string_bytes>,
-                           {1, kMaxLong}, ParameterFlag::foreign, "128 bytes of an argument are kept."));
+                           {1, kMaxLong}, ParameterFlag::ignored, "128 bytes of an argument are kept."));
     rows.push_back(integer("stream-idmp-duration", theirs<&Foreign::stream_idmp_duration_s>, {1, 86400},
-                           ParameterFlag::foreign, kProducers));
+                           ParameterFlag::ignored, kProducers));
     rows.push_back(integer("stream-idmp-maxsize", theirs<&Foreign::stream_idmp_max_entries>, {1, 10000},
-                           ParameterFlag::foreign, kProducers));
-    rows.push_back(string("tls-expected-peer-name", theirs<&Foreign::tls_expected_peer_name>, ParameterFlag::foreign,
+                           ParameterFlag::ignored, kProducers));
+    rows.push_back(string("tls-expected-peer-name", theirs<&Foreign::tls_expected_peer_name>, ParameterFlag::ignored,
                           "Links ask who signed a certificate, not for a name."));
     rows.push_back(
-        string("tls-groups", theirs<&Foreign::tls_groups>, ParameterFlag::foreign, "OpenSSL chooses the groups."));
+        string("tls-groups", theirs<&Foreign::tls_groups>, ParameterFlag::ignored, "OpenSSL chooses the groups."));
 }
 
 }  // namespace

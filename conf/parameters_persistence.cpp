@@ -41,10 +41,10 @@ void add_snapshot(Rows& rows) {
                           "Refuse writes after a failed save."));
     rows.push_back(yes_no("rdb-save-incremental-fsync", snapshot<&Snapshot::incremental_fsync>, {},
                           "Sync a snapshot while it is written."));
-    rows.push_back(yes_no("rdb-del-sync-files", snapshot<&Snapshot::delete_sync_files>, {},
-                          "Remove snapshots that only served replicas."));
-    rows.push_back(choice("sanitize-dump-payload", snapshot<&Snapshot::sanitize_payload>, kSanitize, {},
-                          "Check the inside of loaded values: no, yes, or only those of clients."));
+    rows.push_back(yes_no("rdb-del-sync-files", snapshot<&Snapshot::delete_sync_files>, ParameterFlag::ignored,
+                          "Without persistence, the files of a full sync are always deleted."));
+    rows.push_back(choice("sanitize-dump-payload", snapshot<&Snapshot::sanitize_payload>, kSanitize,
+                          ParameterFlag::ignored, "Loaded values are always validated."));
     rows.push_back(choice("rdb-version-check", snapshot<&Snapshot::version_check>, kVersionCheck, {},
                           "Refuse snapshots newer than we know, or try them."));
     rows.push_back(choice("rdb-compatible-with", snapshot<&Snapshot::compatible_with>, kCompatibleWith, {},

@@ -77,8 +77,8 @@ void add_process(Rows& rows) {
     rows.push_back(
         integer("hz", process<&Process::hz>, {0, kMaxInt}, {}, "How often a second periodic work runs (1 to 500).")
             .adjusted(keep_hz_in_bounds));
-    rows.push_back(
-        yes_no("dynamic-hz", process<&Process::dynamic_hz>, {}, "Raise hz while many clients are connected."));
+    rows.push_back(yes_no("dynamic-hz", process<&Process::dynamic_hz>, ParameterFlag::ignored,
+                          "Periodic work always runs at the rate of hz."));
     rows.push_back(yes_no("always-show-logo", process<&Process::always_show_logo>, ParameterFlag::immutable,
                           "Show the start banner in a log file too."));
     rows.push_back(yes_no("set-proc-title", process<&Process::set_title>, ParameterFlag::immutable,
@@ -89,8 +89,8 @@ void add_process(Rows& rows) {
                           "Locale that SORT ALPHA compares by; empty: from the environment."));
     rows.push_back(
         string("availability-zone", process<&Process::availability_zone>, {}, "Where we run, told to clients."));
-    rows.push_back(
-        yes_no("activerehashing", process<&Process::active_rehashing>, {}, "Grow and shrink tables in idle time too."));
+    rows.push_back(yes_no("activerehashing", process<&Process::active_rehashing>, ParameterFlag::ignored,
+                          "Hash tables are resized one segment at a time, during writes."));
     rows.push_back(string("hash-seed", process<&Process::hash_seed>, ParameterFlag::immutable,
                           "Seed of the hash secret, for repeatable tests. Empty: a random secret."));
     rows.push_back(yes_no("import-mode", process<&Process::import_mode>, {},
@@ -123,8 +123,8 @@ void add_system(Rows& rows) {
     rows.push_back(string("bgsave-cpulist", process<&Process::snapshot_cpus>, ParameterFlag::immutable,
                           "Processors of a child that saves.")
                        .also("bgsave_cpulist"));
-    rows.push_back(string("ignore-warnings", process<&Process::ignored_warnings>, {},
-                          "System warnings that do not stop the start."));
+    rows.push_back(string("ignore-warnings", process<&Process::ignored_warnings>, ParameterFlag::ignored,
+                          "No system warning prevents startup."));
 }
 
 void add_logging(Rows& rows) {
@@ -143,8 +143,8 @@ void add_logging(Rows& rows) {
                           "Our facility in syslog."));
     rows.push_back(
         yes_no("crash-log-enabled", logging<&Logging::crash_log>, {}, "Write a report when the process crashes."));
-    rows.push_back(
-        yes_no("crash-memcheck-enabled", logging<&Logging::crash_memcheck>, {}, "Check memory after a crash."));
+    rows.push_back(yes_no("crash-memcheck-enabled", logging<&Logging::crash_memcheck>, ParameterFlag::ignored,
+                          "Crash reports include no memory test; use --test-memory."));
     rows.push_back(yes_no("hide-user-data-from-log", logging<&Logging::hide_user_data>, {},
                           "Keep keys and values out of the log."));
 }

@@ -41,11 +41,12 @@ void add_replica(Rows& rows) {
     rows.push_back(yes_no("replica-ignore-maxmemory", repl<&Replication::ignore_maxmemory>, {},
                           "A replica leaves eviction to its primary.")
                        .also("slave-ignore-maxmemory"));
-    rows.push_back(yes_no("replica-lazy-flush", repl<&Replication::lazy_flush>, {},
-                          "Empty a replica in the background before a full sync.")
+    rows.push_back(yes_no("replica-lazy-flush", repl<&Replication::lazy_flush>, ParameterFlag::ignored,
+                          "A full sync always frees the old data in the background.")
                        .also("slave-lazy-flush"));
-    rows.push_back(yes_no("replica-ignore-disk-write-errors", repl<&Replication::ignore_disk_write_errors>, {},
-                          "A replica goes on when its disk fails."));
+    rows.push_back(yes_no("replica-ignore-disk-write-errors", repl<&Replication::ignore_disk_write_errors>,
+                          ParameterFlag::ignored,
+                          "A replica always keeps applying the replication stream after a disk error."));
     rows.push_back(integer("replica-priority", repl<&Replication::priority>, {0, kMaxInt}, {},
                            "Rank in a failover, the lowest first; 0 never.")
                        .also("slave-priority"));
@@ -56,7 +57,8 @@ void add_replica(Rows& rows) {
                            "Port that others are told; 0 our own.")
                        .also("slave-announce-port"));
     rows.push_back(choice("repl-diskless-load", repl<&Replication::diskless_load>, kDisklessLoad,
-                          ParameterFlag::not_loading, "Load a full sync straight from the socket."));
+                          {ParameterFlag::ignored, ParameterFlag::not_loading},
+                          "A replica always writes the snapshot to a temporary file before loading it."));
     rows.push_back(memory("replica-full-sync-buffer-limit", repl<&Replication::full_sync_buffer_limit_bytes>,
                           {0, kMaxLong}, {}, "Stream kept by a replica during a full sync; 0 as its output limit."));
     rows.push_back(integer("replica-keep-data-time", repl<&Replication::keep_data_s>, {0, kMaxInt}, {},

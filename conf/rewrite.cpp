@@ -181,7 +181,7 @@ std::string Config::line_key(const Words& words) const {
     if (const Parameter* parameter = find_parameter(name)) return std::string{parameter->name()};
     const auto owned = owned_.find(name);
     if (owned != owned_.end() && owned->second.by_second_word && words.size() > 1) return name + " " + lower(words[1]);
-    return is_directive(name) ? name : "";
+    return is_directive(name) || is_module_setting(name) ? name : "";
 }
 
 }  // namespace keel

@@ -130,7 +130,7 @@ int serve(Config& config, ProcessFacts facts) {
         warn_of_machine(settings);
         warn_of_directory(settings);
     }
-    for (const std::string& note : config.notes()) log_notice("{}", note);
+    for (const std::string& note : config.notes()) log_warning("{}", note);
     // Who comes while the data is loaded is told so.
     server.loop->begin(server);
     server.loop->listeners->start(server);
@@ -166,9 +166,6 @@ void read_directives(Config& config, ProcessFacts& facts) {
             return facts.sentinel->read(words, config.spot().line, config.spot().place, is_included);
         });
     }
-    config.on_directive("loadmodule", [](std::span<const std::string> words, Source) -> Status {
-        return Error{fmt::format("Can't load module from {}: keel runs no modules", words[0])};
-    });
 }
 
 // As Redis: a port of its own, and open to others, which have to reach it.

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "conf/parameters.h"
 #include "conf/settings/acl.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/log.h"
@@ -37,6 +38,10 @@ Status ConfigCommands::set(Context& cx) {
     const Config::Caller caller{.may_set_guarded = guarded == Protected::yes || (guarded == Protected::local && local),
                                 .loading = server_.loading.active()};
     KEEL_TRY(server_.config.set(pairs, caller));
+    for (const auto& [name, value] : pairs) {
+        const std::string argument{value};
+        for (const std::string& warning : find_parameter(name)->warnings({&argument, 1})) log_warning("{}", warning);
+    }
     // Not by a hook: one that is undone would have made an open door of a default user whose password came from ACL
     // SETUSER.
     if (server_.users.follow_required_password()) acl::apply_to_sessions(server_);
