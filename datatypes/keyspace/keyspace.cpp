@@ -53,13 +53,13 @@ Entry* Database::write(const Key& key) {
 
 void Database::enlist(Entry* entry) {
     deadlines_->insert(entry);
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
     deadline_sum_ += entry->deadline();
 }
 
 void Database::strike(const Entry* entry) {
     deadlines_->erase(entry);
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
     deadline_sum_ -= entry->deadline();
 }
 
@@ -67,7 +67,7 @@ void Database::enlist_members(Entry* entry) {
     if (member_deadline(*entry) == kNoDeadline) [[likely]]
         return;
     member_deadlines_->insert(entry);
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
     ++home_.member_deadline_changes;
 }
 
@@ -75,7 +75,7 @@ void Database::strike_members(const Entry* entry) {
     if (member_deadline(*entry) == kNoDeadline) [[likely]]
         return;
     member_deadlines_->erase(entry);
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
 }
 
 void Database::members_changed(Entry* entry, UnixMs before) {
@@ -84,7 +84,7 @@ void Database::members_changed(Entry* entry, UnixMs before) {
         return;
     if (before != kNoDeadline) member_deadlines_->erase(entry, before);
     if (after != kNoDeadline) member_deadlines_->insert(entry);
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
     ++home_.member_deadline_changes;
 }
 
@@ -190,7 +190,7 @@ void Database::clear(bool lazily) {
     if (table_.size() == 0) return;
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
-    home_.earliest_known_ = false;
+    home_.expiry_tree_.invalidate(index_);
     // What it takes to hand a job over and to share the heap meanwhile is better spent on freeing a few keys here.
     constexpr std::size_t kFew = 64;
     if (!lazily || table_.size() <= kFew) {
@@ -322,7 +322,7 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
 // ---- Keyspace ----
 
 Keyspace::Keyspace(int databases, LazyFree& lazy_free, KeyspaceListener& listener, UnixMs now_ms)
-    : lazy_free_(lazy_free), listener_(listener), now_ms_(now_ms) {
+    : lazy_free_(lazy_free), listener_(listener), now_ms_(now_ms), expiry_tree_(databases) {
     ages.set_now(now_ms);
     databases_.reserve(static_cast<std::size_t>(databases));
     for (int i = 0; i < databases; ++i) databases_.push_back(std::make_unique<Database>(*this, i));
@@ -334,30 +334,26 @@ std::size_t Keyspace::keys() const {
     return total;
 }
 
-std::optional<UnixMs> Keyspace::earliest_deadline() {
-    if (earliest_known_) return earliest_;
-    earliest_.reset();
-    for (const auto& db : databases_) {
-        const auto due = db->earliest_deadline();
-        if (due && (!earliest_ || *due < *earliest_)) earliest_ = due;
-    }
-    earliest_known_ = true;
-    return earliest_;
+ExpiryTree::Earliest Keyspace::find_earliest_expiry() {
+    return expiry_tree_.find_earliest([this](int index) { return db(index).earliest_deadline(); });
 }
+
+std::optional<UnixMs> Keyspace::earliest_deadline() { return find_earliest_expiry().time; }
 
 bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us) {
     constexpr std::size_t kBatch = 16;  // keys between two looks at the clock
     const std::int64_t start = clock.steady_us();
     bool left = false;
-    for (const auto& db : databases_) {
-        for (;;) {
-            const std::size_t removed = db->remove_due(now, kBatch);
-            if (removed < kBatch && removed + db->remove_due_members(now, kBatch - removed) < kBatch) break;
-            if (clock.steady_us() - start < budget_us) continue;
-            left = true;
-            break;
+    for (std::size_t in_batch = 0;;) {
+        const auto [time, index] = find_earliest_expiry();
+        if (!time || *time > now) break;
+        if (in_batch >= kBatch) {
+            left = clock.steady_us() - start >= budget_us;
+            if (left) break;
+            in_batch = 0;
         }
-        if (left) break;
+        in_batch += db(index).remove_due(now, kBatch - in_batch);
+        in_batch += db(index).remove_due_members(now, kBatch - in_batch);
     }
     counters.expire_us += static_cast<std::uint64_t>(clock.steady_us() - start);
     if (left) ++counters.expire_cap_reached;
@@ -368,6 +364,8 @@ void Keyspace::swap(int a, int b) {
     std::swap(databases_[static_cast<std::size_t>(a)], databases_[static_cast<std::size_t>(b)]);
     db(a).index_ = a;
     db(b).index_ = b;
+    expiry_tree_.invalidate(a);
+    expiry_tree_.invalidate(b);
 }
 
 void Keyspace::clear(bool lazily) {

@@ -17,6 +17,7 @@
 
 #include "datatypes/keyspace/age.h"
 #include "datatypes/keyspace/database.h"
+#include "datatypes/keyspace/expiry_tree.h"
 #include "datatypes/keyspace/lag_histogram.h"
 #include "datatypes/keyspace/lazy_free.h"
 
@@ -102,6 +103,7 @@ class Keyspace {
 
   private:
     friend class Database;
+    ExpiryTree::Earliest find_earliest_expiry();
     bool touching_ = true;
     bool touching_reads_ = true;
     bool beside_child_ = false;
@@ -109,8 +111,7 @@ class Keyspace {
     LazyFree& lazy_free_;
     KeyspaceListener& listener_;
     UnixMs now_ms_;
-    std::optional<UnixMs> earliest_;  // good while earliest_known_
-    bool earliest_known_ = true;
+    ExpiryTree expiry_tree_;  // outlives the databases, whose destructors use it
     std::vector<std::unique_ptr<Database>> databases_;
 };
 
