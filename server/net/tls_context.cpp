@@ -199,6 +199,25 @@ std::optional<CertificateFacts> own_certificate(const SSL_CTX* context, std::int
     return facts_of(own, now_ms);
 }
 
+// Empty if the certificate is within its validity period.
+Bytes validity_problem(const X509* certificate) {
+    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) return "has expired";
+    if (X509_cmp_current_time(X509_get0_notBefore(certificate)) >= 0) return "is not valid yet";
+    return {};
+}
+
+// Invariant 3. If there is no valid certificate to keep, as at startup, an invalid one is used with a warning.
+Status check_validity(const SSL_CTX* loaded, const SSL_CTX* in_use, const std::string& file) {
+    const X509* const certificate = loaded == nullptr ? nullptr : SSL_CTX_get0_certificate(loaded);
+    const Bytes problem = certificate == nullptr ? Bytes{} : validity_problem(certificate);
+    if (problem.empty()) return {};
+    const X509* const previous = in_use == nullptr ? nullptr : SSL_CTX_get0_certificate(in_use);
+    if (previous != nullptr && validity_problem(previous).empty())
+        return Error{fmt::format("The certificate {} {}", file, problem)};
+    log_warning("The certificate {} {}: clients that verify it cannot connect. Install a valid one.", file, problem);
+    return {};
+}
+
 }  // namespace
 
 TlsContext::TlsContext() = default;
@@ -239,7 +258,7 @@ Result<TlsContext::ContextPtr> TlsContext::make_for_links(const Tls& settings) {
 }
 
 Status TlsContext::configure(const Tls& settings) {
-    marks_ = marks_of(settings);  // before they are read: a change meanwhile shows
+    std::string marks = marks_of(settings);  // before they are read: a change meanwhile shows
     ContextPtr clients;
     ContextPtr bus;
     ContextPtr links;
@@ -252,6 +271,11 @@ Status TlsContext::configure(const Tls& settings) {
     if (settings.replication || settings.cluster) {
         KEEL_TRY(links, make_for_links(settings));
     }
+    const std::string& link_file = settings.client_cert_file.empty() ? settings.cert_file : settings.client_cert_file;
+    KEEL_TRY(check_validity(clients ? clients.get() : bus.get(), bus_ ? bus_.get() : context_.get(), settings.cert_file));
+    KEEL_TRY(check_validity(links.get(), links_.get(), link_file));
+    marks_ = std::move(marks);
+    reload_error_.clear();
     if (clients) context_ = std::move(clients);  // kept should the port go
     bus_ = std::move(bus);
     links_ = std::move(links);
@@ -280,8 +304,10 @@ void TlsContext::cron(const Tls& settings, std::int64_t now_ms) {
     looked_ms_ = now_ms;
     if (marks_of(settings) == marks_) return;
     if (const Status read = configure(settings); !read) {
-        log_warning("TLS files changed, and cannot be used: {}. What was read before stays in use.",
-                    read.error().text());
+        if (reload_error_ == read.error().text()) return;
+        reload_error_ = read.error().text();
+        log_warning("TLS files changed, and cannot be used: {}. What was read before stays in use. Retrying every {} s.",
+                    reload_error_, settings.auto_reload_interval_s);
         return;
     }
     log_notice("TLS materials reloaded successfully");
@@ -299,7 +325,11 @@ std::optional<CertificateFacts> TlsContext::authority(std::int64_t now_ms) const
     const SSL_CTX* context = configured() ? context_.get() : links_.get();  // both trust the same authorities
     if (context == nullptr) return {};
     std::optional<CertificateFacts> first;
-    const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    // Handshakes in I/O threads add certificates from tls-ca-cert-dir to the store.
+    X509_STORE* const store = SSL_CTX_get_cert_store(context);
+    if (X509_STORE_lock(store) != 1) return {};
+    const std::unique_ptr<X509_STORE, Free<X509_STORE_unlock>> unlock{store};
+    const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(store);
     for (int i = 0; i < sk_X509_OBJECT_num(known); ++i) {
         const X509* certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(known, i));
         if (certificate == nullptr) continue;

@@ -11,6 +11,7 @@
 // Always true:
 //   1. Connections that are open keep the context they began with; new ones take the newest.
 //   2. A change does all of it or nothing.
+//   3. A certificate outside its validity period never replaces one within it.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -56,7 +57,7 @@ class TlsContext {
     [[nodiscard]] std::unique_ptr<TlsChannel> connect();
 
     // Reads the files anew if they changed since they were last read, at most every `tls-auto-reload-interval` seconds;
-    // says in the log what came of it.
+    // says in the log what came of it. A failed reload is retried at the same interval.
     void cron(const Tls& settings, std::int64_t now_ms);
 
     // The certificate that clients are shown, and the one that other servers are shown. Empty if there is none in use.
@@ -78,7 +79,8 @@ class TlsContext {
     ContextPtr bus_;
     ContextPtr links_;
     std::unique_ptr<TlsScratch> scratch_;
-    std::string marks_;  // what the files looked like when they were read, or when reading them failed
+    std::string marks_;  // what the files looked like when they were last loaded
+    std::string reload_error_;  // of the last automatic reload, so that retries do not repeat the warning
     std::int64_t looked_ms_ = 0;
 };
 
