@@ -210,10 +210,11 @@ std::string flags_of(const Node& node) {
 }  // namespace
 
 Result<SavedNodes> read_nodes(Bytes text, bool tls) {
-    KEEL_TRY(const Bytes plain, after_mark(text));
+    KEEL_TRY(Bytes plain, after_mark(text));
     NodesReader reader{tls};
     unsigned number = 0;
-    for (const Bytes line : split(plain, "\n")) {
+    while (!plain.empty()) {
+        const Bytes line = take_line(plain);
         ++number;
         if (const Status read = reader.line(line); !read)
             return Error{fmt::format("line {}: {}", number, read.error().text())};

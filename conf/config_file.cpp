@@ -67,9 +67,7 @@ class Config::Reader {
         if (!marked) return located(marked.error(), {}, 1);
         text = *marked;
         for (std::size_t number = 1; !text.empty(); ++number) {
-            const auto end = std::min(text.find('\n'), text.size());
-            const Bytes line = trimmed(text.substr(0, end));
-            text.remove_prefix(std::min(end + 1, text.size()));
+            const Bytes line = trimmed(take_config_line(text));
             if (Status read = one_line(line, number); !read) return located(std::move(read), line, number);
         }
         return {};

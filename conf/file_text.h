@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Text files as editors leave them: what may stand in front of the first line.
+// Text files as editors leave them: what may stand in front of the first line, and how lines end.
 #pragma once
 
 #include "protocol/base/result.h"
@@ -15,5 +15,11 @@ inline Result<Bytes> after_mark(Bytes text) {
     if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
     return text;
 }
+
+// Removes the first line from `text` and returns it without its line end: LF, CR LF or CR.
+Bytes take_line(Bytes& text);
+
+// The same for the syntax of redis.conf, in which a CR between quotes is part of the value.
+Bytes take_config_line(Bytes& text);
 
 }  // namespace keel

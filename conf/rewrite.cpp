@@ -19,11 +19,7 @@ constexpr ErrorText kNoFile{"ERR The server is running without a config file"};
 }  // namespace
 
 FileRewriter::FileRewriter(Bytes old_text, const KeyOf& key_of) {
-    while (!old_text.empty()) {
-        const auto end = std::min(old_text.find('\n'), old_text.size());
-        read_line(old_text.substr(0, end), key_of);
-        old_text.remove_prefix(std::min(end + 1, old_text.size()));
-    }
+    while (!old_text.empty()) read_line(take_config_line(old_text), key_of);
 }
 
 void FileRewriter::read_line(Bytes line, const KeyOf& key_of) {

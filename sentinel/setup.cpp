@@ -9,6 +9,7 @@
 #include <limits>
 #include <optional>
 
+#include "conf/file_text.h"
 #include "conf/parameter.h"
 #include "protocol/base/number.h"
 #include "replication/history.h"
@@ -206,11 +207,10 @@ Status Setup::read_known(Bytes what, GroupSetup& group, std::span<const std::str
 
 void Setup::read_histories(Bytes text) {
     while (!text.empty()) {
-        Bytes line = repl::take_word(text, '\n');
+        Bytes line = take_line(text);
         const bool has_ids = line.starts_with(kHistory);
         if (!has_ids && !line.starts_with(kFollowers)) continue;
         line.remove_prefix(has_ids ? kHistory.size() : kFollowers.size());
-        if (line.ends_with('\r')) line.remove_suffix(1);
         GroupSetup* const group = find(std::string{repl::take_word(line, ' ')});
         while (group != nullptr && !line.empty()) {
             const Bytes word = repl::take_word(line, ' ');

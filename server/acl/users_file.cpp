@@ -46,11 +46,9 @@ Status Users::load(Bytes text, Bytes file) {
     std::string errors;
     std::size_t number = 0;
     while (!text.empty()) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        const Bytes line = trimmed(text.substr(0, end), " \t\r\n");
+        const Bytes line = trimmed(take_line(text), " \t\r\n");
         ++number;
         if (!line.empty() && line[0] != '#') load_line(line, number, file, loaded, errors);
-        text.remove_prefix(std::min(end + 1, text.size()));
     }
     if (!errors.empty()) return Error{errors.append(kWarning)};
     take_over(std::move(loaded));
