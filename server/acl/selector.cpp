@@ -7,6 +7,7 @@
 
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
+#include "server/acl/unsupported_commands.h"
 
 namespace keel::acl {
 
@@ -128,7 +129,11 @@ Status Selector::apply_databases(Bytes list) {
 
 Status Selector::apply_category(Bytes name, bool allow) {
     const Category category = category_of(name);
-    if (category == Category::none) return kUnknownCommand;
+    if (category == Category::none) {
+        if (!is_unsupported_category(name)) return kUnknownCommand;
+        remember(std::string{"@"}.append(name), allow);
+        return {};
+    }
     const Bits& reach = commands_->reach(category);
     bits_.set(reach, allow);
     std::erase_if(first_words_, [&reach](const FirstWord& first) { return reach.test(first.id); });
@@ -139,6 +144,10 @@ Status Selector::apply_category(Bytes name, bool allow) {
 
 // +command, +container|subcommand, +command|word; with '-' the first two.
 Status Selector::apply_command(Bytes name, bool allow) {
+    if (commands_->find(name) == nullptr && is_unsupported_command(name)) {
+        remember(name, allow);
+        return {};
+    }
     const std::size_t bar = name.rfind('|');
     if (allow && bar != Bytes::npos) {
         const Command* command = commands_->find(name.substr(0, bar));

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/acl/unsupported_commands.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+
+namespace keel::acl {
+namespace {
+
+constexpr Bytes kUnsupportedCategories[] = {"array",  "bloom",   "cms",        "cuckoo", "json",
+                                            "search", "tdigest", "timeseries", "topk"};
+
+constexpr Bytes kArrayCommands[] = {"arcount", "ardel",    "ardelrange",  "arget",  "argetrange", "argrep",
+                                    "arinfo",  "arinsert", "arlastitems", "arlen",  "armget",     "armset",
+                                    "arnext",  "arop",     "arring",      "arscan", "arseek",     "arset"};
+
+constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb", "vgetattr", "vinfo", "vismember",
+                                        "vlinks", "vrandmember", "vrange", "vrem", "vsetattr", "vsim"};
+
+constexpr Bytes kUnsupportedClusterCommands[] = {"clusterscan",
+                                                 "trimslots",
+                                                 "cluster|cancelslotmigrations",
+                                                 "cluster|getslotmigrations",
+                                                 "cluster|migrateslots",
+                                                 "cluster|migration",
+                                                 "cluster|syncslots"};
+
+constexpr Bytes kModuleCommandPrefixes[] = {"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"};
+
+bool lists_name(std::span<const Bytes> names, Bytes name) {
+    return std::any_of(names.begin(), names.end(), [name](Bytes listed) { return equal_nocase(listed, name); });
+}
+
+// The name is written to ACL files without quotes, so it must not contain spaces or parentheses.
+bool is_module_command(Bytes name) {
+    const std::size_t dot = name.find('.');
+    return dot != Bytes::npos && lists_name(kModuleCommandPrefixes, name.substr(0, dot)) &&
+           lower(name).find_first_not_of("abcdefghijklmnopqrstuvwxyz._|") == std::string::npos;
+}
+
+}  // namespace
+
+bool is_unsupported_command(Bytes name) {
+    return lists_name(kArrayCommands, name) || lists_name(kVectorSetCommands, name) ||
+           lists_name(kUnsupportedClusterCommands, name) || is_module_command(name);
+}
+
+bool is_unsupported_category(Bytes name) { return lists_name(kUnsupportedCategories, name); }
+
+}  // namespace keel::acl
