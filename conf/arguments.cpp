@@ -85,7 +85,10 @@ Arguments parse_arguments(std::span<const char* const> words) {
     out.action = action_of(words);
     out.sentinel = called_as_sentinel(words);
     if (out.action != Arguments::Action::serve || words.size() < 2) return out;
-    words = words.subspan(1);
+    std::vector<const char*> rest{words.begin() + 1, words.end()};
+    if (std::erase(rest, Bytes{"--check-config"}) != 0) out.action = Arguments::Action::check_config;
+    if (rest.empty()) return out;
+    words = rest;
     if (words[0][0] != '-' && words[0][0] != '\0') {
         out.file = words[0];
         words = words.subspan(1);

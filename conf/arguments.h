@@ -7,6 +7,7 @@
 //     file          the first word, unless it begins with '-'
 //     -             first or last: read settings from standard input too
 //     --name a b    becomes the line `name "a" "b"`; "--name a" in one word does too
+//     --check-config   anywhere: validate the configuration and exit
 //
 // The options become text that is read after the file and after standard input, so the last word wins. A value
 // may begin with "--" if it follows its name directly. `--save` without a value means `--save ""`.
@@ -20,7 +21,7 @@
 namespace keel {
 
 struct Arguments {
-    enum class Action { serve, show_version, show_help, check_system, test_memory };
+    enum class Action { serve, check_config, show_version, show_help, check_system, test_memory };
     Action action = Action::serve;
     std::string file;  // as given; empty: none
     bool standard_input = false;

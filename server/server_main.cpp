@@ -49,6 +49,8 @@ constexpr const char* kHelp =
     "\n"
     "  FILE          a configuration file, in the format of redis.conf; '-' reads standard input\n"
     "  --NAME VALUE  a directive of that file, over what the file says\n"
+    "  --check-config\n"
+    "                validates the configuration, with its ACL and TLS files, and exits\n"
     "  --check-system\n"
     "                looks for settings of this machine that will hurt, and says how to change them\n"
     "  --test-memory MEGABYTES\n"
@@ -94,6 +96,35 @@ int serve_as_sentinel(Server& server) {
     return end(server);
 }
 
+// Loads the ACL users and the TLS files, and checks that there is an address to listen on.
+Status configure_access(Server& server) {
+    const SettingsView& settings = server.settings;
+    KEEL_TRY(acl::load_users(server));
+    const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
+    if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
+    if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
+        if (const Status made = server.loop->tls.configure(settings.tls); !made)
+            return Error{fmt::format("Failed to configure TLS: {}", made.error().text())};
+    }
+    return {};
+}
+
+// --check-config. Opens no port and writes no file, so it can run while a server uses the same configuration.
+Status check_config(Config& config, ProcessFacts facts) {
+    KEEL_TRY(log_open({}));  // standard output
+    KEEL_TRY(refuse_unsafe(config.settings()));
+    KEEL_TRY(check_log_file(config.settings().logging.file));
+    KEEL_TRY(apply_locale(config.settings().process));
+    const SystemClock clock;
+    Server server{config, clock, std::move(facts)};
+    KEEL_TRY(server.rename_commands());
+    KEEL_TRY(configure_access(server));
+    if (!server.sentinel) warn_of_directory(server.settings);
+    for (const std::string& note : config.notes()) log_warning("{}", note);
+    fmt::print("The configuration is valid.\n");
+    return {};
+}
+
 int serve(Config& config, ProcessFacts facts) {
     const SettingsView& settings = config.settings();
     const SystemClock clock;
@@ -110,16 +141,8 @@ int serve(Config& config, ProcessFacts facts) {
     const CrashReportScope crash_report{server};
     if (const Status& started = server.background.started(); !started) return fail_logged(started.error().text());
     if (const Status renamed = server.rename_commands(); !renamed) return fail(renamed.error().text());
-    if (const Status loaded = acl::load_users(server); !loaded) return fail_logged(loaded.error().text());
+    if (const Status ready = configure_access(server); !ready) return fail_logged(ready.error().text());
     config.own_lines("user", [&server] { return acl::user_lines(server); });
-    const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
-    if (no_tcp && settings.network.unix_socket.empty()) {
-        return fail_logged("Configured to not listen anywhere, exiting.");
-    }
-    if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
-        if (const Status made = server.loop->tls.configure(settings.tls); !made)
-            return fail_logged(fmt::format("Failed to configure TLS: {}", made.error().text()));
-    }
     auto listeners = Listeners::open(server.loop->context(), settings.network, settings.tls.port);
     if (!listeners) return fail_logged(listeners.error().text());
     server.loop->listeners = *std::move(listeners);
@@ -206,6 +229,7 @@ int run(int argc, const char* const* argv) {
         case Arguments::Action::show_help: fmt::print("{}", kHelp); return 0;
         case Arguments::Action::check_system: return check_system() ? 0 : 1;
         case Arguments::Action::test_memory: return test_memory(argc > 2 ? argv[2] : "") ? 0 : 1;
+        case Arguments::Action::check_config:
         case Arguments::Action::serve: break;
     }
     ProcessFacts facts;
@@ -214,11 +238,15 @@ int run(int argc, const char* const* argv) {
     if (arguments.sentinel) be_sentinel(config, facts);
     read_directives(config, facts);
     if (const Status loaded = config.load(arguments); !loaded) return fail(loaded.error().text());
-    if (!config.file().empty()) RealMachine::clean_up_beside(config.file());
     if (facts.sentinel) {
         if (const Status read = finish_sentinel(config, *facts.sentinel); !read) return fail(read.error().text());
     }
     choose_hash_secret(config.settings().process);
+    if (arguments.action == Arguments::Action::check_config) {
+        const Status valid = check_config(config, std::move(facts));
+        return valid ? 0 : fail(valid.error().text());
+    }
+    if (!config.file().empty()) RealMachine::clean_up_beside(config.file());
     return serve(config, std::move(facts));
 }
 

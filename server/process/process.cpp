@@ -331,12 +331,17 @@ Status fit_clients_to_file_limit(Config& config) {
     return {};
 }
 
-Status adopt_process_settings(Server& server) {
-    const Process& process = server.settings.process;
+Status apply_locale(const Process& process) {
     if (!set_collation(process)) {
         return Error{fmt::format("Unknown locale '{}' in locale-collate: `locale -a` lists those of this machine",
                                  process.collate)};
     }
+    return {};
+}
+
+Status adopt_process_settings(Server& server) {
+    const Process& process = server.settings.process;
+    KEEL_TRY(apply_locale(process));
     leave_process_id(server);
     disable_huge_pages(process);
     bind_thread("server-cpulist", process.server_cpus);

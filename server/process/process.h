@@ -51,6 +51,9 @@ Status fit_clients_to_file_limit(Config& config);
 // them. An error, before anything else is done, if the machine does not know the locale.
 Status adopt_process_settings(Server& server);
 
+// Applies locale-collate.
+Status apply_locale(const Process& process);
+
 // In a forked child that saves: its out-of-memory score and its processors.
 enum class ChildWork : std::uint8_t { snapshot, log_rewrite };
 void adjust_child(const Process& settings, ChildWork work = ChildWork::snapshot);

@@ -29,6 +29,13 @@ Status refuse_unsafe(const SettingsView& settings) {
     return {};
 }
 
+Status check_log_file(const std::string& path) {
+    const std::string directory = path.substr(0, path.rfind('/') + 1) + ".";  // npos + 1 is 0
+    if (path.empty() || ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) == 0) return {};
+    if (errno == ENOENT && ::faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};
+    return Error{fmt::format("Can't open the log file '{}': {}", path, std::strerror(errno))};
+}
+
 void warn_of_directory(const SettingsView& settings) {
     if (settings.snapshot.save.empty() || ::faccessat(AT_FDCWD, ".", W_OK | X_OK, AT_EACCESS) == 0) return;
     const int failure = errno;

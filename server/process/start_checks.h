@@ -13,6 +13,9 @@ namespace keel {
 // The error names the directive and says what would be right.
 Status refuse_unsafe(const SettingsView& settings);
 
+// Checks that the log file could be written, without creating it. An empty path means standard output.
+Status check_log_file(const std::string& path);
+
 // A line in the log if the working directory takes no files, though snapshots are to be saved there.
 void warn_of_directory(const SettingsView& settings);
 
