@@ -23,7 +23,7 @@ constexpr std::uint8_t kHolding = 1U << 0;
 constexpr std::uint8_t kForcesVote = 1U << 1;
 constexpr std::uint8_t kReadsExtensions = 1U << 2;
 
-enum class Extension : std::uint16_t { host_name, label, forgotten, shard, client_ipv4, client_ipv6 };
+enum class Extension : std::uint16_t { host_name, label, forgotten, shard, client_ipv4, client_ipv6, client_port, client_tls_port };
 
 constexpr ErrorText kForeign{"this is no message of a cluster bus"};
 constexpr ErrorText kOtherVersion{"another version of the bus"};
@@ -121,6 +121,12 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
         case Extension::label: out.label = word_or_nothing(in.text(data.size())); break;
         case Extension::client_ipv4: out.client_ipv4 = address_or_nothing(AF_INET, in.text(data.size())); break;
         case Extension::client_ipv6: out.client_ipv6 = address_or_nothing(AF_INET6, in.text(data.size())); break;
+        case Extension::client_port:
+            if (data.size() >= 2) out.client_port = in.number<std::uint16_t>();
+            break;
+        case Extension::client_tls_port:
+            if (data.size() >= 2) out.client_tls_port = in.number<std::uint16_t>();
+            break;
         case Extension::shard:
             if (data.size() >= kIdChars && is_node_id(data.substr(0, kIdChars))) out.shard = in.text(kIdChars);
             break;
@@ -215,6 +221,14 @@ std::string write_extensions(const Extensions& extensions, std::size_t& count) {
     if (!extensions.shard.empty()) write_extension(out, Extension::shard, extensions.shard, count);
     text(Extension::client_ipv4, extensions.client_ipv4);
     text(Extension::client_ipv6, extensions.client_ipv6);
+    const auto port = [&](Extension type, std::uint16_t value) {
+        if (value == 0) return;
+        PacketWriter data;
+        data.number(value);
+        write_extension(out, type, data.written(), count);
+    };
+    port(Extension::client_port, extensions.client_port);
+    port(Extension::client_tls_port, extensions.client_tls_port);
     return std::string{out.written()};
 }
 

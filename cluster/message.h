@@ -87,6 +87,8 @@ struct Extensions {
     std::string shard;
     std::string client_ipv4;
     std::string client_ipv6;
+    std::uint16_t client_port = 0;
+    std::uint16_t client_tls_port = 0;
     std::vector<Forgotten> forgotten;
 };
 

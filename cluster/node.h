@@ -32,6 +32,8 @@ struct Node {
     std::string label;  // for people, in logs
     std::string client_ipv4;
     std::string client_ipv6;
+    std::uint16_t client_port = 0;  // announced to clients instead of at.port; 0: none
+    std::uint16_t client_tls_port = 0;
 
     bool is_self = false;
     bool is_replica = false;
@@ -83,6 +85,10 @@ struct Node {
     [[nodiscard]] const std::string& target() const { return is_by_name ? host_name : at.ip; }
     // For logs.
     [[nodiscard]] std::string text() const { return label.empty() ? id : id + " (" + label + ")"; }
+    [[nodiscard]] std::uint16_t port_for_clients(bool tls) const {
+        if (tls) return client_tls_port != 0 ? client_tls_port : at.tls_port;
+        return client_port != 0 ? client_port : at.port;
+    }
 };
 
 }  // namespace keel::cluster

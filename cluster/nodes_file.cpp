@@ -224,7 +224,8 @@ Result<SavedNodes> read_nodes(Bytes text, bool tls) {
 
 std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style) {
     const auto unix_ms = [&style](std::int64_t us) { return us == 0 ? 0 : style.unix_ms_at_zero + us / 1000; };
-    const std::uint16_t port = style.tls ? node.at.tls_port : node.at.port;
+    const std::uint16_t own_port = style.tls ? node.at.tls_port : node.at.port;
+    const std::uint16_t port = style.for_file ? own_port : node.port_for_clients(style.tls);
     std::string line =
         fmt::format("{} {}:{}@{}", node.id, style.ip.empty() ? node.at.ip : style.ip, port, node.at.bus_port);
     if (style.for_file) {

@@ -260,6 +260,8 @@ void ThisNode::send_ping(LinkId link, Kind kind, const Node* to) {
                               .shard = knows_shard ? self.shard : std::string{},
                               .client_ipv4 = to->reads_client_addresses ? self.client_ipv4 : std::string{},
                               .client_ipv6 = to->reads_client_addresses ? self.client_ipv6 : std::string{},
+                              .client_port = to->reads_client_addresses ? self.client_port : std::uint16_t{0},
+                              .client_tls_port = to->reads_client_addresses ? self.client_tls_port : std::uint16_t{0},
                               .forgotten = {}};
         for (const auto& [id, ban] : bans_) {
             if (ban.is_told && seconds_left(ban) > 0) message.extensions.forgotten.push_back({id, seconds_left(ban)});

@@ -331,6 +331,8 @@ void ThisNode::hear_extensions(Node& sender, const Message& message, std::int64_
     }
     sender.client_ipv4 = told.client_ipv4;
     sender.client_ipv6 = told.client_ipv6;
+    sender.client_port = told.client_port;
+    sender.client_tls_port = told.client_tls_port;
     if (has_new_shard || sender.host_name != told.host_name || sender.label != told.label) {
         sender.host_name = told.host_name;
         sender.label = told.label;

@@ -18,6 +18,12 @@ constexpr Named<Cluster::Endpoint> kEndpoints[] = {{"ip", Cluster::Endpoint::ip}
                                                    {"hostname", Cluster::Endpoint::hostname},
                                                    {"unknown-endpoint", Cluster::Endpoint::unknown}};
 
+constexpr Named<std::uint8_t> kSlotStats[] = {{"no", 0},
+                                              {"yes", kSlotStatsCpu | kSlotStatsNet | kSlotStatsMemory},
+                                              {"cpu", kSlotStatsCpu},
+                                              {"net", kSlotStatsNet},
+                                              {"mem", kSlotStatsMemory}};
+
 void add_membership(Rows& rows) {
     rows.push_back(
         yes_no("cluster-enabled", clu<&Cluster::enabled>, ParameterFlag::immutable, "Be a node of a cluster."));
@@ -31,6 +37,8 @@ void add_membership(Rows& rows) {
                            "Number of databases in cluster mode."));
     rows.push_back(integer("cluster-port", clu<&Cluster::bus_port>, kPort, ParameterFlag::immutable,
                            "Port of the cluster bus; 0 port + 10000."));
+    rows.push_back(yes_no("cluster-bus-port-protected-mode", clu<&Cluster::bus_protected_mode>, {},
+                          "Refuse to run in cluster mode unless tls-cluster authenticates the bus."));
     rows.push_back(integer("cluster-node-timeout", clu<&Cluster::node_timeout_ms>, {0, kMaxLong}, {},
                            "Milliseconds of silence after which a node is suspected."));
     rows.push_back(integer("cluster-ping-interval", clu<&Cluster::ping_interval_ms>, {0, kMaxLong},
@@ -40,7 +48,7 @@ void add_membership(Rows& rows) {
     rows.push_back(integer("cluster-blacklist-ttl", clu<&Cluster::blacklist_ttl_s>, {0, kMaxLong}, {},
                            "Seconds for which a forgotten node stays forgotten."));
     rows.push_back(memory("cluster-link-sendbuf-limit", clu<&Cluster::link_send_limit_bytes>, {0, kMaxUlong}, {},
-                          "Unsent bytes at which a bus link is closed; 0 unlimited."));
+                          "Unsent bytes on a bus link above which published messages are dropped; 0: 64mb."));
 }
 
 void add_failover(Rows& rows) {
@@ -93,7 +101,10 @@ void add_announcement(Rows& rows) {
 }
 
 void add_slots(Rows& rows) {
-    rows.push_back(yes_no("cluster-slot-stats-enabled", clu<&Cluster::slot_stats>, {}, "Count the use of each slot."));
+    rows.push_back(any_of("cluster-slot-stats-enabled", clu<&Cluster::slot_stats>, kSlotStats,
+                          ParameterFlag::multi_word,
+                          "Metrics of CLUSTER SLOT-STATS besides the key count: no, yes, or any of cpu and net.")
+                       .ignoring("mem", "Memory is not counted per slot."));
     rows.push_back(integer("cluster-slot-migration-log-max-len", clu<&Cluster::slot_migration_log_entries>,
                            {0, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));
     rows.push_back(memory("slot-migration-max-failover-repl-bytes", clu<&Cluster::slot_migration_failover_bytes>,

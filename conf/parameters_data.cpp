@@ -16,7 +16,8 @@ constexpr Named<EvictionPolicy> kPolicies[] = {
     {"volatile-lru", EvictionPolicy::volatile_lru},       {"volatile-lfu", EvictionPolicy::volatile_lfu},
     {"volatile-random", EvictionPolicy::volatile_random}, {"volatile-ttl", EvictionPolicy::volatile_ttl},
     {"allkeys-lru", EvictionPolicy::allkeys_lru},         {"allkeys-lfu", EvictionPolicy::allkeys_lfu},
-    {"allkeys-random", EvictionPolicy::allkeys_random},   {"noeviction", EvictionPolicy::noeviction}};
+    {"allkeys-random", EvictionPolicy::allkeys_random},   {"noeviction", EvictionPolicy::noeviction},
+    {"volatile-lrm", EvictionPolicy::volatile_lrm},       {"allkeys-lrm", EvictionPolicy::allkeys_lrm}};
 
 void add_memory(Rows& rows) {
     rows.push_back(
@@ -77,6 +78,10 @@ void add_encodings(Rows& rows) {
                           "Size of a node of a stream; 0 unlimited."));
     rows.push_back(integer("stream-node-max-entries", encoding<&Encodings::stream_node_max_entries>, {0, kMaxLong}, {},
                            "Entries of a node of a stream; 0 unlimited."));
+    rows.push_back(integer("stream-idmp-duration", encoding<&Encodings::stream_idmp_duration_s>, {1, 86400}, {},
+                           "Seconds for which a new stream keeps the idempotent IDs of XADD IDMP."));
+    rows.push_back(integer("stream-idmp-maxsize", encoding<&Encodings::stream_idmp_max_entries>, {1, 10000}, {},
+                           "Idempotent IDs that a new stream keeps for each producer."));
 }
 
 }  // namespace

@@ -49,8 +49,6 @@ void add_defrag(Rows& rows) {
 }
 
 void add_transport(Rows& rows) {
-    rows.push_back(integer("socket-mark-id", theirs<&Foreign::socket_mark_id>, {0, kMaxUint},
-                           {ParameterFlag::ignored, ParameterFlag::immutable}, "Sockets carry no mark."));
     rows.push_back(yes_no("mptcp", theirs<&Foreign::mptcp>, {ParameterFlag::ignored, ParameterFlag::immutable},
                           "keel has no MPTCP."));
     rows.push_back(yes_no("repl-mptcp", theirs<&Foreign::repl_mptcp>,
@@ -74,10 +72,10 @@ void add_newer(Rows& rows) {
     constexpr Bytes kArrays = "keel has no array type.";
     constexpr Bytes kBackups = "keel has no BACKUP command.";
     constexpr Bytes kHashes = "Hashes share no templates of field names.";
-    constexpr Bytes kProducers = "XADD has no IDMP.";
     constexpr Bytes kSlots = "keel has no atomic slot migration; use MIGRATE.";
     rows.push_back(integer("aof-load-corrupt-tail-max-size", theirs<&Foreign::aof_load_corrupt_tail_max_bytes>,
-                           {0, kMaxLong}, ParameterFlag::ignored, "Only a cut end is repaired: aof-load-truncated."));
+                           {0, kMaxLong}, ParameterFlag::ignored,
+                           "A corrupt AOF is never repaired at startup; use keel-check-aof."));
     rows.push_back(
         integer("array-slice-size", theirs<&Foreign::array_slice_size>, {256, 65536}, ParameterFlag::ignored, kArrays));
     rows.push_back(
@@ -87,9 +85,8 @@ void add_newer(Rows& rows) {
     rows.push_back(integer("backup-sealed-ttl", theirs<&Foreign::backup_sealed_ttl_s>, {0, kMaxLong},
                            ParameterFlag::ignored, kBackups));
     rows.push_back(string("backupdirname", theirs<&Foreign::backup_folder>, kImmutable, kBackups));
-    rows.push_back(string("preload-file", theirs<&Foreign::preload_file>, kImmutable, kBackups));
-    rows.push_back(yes_no("cluster-bus-port-protected-mode", theirs<&Foreign::cluster_bus_protected_mode>,
-                          ParameterFlag::ignored, "TLS or a network of its own protects the bus."));
+    rows.push_back(string("preload-file", theirs<&Foreign::preload_file>, ParameterFlag::immutable,
+                          "Not supported: the server refuses to start rather than run without this data."));
     rows.push_back(memory("cluster-slot-migration-handoff-max-lag-bytes",
                           theirs<&Foreign::slot_migration_handoff_max_lag_bytes>, {0, kMaxLong}, ParameterFlag::ignored,
                           kSlots));
@@ -117,18 +114,8 @@ void add_newer(Rows& rows) {
                           kHidden, "Keys expire on time, wherever a command runs."));
     rows.push_back(integer("lookahead", theirs<&Foreign::lookahead>, {1, kMaxInt}, ParameterFlag::ignored,
                            "The prefetch batch size is fixed."));
-    rows.push_back(integer("slowlog-entry-max-argc", theirs<&Foreign::slowlog_entry_max_arguments>, {2, kMaxInt},
-                           ParameterFlag::ignored, "32 arguments of a slow command are kept."));
-    rows.push_back(integer("slowlog-entry-max-string-len", theirs<&Foreign::slowlog_entry_max_string_bytes>,
-                           {1, kMaxLong}, ParameterFlag::ignored, "128 bytes of an argument are kept."));
-    rows.push_back(integer("stream-idmp-duration", theirs<&Foreign::stream_idmp_duration_s>, {1, 86400},
-                           ParameterFlag::ignored, kProducers));
-    rows.push_back(integer("stream-idmp-maxsize", theirs<&Foreign::stream_idmp_max_entries>, {1, 10000},
-                           ParameterFlag::ignored, kProducers));
-    rows.push_back(string("tls-expected-peer-name", theirs<&Foreign::tls_expected_peer_name>, ParameterFlag::ignored,
-                          "Links ask who signed a certificate, not for a name."));
-    rows.push_back(
-        string("tls-groups", theirs<&Foreign::tls_groups>, ParameterFlag::ignored, "OpenSSL chooses the groups."));
+    rows.push_back(yes_no("vset-force-single-threaded-execution", theirs<&Foreign::vset_single_threaded>,
+                          ParameterFlag::ignored, "keel has no vector sets."));
 }
 
 }  // namespace

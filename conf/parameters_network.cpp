@@ -25,10 +25,12 @@ void add_listening(Rows& rows) {
     rows.push_back(bind_addresses(ParameterFlag::multi_word,
                                   "Addresses to listen on; one that may be missing has a '-' before it."));
     rows.push_back(string("bind-source-addr", net<&Network::bind_source_address>, {},
-                          "Address that our own links (to a primary, on the cluster bus) come from."));
+                          "Source IP address of outgoing links: replication, voters, Sentinel, bus and MIGRATE."));
     rows.push_back(integer("port", net<&Network::port>, kPort, {}, "TCP port; 0 turns TCP off."));
     rows.push_back(integer("tcp-backlog", net<&Network::tcp_backlog>, {0, kMaxInt}, ParameterFlag::immutable,
                            "Connections the kernel keeps waiting until they are accepted."));
+    rows.push_back(integer("socket-mark-id", net<&Network::socket_mark_id>, {0, kMaxUint}, ParameterFlag::immutable,
+                           "SO_MARK of the listening TCP sockets, for routing and firewall rules; 0: none."));
     rows.push_back(yes_no("io-uring", net<&Network::io_uring>, {},
                           "Read and write many sockets with one system call, where the kernel offers io_uring."));
     rows.push_back(integer("io-threads", net<&Network::io_threads>, {1, 256}, {},
@@ -89,7 +91,7 @@ void add_tls_files(Rows& rows) {
     rows.push_back(
         string("tls-ca-cert-dir", tls<&Tls::ca_cert_dir>, ParameterFlag::reread, "The same, as a directory."));
     rows.push_back(integer("tls-auto-reload-interval", tls<&Tls::auto_reload_interval_s>, {0, kMaxInt}, {},
-                           "Seconds between looks for renewed certificates; 0 never."));
+                           "Seconds between checks for renewed certificates; 0: never."));
 }
 
 void add_tls(Rows& rows) {
@@ -100,10 +102,14 @@ void add_tls(Rows& rows) {
                           "Part of a client's certificate that names its ACL user."));
     rows.push_back(yes_no("tls-replication", tls<&Tls::replication>, {}, "Use TLS on the link to a primary."));
     rows.push_back(yes_no("tls-cluster", tls<&Tls::cluster>, {}, "Use TLS on the cluster bus."));
+    rows.push_back(string("tls-expected-peer-name", tls<&Tls::expected_peer_name>, {},
+                          "DNS names, of which another server's certificate must have one."));
     rows.push_back(
         string("tls-protocols", tls<&Tls::protocols>, {}, "Versions to speak, such as \"TLSv1.2 TLSv1.3\"."));
     rows.push_back(string("tls-ciphers", tls<&Tls::ciphers>, {}, "Ciphers up to TLS 1.2, as OpenSSL names them."));
     rows.push_back(string("tls-ciphersuites", tls<&Tls::ciphersuites>, {}, "Cipher suites of TLS 1.3."));
+    rows.push_back(string("tls-groups", tls<&Tls::groups>, {},
+                          "Key exchange groups, as OpenSSL names them, separated by colons."));
     rows.push_back(yes_no("tls-prefer-server-ciphers", tls<&Tls::prefer_server_ciphers>, {},
                           "Our order of ciphers decides, not the client's."));
     rows.push_back(yes_no("tls-session-caching", tls<&Tls::session_caching>, {}, "Let clients resume sessions."));

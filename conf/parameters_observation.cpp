@@ -33,6 +33,10 @@ void add_command_log(Rows& rows) {
     rows.push_back(integer("slowlog-max-len", logged<&CommandLog::slow_max_entries>, {0, kMaxLong}, {},
                            "Slow commands that are kept.")
                        .also("commandlog-slow-execution-max-len"));
+    rows.push_back(integer("slowlog-entry-max-argc", logged<&CommandLog::entry_max_arguments>, {2, kMaxInt}, {},
+                           "Arguments kept in an entry of SLOWLOG or COMMANDLOG."));
+    rows.push_back(memory("slowlog-entry-max-string-len", logged<&CommandLog::entry_max_string_bytes>, {1, kMaxLong},
+                          {}, "Bytes kept of each argument in an entry of SLOWLOG or COMMANDLOG."));
     rows.push_back(memory("commandlog-request-larger-than", logged<&CommandLog::request_larger_than_bytes>,
                           {-1, kMaxLong}, {}, "Bytes from which a request is logged as large; -1 none."));
     rows.push_back(integer("commandlog-large-request-max-len", logged<&CommandLog::large_request_max_entries>,

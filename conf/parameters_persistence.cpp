@@ -24,6 +24,7 @@ constexpr Named<Snapshot::CompatibleWith> kCompatibleWith[] = {{"oldest", Snapsh
                                                                {"redis-7.0", Snapshot::CompatibleWith::redis70},
                                                                {"redis-7.2", Snapshot::CompatibleWith::redis72},
                                                                {"redis-7.4", Snapshot::CompatibleWith::redis74},
+                                                               {"redis-8.8", Snapshot::CompatibleWith::redis88},
                                                                {"valkey-9", Snapshot::CompatibleWith::valkey9}};
 
 constexpr Named<Aof::Fsync> kFsync[] = {

@@ -27,7 +27,10 @@ constexpr Named<std::uint8_t> kShutdownFlags[] = {{"default", 0},
                                                   {"save", kShutdownSave},
                                                   {"nosave", kShutdownNosave},
                                                   {"now", kShutdownNow},
-                                                  {"force", kShutdownForce}};
+                                                  {"force", kShutdownForce},
+                                                  {"safe", kShutdownSafe},
+                                                  {"failover", kShutdownFailover}};
+constexpr Bytes kNoShutdownFailover = "Run CLUSTER FAILOVER on a replica before stopping its primary.";
 
 // "relative" comes last: of two names of one value the first is shown, as the peers do.
 constexpr Named<Process::OomScore> kOomScore[] = {{"no", Process::OomScore::no},
@@ -102,9 +105,13 @@ void add_system(Rows& rows) {
                            "Seconds a shutdown waits for lagging replicas."));
     rows.push_back(any_of("shutdown-on-sigint", process<&Process::shutdown_on_sigint>, kShutdownFlags,
                           ParameterFlag::multi_word, "What SIGINT does: save, nosave, now, force.")
+                       .ignoring("safe", kNoShutdownFailover)
+                       .ignoring("failover", kNoShutdownFailover)
                        .checked(checks::shutdown_flags));
     rows.push_back(any_of("shutdown-on-sigterm", process<&Process::shutdown_on_sigterm>, kShutdownFlags,
                           ParameterFlag::multi_word, "What SIGTERM does: save, nosave, now, force.")
+                       .ignoring("safe", kNoShutdownFailover)
+                       .ignoring("failover", kNoShutdownFailover)
                        .checked(checks::shutdown_flags));
     rows.push_back(choice("oom-score-adj", process<&Process::oom_score_adjust>, kOomScore, {},
                           "Tell the kernel whom to kill first when memory runs out."));
@@ -112,10 +119,10 @@ void add_system(Rows& rows) {
     rows.push_back(yes_no("disable-thp", process<&Process::disable_thp>, ParameterFlag::immutable,
                           "Ask the kernel for no transparent huge pages."));
     rows.push_back(string("server-cpulist", process<&Process::server_cpus>, ParameterFlag::immutable,
-                          "Processors of the main thread, as in 0,2,4-6 or 0-7:2.")
+                          "CPUs of the main thread and the I/O threads, as in 0,2,4-6 or 0-7:2.")
                        .also("server_cpulist"));
     rows.push_back(string("bio-cpulist", process<&Process::background_cpus>, ParameterFlag::immutable,
-                          "Processors of the helper thread.")
+                          "CPUs of the threads for lazy freeing and AOF syncs.")
                        .also("bio_cpulist"));
     rows.push_back(string("aof-rewrite-cpulist", process<&Process::aof_rewrite_cpus>, ParameterFlag::immutable,
                           "Processors of a child that rewrites the AOF.")

@@ -15,7 +15,8 @@ constexpr Named<Replication::DisklessLoad> kDisklessLoad[] = {
     {"disabled", Replication::DisklessLoad::disabled},
     {"on-empty-db", Replication::DisklessLoad::on_empty_db},
     {"swapdb", Replication::DisklessLoad::swapdb},
-    {"flush-before-load", Replication::DisklessLoad::flush_before_load}};
+    {"flush-before-load", Replication::DisklessLoad::flush_before_load},
+    {"flushdb", Replication::DisklessLoad::flushdb}};
 
 constexpr Named<Replication::PropagationError> kPropagationError[] = {
     {"ignore", Replication::PropagationError::ignore},
@@ -97,8 +98,9 @@ void add_primary(Rows& rows) {
                            "Sentinels that must say that this server is the primary, or writes are refused."));
     rows.push_back(integer("min-sentinels-max-lag", repl<&Replication::min_sentinels_max_lag_s>, {3, kMaxInt}, {},
                            "Seconds for which it counts that a Sentinel said so."));
-    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError, {},
-                          "What a replica does when a command of its primary fails."));
+    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError,
+                          ParameterFlag::ignored,
+                          "After a failed command a replica resynchronizes, and the AOF loader logs it."));
 }
 
 void add_voters(Rows& rows) {

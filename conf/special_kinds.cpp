@@ -144,7 +144,10 @@ constexpr std::pair<char, std::uint32_t> kEventClasses[] = {
     {'e', kNotifyEvicted},
     {'t', kNotifyStream},
     {'d', kNotifyModule},
+    {'a', kNotifyArray},
     {'n', kNotifyNew},
+    {'o', kNotifyOverwritten},
+    {'c', kNotifyTypeChanged},
     {'K', kNotifyKeyspace},
     {'E', kNotifyKeyevent},
     {'m', kNotifyKeyMiss},
@@ -266,7 +269,7 @@ std::string notify_text(std::uint32_t flags) {
     const bool all = (flags & kNotifyAll) == kNotifyAll;
     if (all) out += 'A';
     for (const auto& [letter, bits] : kEventClasses) {
-        const bool covered = all && (bits & kNotifyAll) != 0;
+        const bool covered = all && (bits & (kNotifyAll | kNotifyArray)) != 0;
         if ((flags & bits) != 0 && !covered) out += letter;
     }
     return out;

@@ -7,6 +7,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/network.h"
+#include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
@@ -15,6 +16,7 @@
 #include "server/net/listener.h"
 #include "server/net/loop.h"
 #include "server/process/process.h"
+#include "server/process/start_checks.h"
 #include "server/server.h"
 
 namespace keel {
@@ -70,6 +72,8 @@ void follow_tls(Server& server) {
                              "tls-protocols",
                              "tls-ciphers",
                              "tls-ciphersuites",
+                             "tls-groups",
+                             "tls-expected-peer-name",
                              "tls-prefer-server-ciphers",
                              "tls-session-caching",
                              "tls-session-cache-size",
@@ -81,6 +85,13 @@ void follow_tls(Server& server) {
                             [&server] { return read_tls(server); });
 }
 
+void apply_eviction_settings(Server& server) {
+    const EvictionPolicy policy = server.settings.memory.policy;
+    server.keyspace.set_touch_on_write_only(policy == EvictionPolicy::allkeys_lrm ||
+                                            policy == EvictionPolicy::volatile_lrm);
+    server.evictor.set_importing(server.settings.process.import_mode);
+}
+
 void follow_memory(Server& server) {
     server.config.on_change({"maxmemory"}, [&server]() -> Status {
         const std::uint64_t limit = server.settings.memory.max_bytes;
@@ -90,6 +101,7 @@ void follow_memory(Server& server) {
             "WARNING: the new maxmemory value set via CONFIG SET ({}) is smaller than the current memory usage ({}). "
             "Keys will be evicted, or commands that take memory refused, as maxmemory-policy says.",
             limit, used);
+        apply_eviction_settings(server);  // the same CONFIG SET may have turned import-mode on
         server.make_room();  // a first step; the end of each turn does the rest
         return {};
     });
@@ -99,7 +111,23 @@ void follow_memory(Server& server) {
     });
 }
 
+void apply_now_and_on_change(Server& server, std::initializer_list<Bytes> names, void (*apply)(Server&)) {
+    apply(server);
+    server.config.on_change(names, [&server, apply]() -> Status {
+        apply(server);
+        return {};
+    });
+}
+
+void apply_log_entry_limits(Server& server) {
+    const CommandLog& settings = server.settings.command_log;
+    for (CallLog* log : {&server.call_logs.slow, &server.call_logs.large_request, &server.call_logs.large_reply})
+        log->set_entry_limits(settings.entry_max_arguments, settings.entry_max_string_bytes);
+}
+
 void follow_cluster(Server& server) {
+    server.config.on_change({"cluster-bus-port-protected-mode", "tls-cluster"},
+                            [&server] { return refuse_unsafe(server.settings); });
     const auto look = [&server]() -> Status {
         if (server.cluster) server.cluster->look_at_settings();
         return {};
@@ -107,7 +135,8 @@ void follow_cluster(Server& server) {
     server.config.on_change(
         {"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-bus-port",
          "cluster-announce-hostname", "cluster-announce-human-nodename", "cluster-announce-client-ipv4",
-         "cluster-announce-client-ipv6", "cluster-replica-no-failover"},
+         "cluster-announce-client-ipv6", "cluster-announce-client-port", "cluster-announce-client-tls-port",
+         "cluster-replica-no-failover"},
         look);
 }
 
@@ -150,6 +179,8 @@ void follow_settings(Server& server) {
     });
     server.config.on_change({"consistency-voters"},
                             [&server]() -> Status { return server.replicator.look_at_voters(); });
+    apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);
+    apply_now_and_on_change(server, {"slowlog-entry-max-argc", "slowlog-entry-max-string-len"}, apply_log_entry_limits);
     follow_memory(server);
     follow_clients(server);
     follow_cluster(server);

@@ -8,6 +8,8 @@
 
 namespace keel {
 
+enum SlotStatsFlag : std::uint8_t { kSlotStatsCpu = 1, kSlotStatsNet = 2, kSlotStatsMemory = 4 };
+
 struct Cluster {
     bool enabled = false;
     std::string config_file = "nodes.conf";
@@ -17,6 +19,7 @@ struct Cluster {
     std::int64_t ping_interval_ms = 0;  // tests; 0: derived from the timeout
     std::int32_t gossip_percent = 10;
     std::int32_t bus_port = 0;  // 0: port + 10000
+    bool bus_protected_mode = false;
     std::int32_t replica_validity_factor = 10;
     std::int32_t migration_barrier = 1;
     bool allow_replica_migration = true;
@@ -32,7 +35,7 @@ struct Cluster {
     enum class Endpoint : std::uint8_t { ip, hostname, unknown } preferred_endpoint = Endpoint::ip;
     std::uint64_t blacklist_ttl_s = 60;
     std::int64_t manual_failover_timeout_ms = 5000;
-    bool slot_stats = false;
+    std::uint8_t slot_stats = 0;  // SlotStatsFlag bits
     std::uint64_t slot_migration_log_entries = 1000;
     std::int64_t slot_migration_failover_bytes = 0;  // pause when this much is still to send; -1: any amount
 };

@@ -20,6 +20,8 @@ struct Encodings {
     std::uint64_t hll_sparse_max_bytes = 3000;
     std::uint64_t stream_node_max_bytes = 4096;
     std::int64_t stream_node_max_entries = 100;
+    std::int32_t stream_idmp_duration_s = 100;
+    std::int32_t stream_idmp_max_entries = 100;
 };
 
 }  // namespace keel

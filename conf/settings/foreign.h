@@ -23,7 +23,6 @@ struct Foreign {
     std::uint64_t defrag_max_scan_fields = 1000;
     bool extended_redis_compatibility = false;
     std::int32_t cluster_compatibility_sample_ratio = 0;
-    std::uint32_t socket_mark_id = 0;
     bool mptcp = false, repl_mptcp = false;
     std::string rdma_bind;
     std::int32_t rdma_port = 0;
@@ -31,22 +30,18 @@ struct Foreign {
     std::uint64_t rdma_rx_bytes = 1 << 20;
     // Redis 8.4 to 8.10.
     std::int32_t lookahead = 16;
+    bool vset_single_threaded = false;
     std::uint64_t aof_load_corrupt_tail_max_bytes = 0;
     std::string backup_folder = "backupdir", preload_file;
     std::uint64_t backup_sealed_ttl_s = 0;
     bool key_memory_histograms = false, lazy_expire_nested_arbitrary_keys = true;
-    std::int32_t slowlog_entry_max_arguments = 32;
-    std::uint64_t slowlog_entry_max_string_bytes = 128;
-    std::int32_t stream_idmp_duration_s = 100, stream_idmp_max_entries = 100;
     std::uint32_t array_slice_size = 4096, array_sparse_kmin = 5, array_sparse_kmax = 10;
     std::uint64_t hash_min_template_entries = 0, hash_max_template_entries = 0;
     std::uint64_t hash_load_min_template_entries = 0, hash_load_max_template_entries = 0;
     std::uint64_t hash_load_template_disassembly_threshold = 0;
-    bool cluster_bus_protected_mode = false;
     std::int32_t slot_migration_max_archived_tasks = 32;
     std::uint64_t slot_migration_handoff_max_lag_bytes = 1 << 20;
     std::uint64_t slot_migration_write_pause_ms = 10000, slot_migration_drain_ms = 60000;
-    std::string tls_expected_peer_name, tls_groups;
 };
 
 }  // namespace keel

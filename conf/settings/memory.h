@@ -12,9 +12,11 @@ enum class EvictionPolicy : std::uint8_t {
     volatile_lfu,
     volatile_random,
     volatile_ttl,
+    volatile_lrm,
     allkeys_lru,
     allkeys_lfu,
     allkeys_random,
+    allkeys_lrm,
     noeviction
 };
 

@@ -14,6 +14,7 @@ struct Network {
     std::string bind_source_address;             // where outgoing links come from; empty: any
     std::int32_t port = 6379;                    // 0: no TCP
     std::int32_t tcp_backlog = 511;
+    std::uint32_t socket_mark_id = 0;
     std::string unix_socket;             // path; empty: none
     std::string unix_socket_group;       // name of the owning group; empty: ours
     std::uint32_t unix_socket_mode = 0;  // permission bits; 0: as umask leaves them

@@ -28,6 +28,9 @@ enum NotifyFlag : std::uint32_t {
     kNotifySubkeyevent = 1U << 15,       // T
     kNotifySubkeyspaceItem = 1U << 16,   // I
     kNotifySubkeyspaceEvent = 1U << 17,  // V
+    kNotifyOverwritten = 1U << 18,       // o, not in A
+    kNotifyTypeChanged = 1U << 19,       // c, not in A
+    kNotifyArray = 1U << 20,             // a: never published, as keel has no array type
     kNotifySubkeys = kNotifySubkeyspace | kNotifySubkeyevent | kNotifySubkeyspaceItem | kNotifySubkeyspaceEvent,
     kNotifyAll = kNotifyGeneric | kNotifyString | kNotifyList | kNotifySet | kNotifyHash | kNotifyZset |
                  kNotifyExpired | kNotifyEvicted | kNotifyStream | kNotifyModule  // A

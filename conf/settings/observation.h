@@ -22,6 +22,8 @@ struct CommandLog {
     std::uint64_t large_request_max_entries = 128;
     std::int64_t reply_larger_than_bytes = 1 << 20;
     std::uint64_t large_reply_max_entries = 128;
+    std::uint64_t entry_max_arguments = 32;
+    std::uint64_t entry_max_string_bytes = 128;
 };
 
 struct Latency {

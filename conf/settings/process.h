@@ -10,7 +10,14 @@
 namespace keel {
 
 // Bits of shutdown-on-sigint and shutdown-on-sigterm; none: save if there are save points.
-enum ShutdownFlag : std::uint8_t { kShutdownSave = 1, kShutdownNosave = 2, kShutdownNow = 4, kShutdownForce = 8 };
+enum ShutdownFlag : std::uint8_t {
+    kShutdownSave = 1,
+    kShutdownNosave = 2,
+    kShutdownNow = 4,
+    kShutdownForce = 8,
+    kShutdownSafe = 16,
+    kShutdownFailover = 32,
+};
 
 struct Process {
     bool daemonize = false;

@@ -28,6 +28,7 @@ struct Replication {
         disabled,
         on_empty_db,
         swapdb,
+        flushdb,
         flush_before_load
     } diskless_load = DisklessLoad::disabled;
     bool dual_channel = false;

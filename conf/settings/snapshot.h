@@ -30,6 +30,7 @@ struct Snapshot {
         redis70,
         redis72,
         redis74,
+        redis88,
         valkey9
     } compatible_with = CompatibleWith::oldest;
     std::int32_t key_save_delay_us = 0;  // tests: a pause after each key; below 0: one in -n keys

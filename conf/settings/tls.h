@@ -19,6 +19,8 @@ struct Tls {
     bool cluster = false;
     std::string protocols;  // such as "TLSv1.2 TLSv1.3"; empty: both
     std::string ciphers, ciphersuites;
+    std::string groups;
+    std::string expected_peer_name;  // DNS names, separated by spaces; empty: any
     bool prefer_server_ciphers = false;
     bool session_caching = true;
     std::int32_t session_cache_size = 20480;

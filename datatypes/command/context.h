@@ -66,6 +66,17 @@ struct Context {
         if ((settings.notifications.keyspace_events & kNotifyNew) != 0) [[unlikely]]
             effects.happened(where.index(), key, events::kNew);
     }
+    // Call before a whole value of `type` replaces `existing`, which may be null.
+    void overwrites(const Key& key, const Entry* existing, Type type) {
+        if (publishes_overwrites() && existing != nullptr) [[unlikely]]
+            overwrote(db(), key.text, existing->type(), type);
+    }
+    // The same after the replacement: RENAME, COPY and RESTORE publish their own event first.
+    [[gnu::noinline]] void overwrote(const Database& where, Bytes key, Type before, Type after) {
+        if (!publishes_overwrites()) return;
+        effects.happened(where.index(), key, events::kOverwritten);
+        if (before != after) effects.happened(where.index(), key, events::kTypeChanged);
+    }
     // The value at `key` in this database changed.
     void changed(Bytes key, Event event) { effects.changed(db().index(), key, event); }
 
@@ -92,6 +103,9 @@ struct Context {
     }
 
   private:
+    [[nodiscard]] bool publishes_overwrites() const {
+        return (settings.notifications.keyspace_events & (kNotifyOverwritten | kNotifyTypeChanged)) != 0;
+    }
     Entry* hit_or_miss(Entry* entry, const Key& key) {
         if (entry == nullptr && (settings.notifications.keyspace_events & kNotifyKeyMiss) != 0) [[unlikely]]
             effects.happened(db().index(), key.text, events::kKeyMiss);

@@ -30,6 +30,8 @@ inline constexpr Event kSortStore{kNotifyList, "sortstore"};
 inline constexpr Event kExpired{kNotifyExpired, "expired"};
 inline constexpr Event kEvicted{kNotifyEvicted, "evicted"};
 inline constexpr Event kNew{kNotifyNew, "new"};
+inline constexpr Event kOverwritten{kNotifyOverwritten, "overwritten"};
+inline constexpr Event kTypeChanged{kNotifyTypeChanged, "type_changed"};
 inline constexpr Event kKeyMiss{kNotifyKeyMiss, "keymiss"};
 // strings
 inline constexpr Event kSet{kNotifyString, "set"};

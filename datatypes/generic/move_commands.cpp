@@ -24,11 +24,15 @@ Status reply_flag(Context& cx, bool value) {
 // ---- RENAME, RENAMENX ----
 
 void apply_rename(Context& cx, const Key& from, Entry* entry, const Key& to, Entry* in_the_way) {
-    if (in_the_way != nullptr) cx.db().erase(to, in_the_way, cx.keyspace.lazy_overwrite);
+    const Type type = entry->type();
+    const bool replaces = in_the_way != nullptr;
+    const Type old_type = replaces ? in_the_way->type() : type;
+    if (replaces) cx.db().erase(to, in_the_way, cx.keyspace.lazy_overwrite);
     cx.db().move_to(from, entry, cx.db(), to);
     cx.appeared(to.text);
     cx.changed(from.text, events::kRenameFrom);
     cx.effects.also_changed(cx.db().index(), to.text, events::kRenameTo);
+    if (replaces) cx.overwrote(cx.db(), to.text, old_type, type);
 }
 
 // RENAME key newkey
@@ -108,10 +112,13 @@ Status copy(Context& cx) {
 
     const ValueRef value = entry->value();
     const ValueRef second = type_ops(value.type).clone(value);
-    if (in_the_way != nullptr) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
+    const bool replaces = in_the_way != nullptr;
+    const Type old_type = replaces ? in_the_way->type() : value.type;
+    if (replaces) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
     target.put(to, nullptr, second, entry->deadline());
     cx.appeared(target, to.text);
     cx.effects.changed(target.index(), to.text, events::kCopyTo);
+    if (replaces) cx.overwrote(target, to.text, old_type, value.type);
     return reply_flag(cx, true);
 }
 

@@ -40,6 +40,8 @@ bool counts_as_shared(const SettingsView& settings, const ValueRef& value) {
     switch (settings.memory.policy) {
         case EvictionPolicy::volatile_lru:
         case EvictionPolicy::volatile_lfu:
+        case EvictionPolicy::allkeys_lrm:
+        case EvictionPolicy::volatile_lrm:
         case EvictionPolicy::allkeys_lru:
         case EvictionPolicy::allkeys_lfu: return false;
         default: return true;

@@ -11,6 +11,7 @@ namespace keel {
 bool Evictor::volatile_only() const {
     switch (settings_.policy) {
         case EvictionPolicy::volatile_lru:
+        case EvictionPolicy::volatile_lrm:
         case EvictionPolicy::volatile_lfu:
         case EvictionPolicy::volatile_random:
         case EvictionPolicy::volatile_ttl: return true;

@@ -61,7 +61,11 @@ class Evictor {
         return coming != 0 && used_() <= settings_.max_bytes + coming;
     }
     // Whether keys may go at all.
-    [[nodiscard]] bool may_evict() const { return !held_ && settings_.policy != EvictionPolicy::noeviction; }
+    [[nodiscard]] bool may_evict() const {
+        return !held_ && !importing_ && settings_.policy != EvictionPolicy::noeviction;
+    }
+    // With import-mode, writes above the limit are refused and no key is evicted.
+    void set_importing(bool on) { importing_ = on; }
     // Bytes that eviction has made free since this was last asked.
     [[nodiscard]] std::uint64_t take_freed_bytes() { return std::exchange(freed_bytes_, 0); }
     // The time that maxmemory-eviction-tenacity gives one call: 500 us at the default of 10, no end at 100.
@@ -101,6 +105,7 @@ class Evictor {
     std::uint64_t segment_ = 0;
     bool walked_ = false;  // since the clock was last read
     std::uint64_t freed_bytes_ = 0;
+    bool importing_ = false;
     bool held_ = false;
 };
 

@@ -378,8 +378,18 @@ void Keyspace::pause_resize(bool on) {
 
 void Keyspace::set_beside_child(bool on) {
     beside_child_ = on;
-    set_touching(touching_);
+    update_read_touching();
     pause_resize(on);
+}
+
+void Keyspace::set_touch_on_write_only(bool on) {
+    touch_on_write_only_ = on;
+    update_read_touching();
+}
+
+void Keyspace::update_read_touching() {
+    reads_may_touch_ = !beside_child_ && !touch_on_write_only_;
+    set_touching(touching_);
 }
 
 }  // namespace keel

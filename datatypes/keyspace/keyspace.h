@@ -89,7 +89,9 @@ class Keyspace {
     void set_beside_child(bool on);
     [[nodiscard]] bool beside_child() const { return beside_child_; }
     // Whether looking up refreshes ages: off for clients with NO-TOUCH.
-    void set_touching(bool on) { touching_ = on, touching_reads_ = on && !beside_child_; }
+    void set_touching(bool on) { touching_ = on, touching_reads_ = on && reads_may_touch_; }
+    // The LRM policies: only write commands refresh the age of a key.
+    void set_touch_on_write_only(bool on);
 
     Ages ages;
     bool active_expire = true;  // DEBUG SET-ACTIVE-EXPIRE
@@ -104,9 +106,13 @@ class Keyspace {
   private:
     friend class Database;
     ExpiryTree::Earliest find_earliest_expiry();
+    void update_read_touching();
+
     bool touching_ = true;
     bool touching_reads_ = true;
     bool beside_child_ = false;
+    bool touch_on_write_only_ = false;
+    bool reads_may_touch_ = true;  // neither of the two above
 
     LazyFree& lazy_free_;
     KeyspaceListener& listener_;

@@ -169,6 +169,7 @@ Result<BitOp> parse_op(Bytes word, std::size_t sources) {
 // The combination as a value: a raw string.
 Entry* store_combination(Context& cx, const Key& key, Entry* existing, BitOp op, std::span<const Bytes> sources,
                          std::size_t size) {
+    cx.overwrites(key, existing, Type::string);
     if (size <= kInlineTextMax) {
         std::array<char, kInlineTextMax> room;
         combine(op, sources, room.data(), size);

@@ -100,7 +100,7 @@ BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) 
     link->facts = {.is_inbound = false, .created_ms = server_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = std::make_unique<OutgoingLink>(
         server_.loop->context(), server_.clients, host, integer_text(port), [this] { has_news_ = true; },
-        kStrangerBytes, std::move(tls));
+        kStrangerBytes, std::move(tls), server_.settings.network.bind_source_address);
     const LinkId id = next_++;
     links_[id] = std::move(link);
     has_news_ = true;

@@ -59,8 +59,8 @@ void reply_member(ClusterNode& cluster, const Node& node, const Session& session
         ++fields;
     };
     text("id", node.id);
-    if (node.at.port != 0) number("port", node.at.port);
-    if (node.at.tls_port != 0) number("tls-port", node.at.tls_port);
+    if (node.at.port != 0) number("port", node.port_for_clients(false));
+    if (node.at.tls_port != 0) number("tls-port", node.port_for_clients(true));
     text("ip", cluster.router().ip_of(node, session));
     text("endpoint", cluster.router().place_of(node, session).host);
     if (!node.host_name.empty()) text("hostname", node.host_name);

@@ -105,13 +105,23 @@ struct SlotFigures {
     std::uint64_t values[std::size(kMetrics)];
 };
 
-void reply_figures(Reply& reply, const std::vector<SlotFigures>& slots, std::size_t metrics) {
+// Indexes into kMetrics.
+std::vector<std::size_t> enabled_metrics(std::uint8_t flags) {
+    constexpr std::uint8_t kRequiredFlag[std::size(kMetrics)] = {0, kSlotStatsCpu, kSlotStatsNet, kSlotStatsNet};
+    std::vector<std::size_t> metrics;
+    for (std::size_t i = 0; i < std::size(kMetrics); ++i) {
+        if ((flags & kRequiredFlag[i]) == kRequiredFlag[i]) metrics.push_back(i);
+    }
+    return metrics;
+}
+
+void reply_figures(Reply& reply, const std::vector<SlotFigures>& slots, const std::vector<std::size_t>& metrics) {
     reply.array(slots.size());
     for (const SlotFigures& figures : slots) {
         reply.array(2);
         reply.integer(figures.slot);
-        reply.map(metrics);
-        for (std::size_t i = 0; i < metrics; ++i) {
+        reply.map(metrics.size());
+        for (const std::size_t i : metrics) {
             reply.bulk(kMetrics[i]);
             reply.integer(static_cast<std::int64_t>(figures.values[i]));
         }
@@ -124,7 +134,7 @@ void reply_figures(Reply& reply, const std::vector<SlotFigures>& slots, std::siz
 Status ClusterCommands::slot_stats(Context& cx) {
     KEEL_TRY(const ClusterNode* const cluster, node());
     const cluster::Nodes& nodes = cluster->rules().nodes();
-    const std::size_t metrics = server_.settings.cluster.slot_stats ? std::size(kMetrics) : 1;
+    const std::vector<std::size_t> metrics = enabled_metrics(server_.settings.cluster.slot_stats);
     std::vector<SlotFigures> slots;
     const auto add = [&](unsigned slot) {
         if (nodes.owner(slot) != &nodes.leader()) return;
@@ -144,10 +154,10 @@ Status ClusterCommands::slot_stats(Context& cx) {
     }
     if (!cx.args.accept("ORDERBY")) return errors::kSyntax;
     const Bytes name = cx.args.next<Bytes>();
-    const auto* const found =
-        std::find_if(kMetrics, kMetrics + metrics, [name](Bytes one) { return equal_nocase(one, name); });
-    if (found == kMetrics + metrics) return kBadMetric;
-    const auto metric = static_cast<std::size_t>(found - kMetrics);
+    const auto found =
+        std::find_if(metrics.begin(), metrics.end(), [name](std::size_t i) { return equal_nocase(kMetrics[i], name); });
+    if (found == metrics.end()) return kBadMetric;
+    const std::size_t metric = *found;
     std::int64_t limit = kSlotCount;
     bool ascending = false;
     while (cx.args.more()) {

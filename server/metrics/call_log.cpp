@@ -7,18 +7,15 @@ namespace keel {
 
 namespace {
 
-constexpr std::size_t kMaxWords = 32;
-constexpr std::size_t kMaxWordBytes = 128;
-
-std::vector<std::string> shortened(std::span<const Bytes> words) {
+std::vector<std::string> shortened(std::span<const Bytes> words, std::size_t max_arguments, std::size_t max_bytes) {
     std::vector<std::string> out;
-    const std::size_t kept = words.size() <= kMaxWords ? words.size() : kMaxWords - 1;
+    const std::size_t kept = words.size() <= max_arguments ? words.size() : max_arguments - 1;
     for (const Bytes word : words.first(kept)) {
-        if (word.size() <= kMaxWordBytes)
+        if (word.size() <= max_bytes)
             out.emplace_back(word);
         else
             out.push_back(
-                fmt::format("{}... ({} more bytes)", word.substr(0, kMaxWordBytes), word.size() - kMaxWordBytes));
+                fmt::format("{}... ({} more bytes)", word.substr(0, max_bytes), word.size() - max_bytes));
     }
     if (kept < words.size()) out.push_back(fmt::format("... ({} more arguments)", words.size() - kept));
     return out;
@@ -28,7 +25,8 @@ std::vector<std::string> shortened(std::span<const Bytes> words) {
 
 void CallLog::add(std::span<const Bytes> words, std::uint64_t figure, std::int64_t now_s, Bytes peer, Bytes client_name,
                   std::uint64_t max_entries) {
-    entries_.push_front({next_id_++, now_s, figure, shortened(words), std::string{peer}, std::string{client_name}});
+    entries_.push_front({next_id_++, now_s, figure, shortened(words, max_arguments_, max_argument_bytes_),
+                         std::string{peer}, std::string{client_name}});
     trim(max_entries);
 }
 

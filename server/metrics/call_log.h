@@ -3,7 +3,7 @@
 // Commands worth a second look, the newest first: those that took long (commandlog-execution-slower-than), that were
 // large themselves (commandlog-request-larger-than), and whose replies were (commandlog-reply-larger-than).
 //
-// Always true: an entry holds at most 32 words of at most 128 bytes each (then "... (N more ...)"), so that a
+// Always true: the number and length of an entry's arguments are limited (then "... (N more ...)"), so that a
 // log's size is bounded whatever clients send.
 #pragma once
 
@@ -30,6 +30,11 @@ class CallLog {
 
     void add(std::span<const Bytes> words, std::uint64_t figure, std::int64_t now_s, Bytes peer, Bytes client_name,
              std::uint64_t max_entries);
+    // For new entries. `arguments` is at least 2.
+    void set_entry_limits(std::size_t arguments, std::size_t argument_bytes) {
+        max_arguments_ = arguments;
+        max_argument_bytes_ = argument_bytes;
+    }
     void reset() { entries_.clear(); }
     void trim(std::uint64_t max_entries) {
         while (entries_.size() > max_entries) entries_.pop_back();
@@ -39,6 +44,8 @@ class CallLog {
   private:
     std::deque<Entry> entries_;
     std::uint64_t next_id_ = 0;
+    std::size_t max_arguments_ = 32;
+    std::size_t max_argument_bytes_ = 128;
 };
 
 struct CallLogs {

@@ -90,6 +90,12 @@ std::string failed_listening(int port, bool tls) {
     return fmt::format("Failed listening on port {} ({}), aborting.", port, tls ? "tls" : "tcp");
 }
 
+// Accepted connections inherit the mark.
+void set_socket_mark(int fd, std::uint32_t mark) {
+    if (mark != 0 && ::setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof(mark)) != 0)
+        log_warning("socket-mark-id is not applied: {}. The server needs CAP_NET_ADMIN.", std::strerror(errno));
+}
+
 // The error number and its text; success is 0.
 struct Refusal {
     int error = 0;
@@ -169,6 +175,7 @@ Result<std::unique_ptr<Listeners>> Listeners::open(asio::io_context& context, co
             return Error{fmt::format("{}. {}", kNone, failed_listening(port, network.port == 0))};
         log_warning("{}: only the unix socket is listened on.", kNone);
     }
+    for (const auto& listener : out->listeners_) set_socket_mark(listener->fd, network.socket_mark_id);
     KEEL_TRY(out->listen_all(network.tcp_backlog));
     out->share_ports(false);
     // Last: what follows cannot fail, so the path changes hands.

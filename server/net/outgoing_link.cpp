@@ -8,9 +8,11 @@
 #include <cerrno>
 #include <vector>
 
+#include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/net/client_set.h"
 #include "server/net/socket_address.h"
+#include "server/net/socket_options.h"
 #include "server/net/tls_channel.h"
 
 namespace keel {
@@ -42,6 +44,7 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     bool reading = false;
     bool writing = false;
     std::string error;
+    std::string source;
     int unconfirmed_ms = 0;  // 0: as long as the system likes
     std::vector<tcp::endpoint> endpoints;
     std::size_t tried = 0;
@@ -79,6 +82,7 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     void resolve(const std::string& host, const std::string& port);
     void adopt(int accepted);
     void try_next(const Code& before);
+    void bind_source();
     void opened();
     void write();
     void read();
@@ -117,12 +121,25 @@ void OutgoingLink::Socket::try_next(const Code& before) {
     socket.close(code);
     socket.open(endpoint.protocol(), code);
     if (code) return try_next(code);
+    if (!source.empty()) bind_source();
     socket.non_blocking(true, code);
     bells.add_bell(socket.native_handle(), true);
     socket.async_connect(endpoint, guarded([](Socket& self, const Code& failed) {
                              if (failed) return self.try_next(failed);
                              self.opened();
                          }));
+}
+
+// Best effort: an address that cannot be used must not take replication down.
+void OutgoingLink::Socket::bind_source() {
+    Code code;
+    const auto address = asio::ip::make_address(source, code);
+    defer_source_port(socket.native_handle());
+    if (!code) socket.bind({address, 0}, code);
+    static std::string reported;  // links reconnect often: warn once for each value
+    if (!code || std::exchange(reported, source) == source) return;
+    log_warning("bind-source-addr '{}' cannot be used: {}. The system chooses the source address instead. Set it to a "
+                "local IP address of the destination's address family.", source, code.message());
 }
 
 void OutgoingLink::Socket::adopt(int accepted) {
@@ -244,8 +261,9 @@ bool OutgoingLink::Socket::receive_sealed() {
 
 OutgoingLink::OutgoingLink(asio::io_context& context, ClientSet& bells, const std::string& host,
                            const std::string& port, std::function<void()> news, std::size_t most_received,
-                           std::unique_ptr<TlsChannel> tls)
+                           std::unique_ptr<TlsChannel> tls, std::string source)
     : socket_(std::make_shared<Socket>(context, bells, std::move(news), most_received, std::move(tls))) {
+    socket_->source = std::move(source);
     socket_->resolve(host, port);
 }
 

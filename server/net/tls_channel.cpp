@@ -173,6 +173,8 @@ bool TlsChannel::speaks_plainly() const { return raw_.front() != kHandshakeRecor
 void TlsChannel::fail(Bytes what) {
     failed_ = true;
     error_ = what;
+    if (const long result = SSL_get_verify_result(ssl_.get()); result != X509_V_OK)
+        error_.append(" (").append(X509_verify_cert_error_string(result)).append(")");
     raw_ = {};
 }
 

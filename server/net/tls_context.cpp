@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -92,11 +93,33 @@ Status set_rules(SSL_CTX* context, const Tls& settings) {
         return failed("Failed to configure ciphers", settings.ciphers);
     if (!settings.ciphersuites.empty() && SSL_CTX_set_ciphersuites(context, settings.ciphersuites.c_str()) != 1)
         return failed("Failed to configure ciphersuites", settings.ciphersuites);
+    if (!settings.groups.empty() && SSL_CTX_set1_groups_list(context, settings.groups.c_str()) != 1)
+        return failed("Failed to configure tls-groups", settings.groups);
+    if (!settings.session_caching) {  // tickets would resume sessions without the cache
+        SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
+        SSL_CTX_set_num_tickets(context, 0);
+    }
     SSL_CTX_set_session_cache_mode(context, settings.session_caching ? SSL_SESS_CACHE_SERVER : SSL_SESS_CACHE_OFF);
     SSL_CTX_sess_set_cache_size(context, settings.session_cache_size);
     SSL_CTX_set_timeout(context, settings.session_cache_timeout_s);
     SSL_CTX_set_session_id_context(context, reinterpret_cast<const unsigned char*>(kSessionContext.data()),
                                    kSessionContext.size());
+    return {};
+}
+
+// Makes certificate verification require one of the names in tls-expected-peer-name.
+Status require_peer_name(SSL_CTX* context, const Tls& settings) {
+    const Bytes value = settings.expected_peer_name;
+    if (value.empty()) return {};
+    const auto invalid = [value] { return Error{"Invalid tls-expected-peer-name: " + quoted(value)}; };
+    std::vector<std::string> names;
+    if (!split_words(value, names) || names.empty()) return invalid();
+    X509_VERIFY_PARAM* const parameters = SSL_CTX_get0_param(context);
+    X509_VERIFY_PARAM_set_hostflags(parameters, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    for (const std::string& name : names) {
+        // OpenSSL skips an empty name, which would turn the check off.
+        if (name[0] == '\0' || X509_VERIFY_PARAM_add1_host(parameters, name.data(), name.size()) != 1) return invalid();
+    }
     return {};
 }
 
@@ -242,6 +265,7 @@ Result<TlsContext::ContextPtr> TlsContext::make(const Tls& settings) {
 // without a certificate therefore cannot be resumed on the bus.
 Result<TlsContext::ContextPtr> TlsContext::make_for_bus(const Tls& settings) {
     KEEL_TRY(ContextPtr context, make(settings));
+    KEEL_TRY(require_peer_name(context.get(), settings));
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     return context;
 }
@@ -253,6 +277,7 @@ Result<TlsContext::ContextPtr> TlsContext::make_for_links(const Tls& settings) {
     KEEL_TRY(set_rules(context.get(), settings));
     KEEL_TRY(take_client_certificate(context.get(), settings));
     KEEL_TRY(take_authorities(context.get(), settings));
+    KEEL_TRY(require_peer_name(context.get(), settings));
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
     return context;
 }

@@ -349,8 +349,9 @@ Status adopt_process_settings(Server& server) {
     server.background.submit([list = process.background_cpus] { bind_thread("bio-cpulist", list); });
     (void)adjust_oom_score(process);
     (void)set_process_title(server, process.title_template);
-    server.config.on_change({"oom-score-adj", "oom-score-adj-values"},
-                            [&server] { return adjust_oom_score(server.settings.process); });
+    server.config.on_change({"oom-score-adj", "oom-score-adj-values"}, [&server] {
+        return apply_oom_score(server.settings.process, server.replicator.follows());
+    });
     server.config.on_change({"locale-collate"}, [&server] { return set_collation(server.settings.process); });
     server.config.on_change({"proc-title-template"},
                             [&server] { return set_process_title(server, server.settings.process.title_template); });
@@ -407,6 +408,10 @@ Status set_process_title(const Server& server, const std::string& title_template
     std::memset(g_title_begin, 0, room);
     std::memcpy(g_title_begin, title.data(), std::min(title.size(), room - 1));
     return {};
+}
+
+Status apply_oom_score(const Process& settings, bool is_replica) {
+    return adjust_oom_score(settings, is_replica ? 1 : 0);
 }
 
 void adjust_child(const Process& settings, ChildWork work) {

@@ -54,6 +54,9 @@ Status adopt_process_settings(Server& server);
 // Applies locale-collate.
 Status apply_locale(const Process& process);
 
+// Applies the first or second of oom-score-adj-values. Logs a failure.
+Status apply_oom_score(const Process& settings, bool is_replica);
+
 // In a forked child that saves: its out-of-memory score and its processors.
 enum class ChildWork : std::uint8_t { snapshot, log_rewrite };
 void adjust_child(const Process& settings, ChildWork work = ChildWork::snapshot);

@@ -8,9 +8,11 @@
 #include <cerrno>
 #include <cstring>
 
+#include "conf/settings/cluster.h"
 #include "conf/settings/foreign.h"
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
+#include "conf/settings/tls.h"
 #include "protocol/base/log.h"
 
 namespace keel {
@@ -26,6 +28,8 @@ Error not_in_this_build(Bytes directive, Bytes what) {
 
 Status refuse_unsafe(const SettingsView& settings) {
     if (!settings.foreign.preload_file.empty()) return not_in_this_build("preload-file", "loading of backups");
+    if (settings.cluster.enabled && settings.cluster.bus_protected_mode && !settings.tls.cluster)
+        return Error{"'cluster-bus-port-protected-mode yes' requires 'tls-cluster yes' to authenticate the bus"};
     return {};
 }
 

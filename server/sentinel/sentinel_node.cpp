@@ -221,7 +221,7 @@ std::unique_ptr<OutgoingLink> SentinelNode::open(const repl::Address& address, s
     }
     return std::make_unique<OutgoingLink>(server_.loop->context(), server_.clients, address.host,
                                           std::to_string(address.port), std::move(news), OutgoingLink::kMostReceived,
-                                          std::move(tls));
+                                          std::move(tls), server_.settings.network.bind_source_address);
 }
 
 WatchLinks::Credentials SentinelNode::credentials(const std::string& group, Watched::Kind kind) const {

@@ -9,12 +9,14 @@
 #include <thread>
 #include <utility>
 
+#include "conf/settings/network.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "protocol/resp/reply_reader.h"
 #include "server/net/loop.h"
 #include "server/net/outgoing_link.h"
+#include "server/net/tls_channel.h"
 #include "server/server.h"
 
 namespace keel {
@@ -303,7 +305,8 @@ void Migrations::forget(const Session& session) {
 
 std::unique_ptr<OutgoingLink> Migrations::new_link(const MigrateRequest& request) {
     return std::make_unique<OutgoingLink>(server_.loop->context(), server_.clients, request.host, request.port,
-                                          [this] { news_ = true; });
+                                          [this] { news_ = true; }, OutgoingLink::kMostReceived, nullptr,
+                                          server_.settings.network.bind_source_address);
 }
 
 std::unique_ptr<OutgoingLink> Migrations::kept_link(const Target& target) {

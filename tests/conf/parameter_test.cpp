@@ -144,7 +144,7 @@ TEST_CASE("parameter: one word of a list, and the first of two names is shown") 
     CHECK(Trial{"oom-score-adj"}.shown("relative") == "yes");
     CHECK(Trial{"maxmemory-policy"}.set("lru") ==
           "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, "
-          "allkeys-lru, allkeys-lfu, allkeys-random, noeviction");
+          "allkeys-lru, allkeys-lfu, allkeys-random, noeviction, volatile-lrm, allkeys-lrm");
     CHECK(Trial{"acl-pubsub-default"}.shown("allchannels") == "allchannels");
 }
 
@@ -154,7 +154,8 @@ TEST_CASE("parameter: flags in any order are shown in one") {
     CHECK(trial.shown("default") == "default");
     CHECK(trial.settings.process.shutdown_on_sigterm == 0);
     CHECK(trial.set("save nosave") == "shutdown options SAVE and NOSAVE can't be used simultaneously");
-    const std::string refusal = "argument(s) must be one of the following: default, save, nosave, now, force";
+    const std::string refusal =
+        "argument(s) must be one of the following: default, save, nosave, now, force, safe, failover";
     for (const Bytes bad : {"", "foo", "save  now", "default now"}) CHECK(trial.set(bad) == refusal);
 }
 

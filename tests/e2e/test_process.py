@@ -23,7 +23,7 @@ def refusal(start, **config):
 # --- what cannot be done is not ignored ---
 @keel_only
 @pytest.mark.parametrize("name, value, word", [
-    ("loadmodule", "/usr/lib/some.so", "Can't load module from /usr/lib/some.so"),
+    ("preload-file", "rdb:dump.rdb", "'preload-file' is set"),
 ])
 def test_what_would_be_unsafe_to_ignore_stops_the_start(start, name, value, word):
     assert word in refusal(start, **{name: value})
