@@ -352,8 +352,11 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
             if (left) break;
             in_batch = 0;
         }
-        in_batch += db(index).remove_due(now, kBatch - in_batch);
-        in_batch += db(index).remove_due_members(now, kBatch - in_batch);
+        const std::size_t keys = db(index).remove_due(now, kBatch - in_batch);
+        const std::size_t members = db(index).remove_due_members(now, kBatch - in_batch - keys);
+        counters.expired_actively += keys;
+        counters.expired_members_actively += members;
+        in_batch += keys + members;
     }
     counters.expire_us += static_cast<std::uint64_t>(clock.steady_us() - start);
     if (left) ++counters.expire_cap_reached;

@@ -55,6 +55,8 @@ struct KeyspaceCounters {
     std::uint64_t misses = 0;
     std::uint64_t expired = 0;
     std::uint64_t expired_members = 0;
+    std::uint64_t expired_actively = 0;  // by Keyspace::remove_due rather than on access
+    std::uint64_t expired_members_actively = 0;
     std::uint64_t evicted = 0;
     std::uint64_t expire_cap_reached = 0;  // turns in which due keys were left for the next
     std::uint64_t expire_us = 0;           // time spent removing due keys

@@ -322,6 +322,11 @@ bool Selector::may_listen(Bytes name, bool is_pattern) const {
     return all_channels_ || may_use_channel(name, is_pattern);
 }
 
+bool Selector::may_read_key(Bytes key, int database) const {
+    if (!all_databases_ && !std::binary_search(databases_.begin(), databases_.end(), database)) return false;
+    return all_keys_ || may_touch(key, kRead);
+}
+
 bool Selector::reads_all_keys() const {
     return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyPattern& entry) {
                return (entry.may & kRead) != 0 && entry.pattern == "*";

@@ -112,6 +112,7 @@ class Selector {
     [[nodiscard]] bool all_databases() const { return all_databases_; }
     // Every key that there may be can be read.
     [[nodiscard]] bool reads_all_keys() const;
+    [[nodiscard]] bool may_read_key(Bytes key, int database) const;
 
     [[nodiscard]] std::string command_text() const;  // "-@all +get"
     [[nodiscard]] std::string key_text() const;      // "~a* %R~b*"
