@@ -23,6 +23,7 @@ constexpr ErrorText kDirEmpty{"dir can't be empty"};
 constexpr ErrorText kHostChars{"Hostnames may only contain alphanumeric characters, hyphens or dots"};
 constexpr ErrorText kHostLong{"Hostnames must be less than 256 characters"};
 constexpr ErrorText kNodeChars{"Announced human node name contained invalid character"};
+constexpr ErrorText kAddressChars{"An address must be printable ASCII without spaces, commas or semicolons"};
 constexpr ErrorText kBadIpv4{"Invalid IPv4 address"};
 constexpr ErrorText kBadIpv6{"Invalid IPv6 address"};
 constexpr ErrorText kClusterFileEmpty{"cluster-config-file can't be empty"};
@@ -94,6 +95,12 @@ Status node_name(std::span<const std::string> words) {
     constexpr Bytes kRefused = "!#$%&()*+:;<>?@[]^{|}~";
     const auto allowed = [&](char c) { return c >= 33 && c <= 126 && kRefused.find(c) == Bytes::npos; };
     return std::all_of(words[0].begin(), words[0].end(), allowed) ? Status{} : Status{kNodeChars};
+}
+
+// The address is written to nodes.conf, the voter file and INFO, so it must not contain their separators.
+Status announced_address(std::span<const std::string> words) {
+    const auto allowed = [](char c) { return c >= 33 && c <= 126 && c != ',' && c != ';'; };
+    return std::all_of(words[0].begin(), words[0].end(), allowed) ? Status{} : Status{kAddressChars};
 }
 
 Status ipv4(std::span<const std::string> words) {

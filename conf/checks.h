@@ -18,6 +18,7 @@ Status shutdown_flags(std::span<const std::string> words);
 Status directory(std::span<const std::string> words);
 Status host_name(std::span<const std::string> words);
 Status node_name(std::span<const std::string> words);
+Status announced_address(std::span<const std::string> words);
 Status ipv4(std::span<const std::string> words);
 Status ipv6(std::span<const std::string> words);
 Status cluster_file(std::span<const std::string> words);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Rows: replication.
+#include "conf/checks.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
@@ -53,6 +54,7 @@ void add_replica(Rows& rows) {
                        .also("slave-priority"));
     rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {}, "Sentinels show this replica."));
     rows.push_back(string("replica-announce-ip", repl<&Replication::announce_ip>, {}, "Address that others are told.")
+                       .checked(checks::announced_address)
                        .also("slave-announce-ip"));
     rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {},
                            "Port that others are told; 0 our own.")
