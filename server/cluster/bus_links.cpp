@@ -11,6 +11,7 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
+#include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/net/listener.h"
@@ -38,11 +39,6 @@ int kind_of(Bytes packet) {
 bool is_published(Bytes packet) {
     const auto kind = static_cast<cluster::Kind>(kind_of(packet));
     return kind == cluster::Kind::publish || kind == cluster::Kind::publish_shard;
-}
-
-std::string host_of(const std::string& address) {
-    const std::string host = address.substr(0, address.rfind(':'));
-    return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
 }
 
 }  // namespace
@@ -74,8 +70,8 @@ void BusLinks::take(int socket) {
         ::close(socket);
         return;
     }
-    const std::string remote_ip = host_of(address_text(address_of_peer(socket)));
-    const std::string local_ip = host_of(address_text(address_of(socket)));
+    const std::string remote_ip{host_part(address_text(address_of_peer(socket)))};
+    const std::string local_ip{host_part(address_text(address_of(socket)))};
     auto link = std::make_shared<Link>();
     link->created_us = server_.clock.steady_us();
     link->was_open = true;
