@@ -33,7 +33,9 @@ void reply_value(Reply& reply, const Entry* entry) {
     reply_text(reply, *entry);
 }
 
-constexpr ErrorText kBadDigest{"ERR A digest must be exactly 16 hexadecimal characters"};
+constexpr ErrorText kBadDigest{"ERR must be exactly 16 hexadecimal characters"};
+constexpr ErrorText kDelexNotString{"ERR Key should be of string type if conditions are specified"};
+constexpr ErrorText kDelexCondition{"ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"};
 
 bool holds(const Entry& entry, Bytes text) {
     IntegerText scratch;
@@ -85,7 +87,7 @@ Result<bool> allows(const SetOptions& options, const Entry* entry) {
     }
     KEEL_TRY(expect_type(entry, Type::string));
     const bool by_digest = options.condition >= Condition::same_digest;
-    if (by_digest && options.comparison.size() != 16) return kBadDigest;
+    if (by_digest && entry != nullptr && options.comparison.size() != 16) return kBadDigest;
     const bool is_equal = entry != nullptr && (by_digest ? equal_nocase(digest_of(*entry), options.comparison)
                                                          : holds(*entry, options.comparison));
     return is_equal == (options.condition == Condition::equal || options.condition == Condition::same_digest);
@@ -247,11 +249,15 @@ Status delifeq(Context& cx) {
 // DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]
 Status delex(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const SetOptions options,
-             parse_set_options(cx.args, {.conditions = false, .comparisons = true, .times = false}));
+    if (cx.args.more() && cx.args.left() != 2) return errors::wrong_arity(cx.command->name());
     Entry* entry = cx.write(key);
-    KEEL_TRY(const bool allowed, allows(options, entry));
-    const bool removes = allowed && entry != nullptr;
+    bool removes = entry != nullptr;
+    if (removes && cx.args.more()) {
+        if (!expect_type(entry, Type::string)) return kDelexNotString;
+        const auto options = parse_set_options(cx.args, {.conditions = false, .comparisons = true, .times = false});
+        if (!options) return kDelexCondition;
+        KEEL_TRY(removes, allows(*options, entry));
+    }
     if (removes) remove(cx, key.text, entry, cx.settings.memory.lazy_user_del);
     cx.reply().integer(removes ? 1 : 0);
     return {};

@@ -106,13 +106,12 @@ Result<IncrexOptions> parse_increx(Args& args) {
     IncrexOptions out;
     while (args.more()) {
         KEEL_TRY(const bool taken, accept_increment(args, out));
-        if (taken || accept_bound(args, "LBOUND", out.lower) || accept_bound(args, "UBOUND", out.upper) ||
-            accept_once(args, "SATURATE", out.saturate) || accept_once(args, "ENX", out.only_first_deadline) ||
-            accept_deadline(args, out.set) || accept_existence(args, out.set))
-            continue;
-        return errors::kSyntax;
+        const bool known = taken || accept_bound(args, "LBOUND", out.lower) ||
+                           accept_bound(args, "UBOUND", out.upper) || accept_once(args, "SATURATE", out.saturate) ||
+                           accept_once(args, "ENX", out.only_first_deadline) || accept_deadline(args, out.set) ||
+                           accept_existence(args, out.set);
+        if (!known || (out.only_first_deadline && out.set.time == SetOptions::Time::persist)) return errors::kSyntax;
     }
-    if (out.only_first_deadline && out.set.time == SetOptions::Time::persist) return errors::kSyntax;
     return out;
 }
 

@@ -19,7 +19,8 @@ bool accept_time(Args& args, SetOptions& out) {
     static constexpr Word kWords[] = {{"EX", Time::ex}, {"PX", Time::px}, {"EXAT", Time::exat}, {"PXAT", Time::pxat}};
     for (const Word& word : kWords) {
         if (!equal_nocase(args.peek(), word.keyword)) continue;
-        if ((out.time != Time::none && out.time != word.time) || args.left() < 2) return false;
+        // Redis and Valkey propagate `MSETEX ... EX 1 EX 2` as `EX 1 PXAT n`.
+        if ((out.time != Time::none && out.time != word.time && !args.logged()) || args.left() < 2) return false;
         args.skip(1);
         out.amount = args.next<Bytes>();
         out.time = word.time;
@@ -39,7 +40,9 @@ bool accept_choice(Args& args, Bytes keyword, Choice& present, Choice meant) {
 bool accept_condition(Args& args, const KnownOptions& known, SetOptions& out) {
     if (known.conditions && accept_choice(args, "NX", out.condition, Condition::absent)) return true;
     if (known.conditions && accept_choice(args, "XX", out.condition, Condition::present)) return true;
-    if (!known.comparisons || out.condition != Condition::none) return false;
+    if (!known.comparisons) return false;
+    // Redis 8.8 accepts NX or XX after a comparison, and propagates the command if both conditions held.
+    if (out.compares() && args.logged() && (args.accept("NX") || args.accept("XX"))) return true;
     struct Word {
         Bytes keyword;
         Condition condition;
@@ -49,6 +52,7 @@ bool accept_condition(Args& args, const KnownOptions& known, SetOptions& out) {
                                       {"IFDEQ", Condition::same_digest},
                                       {"IFDNE", Condition::other_digest}};
     for (const Word& word : kWords) {
+        if (out.condition != Condition::none && out.condition != word.condition) continue;
         if (!args.accept_with_value(word.keyword)) continue;
         out.condition = word.condition;
         out.comparison = args.next<Bytes>();

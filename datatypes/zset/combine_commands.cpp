@@ -51,7 +51,6 @@ struct Request {
     Aggregate aggregate = Aggregate::sum;
     bool with_scores = false;
     std::int64_t limit = 0;  // ZINTERCARD; 0: none
-    bool logged = false;     // what an older server made of infinity and a weight of 0 is to come out again
 };
 
 // Which options a command has.
@@ -146,7 +145,6 @@ Status read_options(Args& args, const CombineDialect& dialect, Request& out) {
 
 Result<Request> read_request(Context& cx, const CombineDialect& dialect) {
     Request out;
-    out.logged = cx.args.logged();
     KEEL_TRY(read_inputs(cx, out));
     KEEL_TRY(read_options(cx.args, dialect, out));
     if (dialect.kind != Kind::differ) {
@@ -184,7 +182,7 @@ void each_common(const Request& request, F&& visit) {
             double theirs = score;
             if (!other.same_as(first) && !other.find(member, &theirs)) return true;
             const double weighed = contribution(request.aggregate, theirs, other.weight);
-            all = aggregated(request.aggregate, all, request.logged ? weighed : no_nan(weighed));
+            all = aggregated(request.aggregate, all, weighed);  // infinity * 0 stays NaN here, as in Redis and Valkey
         }
         return visit(member, all);
     });

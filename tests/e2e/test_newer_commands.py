@@ -49,7 +49,7 @@ def test_set_if_other_or_by_digest(c):
     assert c("SET", "k", "c", "IFDNE", digest) is None and c("SET", "k", "c", "IFDEQ", digest.upper()) == "OK"
     assert c("SET", "k", "d", "IFDEQ", digest) is None and c("GET", "k") == b"c"
     assert c("SET", "new", "x", "IFDEQ", digest) is None and c("SET", "new", "x", "IFDNE", digest) == "OK"
-    assert c("SET", "k", "d", "IFDEQ", "abc") == Error("ERR A digest must be exactly 16 hexadecimal characters")
+    assert c("SET", "k", "d", "IFDEQ", "abc") == Error("ERR must be exactly 16 hexadecimal characters")
     c("LPUSH", "l", "x")
     assert c("SET", "l", "d", "IFNE", "abc").startswith("WRONGTYPE")
 
