@@ -77,6 +77,7 @@ void add_data_commands(Registry& registry) {
     registry.add(stream::kGroupCommands);
     registry.add(stream::kPendingCommands);
     registry.add(stream::kClaimCommands);
+    registry.add(stream::kNackCommands);
     registry.add(stream::kInfoCommands);
     registry.add(stream::kProducerCommands);
     registry.add(hash::kCommands);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A part of a value that only files of Redis 8.6 and later can hold. It counts itself, because the version stands at
-// the beginning of a file, and looking through all values before writing them would take too long.
+// Marks a part of a value that needs a recent RDB version. Instances count themselves, because the version is at the
+// start of a file, and scanning all values before writing them would take too long.
 #pragma once
 
 #include <atomic>
@@ -9,6 +9,7 @@
 
 namespace keel {
 
+template <unsigned kRdbVersion>
 class NewestPart {
   public:
     NewestPart() { alive_.fetch_add(1, std::memory_order_relaxed); }
@@ -22,5 +23,8 @@ class NewestPart {
   private:
     inline static std::atomic<std::int64_t> alive_{0};
 };
+
+using Redis86Part = NewestPart<13>;  // the IDMP records of a stream
+using Redis88Part = NewestPart<14>;  // pending entries released by XNACK
 
 }  // namespace keel

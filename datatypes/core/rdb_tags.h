@@ -4,8 +4,8 @@
 // since all share one numbering; how the bytes behind a tag look stands in the type's own serde.cpp.
 //
 // A dialect says which of them a reader of ours may be given. Redis 7.0 is the common ground: every later Redis and
-// every Valkey reads it. Two things are beyond it: deadlines of hash fields, where the two families part ways, and
-// messages that a stream must not take twice, which only Redis knows, from 8.6 on.
+// every Valkey reads it. It lacks hash field TTLs (Redis and Valkey have different formats for them), the active times
+// of stream consumers (7.2), IDMP records (Redis 8.6) and entries released by XNACK (Redis 8.8).
 //
 // Sources: the published format of Redis 2.6 to 8.8 and Valkey 7.2 to 9.1 (their rdb.h). Tag 22 means one thing in
 // files of Redis (a release candidate of 7.4) and another in those of Valkey 9.
@@ -91,6 +91,7 @@ struct RdbDialect {
     bool set_listpack = false;    // tag 20
     bool consumer_times = false;  // tag 21
     bool producers = false;       // tag 26
+    bool released = false;        // tag 27
     FieldDeadlines field_deadlines = FieldDeadlines::refused;
     bool valkey_magic = false;  // a file begins with "VALKEY"
 };
@@ -103,6 +104,12 @@ inline constexpr RdbDialect kRedis86{.version = 13,
                                      .set_listpack = true,
                                      .consumer_times = true,
                                      .producers = true,
+                                     .field_deadlines = RdbDialect::FieldDeadlines::redis};
+inline constexpr RdbDialect kRedis88{.version = 14,
+                                     .set_listpack = true,
+                                     .consumer_times = true,
+                                     .producers = true,
+                                     .released = true,
                                      .field_deadlines = RdbDialect::FieldDeadlines::redis};
 inline constexpr RdbDialect kValkey9{.version = 80,
                                      .set_listpack = true,

@@ -32,7 +32,6 @@ Result<bool> read_producer(Args& args, AddOptions& out) {
     if (!named && !args.accept_with_value("IDMPAUTO")) return false;
     if (out.producer_at != 0) return kProducerTwice;
     out.producer_at = at;
-    out.producer_words = named ? 2 : 1;
     out.producer = args.next<Bytes>();
     if (out.producer.empty()) return named ? kNoProducer : kNoAutoProducer;
     if (!named) return true;
@@ -108,9 +107,7 @@ std::vector<std::string> exact_words(Context& cx, const AddOptions& options, con
     std::vector<std::string> out;
     out.reserve(words.size() + 1);
     for (std::size_t at = 0; at < end; ++at) {
-        if (options.producer_at != 0 && at == options.producer_at) {
-            at += options.producer_words;
-        } else if (equal_nocase(words[at], "LIMIT") && at >= 2 && options.limited) {
+        if (equal_nocase(words[at], "LIMIT") && at >= 2 && options.limited) {
             ++at;
         } else if (at >= 2 && is_references(words[at])) {
             continue;
@@ -130,14 +127,33 @@ std::vector<std::string> exact_words(Context& cx, const AddOptions& options, con
     return out;
 }
 
-// The entry alone, without a trim.
+// An ACKED trim that skipped entries. XDEL alone would also raise max-deleted-entry-id, so it is only the fallback for
+// servers without ACKED.
+void replicate_trim_with_gaps(Context& cx, Bytes key, std::span<const StreamId> removed) {
+    constexpr Bytes kScript =
+        "redis.pcall('XTRIM',KEYS[1],'MINID',ARGV[1],'ACKED') for i=2,#ARGV do redis.call('XDEL',KEYS[1],ARGV[i]) end";
+    std::vector<std::string> command{"EVAL", Blob{kScript}, "1", Blob{key}};
+    command.push_back(IdText{removed.back().next().value_or(kMaxId)}.str());
+    for (const StreamId id : removed) command.push_back(IdText{id}.str());
+    cx.effects.replicate_as(cx.db().index(), std::move(command));
+}
+
+}  // namespace
+
 void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id) {
+    if (!cx.effects.heard()) return;
     std::vector<std::string> words{"XADD", std::string{key}, IdText{id}.str()};
     for (const Bytes word : cx.args.words().subspan(options.id_at + 1)) words.emplace_back(word);
     cx.effects.replicate_as(cx.db().index(), std::move(words));
 }
 
-}  // namespace
+void replicate_trim(Context& cx, Bytes key, const AddOptions& options, const Stream& stream, const Trimmed& trimmed) {
+    if (trimmed.entries == 0 || !cx.effects.heard()) return;
+    if (options.references == References::acked && !trimmed.chosen.empty())
+        return replicate_trim_with_gaps(cx, key, trimmed.chosen);
+    cx.effects.replicate_as(cx.db().index(), {"XTRIM", key, "MAXLEN", std::to_string(stream.length())});
+    replicate_forgotten(cx, key, stream, trimmed.chosen);
+}
 
 Result<AddOptions> read_add_options(Context& cx, For command) {
     AddOptions out;
@@ -149,7 +165,7 @@ Result<AddOptions> read_add_options(Context& cx, For command) {
             KEEL_TRY(read_strategy(args, out, Trim::By::id));
         } else if (args.accept_with_value("LIMIT")) {
             KEEL_TRY(read_limit(args, out));
-        } else if (const auto references = accept_references(args)) {
+        } else if (const auto references = out.references_given ? std::nullopt : accept_references(args)) {
             out.references = *references;
             out.references_given = true;
         } else if (command == For::xadd && args.accept("NOMKSTREAM")) {
@@ -178,15 +194,10 @@ Result<AddOptions> read_add_options(Context& cx, For command) {
 void replicate_exactly(Context& cx, Bytes key, const AddOptions& options, const Stream& stream,
                        const Trimmed& trimmed) {
     if (!cx.effects.heard()) return;
-    // Without groups even ACKED is a plain trim.
-    const bool by_groups = options.references == References::acked && trimmed.chosen.size() == trimmed.entries;
-    if (!by_groups) {
-        cx.effects.replicate_as(cx.db().index(), exact_words(cx, options, stream));
-        if (options.references == References::erase) replicate_forgotten(cx, key, stream, trimmed.chosen);
-        return;
-    }
+    if (options.references == References::keep)
+        return cx.effects.replicate_as(cx.db().index(), exact_words(cx, options, stream));
     if (options.id_at != 0) replicate_entry(cx, key, options, stream.last_id);
-    replicate_deleted(cx, key, trimmed.chosen);
+    replicate_trim(cx, key, options, stream, trimmed);
 }
 
 }  // namespace keel::stream

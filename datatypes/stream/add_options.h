@@ -21,7 +21,6 @@ struct AddOptions {
     Bytes producer{};
     Blob message{};                  // empty: its content names it
     std::size_t producer_at = 0;     // where the option stands in the request; 0: it does not
-    std::size_t producer_words = 0;  // behind the option
     std::size_t strategy_at = 0;     // where MAXLEN or MINID stands in the request
     std::size_t id_at = 0;           // XADD: where the id stands
 };
@@ -34,5 +33,8 @@ enum class For : std::uint8_t { xadd, xtrim };
 // Says what was added or trimmed in words that need no clock and no settings, and that old servers know: the id that
 // was given; a trim that names exactly what stays, or, where the groups decided, the ids that went.
 void replicate_exactly(Context& cx, Bytes key, const AddOptions& options, const Stream& stream, const Trimmed& trimmed);
+// The two halves of that, as separate commands.
+void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id);
+void replicate_trim(Context& cx, Bytes key, const AddOptions& options, const Stream& stream, const Trimmed& trimmed);
 
 }  // namespace keel::stream

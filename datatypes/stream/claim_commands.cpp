@@ -87,10 +87,6 @@ Result<Claim> read_claim(Context& cx) {
     return out;
 }
 
-bool idle_enough(const Nack& nack, std::int64_t min_idle_ms, UnixMs now) {
-    return min_idle_ms == 0 || now - nack.given_at >= min_idle_ms;
-}
-
 void reply_claimed(Reply& reply, const Stream& stream, StreamId id, bool just_id) {
     if (just_id)
         reply_id(reply, id);
@@ -102,7 +98,12 @@ void reply_claimed(Reply& reply, const Stream& stream, StreamId id, bool just_id
 bool drop_gone(Context& cx, const Named& named, StreamId id) {
     const Nack* nack = named.group.pending_at(id);
     if (nack == nullptr) return false;
-    replicate_claim(cx, named, id, *nack);
+    if (nack->is_released()) {
+        replicate_acknowledged(cx, named, {&id, 1});
+        replicate_position(cx, named);  // unlike XCLAIM, XACK does not carry LASTID
+    } else {
+        replicate_claim(cx, named, id, *nack);
+    }
     cx.effects.count(1);
     named.group.acknowledge(id);
     return true;
@@ -117,8 +118,8 @@ bool claim_one(Context& cx, const Stream& stream, const Named& named, Consumer& 
         nack = &named.group.give(id, consumer, cx.now());
         nack->times = claim.just_id || claim.times >= 0 ? 1 : 2;
     } else {
-        if (!idle_enough(*nack, claim.min_idle_ms, cx.now())) return false;
-        if (!claim.just_id) ++nack->times;
+        if (!nack->is_idle_for(claim.min_idle_ms, cx.now())) return false;
+        if (!claim.just_id) nack->count_delivery();
     }
     if (claim.times >= 0) nack->times = claim.times;
     named.group.date(id, *nack, claim.given_at.value_or(cx.now()));
@@ -215,9 +216,9 @@ Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consum
         }
         ++at;
         Nack& nack = *group.pending_at(id);
-        if (!idle_enough(nack, claim.min_idle_ms, cx.now())) continue;
+        if (!nack.is_idle_for(claim.min_idle_ms, cx.now())) continue;
         group.date(id, nack, cx.now());
-        if (!claim.just_id) ++nack.times;
+        if (!claim.just_id) nack.count_delivery();
         group.hand_over(id, nack, consumer);
         consumer.active_at = cx.now();
         replicate_claim(cx, named, id, nack);

@@ -46,21 +46,13 @@ std::optional<StreamId> sent_before(Context& cx, const Stream* stream, const Add
         return options.id.id;
     }
     if (stream->producers != nullptr) {
-        const auto id = stream->producers->find(options.producer, options.message, cx.now());
+        auto id = stream->producers->find(options.producer, options.message, cx.now());
+        // Redis 8.8 propagates `*` only for a duplicate. Its record may have expired by the time of the replay.
+        if (!id && cx.args.logged()) id = stream->last_id;
         if (id) ++stream->producers->twice;
         if (id) return id;
     }
     return std::nullopt;
-}
-
-// IDMP: the message is this entry from now on. An entry that its own trim took is no message to anyone.
-void remember_sent(Context& cx, Bytes key, Stream& stream, const AddOptions& options, StreamId id) {
-    if (options.producer_at == 0 || !stream.contains(id)) return;
-    if (stream.producers == nullptr) stream.producers = std::make_unique<Producers>();
-    stream.producers->remember(options.producer, options.message, id, cx.now());
-    const IdText text{id};
-    const Bytes words[] = {options.producer, options.message, text};
-    replicate_if_known(cx, "XIDMPRECORD", key, words);
 }
 
 // XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMP producer message | IDMPAUTO producer]
@@ -92,10 +84,14 @@ Status xadd(Context& cx) {
     if (options.trim.by != Trim::By::none) trimmed = trim_with(*stream, options.trim, options.references);
     if (trimmed.entries != 0) cx.effects.happened(cx.db().index(), key.text, events::kXTrim);
     const bool exact = options.id_given && options.id.seq_given && !options.trim.approximate;
-    if (!exact || options.references_given) {
+    if (options.producer_at != 0) {
+        // XIDMPRECORD needs the entry, which the trim may remove.
+        replicate_entry(cx, key.text, options, id);
+        record_message(cx, key.text, *stream, options.producer, options.message, id);
+        replicate_trim(cx, key.text, options, *stream, trimmed);
+    } else if (!exact || options.references_given) {
         replicate_exactly(cx, key.text, options, *stream, trimmed);
     }
-    remember_sent(cx, key.text, *stream, options, id);
     reply_id(cx.reply(), id);
     return {};
 }
@@ -134,18 +130,23 @@ Status xdel(Context& cx) {
 // XDELEX key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]
 Status xdelex(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
+    KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
+    if (stream == nullptr) return reply_not_found(cx.reply(), option.ids.size());
+    KEEL_TRY(const std::vector<StreamId> ids, read_ids(option.ids));
     std::vector<StreamId> deleted;
-    cx.reply().array(option.ids.size());
-    for (const StreamId id : option.ids) {
-        const Fate fate = stream == nullptr ? Fate::none : delete_entry(*stream, id, option.references);
+    std::vector<StreamId> were_pending;  // DELREF also removes references to entries that were deleted earlier
+    cx.reply().array(ids.size());
+    for (const StreamId id : ids) {
+        if (option.references == References::erase && is_pending(*stream, id)) were_pending.push_back(id);
+        const Fate fate = delete_entry(*stream, id, option.references);
         if (fate == Fate::deleted) deleted.push_back(id);
         cx.reply().integer(static_cast<std::int64_t>(fate));
     }
     told_deleted(cx, key.text, deleted.size());
     replicate_deleted(cx, key.text, deleted);
-    if (!deleted.empty() && option.references == References::erase) replicate_forgotten(cx, key.text, *stream, deleted);
+    if (deleted.empty()) cx.effects.count(were_pending.size());
+    replicate_forgotten(cx, key.text, *stream, were_pending);
     return {};
 }
 
@@ -206,12 +207,12 @@ Status xsetid(Context& cx) {
     KEEL_TRY(const SetId wanted, read_setid(cx.args));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
     if (stream == nullptr) return errors::kNoSuchKey;
-    if (wanted.id < stream->max_deleted) return kBelowDeleted;
+    if (wanted.id < stream->max_deleted && !cx.args.logged()) return kBelowDeleted;  // Redis 7.0 allows it
     if (stream->length() != 0) {
         if (wanted.id < *stream->last_live()) return kBelowTop;
         if (wanted.added != -1 && stream->length() > static_cast<std::uint64_t>(wanted.added)) return kAddedBelowLength;
     }
-    stream->last_id = wanted.id;
+    stream->set_last_id(wanted.id);
     if (wanted.added != -1) stream->entries_added = static_cast<std::uint64_t>(wanted.added);
     if (!wanted.max_deleted.is_zero()) stream->max_deleted = wanted.max_deleted;
     cx.changed(key.text, events::kXSetId);

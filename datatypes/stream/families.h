@@ -17,6 +17,7 @@ extern const std::span<const CommandSpec> kReadCommands;      // read_commands.c
 extern const std::span<const CommandSpec> kGroupCommands;     // group_commands.cpp
 extern const std::span<const CommandSpec> kPendingCommands;   // pending_commands.cpp
 extern const std::span<const CommandSpec> kClaimCommands;     // claim_commands.cpp
+extern const std::span<const CommandSpec> kNackCommands;      // nack_command.cpp
 extern const std::span<const CommandSpec> kInfoCommands;      // info_commands.cpp
 extern const std::span<const CommandSpec> kProducerCommands;  // producer_commands.cpp
 

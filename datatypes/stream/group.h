@@ -9,15 +9,19 @@
 //   1. An id is in the group's pending list exactly if it is in that of its consumer, and of no other.
 //   2. Consumers stay where they are: a Nack points to its own.
 //   3. The ids by time are kept only in groups that were asked for them once (XREADGROUP CLAIM).
+//   4. An id released by XNACK is the exception to 1: it has no consumer and delivery time 0. It is listed in the order
+//      of release instead of by time.
 #pragma once
 
 #include <absl/container/btree_map.h>
 #include <absl/container/btree_set.h>
 
 #include <functional>
+#include <limits>
 #include <memory>
 #include <string>
 
+#include "datatypes/core/newest_part.h"
 #include "datatypes/stream/stream_id.h"
 #include "protocol/base/clock.h"
 
@@ -35,7 +39,19 @@ struct Nack {
     Consumer* consumer = nullptr;
     UnixMs given_at = 0;  // changed by Group::date
     std::int64_t times = 1;
+
+    static constexpr std::int64_t kMaxDeliveries = std::numeric_limits<std::int64_t>::max();  // set by XNACK FATAL
+
+    [[nodiscard]] bool is_released() const { return consumer == nullptr; }
+    [[nodiscard]] Bytes owner_name() const { return is_released() ? Bytes{""} : Bytes{consumer->name}; }
+    [[nodiscard]] bool is_idle_for(std::int64_t min_idle_ms, UnixMs now) const {
+        return min_idle_ms == 0 || is_released() || now - given_at >= min_idle_ms;
+    }
+    void count_delivery() { times += times < kMaxDeliveries ? 1 : 0; }
 };
+
+// Owns the released entries on servers without XNACK. The name sorts before all others.
+inline constexpr Bytes kPlaceholderConsumer = "";
 
 inline constexpr std::int64_t kReadUnknown = -1;
 
@@ -43,6 +59,7 @@ class Group {
   public:
     using Pending = absl::btree_map<StreamId, Nack>;
     using ByTime = absl::btree_set<std::pair<UnixMs, StreamId>>;
+    using ReleaseOrder = absl::btree_map<std::uint64_t, StreamId>;
     using Consumers = absl::btree_map<std::string, std::unique_ptr<Consumer>, std::less<>>;
 
     Group(StreamId last, std::int64_t entries_read) : last_id(last), read(entries_read) {}
@@ -71,6 +88,11 @@ class Group {
     bool acknowledge(StreamId id);
     Pending::const_iterator acknowledge(Pending::const_iterator at);
 
+    // Makes the id pending without a consumer, and last in the order of release. A new one has 0 deliveries.
+    Nack& release(StreamId id);
+    [[nodiscard]] const ReleaseOrder& released() const;
+    [[nodiscard]] std::size_t released_count() const { return released_ ? released_->order.size() : 0; }
+
     // What is pending, the longest first. O(n log n) when first asked for.
     const ByTime& by_time();
     // Leaves an id out of it whose entry is gone: it stays pending, but need not be met again.
@@ -79,12 +101,21 @@ class Group {
     [[nodiscard]] std::size_t memory() const;
 
   private:
+    struct Released {
+        ReleaseOrder order;
+        absl::btree_map<StreamId, std::uint64_t> rank;  // the inverse of `order`
+        Redis88Part marker;
+    };
+
+    // Removes the id from its consumer, or from the released ids.
+    void detach(StreamId id, const Nack& nack);
     void forget_time(StreamId id, const Nack& nack) {
         if (by_time_) by_time_->erase({nack.given_at, id});
     }
 
     Pending pending_;
     std::unique_ptr<ByTime> by_time_;
+    std::unique_ptr<Released> released_;  // null if there are none
     Consumers consumers_;
 };
 

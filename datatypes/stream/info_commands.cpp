@@ -48,8 +48,11 @@ std::optional<std::int64_t> entries_read(const Group& group) {
 // Redis keeps blocks in a radix tree and tells how many nodes that has. Here there is none; a tree has about this many.
 std::size_t tree_nodes(const Stream& stream) { return stream.blocks().size() + (stream.blocks().size() < 2 ? 1 : 2); }
 
+// Some clients reject fields that they do not know, so a stream that has nothing to do with IDMP omits them.
+bool shows_idmp(const Stream& stream) { return stream.producers != nullptr || stream.idmp_limits() != IdmpLimits{}; }
+
 // How many facts reply_facts tells.
-std::uint32_t facts_of(const Stream& stream) { return stream.producers == nullptr ? 7 : 13; }
+std::uint32_t facts_of(const Stream& stream) { return shows_idmp(stream) ? 13 : 7; }
 
 void reply_facts(Reply& reply, const Stream& stream, UnixMs now) {
     named(reply, "length", stream.length());
@@ -59,15 +62,15 @@ void reply_facts(Reply& reply, const Stream& stream, UnixMs now) {
     named(reply, "max-deleted-entry-id", stream.max_deleted);
     named(reply, "entries-added", stream.entries_added);
     named(reply, "recorded-first-entry-id", stream.first_id());
-    if (stream.producers == nullptr) return;
-    const Producers& producers = *stream.producers;
-    const Producers::Count tracked = producers.count(now);
-    named(reply, "idmp-duration", producers.limits().seconds);
-    named(reply, "idmp-maxsize", producers.limits().most);
+    if (!shows_idmp(stream)) return;
+    const Producers* const producers = stream.producers.get();
+    const Producers::Count tracked = producers != nullptr ? producers->count(now) : Producers::Count{};
+    named(reply, "idmp-duration", std::int64_t{stream.idmp_limits().seconds});
+    named(reply, "idmp-maxsize", std::int64_t{stream.idmp_limits().most});
     named(reply, "pids-tracked", tracked.producers);
     named(reply, "iids-tracked", tracked.messages);
-    named(reply, "iids-added", producers.added);
-    named(reply, "iids-duplicates", producers.twice);
+    named(reply, "iids-added", producers != nullptr ? producers->added : 0);
+    named(reply, "iids-duplicates", producers != nullptr ? producers->twice : 0);
 }
 
 void reply_edge(Reply& reply, Bytes name, const Stream& stream, Stream::Walk::Way way) {
@@ -111,19 +114,20 @@ void reply_consumer(Reply& reply, Group& group, const Consumer& consumer, std::u
 }
 
 void reply_group(Reply& reply, const Stream& stream, Bytes name, Group& group, std::uint64_t count) {
-    reply.map(7);
+    reply.map(group.released_count() == 0 ? 7 : 8);
     named(reply, "name", name);
     named(reply, "last-delivered-id", group.last_id);
     named(reply, "entries-read", entries_read(group));
     named(reply, "lag", stream.lag(group));
     named(reply, "pel-count", group.pending().size());
+    if (group.released_count() != 0) named(reply, "nacked-count", group.released_count());
     reply.bulk("pending");
     std::size_t left = shown_of(group.pending().size(), count);
     reply.array(left);
     for (auto at = group.pending().begin(); left > 0; ++at, --left) {
         reply.array(4);
         reply_id(reply, at->first);
-        reply.bulk(Bytes{at->second.consumer->name});
+        reply.bulk(at->second.owner_name());
         reply.integer(at->second.given_at);
         reply.integer(at->second.times);
     }

@@ -27,7 +27,7 @@ Result<Stream*> write_stream(Context& cx, const Key& key) {
 }
 
 Stream& create_stream(Context& cx, const Key& key) {
-    auto* stream = new Stream;
+    auto* stream = new Stream{cx.settings.encodings};
     cx.db().put(key, nullptr, {.type = Type::stream, .payload = stream}, kNoDeadline);
     cx.appeared(key.text);
     return *stream;

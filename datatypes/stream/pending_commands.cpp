@@ -34,15 +34,17 @@ Status xack(Context& cx) {
 Status xackdel(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
+    KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
+    if (group == nullptr) return reply_not_found(cx.reply(), option.ids.size());
+    KEEL_TRY(const std::vector<StreamId> ids, read_ids(option.ids));
     std::vector<StreamId> acknowledged;
     std::vector<StreamId> deleted;
-    cx.reply().array(option.ids.size());
-    for (const StreamId id : option.ids) {
+    cx.reply().array(ids.size());
+    for (const StreamId id : ids) {
         Fate fate = Fate::none;
-        if (group != nullptr && group->acknowledge(id)) {
+        if (group->acknowledge(id)) {
             cx.effects.count(1);
             acknowledged.push_back(id);
             fate = delete_entry(*stream, id, option.references);
@@ -57,7 +59,7 @@ Status xackdel(Context& cx) {
     if (!deleted.empty()) cx.changed(key.text, events::kXDel);
     replicate_acknowledged(cx, {key.text, name, *group}, acknowledged);
     replicate_deleted(cx, key.text, deleted);
-    if (option.references == References::erase) replicate_forgotten(cx, key.text, *stream, deleted);
+    if (option.references == References::erase) replicate_forgotten(cx, key.text, *stream, acknowledged);
     return {};
 }
 
@@ -118,8 +120,8 @@ void reply_summary(Reply& reply, const Group& group) {
 void reply_pending(Reply& reply, StreamId id, const Nack& nack, UnixMs now) {
     reply.array(4);
     reply_id(reply, id);
-    reply.bulk(Bytes{nack.consumer->name});
-    reply.integer(std::max<std::int64_t>(now - nack.given_at, 0));
+    reply.bulk(nack.owner_name());
+    reply.integer(nack.is_released() ? -1 : std::max<std::int64_t>(now - nack.given_at, 0));
     reply.integer(nack.times);
 }
 
@@ -129,7 +131,7 @@ void reply_details(Context& cx, Group& group, const Question& question) {
     DeferredLength entries = cx.reply().deferred_array();
     std::int64_t shown = 0;
     const auto show = [&](StreamId id, const Nack& nack) {
-        if (question.min_idle_ms != 0 && cx.now() - nack.given_at < question.min_idle_ms) return;
+        if (!nack.is_idle_for(question.min_idle_ms, cx.now())) return;
         reply_pending(cx.reply(), id, nack, cx.now());
         ++shown;
     };
@@ -181,7 +183,7 @@ constexpr CommandSpec kPendingRows[] = {
      .arity = at_least(6),
      .flags = Flag::write | Flag::fast,
      .categories = Category::stream,
-     .keys = one_key(Use::rw | Use::erase),
+     .keys = one_key(Use::rw | Use::update | Use::erase),
      .group = keel::Group::stream,
      .since = "8.2.0",
      .complexity = "O(1) for each id",

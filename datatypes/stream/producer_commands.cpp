@@ -22,7 +22,7 @@ constexpr ErrorText kNothingSet{"ERR At least one parameter must be specified"};
 
 struct LimitOption {
     Bytes name;
-    std::uint64_t Producers::Limits::*field;
+    std::uint32_t Producers::Limits::*field;
     ErrorText twice;
     ErrorText out_of_range;
 };
@@ -49,7 +49,7 @@ Result<Producers::Limits> read_limits(Args& args) {
         KEEL_TRY(args.checked());
         const auto largest = static_cast<std::int64_t>(Producers::kLargest.*option->field);
         if (value < 1 || value > largest) return option->out_of_range;
-        out.*option->field = static_cast<std::uint64_t>(value);
+        out.*option->field = static_cast<std::uint32_t>(value);
     }
     if (out.seconds == 0 && out.most == 0) return kNothingSet;
     return out;
@@ -61,14 +61,14 @@ Status xcfgset(Context& cx) {
     KEEL_TRY(Stream * stream, write_stream(cx, key));
     if (stream == nullptr) return errors::kNoSuchKey;
     KEEL_TRY(Producers::Limits limits, read_limits(cx.args));
-    const Producers::Limits before = stream->producers == nullptr ? Producers::Limits{} : stream->producers->limits();
+    const Producers::Limits before = stream->idmp_limits();
     if (limits.seconds == 0) limits.seconds = before.seconds;
     if (limits.most == 0) limits.most = before.most;
-    if (limits != before) {
-        if (stream->producers == nullptr) stream->producers = std::make_unique<Producers>();
-        stream->producers->limit(limits);
+    // On replay the limits are stored even if they equal the local defaults, which may change before the next start.
+    if (limits != before || cx.args.logged()) {
+        stream->ensure_producers().limit(limits);
         cx.changed(key.text, events::kNone);
-        replicate_if_known(cx, "XCFGSET", key.text, cx.args.words().subspan(2));
+        replicate_idmp_limits(cx, key.text, limits);
     }
     cx.reply().ok();
     return {};
@@ -94,12 +94,10 @@ Status xidmprecord(Context& cx) {
     if (!stream->contains(id)) return kNoMessageThere;
     const auto before =
         stream->producers == nullptr ? std::nullopt : stream->producers->find(producer, message, cx.now());
-    if (before && *before != id) return kOtherEntry;
-    if (!before) {
-        if (stream->producers == nullptr) stream->producers = std::make_unique<Producers>();
-        stream->producers->remember(producer, message, id, cx.now());
+    if (before && *before != id && !cx.args.logged()) return kOtherEntry;
+    if (before != id) {
         cx.changed(key.text, events::kNone);
-        replicate_if_known(cx, "XIDMPRECORD", key.text, cx.args.words().subspan(2));
+        record_message(cx, key.text, *stream, producer, message, id);
     }
     cx.reply().ok();
     return {};

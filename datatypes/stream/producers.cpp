@@ -5,8 +5,6 @@
 
 #include <bit>
 
-#include "protocol/base/check.h"
-
 namespace keel::stream {
 
 Producers::Producers(const Producers& other) : added(other.added), twice(other.twice), limits_(other.limits_) {
@@ -53,11 +51,11 @@ bool Producers::put(Bytes producer, Bytes message, StreamId id) {
     return true;
 }
 
-void Producers::forget_oldest(ByName::iterator producer) {
+void Producers::forget(ByName::iterator producer, ByAge::iterator record) {
     auto& [messages, by_age] = producer->second;
-    const auto [id, message] = *by_age.begin();
-    by_oldest_.erase({id, producer->first});
-    by_age.erase(by_age.begin());
+    const Bytes message = record->second;
+    by_oldest_.erase({by_age.begin()->first, producer->first});
+    by_age.erase(record);
     --held_;
     text_bytes_ -= message.size();
     messages.erase(messages.find(message));
@@ -73,8 +71,11 @@ void Producers::remember(Bytes producer, Bytes message, StreamId id, UnixMs now)
     while (!by_oldest_.empty() && is_due(by_oldest_.begin()->first, now)) {
         forget_oldest(by_name_.find(by_oldest_.begin()->second));
     }
-    [[maybe_unused]] const bool is_new = put(producer, message, id);
-    KEEL_DCHECK(is_new);
+    if (!put(producer, message, id)) {
+        const auto owner = by_name_.find(producer);
+        forget(owner, owner->second.by_age.find({owner->second.messages.find(message)->second, message}));
+        put(producer, message, id);
+    }
     ++added;
     const auto by = by_name_.find(producer);
     if (by->second.messages.size() > limits_.most) forget_oldest(by);

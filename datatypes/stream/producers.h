@@ -28,13 +28,15 @@
 
 namespace keel::stream {
 
+struct IdmpLimits {
+    std::uint32_t seconds = 100;
+    std::uint32_t most = 100;
+    bool operator==(const IdmpLimits&) const = default;
+};
+
 class Producers {
   public:
-    struct Limits {
-        std::uint64_t seconds = 100;
-        std::uint64_t most = 100;
-        bool operator==(const Limits&) const = default;
-    };
+    using Limits = IdmpLimits;
     static constexpr Limits kLargest{.seconds = 86'400, .most = 10'000};
 
     using ByAge = absl::btree_set<std::pair<StreamId, Bytes>>;
@@ -61,7 +63,7 @@ class Producers {
 
     // The entry that the message became, if that is remembered.
     [[nodiscard]] std::optional<StreamId> find(Bytes producer, Bytes message, UnixMs now) const;
-    // The message is not remembered yet, or is due.
+    // Replaces an earlier record of the message: a primary's record can expire before its replica's.
     void remember(Bytes producer, Bytes message, StreamId id, UnixMs now);
     // The same for loading: nothing is forgotten for it. False if it is there.
     bool put(Bytes producer, Bytes message, StreamId id);
@@ -73,14 +75,15 @@ class Producers {
 
   private:
     [[nodiscard]] bool is_due(StreamId id, UnixMs now) const;
-    void forget_oldest(ByName::iterator producer);
+    void forget(ByName::iterator producer, ByAge::iterator record);
+    void forget_oldest(ByName::iterator producer) { forget(producer, producer->second.by_age.begin()); }
 
     Limits limits_;
     ByName by_name_;
     ByAge by_oldest_;  // of each producer the oldest message's id, and its name
     std::size_t held_ = 0;
     std::size_t text_bytes_ = 0;
-    NewestPart newest_;
+    Redis86Part newest_;
 };
 
 // What a message is called that has no name of its own (IDMPAUTO): 16 bytes, the same whatever the order of its fields.

@@ -151,9 +151,12 @@ Result<std::vector<Source>> find_sources(Context& cx, const Request& request) {
 }
 
 // visit(id, since when it is pending) for what is pending in the group of a stream, the longest first, until it returns
-// false.
+// false. Entries released by XNACK come first.
 template <typename F>
 void each_pending(const Source& source, F&& visit) {
+    for (const auto& [rank, id] : source.group->released()) {
+        if (source.stream->contains(id) && !visit(id, UnixMs{0})) return;
+    }
     const Group::ByTime& ids = source.group->by_time();
     for (auto at = ids.begin(); at != ids.end();) {
         if (!source.stream->contains(at->second)) {
@@ -201,7 +204,7 @@ void reply_entries(Context& cx, const Request& request, const Source& source) {
 }
 
 // What the consumer was given before and has not acknowledged. Counts as one more delivery.
-void reply_history(Context& cx, const Request& request, const Source& source, Consumer& consumer) {
+void reply_history(Context& cx, const Request& request, const Source& source, const Named& named, Consumer& consumer) {
     DeferredLength entries = cx.reply().deferred_array();
     std::size_t shown = 0;
     const auto from = source.after.next();
@@ -210,7 +213,8 @@ void reply_history(Context& cx, const Request& request, const Source& source, Co
         if (reply_entry(cx.reply(), *source.stream, *at)) {
             Nack& nack = *source.group->pending_at(*at);
             source.group->date(*at, nack, cx.now());
-            ++nack.times;
+            nack.count_delivery();
+            replicate_claim(cx, named, *at, nack);
             continue;
         }
         cx.reply().array(2);
@@ -246,7 +250,7 @@ std::size_t reply_overdue(Context& cx, const Request& request, const Source& sou
         Stream::Walk walk{*source.stream, id, id};
         walk.next();
         reply_delivery(cx.reply(), walk, cx.now() - nack.given_at, nack.times);
-        ++nack.times;
+        nack.count_delivery();
         named.group.date(id, nack, cx.now());
         named.group.hand_over(id, nack, consumer);
         consumer.active_at = cx.now();
@@ -326,8 +330,9 @@ void reply_source(Context& cx, const Request& request, std::size_t i, const Sour
     if (cx.reply().protocol() == 2) cx.reply().array(2);
     cx.reply().bulk(request.keys[i]);
     if (source.group == nullptr) return reply_entries(cx, request, source);
-    if (!source.fresh) return reply_history(cx, request, source, *consumer);
-    reply_given(cx, request, source, {request.keys[i], request.group, *source.group}, *consumer);
+    const Named named{request.keys[i], request.group, *source.group};
+    if (!source.fresh) return reply_history(cx, request, source, named, *consumer);
+    reply_given(cx, request, source, named, *consumer);
 }
 
 Status read(Context& cx, bool of_group) {

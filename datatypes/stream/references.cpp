@@ -2,6 +2,7 @@
 #include "datatypes/stream/references.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "datatypes/stream/lookup.h"
 
@@ -23,19 +24,19 @@ std::optional<References> accept_references(Args& args) {
 
 Result<IdsOption> read_ids_option(Args& args) {
     IdsOption out;
+    bool references_given = false;
     while (args.more()) {
         if (const auto references = accept_references(args)) {
+            if (std::exchange(references_given, true)) return errors::kSyntax;
             out.references = *references;
             continue;
         }
-        if (!args.accept_with_value("IDS") || !out.ids.empty()) return errors::kSyntax;
+        if (!args.accept_with_value("IDS")) return errors::kSyntax;
         const auto count = args.next<std::int64_t>();
         if (!args.checked() || count < 1) return kBadCount;
         if (static_cast<std::uint64_t>(count) > args.left()) return kOtherCount;
-        for (std::int64_t i = 0; i < count; ++i) {
-            KEEL_TRY(const StreamId id, read_id(args.next<Bytes>()));
-            out.ids.push_back(id);
-        }
+        out.ids = args.words().subspan(args.position(), static_cast<std::size_t>(count));
+        args.skip(out.ids.size());
     }
     if (out.ids.empty()) return errors::kSyntax;
     return out;
@@ -58,28 +59,38 @@ void forget_everywhere(Stream& stream, StreamId id) {
     for (const auto& [name, group] : stream.groups()) group->acknowledge(id);
 }
 
+Status reply_not_found(Reply& reply, std::size_t count) {
+    reply.array(count);
+    for (std::size_t i = 0; i < count; ++i) reply.integer(static_cast<std::int64_t>(Fate::none));
+    return {};
+}
+
 Fate delete_entry(Stream& stream, StreamId id, References references) {
-    if (references == References::acked && stream.contains(id) && is_referred_to(stream, id))
-        return Fate::still_referred_to;
-    if (!stream.erase(id)) return Fate::none;
+    if (references == References::acked && is_referred_to(stream, id)) return Fate::still_referred_to;
     if (references == References::erase) forget_everywhere(stream, id);
-    return Fate::deleted;
+    return stream.erase(id) ? Fate::deleted : Fate::none;
 }
 
 Trimmed trim_with(Stream& stream, const Trim& trim, References references) {
-    if (references == References::keep || stream.groups().empty()) return {.entries = stream.trim(trim)};
-    const std::optional<StreamId> stays = stream.trim_bound(trim);
-    std::vector<StreamId> going;
-    for (Stream::Walk walk{stream, kMinId, kMaxId}; walk.next() && (!stays || walk.id() < *stays);) {
-        if (references != References::acked || !is_referred_to(stream, walk.id())) going.push_back(walk.id());
-    }
+    if (references == References::keep) return {.entries = stream.trim(trim)};
+    Trimmed out;
     if (references == References::erase) {
-        std::erase_if(going, [&](StreamId id) { return !is_pending(stream, id); });
-        for (const StreamId id : going) forget_everywhere(stream, id);
-        return {.entries = stream.trim(trim), .chosen = std::move(going)};
+        out.entries = stream.trim_if(trim, kMaxId, [&](StreamId id) {
+            if (is_pending(stream, id)) out.chosen.push_back(id);
+            return true;
+        });
+        for (const StreamId id : out.chosen) forget_everywhere(stream, id);
+        return out;
     }
-    for (const StreamId id : going) stream.erase(id);  // they may leave gaps: so they count as deleted
-    return {.entries = going.size(), .chosen = std::move(going)};
+    StreamId read_by_all = kMaxId;
+    for (const auto& [name, group] : stream.groups()) read_by_all = std::min(read_by_all, group->last_id);
+    out.entries = stream.trim_if(trim, read_by_all, [&](StreamId id) {
+        if (is_pending(stream, id)) return false;
+        out.chosen.push_back(id);
+        return true;
+    });
+    if (out.entries != 0 && (stream.length() == 0 || stream.first_id() > out.chosen.back())) out.chosen.clear();
+    return out;
 }
 
 }  // namespace keel::stream

@@ -8,6 +8,7 @@
 
 #include "datatypes/command/args.h"
 #include "datatypes/stream/stream.h"
+#include "protocol/resp/reply.h"
 
 namespace keel::stream {
 
@@ -23,7 +24,7 @@ enum class References : std::uint8_t {
 // [KEEPREF | DELREF | ACKED] IDS numids id [id ...], in either order, to the end of the request.
 struct IdsOption {
     References references = References::keep;
-    std::vector<StreamId> ids;
+    std::span<const Bytes> ids;  // not parsed yet: an invalid one is no error if the key does not exist
 };
 [[nodiscard]] Result<IdsOption> read_ids_option(Args& args);
 
@@ -35,13 +36,15 @@ void forget_everywhere(Stream& stream, StreamId id);
 
 // As replies give it: what became of one id.
 enum class Fate : std::int8_t { none = -1, deleted = 1, still_referred_to = 2 };
+// Replies with Fate::none for each of `count` ids.
+Status reply_not_found(Reply& reply, std::size_t count);
 // Deletes an entry that is there or not, as `references` wants it.
 Fate delete_entry(Stream& stream, StreamId id, References references);
 
 // Trims as `references` wants it.
 struct Trimmed {
     std::uint64_t entries = 0;       // that went
-    std::vector<StreamId> chosen{};  // acked: which, if there are groups; erase: those that a group had pending
+    std::vector<StreamId> chosen{};  // acked: which, if an older entry stays; erase: those that a group had pending
 };
 Trimmed trim_with(Stream& stream, const Trim& trim, References references);
 

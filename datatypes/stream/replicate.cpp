@@ -53,6 +53,21 @@ void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const B
     cx.effects.replicate_as(cx.db().index(), std::move(out));
 }
 
+void replicate_idmp_limits(Context& cx, Bytes key, IdmpLimits limits) {
+    const std::string seconds = std::to_string(limits.seconds);
+    const std::string size = std::to_string(limits.most);
+    const Bytes arguments[] = {"IDMP-DURATION", seconds, "IDMP-MAXSIZE", size};
+    replicate_if_known(cx, "XCFGSET", key, arguments);
+}
+
+void record_message(Context& cx, Bytes key, Stream& stream, Bytes producer, Bytes message, StreamId id) {
+    if (stream.producers == nullptr) replicate_idmp_limits(cx, key, stream.idmp_limits());
+    stream.ensure_producers().remember(producer, message, id, cx.now());
+    const IdText text{id};
+    const Bytes arguments[] = {producer, message, text};
+    replicate_if_known(cx, "XIDMPRECORD", key, arguments);
+}
+
 Consumer& see_consumer(Context& cx, const Named& group, Bytes name) {
     Consumer* consumer = group.group.find(name);
     if (consumer == nullptr) {

@@ -30,6 +30,10 @@ void replicate_forgotten(Context& cx, Bytes key, const Stream& stream, std::span
 // transaction around it would not be applied.
 void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const Bytes> words);
 
+void replicate_idmp_limits(Context& cx, Bytes key, IdmpLimits limits);
+// Adds an IDMP record and propagates it. The first one also propagates the limits: a replica may have other defaults.
+void record_message(Context& cx, Bytes key, Stream& stream, Bytes producer, Bytes message, StreamId id);
+
 // Finds the consumer, or makes it and says so; it has been seen now.
 Consumer& see_consumer(Context& cx, const Named& group, Bytes name);
 

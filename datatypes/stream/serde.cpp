@@ -11,6 +11,7 @@
 //     producers  seconds | most | count | producer | count | message | id | ... | added | twice  [from stream4 on]
 //
 // What producers sent is left out of files for servers that don't know it: the stream is whole without.
+// For servers without XNACK, released ("given back") entries are assigned to kPlaceholderConsumer.
 #include <absl/container/btree_map.h>
 
 #include <algorithm>
@@ -34,7 +35,7 @@ constexpr ErrorText kConsumerTwice{"a group of a stream has two consumers of one
 constexpr ErrorText kPendingTwice{"an entry is pending twice in a group of a stream"};
 constexpr ErrorText kNotPending{"a consumer of a stream holds an entry that its group does not know of"};
 constexpr ErrorText kNobodys{"an entry is pending in a group of a stream, but at no consumer"};
-constexpr ErrorText kGivenBack{"entries that consumers gave back (XNACK) are beyond what keel knows"};
+constexpr ErrorText kBadReleased{"a stream entry released by XNACK is not pending, has a consumer, or is listed twice"};
 constexpr ErrorText kMessageTwice{"a stream remembers a message of a producer twice"};
 constexpr ErrorText kBadRead{"a group of a stream tells an impossible count of entries read"};
 
@@ -68,24 +69,26 @@ class BlockChecker {
   public:
     explicit BlockChecker(const ListpackView& list) : list_(list), at_(list.first()) {}
 
-    // Fails unless `last` is below every id, and ids ascend; then it is the last id.
-    Status check(StreamId master, StreamId& last, bool first_block) {
+    // Fails unless the ids of live entries ascend from `master`. Sets `last` to the highest of them, or to `master`.
+    Status check(StreamId master, StreamId& last) {
         std::int64_t live = 0;
         std::int64_t deleted = 0;
         if (!counter(live) || !counter(deleted) || !integer(fields_) || !skip(fields_)) return kDamagedBlock;
         std::int64_t mark = -1;
         if (!integer(mark) || mark != 0 || live > kMost || deleted > kMost) return kDamagedBlock;
-        StreamId before = last;
-        bool any = !first_block;
+        if (at_ == nullptr) return kDamagedBlock;
+        StreamId before = master;
+        bool any = false;
         for (; at_ != nullptr;) {
             Found found;
             if (!entry(master, found)) return kDamagedBlock;
+            --(found.deleted ? deleted : live);
+            if (found.deleted) continue;
             if ((any && found.id <= before) || found.id < master) return kUnsorted;
             before = found.id;
             any = true;
-            --(found.deleted ? deleted : live);
         }
-        if (live != 0 || deleted != 0 || before < master) return kDamagedBlock;
+        if (live != 0 || deleted != 0) return kDamagedBlock;
         last = before;
         return {};
     }
@@ -149,7 +152,8 @@ class BlockChecker {
 
 class StreamLoader {
   public:
-    StreamLoader(RdbTag tag, Loader& in) : tag_(tag), in_(in), stream_(std::make_unique<Stream>()) {}
+    StreamLoader(RdbTag tag, Loader& in, const Encodings& settings)
+        : tag_(tag), in_(in), stream_(std::make_unique<Stream>(settings)) {}
 
     Result<ValueRef> load() {
         KEEL_TRY(load_blocks());
@@ -178,7 +182,7 @@ class StreamLoader {
             Result<Listpack> loaded = load_listpack(in_, 1);
             if (!loaded) return loaded.error().is(kEmptyValue) ? Error{kDamagedBlock} : std::move(loaded).error();
             Listpack list = *std::move(loaded);
-            KEEL_TRY(BlockChecker{list}.check(master, last_, i == 0));
+            KEEL_TRY(BlockChecker{list}.check(master, last_));
             stream_->adopt_block(master, list.release());
         }
         return {};
@@ -195,8 +199,9 @@ class StreamLoader {
             KEEL_TRY(stream_->entries_added, in_.length());
         }
         constexpr auto kMost = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
-        const bool known = stream_->blocks().empty() || last_ <= stream_->last_id;
+        const bool known = stream_->last_live().value_or(kMinId) <= stream_->last_id;
         if (!known || stream_->entries_added < length || stream_->entries_added > kMost) return kBadFacts;
+        stream_->set_last_id(stream_->last_id);
         return {};
     }
 
@@ -217,10 +222,21 @@ class StreamLoader {
         KEEL_TRY(const std::uint64_t consumers, in_.count(1 + 8 + 1));
         for (std::uint64_t i = 0; i < consumers; ++i) KEEL_TRY(load_consumer(*group, pending));
         if (tag_ >= RdbTag::stream5) {
-            KEEL_TRY(const std::uint64_t given_back, in_.count(kIdBytes));
-            if (given_back != 0) return kGivenBack;
+            KEEL_TRY(load_released(*group, pending));
         }
         return pending.empty() ? Status{} : Status{kNobodys};
+    }
+
+    Status load_released(Group& group, absl::btree_map<StreamId, Given>& pending) {
+        KEEL_TRY(const std::uint64_t count, in_.count(kIdBytes));
+        for (std::uint64_t i = 0; i < count; ++i) {
+            KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
+            const auto found = pending.find(id_of(raw));
+            if (found == pending.end()) return kBadReleased;
+            group.release(found->first).times = found->second.times;
+            pending.erase(found);
+        }
+        return {};
     }
 
     Status load_pending(absl::btree_map<StreamId, Given>& pending) {
@@ -262,17 +278,18 @@ class StreamLoader {
     Status load_producers() {
         auto producers = std::make_unique<Producers>();
         Producers::Limits limits;
-        KEEL_TRY(limits.seconds, in_.length());
-        KEEL_TRY(limits.most, in_.length());
-        limits.seconds = std::clamp<std::uint64_t>(limits.seconds, 1, Producers::kLargest.seconds);
-        limits.most = std::clamp<std::uint64_t>(limits.most, 1, Producers::kLargest.most);
+        KEEL_TRY(const std::uint64_t seconds, in_.length());
+        KEEL_TRY(const std::uint64_t size, in_.length());
+        limits.seconds = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(seconds, 1, Producers::kLargest.seconds));
+        limits.most = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(size, 1, Producers::kLargest.most));
         producers->limit(limits);
         KEEL_TRY(const std::uint64_t count, in_.count(2));
         for (std::uint64_t i = 0; i < count; ++i) KEEL_TRY(load_producer(*producers));
         KEEL_TRY(producers->added, in_.length());
         KEEL_TRY(producers->twice, in_.length());
         const bool used = count != 0 || producers->added != 0 || producers->twice != 0;
-        if (used || limits != Producers::Limits{}) stream_->producers = std::move(producers);
+        if (used || limits != IdmpLimits{} || limits != stream_->idmp_limits())
+            stream_->producers = std::move(producers);
         return {};
     }
 
@@ -320,6 +337,17 @@ void save_consumer(const Consumer& consumer, RdbTag tag, Saver& out) {
     for (const StreamId id : consumer.pending) out.raw(RawId{id});
 }
 
+void save_consumers_with_placeholder(const Group& group, RdbTag tag, Saver& out) {
+    const Consumer* const existing = group.find(kPlaceholderConsumer);
+    Consumer placeholder = existing != nullptr ? *existing : Consumer{.name = std::string{kPlaceholderConsumer}};
+    for (const auto& [rank, id] : group.released()) placeholder.pending.insert(id);
+    out.length(group.consumers().size() + (existing == nullptr ? 1 : 0));
+    save_consumer(placeholder, tag, out);
+    for (const auto& [name, consumer] : group.consumers()) {
+        if (consumer.get() != existing) save_consumer(*consumer, tag, out);
+    }
+}
+
 void save_group(Bytes name, const Group& group, RdbTag tag, Saver& out) {
     out.string(name);
     save_id(group.last_id, out);
@@ -330,13 +358,19 @@ void save_group(Bytes name, const Group& group, RdbTag tag, Saver& out) {
         out.u64(static_cast<std::uint64_t>(nack.given_at));
         out.length(static_cast<std::uint64_t>(nack.times));
     }
+    if (tag < RdbTag::stream5 && group.released_count() != 0) return save_consumers_with_placeholder(group, tag, out);
     out.length(group.consumers().size());
     for (const auto& [consumer_name, consumer] : group.consumers()) save_consumer(*consumer, tag, out);
+    if (tag < RdbTag::stream5) return;
+    out.length(group.released_count());
+    for (const auto& [rank, id] : group.released()) out.raw(RawId{id});
 }
 
-void save_producers(const Producers& producers, Saver& out) {
-    out.length(producers.limits().seconds);
-    out.length(producers.limits().most);
+void save_producers(const Stream& stream, Saver& out) {
+    out.length(stream.idmp_limits().seconds);
+    out.length(stream.idmp_limits().most);
+    const Producers none;
+    const Producers& producers = stream.producers != nullptr ? *stream.producers : none;
     out.length(producers.all().size());
     for (const auto& [name, producer] : producers.all()) {
         out.string(name);
@@ -353,8 +387,11 @@ void save_producers(const Producers& producers, Saver& out) {
 }  // namespace
 
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect) {
-    const bool remembers = static_cast<const Stream*>(value.payload)->producers != nullptr;
-    if (dialect.producers && remembers) return RdbTag::stream4;
+    const Stream& stream = *static_cast<const Stream*>(value.payload);
+    for (const auto& [name, group] : stream.groups()) {
+        if (dialect.released && group->released_count() != 0) return RdbTag::stream5;
+    }
+    if (dialect.producers && stream.producers != nullptr) return RdbTag::stream4;
     return dialect.consumer_times ? RdbTag::stream3 : RdbTag::stream2;
 }
 
@@ -372,9 +409,11 @@ void save(const ValueRef& value, RdbTag tag, Saver& out) {
     out.length(stream.entries_added);
     out.length(stream.groups().size());
     for (const auto& [name, group] : stream.groups()) save_group(name, *group, tag, out);
-    if (tag == RdbTag::stream4) save_producers(*stream.producers, out);
+    if (tag >= RdbTag::stream4) save_producers(stream, out);
 }
 
-Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings&) { return StreamLoader{tag, in}.load(); }
+Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
+    return StreamLoader{tag, in, settings}.load();
+}
 
 }  // namespace keel::stream

@@ -3,17 +3,23 @@
 
 #include <algorithm>
 
+#include "conf/settings/encodings.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/check.h"
 
 namespace keel::stream {
+
+Stream::Stream(const Encodings& settings)
+    : initial_idmp_limits_{static_cast<std::uint32_t>(settings.stream_idmp_duration_s),
+                           static_cast<std::uint32_t>(settings.stream_idmp_max_entries)} {}
 
 Stream::Stream(const Stream& other)
     : last_id(other.last_id),
       max_deleted(other.max_deleted),
       entries_added(other.entries_added),
       length_(other.length_),
-      first_id_(other.first_id_) {
+      first_id_(other.first_id_),
+      initial_idmp_limits_(other.initial_idmp_limits_) {
     for (const auto& [id, raw] : other.blocks_) {
         blocks_.emplace_hint(blocks_.end(), id, Listpack::copy_of(ListpackView{raw}.bytes()).release());
     }
@@ -27,6 +33,20 @@ Stream::Stream(const Stream& other)
 
 Stream::~Stream() {
     for (const auto& [id, raw] : blocks_) Listpack::free(raw);
+}
+
+Producers& Stream::ensure_producers() {
+    if (producers == nullptr) {
+        producers = std::make_unique<Producers>();
+        producers->limit(initial_idmp_limits_);
+    }
+    return *producers;
+}
+
+void Stream::set_last_id(StreamId id) {
+    // Such blocks hold only deleted entries, and a lower id cannot be appended to them.
+    while (!blocks_.empty() && blocks_.rbegin()->first > id) drop_block(std::prev(blocks_.end()));
+    last_id = id;
 }
 
 // ---- Adding ----
@@ -105,40 +125,38 @@ std::uint64_t Stream::trim(const Trim& trim) {
             at = drop_block(at);
             continue;
         }
-        if (!trim.approximate) trim_within(at, trim);
+        if (!trim.approximate) trim_within(at, first_offset_, trim, [](StreamId) { return true; });
         break;
     }
     if (length_ != before) find_first();
     return before - length_;
 }
 
-std::optional<StreamId> Stream::trim_bound(const Trim& trim) const {
-    std::uint64_t left = length_;
-    for (const auto& [master, raw] : blocks_) {
-        const BlockView block{master, raw};
+std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_remove) {
+    const std::uint64_t before = length_;
+    for (auto at = blocks_.begin(); at != blocks_.end() && at->first <= until;) {
+        if (trim.by == Trim::By::length && length_ <= trim.length) break;
+        const BlockView block{at->first, at->second};
         const auto entries = static_cast<std::uint64_t>(block.count());
-        if (trim.by == Trim::By::length && left <= trim.length) return master;
-        if (trim.most != 0 && length_ - left + entries > static_cast<std::uint64_t>(trim.most)) return master;
-        if (trim.by == Trim::By::length ? left - entries >= trim.length : block.last().id < trim.id) {
-            left -= entries;
-            continue;
-        }
-        if (trim.approximate) return master;
-        if (trim.by == Trim::By::id) return trim.id;
-        for (Walk walk{*this, master, kMaxId}; walk.next();) {
-            if (left-- <= trim.length) return walk.id();
-        }
+        if (trim.most != 0 && before - length_ + entries > static_cast<std::uint64_t>(trim.most)) break;
+        const bool whole = trim.by == Trim::By::length ? length_ - entries >= trim.length : block.last().id < trim.id;
+        const std::uint64_t removed = trim_within(at, at == blocks_.begin() ? first_offset_ : 0, trim,
+                                                  [&](StreamId id) { return id <= until && may_remove(id); });
+        if (!whole) break;
+        at = removed == entries ? drop_block(at) : std::next(at);
     }
-    return std::nullopt;
+    if (length_ != before) find_first();
+    return before - length_;
 }
 
-// Of the first block. It stays: it holds the bound.
-std::uint64_t Stream::trim_within(Blocks::iterator at, const Trim& trim) {
+// Marks entries from `offset` on as deleted. The block stays, even if it has no live entry left.
+template <typename Filter>
+std::uint64_t Stream::trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, Filter may_remove) {
     const BlockView block{at->first, at->second};
     std::int64_t removed = 0;
-    for (BlockEntry entry = block.at_offset(first_offset_); entry.at != nullptr; entry = block.next(entry)) {
+    for (BlockEntry entry = block.at_offset(offset); entry.at != nullptr; entry = block.next(entry)) {
         if (trim.by == Trim::By::length ? length_ <= trim.length : entry.id >= trim.id) break;
-        if (entry.deleted) continue;
+        if (entry.deleted || !may_remove(entry.id)) continue;
         mark_deleted(entry);
         --length_;
         ++removed;
@@ -274,8 +292,8 @@ bool Stream::Walk::advance() {
 
 bool Stream::Walk::next() {
     while (advance()) {
+        if (entry_.deleted) continue;  // before the bound is checked: invariant 4
         if (way_ == Way::up ? entry_.id > to_ : entry_.id < from_) return false;
-        if (entry_.deleted) continue;
         if (entry_.id >= from_ && entry_.id <= to_) return true;
     }
     return false;

@@ -9,12 +9,14 @@
 //   1. length() is the sum of the blocks' live entries. Trimming within a block can leave one with none.
 //   2. last_id is at or above every id ever added; first_id is that of the first live entry, 0-0 if there is none.
 //   3. entries_added counts every entry ever added; max_deleted is the highest id that was taken out by name
-//      (XDEL, XDELEX, XACKDEL, trims that ask the groups), or what XSETID said.
+//      (XDEL, XDELEX, XACKDEL), or what XSETID said.
+//   4. Live entries are in the order of their ids. Deleted ones need not be: XSETID can move last_id below them.
 //
 // Not here: who waits for entries (read_commands.cpp), words of commands.
 #pragma once
 
 #include <absl/container/btree_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <memory>
 
@@ -47,6 +49,8 @@ class Stream {
     static constexpr std::size_t kMaxEntryBytes = std::size_t{1} << 30;
 
     Stream() = default;
+    // Takes its IDMP limits from stream-idmp-duration and stream-idmp-maxsize.
+    explicit Stream(const Encodings& settings);
     Stream(const Stream& other);
     Stream& operator=(const Stream&) = delete;
     ~Stream();
@@ -55,6 +59,9 @@ class Stream {
     StreamId max_deleted{};
     std::uint64_t entries_added = 0;
     std::unique_ptr<Producers> producers;  // most streams have none
+
+    [[nodiscard]] IdmpLimits idmp_limits() const { return producers ? producers->limits() : initial_idmp_limits_; }
+    Producers& ensure_producers();
 
     [[nodiscard]] std::uint64_t length() const { return length_; }
     [[nodiscard]] StreamId first_id() const { return first_id_; }
@@ -69,8 +76,12 @@ class Stream {
     bool erase(StreamId id);
     // Takes entries out from the front. Returns how many went.
     std::uint64_t trim(const Trim& trim);
-    // The lowest id that would stay, without trimming; none if nothing would. O(blocks trimmed).
-    [[nodiscard]] std::optional<StreamId> trim_bound(const Trim& trim) const;
+    // Trims entry by entry, even if `trim` is approximate, and removes only entries up to `until` that `may_remove`
+    // accepts. As in Redis, it ends with the first block that the threshold does not cover completely.
+    using TrimFilter = absl::FunctionRef<bool(StreamId)>;
+    std::uint64_t trim_if(const Trim& trim, StreamId until, TrimFilter may_remove);
+    // Sets last_id, which must not be below a live entry.
+    void set_last_id(StreamId id);
     [[nodiscard]] bool contains(StreamId id) const;
     // The id of the last live entry; none in an empty stream.
     [[nodiscard]] std::optional<StreamId> last_live() const;
@@ -125,7 +136,8 @@ class Stream {
   private:
     [[nodiscard]] bool is_full(const BlockView& block, std::size_t more, const BlockLimits& limits) const;
     Blocks::iterator drop_block(Blocks::iterator at);
-    std::uint64_t trim_within(Blocks::iterator at, const Trim& trim);
+    template <typename Filter>
+    std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, Filter may_remove);
     void find_first();
 
     Blocks blocks_;
@@ -133,6 +145,7 @@ class Stream {
     StreamId first_id_;
     std::size_t first_offset_ = 0;    // in the first block: all entries before it are deleted
     std::unique_ptr<Groups> groups_;  // most streams have none
+    IdmpLimits initial_idmp_limits_;  // apply while `producers` is null
 };
 
 // serde.cpp

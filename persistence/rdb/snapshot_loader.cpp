@@ -8,8 +8,10 @@
 #include <limits>
 #include <thread>
 
+#include "datatypes/core/active_times.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
 namespace keel::rdb {
@@ -99,7 +101,8 @@ Error SnapshotLoader::explained(const Error& error, std::uint64_t offset) {
                 .key = at_key_ ? key_ : std::string{},
                 .reason = std::string{error.text()}};
     if (!at_key_) return Error{fmt::format("at byte {}: {}", offset, error.text())};
-    return Error{fmt::format("at byte {}, key {} of database {}: {}", offset, quoted(key_), db_index_, error.text())};
+    return Error{
+        fmt::format("at byte {}, key {} of database {}: {}", offset, user_data(quoted(key_)), db_index_, error.text())};
 }
 
 Status SnapshotLoader::step_once() {
@@ -174,6 +177,10 @@ Status SnapshotLoader::read_aux() {
     KEEL_TRY(const Bytes view, in_.string());
     std::string name{view};
     KEEL_TRY(const Bytes value, in_.string());
+    if (name == stream::kActiveTimesField) {
+        active_times_.assign(value);
+        return {};
+    }
     has_place_ = has_place_ || name == "repl-id";
     if (facts_.size() < kMostFacts) facts_.emplace_back(std::move(name), std::string{value});
     return {};
@@ -281,6 +288,7 @@ Status SnapshotLoader::read_key(RdbTag tag) {
     }
     Result<ValueRef> value = type_ops(*type).load(tag, in_, settings_.encodings);
     if (!value && !value.error().is(kEmptyValue)) return std::move(value).error();
+    if (value && tag == RdbTag::stream2) stream::restore_active_times(*value, active_times_);
     if (options_.witness != nullptr) return show(tag, first, value ? &*value : nullptr, offset);
     if (!value) {
         ++figures_.empty;
@@ -318,6 +326,7 @@ void SnapshotLoader::forget_prefixes() {
     deadline_ = kNoDeadline;
     idle_s_ = -1;
     frequency_ = -1;
+    active_times_.clear();
 }
 
 void SnapshotLoader::drop(const ValueRef& value) {

@@ -147,6 +147,7 @@ class SnapshotLoader {
     UnixMs deadline_ = kNoDeadline;
     std::int64_t idle_s_ = -1;
     int frequency_ = -1;
+    std::string active_times_;  // datatypes/core/active_times.h
     std::string key_;
     bool at_key_ = false;  // key_ is the one being read
     bool checksum_held_ = false;

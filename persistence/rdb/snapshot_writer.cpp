@@ -8,8 +8,10 @@
 
 #include "conf/settings/memory.h"
 #include "conf/settings/snapshot.h"
+#include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
 #include "persistence/rdb/format.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
 namespace keel::rdb {
@@ -88,7 +90,8 @@ class SnapshotWriter {
         const ValueRef value = entry.value();
         const TypeOps& ops = type_ops(value.type);
         Result<RdbTag> tag = ops.tag(value, dialect_);
-        if (!tag) return Error{fmt::format("key {}: {}", quoted(entry.key()), tag.error().text())};
+        if (!tag) return Error{fmt::format("key {}: {}", user_data(quoted(entry.key())), tag.error().text())};
+        if (*tag == RdbTag::stream2) write_active_times(value);
         if (entry.has_deadline()) {
             put(Opcode::deadline_ms);
             out_.u64(static_cast<std::uint64_t>(entry.deadline()));
@@ -104,6 +107,14 @@ class SnapshotWriter {
         }
         delay(content_.settings.snapshot.key_save_delay_us, ++written_);
         return {};
+    }
+
+    void write_active_times(const ValueRef& value) {
+        const std::string times = stream::encode_active_times(value);
+        if (times.empty()) return;
+        put(Opcode::aux);
+        out_.string(stream::kActiveTimesField);
+        out_.string(times);
     }
 
     void write_age(const Entry& entry) {
@@ -131,6 +142,7 @@ const RdbDialect* chosen(Snapshot::CompatibleWith form) {
         case Snapshot::CompatibleWith::redis70: return &kRedis70;
         case Snapshot::CompatibleWith::redis72: return &kRedis72;
         case Snapshot::CompatibleWith::redis74: return &kRedis74;
+        case Snapshot::CompatibleWith::redis88: return &kRedis88;
         case Snapshot::CompatibleWith::valkey9: return &kValkey9;
         case Snapshot::CompatibleWith::oldest: break;
     }
@@ -141,7 +153,8 @@ const RdbDialect* chosen(Snapshot::CompatibleWith form) {
 
 RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) {
     if (const RdbDialect* dialect = chosen(form)) return *dialect;
-    if (NewestPart::any()) return kRedis86;
+    if (Redis88Part::any()) return kRedis88;
+    if (Redis86Part::any()) return kRedis86;
     for (int i = 0; i < keyspace.count(); ++i) {
         if (keyspace.db(i).member_deadline_count() != 0) return kRedis74;
     }
@@ -150,7 +163,10 @@ RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) 
 
 RdbDialect dialect_for(const SettingsView& settings, const ValueRef& value) {
     if (const RdbDialect* dialect = chosen(settings.snapshot.compatible_with)) return *dialect;
-    if (NewestPart::any() && *type_ops(value.type).tag(value, kRedis86) == RdbTag::stream4) return kRedis86;
+    if (value.type == Type::stream) {
+        const RdbTag tag = *type_ops(value.type).tag(value, kRedis88);
+        if (tag >= RdbTag::stream4) return tag == RdbTag::stream5 ? kRedis88 : kRedis86;
+    }
     return members_may_expire(value.type) && type_ops(value.type).next_deadline(value) != kNoDeadline ? kRedis74
                                                                                                       : kRedis70;
 }

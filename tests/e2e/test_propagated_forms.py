@@ -46,3 +46,33 @@ def test_repeated_and_combined_hash_options_of_valkey_are_replayed(start):
                           "HPEXPIREAT h %d XX LT FIELDS 2 b c" % (FUTURE_MS - 1)]) as c:
         assert c("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "c") == [FUTURE_MS, FUTURE_MS - 1, -1]
         assert c("HGET", "h", "a") == b"2"
+
+
+def test_repeated_and_combined_string_options_are_replayed(start):
+    with replayed(start, ["SET a 1 IFNE 0 NX", "SET a 2 IFEQ 0 IFEQ 1", "SET b 3 IFDNE 12",
+                          "MSETEX 1 c 4 EX 100 PXAT %d" % FUTURE_MS]) as c:
+        assert c("MGET", "a", "b", "c") == [b"2", b"3", b"4"]
+        assert c("PEXPIRETIME", "c") == FUTURE_MS
+
+
+def test_zinterstore_of_infinity_with_weight_zero_has_the_same_result_on_replay(start, c):
+    commands = ["ZADD a 5 m", "ZADD b inf m 1 n", "ZINTERSTORE c 2 a b WEIGHTS 1 0"]
+    c.pipeline([command.split() for command in commands])
+    with replayed(start, commands) as loaded:
+        assert c("ZSCORE", "c", "m") == loaded("ZSCORE", "c", "m") == b"0"
+
+
+def test_an_idmp_duplicate_adds_no_entry_after_its_record_has_expired(start):
+    with replayed(start, ["XADD s IDMP p m 1000-0 f v", "XADD s IDMP p m * f v"]) as c:
+        assert c("XLEN", "s") == 1
+
+
+def test_an_idmp_record_that_expired_only_on_the_primary_is_replaced(start):
+    with replayed(start, ["XADD s IDMP p m %d-%d f v" % (FUTURE_MS, i) for i in (1, 2)]) as c:
+        assert c("XADD", "s", "IDMP", "p", "m", "*", "f", "v") == b"%d-2" % FUTURE_MS
+
+
+def test_xsetid_below_a_deleted_entry_is_replayed_and_can_be_reloaded(start):
+    with replayed(start, ["XADD s 1 f v", "XADD s 9 f v", "XDEL s 9", "XSETID s 1", "XADD s 2 f v"]) as c:
+        assert c("DEBUG", "RELOAD") == "OK"
+        assert [entry[0] for entry in c("XRANGE", "s", 1, 2)] == [b"1-0", b"2-0"]

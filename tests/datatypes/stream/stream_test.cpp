@@ -97,16 +97,14 @@ struct Play {
             std::advance(at, static_cast<std::ptrdiff_t>(below(model.size())));
             wanted.id = at->first;
         }
-        const auto stays = stream.trim_bound(wanted);
         const std::uint64_t before = stream.length();
         const std::uint64_t gone = stream.trim(wanted);
         CHECK(stream.length() == before - gone);
-        std::uint64_t dropped = 0;
-        while (!model.empty() && (!stays || model.begin()->first < *stays)) {
+        REQUIRE(gone <= model.size());
+        for (std::uint64_t i = 0; i < gone; ++i) {
+            CHECK((wanted.by == Trim::By::length ? model.size() > wanted.length : model.begin()->first < wanted.id));
             model.erase(model.begin());
-            ++dropped;
         }
-        CHECK(dropped == gone);
         if (wanted.approximate) return;
         if (wanted.by == Trim::By::length)
             CHECK(stream.length() <= wanted.length);

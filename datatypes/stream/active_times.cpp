@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/core/active_times.h"
+
+#include <algorithm>
+
+#include "datatypes/stream/stream.h"
+
+namespace keel::stream {
+
+std::string encode_active_times(const ValueRef& stream) {
+    std::string encoded;
+    const auto append = [&encoded](UnixMs time) {
+        char bytes[sizeof(UnixMs)];
+        store_le(bytes, static_cast<std::uint64_t>(time));
+        encoded.append(bytes, sizeof(bytes));
+    };
+    bool needed = false;
+    for (const auto& [group_name, group] : static_cast<const Stream*>(stream.payload)->groups()) {
+        if (group->released_count() != 0 && group->find(kPlaceholderConsumer) == nullptr) append(-1);
+        for (const auto& [name, consumer] : group->consumers()) {
+            append(consumer->active_at);
+            needed = needed || consumer->active_at != consumer->seen_at;
+        }
+    }
+    if (!needed) encoded.clear();
+    return encoded;
+}
+
+void restore_active_times(const ValueRef& stream, Bytes encoded) {
+    const Groups& groups = static_cast<const Stream*>(stream.payload)->groups();
+    std::size_t consumers = 0;
+    for (const auto& [name, group] : groups) consumers += group->consumers().size();
+    if (encoded.size() != consumers * sizeof(UnixMs)) return;
+    for (const auto& [group_name, group] : groups) {
+        for (const auto& [name, consumer] : group->consumers()) {
+            consumer->active_at = std::max<UnixMs>(static_cast<UnixMs>(load_le<std::uint64_t>(encoded.data())), -1);
+            encoded.remove_prefix(sizeof(UnixMs));
+        }
+    }
+}
+
+}  // namespace keel::stream
