@@ -10,7 +10,7 @@ from collections import namedtuple
 from resp import Error
 
 Accepted = namedtuple("Accepted", "name why matches peers", defaults=[("redis 7.0",)])
-EVERY = ("redis 7.0", "redis 8.0", "valkey 9.1")
+EVERY = ("redis 7.0", "redis 8.0", "redis 8.8", "valkey 9.1")
 
 
 def command(words):
@@ -180,7 +180,7 @@ ACCEPTED = [
     Accepted("CONFIG: lazyfree-* are yes by default",
              "big values are freed in the background, as Valkey has it since 8: nobody waits for a DEL (never stalled)",
              config_of(b"lazyfree-lazy-expire", b"lazyfree-lazy-user-del", b"lazyfree-lazy-eviction", b"lazyfree-lazy-server-del",
-                       b"lazyfree-lazy-user-flush"), ("redis 7.0", "redis 8.0")),
+                       b"lazyfree-lazy-user-flush"), ("redis 7.0", "redis 8.0", "redis 8.8")),
     Accepted("save with a trailing blank", "Redis takes the empty word behind it for a zero", save_with_a_trailing_blank, EVERY),
     Accepted("COMMAND INFO of some commands",
              "CLIENT REPLY is refused inside MULTI, as in Redis 8 and Valkey; since 7.2 GETKEYS takes one word, ZRANK has WITHSCORE, "

@@ -8,8 +8,9 @@ import re
 from accepted import ACCEPTED, EVERY, Accepted, command, config_of, sub
 from resp import Error
 
-REDIS = ("redis 7.0", "redis 8.0")
-NEWEST = ("redis 8.0", "valkey 9.1")
+REDIS = ("redis 7.0", "redis 8.0", "redis 8.8")
+NEWEST = ("redis 8.0", "redis 8.8", "valkey 9.1")
+REDIS_8_8 = ("redis 8.8",)
 VALKEY = ("valkey 9.1",)
 
 
@@ -83,10 +84,30 @@ def positions(words, ours, theirs):
         return False
 
 
+def grammar_of_another_peer(peer, words):
+    """Options that only one of Redis and Valkey accepts, where keel follows the other."""
+    options = [word.upper() for word in words[2:]]
+    has_existence = b"NX" in options or b"XX" in options
+    if command(words) == b"SET":
+        comparisons = sum(option in (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE") for option in options)
+        return comparisons > 1 if peer in VALKEY else comparisons > 0 and has_existence
+    return command(words) in (b"HSETEX", b"INCREX") and has_existence and peer in REDIS
+
+
+def malformed_fields(words, ours, theirs):
+    names = (b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT", b"HGETEX", b"HSETEX")
+    return (command(words) in names and isinstance(ours, Error) and isinstance(theirs, Error) and ours.code == theirs.code
+            and re.search("fields|number of arguments", ours, re.IGNORECASE) is not None)
+
+
 def parts_ways(peer, words):
     """Whether the two servers would have different data behind this command, for a reason that stands below."""
+    if grammar_of_another_peer(peer, words):
+        return True
     writes_a_range = command(words) in (b"ZREMRANGEBYSCORE", b"ZRANGESTORE")
-    if writes_a_range and spelled_with_a_blank(words, None, None) or least_count(words, None, None):
+    if writes_a_range and spelled_with_a_blank(words, None, None):
+        return peer in ("redis 7.0", "redis 8.8")
+    if least_count(words, None, None):
         return peer == "redis 7.0"
     wide_index = command(words) == b"LSET" and len(words) > 2 and len(words[2]) > 10  # of which Valkey takes 32 bits
     if wide_index or payload_of_zeros(words, None, Error("")):
@@ -137,11 +158,46 @@ def sort_by_text(words, ours, theirs):
     return command(words) == b"SORT" and sum("can't be converted into double" in repr(reply) for reply in (ours, theirs)) == 1
 
 
+def unknown_without_arguments(words, ours, theirs):
+    return "unknown command" in repr(theirs) and re.sub(", with args beginning with: (?!')", "", repr(ours)) == repr(theirs)
+
+
+def array_category(words, ours, theirs):
+    return command(words) == b"ACL" and sub(words) == b"CAT" and set(theirs) - {b"array"} == set(ours) - {b"array"}
+
+
+def hash_without_ttls(words, ours, theirs):
+    return command(words) == b"OBJECT" and sub(words) == b"ENCODING" and (ours, theirs) == (b"listpack", b"listpackex")
+
+
+def flags_of_redis_8_8(words, ours, theirs):
+    def same(a, b):
+        if a[0] == b"hotkeys|start":
+            return a[2:7] == b[2:7]
+        added = "loading" if a[0].startswith(b"cluster|") else "denyoom" if a[0].endswith(b"subscribe") else None
+        return a[:2] + a[3:7] == b[:2] + b[3:7] and set(b[2]) ^ set(a[2]) == {added}
+
+    return command(words) == b"COMMAND" and sub(words) == b"INFO" and all(a == b or same(a, b) for a, b in zip(ours, theirs))
+
+
+def event_class_list(words, ours, theirs):
+    return command(words) == b"CONFIG" and len({re.sub(r"Use 'Ag\S*", "", repr(reply)) for reply in (ours, theirs)}) == 1
+
+
 NEWEST_ROWS = [
+    Accepted("COMMAND INFO of SUBSCRIBE, CLUSTER and HOTKEYS START",
+             "the flags of Redis 8.0: clients may subscribe when memory is full; HOTKEYS START counts METRICS in its arity",
+             flags_of_redis_8_8, REDIS_8_8),
+    Accepted("the event classes listed in an error", "each version lists its own", event_class_list, REDIS),
+    Accepted("an unknown command without arguments", "the error text of Redis 8.0", unknown_without_arguments, REDIS_8_8),
+    Accepted("ACL CAT: array", "keel has no arrays", array_category, REDIS_8_8),
+    Accepted("OBJECT ENCODING of a hash without TTLs", "Redis converts it even if the command then sets no TTL", hash_without_ttls, REDIS),
+    Accepted("error texts for a malformed FIELDS block", "as in Redis 8.0; 8.8 reworded them", malformed_fields, REDIS_8_8),
     Accepted("SORT by what is no number", "nothing counts as 0, as in Redis, not in Valkey; a blank in front is refused, as since 8.0",
-             sort_by_text, ("redis 7.0", "valkey 9.1")),
+             sort_by_text, ("redis 7.0", "redis 8.8", "valkey 9.1")),
     Accepted("LREM of the least integer", "refused since 7.2: it has no positive counterpart", least_count, ("redis 7.0",)),
-    Accepted("a number behind a blank", "refused as a bound of scores, as since 8.0; 7.0 takes it", spelled_with_a_blank, ("redis 7.0",)),
+    Accepted("a number behind a blank", "refused as a bound of scores, as by Redis 8.0 and Valkey", spelled_with_a_blank,
+             ("redis 7.0", "redis 8.8")),
     Accepted("an odd cursor", "a blank in front passes, a NUL does not, as since 7.2; 7.0 has it the other way round",
              cursor, ("redis 7.0",)),
     Accepted("CONFIG: maxmemory-samples over 64", "taken, as by Redis 7.0", config_of(b"maxmemory-samples"), NEWEST),
@@ -173,7 +229,7 @@ NEWEST_ROWS = [
     Accepted("CLIENT LIST ID 0", "nobody, as in Redis; Valkey refuses it", client_zero, VALKEY),
     Accepted("CONFIG: latency-tracking-info-percentiles", "any spelling of a number, as in Redis",
              config_of(b"latency-tracking-info-percentiles"), VALKEY),
-    Accepted("CONFIG: cluster-announce-ip", "any text, as in Redis", config_of(b"cluster-announce-ip"), VALKEY),
+    Accepted("CONFIG: cluster-announce-ip", "any text, as in Redis 8.0", config_of(b"cluster-announce-ip"), VALKEY + REDIS_8_8),
 ]
 
 

@@ -97,6 +97,17 @@ class Generator:
             return keyword.lower()
         return bytes(self.rng.choice((c, c ^ 32)) if 65 <= (c & ~32) <= 90 else c for c in keyword)
 
+    def some(self, *options):
+        """Each (probability, arguments) with its probability, in random order, as one list."""
+        chosen = [arguments for probability, arguments in options if self.chance(probability)]
+        self.rng.shuffle(chosen)
+        return [argument for arguments in chosen for argument in arguments]
+
+    def expiry_option(self, alternative):
+        """EX, PX, EXAT or PXAT with a time, or the keyword `alternative`."""
+        keyword = self.choice([b"EX", b"PX", b"EXAT", b"PXAT", alternative])
+        return [self.anycase(keyword)] + ([] if keyword == alternative else [self.expiry(keyword)])
+
     # Times lie far from now on purpose: what falls due while the stream runs would fall due at two different moments.
     def seconds_ahead(self):
         return self.rng.randint(100_000, 900_000_000)
@@ -149,15 +160,19 @@ def settled_size(client):
 
 
 TIMED = {b"SET": 3, b"GETEX": 2, b"SETEX": 2, b"PSETEX": 2, b"EXPIRE": 2, b"PEXPIRE": 2, b"EXPIREAT": 2, b"PEXPIREAT": 2}
+RELATIVE_TTL_OPTIONS = (b"HGETEX", b"HSETEX", b"MSETEX", b"INCREX")
 
 
 def falls_due_soon(words):
     """True for a command whose key could fall due while the stream runs: it would do so at two moments in two servers."""
     first = TIMED.get(words[0].upper())
-    if first is None:
-        return False
+    times = words[first:] if first else []
+    if words[0].upper() in RELATIVE_TTL_OPTIONS:
+        times = [value for option, value in zip(words, words[1:]) if option.upper() in (b"EX", b"PX")]
+    elif words[0].upper() in (b"HEXPIRE", b"HPEXPIRE"):
+        times = words[2:3]
     now = time.time()
-    for text in words[first:]:
+    for text in times:
         try:
             n = int(text)
         except ValueError:

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: BSD-3-Clause
-"""Sends one generated stream of commands to keel and to a peer (redis-server 7.0 or 8.0, valkey-server 9.1) and compares every reply.
+"""Sends one generated stream of commands to keel and to a peer (redis-server 7.0, 8.0 or 8.8, valkey-server 9.1) and compares every reply.
 
     run.py --server BINARY [--peer BINARY] [--replies 120000] [--seed N] [--family NAME ...]
     run.py --replay FILE --server BINARY     the commands of a replay file again, replies side by side
@@ -28,7 +28,7 @@ from generate import Generator  # noqa: E402
 from servers import Faulty, Process, name_of  # noqa: E402
 from stream import Pair, Stream, brief, show  # noqa: E402
 
-# Every module in families/ is one.
+# Every module in families/ is one. A module with PEERS runs only against those.
 FAMILIES = sorted(name[:-3] for name in os.listdir(os.path.join(HERE, "families")) if name.endswith(".py") and name != "__init__.py")
 
 
@@ -38,9 +38,10 @@ def families_of(names):
 
 def compare_servers(ours, theirs, arguments, wrap=lambda client: client, quiet=False):
     """Runs epochs until enough replies are compared; the stream, with what it found."""
-    families = families_of(arguments.family or FAMILIES)
+    peer = name_of(theirs.binary) or ""
+    families = [f for f in families_of(arguments.family or FAMILIES) if peer in getattr(f, "PEERS", [peer])]
     pair = Pair(ours, theirs, families_of(FAMILIES), wrap)
-    stream = Stream(pair, Generator(arguments.seed, name_of(theirs.binary) or ""), families, arguments.failures)
+    stream = Stream(pair, Generator(arguments.seed, peer), families, arguments.failures)
     began, told = time.monotonic(), time.monotonic()
     stream.survey()
     while pair.compared < arguments.replies and len(stream.differences) < arguments.most:

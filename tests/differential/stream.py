@@ -6,7 +6,9 @@
                                                           `-> Difference: the epoch so far, made shorter -> replay file
 
 An epoch begins with both servers empty, so a difference can be made again from its epoch alone.
+A family with PEERS also gets epochs of its own, in which no other family deletes the state that it builds up.
 """
+import itertools
 import json
 import os
 
@@ -156,10 +158,11 @@ class Stream:
         self.pair, self.g, self.families, self.folder = pair, generator, families, folder
         self.weights = [f.WEIGHT for f in families]
         self.differences, self.counts = {}, {}
+        self.focus = itertools.cycle([one for f in families if hasattr(f, "PEERS") for one in (None, f)] + [None])
 
-    def make(self):
+    def make(self, family=None):
         while True:
-            step = self.g.rng.choices(self.families, self.weights)[0].one(self.g)
+            step = (family or self.g.rng.choices(self.families, self.weights)[0]).one(self.g)
             if not step.fixed and step.words[0].upper() not in NOT_SPOILED and self.g.chance(0.06):
                 step.words = self.g.spoil(step.words)
             if step.session or not (falls_due_soon(step.words) or parts_ways(self.g.peer, step.words)):
@@ -176,9 +179,10 @@ class Stream:
     def epoch(self, steps_wanted=EPOCH):
         self.pair.reset()
         history = []  # (resp, step)
+        family = next(self.focus)
         while len(history) < steps_wanted:
             resp = self.g.choice((2, 3))
-            steps = [self.make() for _ in range(BATCH)]
+            steps = [self.make(family) for _ in range(BATCH)]
             try:
                 found = self.pair.run(resp, steps)
             except (Closed, TimeoutError, OSError, ValueError) as e:
