@@ -6,9 +6,25 @@
 
 namespace keel {
 
+namespace {
+
+// OpenSSL 3's SHA1() looks up the algorithm and allocates on every call, which costs more than hashing a short input.
+// A digest makes seven calls for each string key, and blocks the event loop meanwhile.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+void compute_sha1(const void* data, std::size_t size, std::uint8_t* out) {
+    SHA_CTX context;
+    SHA1_Init(&context);
+    SHA1_Update(&context, data, size);
+    SHA1_Final(out, &context);
+}
+#pragma GCC diagnostic pop
+
+}  // namespace
+
 void Digest::blend(Bytes bytes) {
     State hash;
-    SHA1(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), hash.data());
+    compute_sha1(bytes.data(), bytes.size(), hash.data());
     for (std::size_t i = 0; i < state_.size(); ++i) state_[i] = static_cast<std::uint8_t>(state_[i] ^ hash[i]);
 }
 
@@ -17,7 +33,7 @@ void Digest::add(Bytes bytes) { blend(bytes); }
 void Digest::mix(Bytes bytes) {
     blend(bytes);
     const State before = state_;
-    SHA1(before.data(), before.size(), state_.data());
+    compute_sha1(before.data(), before.size(), state_.data());
 }
 
 void Digest::mix(std::uint32_t number) {

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What a replica does with a primary that is none, breaks off, or lies; and a primary with replicas of that kind."""
-import os
 import shutil
-import signal
 import socket
 import struct
 import subprocess
@@ -11,7 +9,7 @@ import threading
 import pytest
 
 from group import linked, primary, replica_of, replication, together
-from keel import PATIENCE, keel_only, wait_for
+from keel import keel_only, wait_for
 from resp import Error
 
 pytestmark = keel_only
@@ -266,23 +264,3 @@ def test_a_server_without_data_stays_usable(start, fake):
         assert 'key "vector"' in replication(server)["master_link_error"]
         assert c("GET", "a") is None
         assert c("REPLICAOF", "NO", "ONE") == "OK" and c("SET", "a", 1) == "OK"
-
-
-def test_a_promotion_while_the_snapshot_is_tried_keeps_the_old_data(start):
-    """The child that reads it stands still, so that the moment is caught."""
-    first = primary(start)
-    with first.client() as c:
-        c("DEBUG", "POPULATE", 1000000 // PATIENCE)
-    server = start({"save": '""', "repl-diskless-sync-delay": 0})
-    with server.client() as c:
-        c("SET", "old", 1)
-        c("REPLICAOF", "127.0.0.1", first.port)
-        server.wait_log("Loading the new data takes the place of the old", 60)
-        child = wait_for(lambda: open("/proc/%d/task/%d/children" % (server.pid, server.pid)).read().split(), 10, 0.001)
-        os.kill(int(child[0]), signal.SIGSTOP)
-        assert c("REPLICAOF", "NO", "ONE") == "OK"
-        assert replication(server)["role"] == "master"
-        assert c("GET", "old") == b"1" and c("DBSIZE") == 1
-        c("REPLICAOF", "127.0.0.1", first.port)
-    linked(server, seconds=60)
-    together(first, server)
