@@ -335,4 +335,54 @@ void Area::split(const Square& square, unsigned finest, std::vector<Interval>& o
     split({longitude + half, latitude + half, square.level - 1}, finest, out);
 }
 
+// ---- The search order of Redis ----
+
+// A cell is 2^level steps wide.
+unsigned Area::redis_cell_level() const {
+    constexpr double kHalfEquator = 20037726.37;  // meters
+    double radius = std::hypot(a_, b_);
+    const double up = (shape_ == Shape::box ? b_ : a_) / kEarthRadius / kDegree;
+    const double latitude = std::abs(center_.latitude);
+    const double side = a_ / kEarthRadius / std::cos(radians(latitude + up)) / kDegree;
+    Position low{center_.longitude - side, center_.latitude - up};
+    Position high{center_.longitude + side, center_.latitude + up};
+    if (is_polygon()) {
+        low = position_of({longitudes_[0].from, latitudes_.from});
+        high = position_of({longitudes_[0].to, latitudes_.to});
+        for (const Position& corner : {low, high, {low.longitude, high.latitude}, {high.longitude, low.latitude}})
+            radius = std::max(radius, distance(center_, corner));
+    }
+    const double polar_bits = latitude > 80 ? 2 : latitude > 66 ? 1 : 0;
+    const double bits = radius > 0 ? std::ceil(std::log2(kHalfEquator / radius)) - 1 - polar_bits : kStepBits;
+    const unsigned level = kStepBits - static_cast<unsigned>(std::clamp<double>(bits, 1, kStepBits));
+    // Whether the cells on both sides of the center reach the bounds. Cell numbers wrap around.
+    const auto reaches = [level](double center, double from, double to, double limit) {
+        const std::uint32_t count = 1U << (kStepBits - level);
+        const std::uint32_t cell = border_step(center, limit) >> level;
+        const double width = 2 * limit / count;
+        return (cell - 1) % count * width - limit <= from && ((cell + 1) % count + 1) * width - limit >= to;
+    };
+    const bool covered = reaches(center_.longitude, low.longitude, high.longitude, kMostLongitude) &&
+                         reaches(center_.latitude, low.latitude, high.latitude, kMostLatitude);
+    return covered ? level : std::min(level + 1, kStepBits - 1);
+}
+
+std::vector<Interval> Area::cells_in_redis_order() const {
+    constexpr std::pair<int, int> kEastAndNorth[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+                                                     {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
+    const unsigned level = redis_cell_level();
+    const auto corner = [level](double center, double limit, int cells) {
+        const std::uint32_t cell = (border_step(center, limit) >> level) + static_cast<std::uint32_t>(cells);
+        return (cell << level) % (1U << kStepBits);
+    };
+    std::vector<Interval> cells;
+    for (const auto& [east, north] : kEastAndNorth) {
+        const auto from = static_cast<double>(
+            joined({corner(center_.longitude, kMostLongitude, east), corner(center_.latitude, kMostLatitude, north)}));
+        if (std::ranges::find(cells, from, &Interval::from) != cells.end()) continue;
+        cells.push_back({from, from + static_cast<double>(std::uint64_t{1} << 2 * level)});
+    }
+    return cells;
+}
+
 }  // namespace keel::zset::geo

@@ -75,6 +75,10 @@ class Area {
     [[nodiscard]] std::optional<double> within(double score) const;
     // See truth 3.
     [[nodiscard]] std::vector<Interval> cover() const;
+    // The geohash cell of the center and its neighbors, in the order in which Redis and Valkey search them. That order
+    // decides which members COUNT ANY selects.
+    [[nodiscard]] std::vector<Interval> cells_in_redis_order() const;
+    [[nodiscard]] bool is_polygon() const { return shape_ == Shape::polygon; }
 
   private:
     enum class Shape : std::uint8_t { circle, box, polygon };
@@ -93,6 +97,7 @@ class Area {
     void bound_longitude(double west, double east);
     void bound_latitude(double south, double north);
     [[nodiscard]] bool polygon_holds(const Position& at) const;
+    [[nodiscard]] unsigned redis_cell_level() const;
     void split(const Square& square, unsigned finest, std::vector<Interval>& out) const;
 
     Shape shape_;

@@ -322,6 +322,20 @@ std::vector<Hit> search(const ZSetView& set, const GeoQuery& query) {
     return std::move(hits).finish();
 }
 
+// Redis and Valkey propagate COUNT ANY as it is, so a replay has to select the members that they selected.
+std::vector<Hit> search_in_redis_order(const ZSetView& set, const GeoQuery& query) {
+    Hits hits{query};
+    bool wants_more = true;
+    for (const Interval& cell : query.area->cells_in_redis_order()) {
+        set.each_in({&cell, 1}, [&](double score, Spot spot) {
+            if (const auto distance = query.area->within(score)) wants_more = hits.add(*distance, score, spot);
+            return wants_more;
+        });
+        if (!wants_more) break;
+    }
+    return std::move(hits).finish();
+}
+
 // ---- Showing and storing ----
 
 void show_hits(Reply& reply, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits) {
@@ -345,6 +359,10 @@ void store_hits(Context& cx, const ZSetView& set, const GeoQuery& query, const s
     }
     store_result(cx, *query.target, std::move(found).finish(limits_of(cx.settings)), event);
     if (hits.size() > 1) cx.effects.count(hits.size() - 1);
+    // Redis lacks BYPOLYGON, and with COUNT another server can select other members (ANY, equal distances).
+    const bool limited = query.any || (query.count != 0 && hits.size() == query.count);
+    if ((limited || query.area->is_polygon()) && cx.effects.dirty() != 0)
+        replicate_result(cx, query.target->text, cx.db().peek(*query.target));
 }
 
 Status find(Context& cx, const GeoDialect& dialect) {
@@ -357,7 +375,8 @@ Status find(Context& cx, const GeoDialect& dialect) {
     }
     KEEL_TRY(const ZSetView set, read_set(cx, key));
     KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(target));
-    const std::vector<Hit> hits = search(set, query);
+    const std::vector<Hit> hits =
+        query.any && cx.args.logged() ? search_in_redis_order(set, query) : search(set, query);
     if (query.target)
         store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);
     else

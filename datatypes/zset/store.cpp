@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/zset/store.h"
 
+#include <utility>
+
+#include "protocol/base/number.h"
+
 namespace keel::zset {
 
 void settle(Context& cx, const Key& key, Entry* entry, ZSet&& set, Event event) {
@@ -16,6 +20,7 @@ void store_result(Context& cx, const Key& key, ZSet&& set, Event event) {
     Entry* existing = cx.write(key);
     const std::size_t size = set.size();
     if (size != 0) {
+        cx.overwrites(key, existing, Type::zset);
         cx.db().put(key, existing, set.release(), kNoDeadline);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, event);
@@ -24,6 +29,26 @@ void store_result(Context& cx, const Key& key, ZSet&& set, Event event) {
         cx.changed(key.text, events::kDel);
     }
     cx.reply().integer(static_cast<std::int64_t>(size));
+}
+
+void replicate_result(Context& cx, Bytes key, const Entry* entry) {
+    if (!cx.effects.heard()) return;
+    constexpr std::size_t kWordsAtOnce = 10'000;
+    const int db = cx.db().index();
+    cx.effects.replicate_as(db, {"DEL", key});
+    std::vector<std::string> words;
+    const auto send = [&] {
+        if (!words.empty()) cx.effects.replicate_as(db, std::exchange(words, {}));
+    };
+    if (entry == nullptr) return;
+    ZSetView{entry->value()}.each([&](Bytes member, double score) {
+        if (words.empty()) words = {"ZADD", std::string{key}};
+        words.push_back(double_text(score));
+        words.emplace_back(member);
+        if (words.size() >= kWordsAtOnce) send();
+        return true;
+    });
+    send();
 }
 
 void show_header(Reply& reply, std::size_t members, bool with_scores) {

@@ -36,6 +36,9 @@ void settle(Context& cx, const Key& key, Entry* entry, ZSet&& set, Event event);
 // empty. Replies with the size.
 void store_result(Context& cx, const Key& key, ZSet&& set, Event event);
 
+// Propagates a stored result as DEL and ZADD instead of the command. `entry` is null for an empty result.
+void replicate_result(Context& cx, Bytes key, const Entry* entry);
+
 // Replies with members, or with members and scores: flat in RESP2, in pairs in RESP3.
 void show_header(Reply& reply, std::size_t members, bool with_scores);
 inline void show_member(Reply& reply, Bytes member, double score, bool with_scores) {
