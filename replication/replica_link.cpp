@@ -62,7 +62,8 @@ void ReplicaLink::follow(const Address& primary, bool takes_over) {
     is_familiar_ = false;
     was_up_ = false;
     keeps_since_us_ = 0;
-    full_failures_ = 0;
+    full_failures_ = rejections_ = 0;
+    backoff_until_us_ = 0;
     last_error_.clear();
     above_.clear();
     down_since_us_ = clock_.steady_us();
@@ -129,6 +130,23 @@ std::int64_t ReplicaLink::full_retry_us() {
     const int doublings = std::min(full_failures_++, kMostDoublings);
     const std::int64_t most = std::min<std::int64_t>(std::int64_t{1} << doublings, kMostSeconds) * kSecond;
     return most / 2 + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(most / 2)));
+}
+
+// Invariant 5.
+void ReplicaLink::back_off() {
+    constexpr std::int64_t kFirstDelayS = 30;
+    constexpr int kMaxDoublings = 6;
+    if (++rejections_ < 2) return;
+    const std::int64_t delay_s = kFirstDelayS << std::min(rejections_ - 2, kMaxDoublings);
+    backoff_until_us_ = clock_.steady_us() + delay_s * kSecond;
+    log_warning(
+        "Data from the primary {0}:{1} was rejected {2} times; the next full resynchronization starts in {3} s. "
+        "Remove the cause, then send REPLICAOF {0} {1} to retry immediately",
+        primary_.host, primary_.port, rejections_, delay_s);
+}
+
+void ReplicaLink::cancel_backoff() {
+    if (rejections_ > 0) retry_us_ = backoff_until_us_ = 0;
 }
 
 void ReplicaLink::fail(Bytes why) {
@@ -384,6 +402,7 @@ void ReplicaLink::on_psync(Bytes line) {
 
 void ReplicaLink::begin_snapshot() {
     form_ = Form::unknown;
+    snapshot_verified_ = false;
     snapshot_bytes_ = snapshot_total_ = 0;
     tail_.clear();
     frame_ = 0;
@@ -530,7 +549,11 @@ void ReplicaLink::received_all() {
 
 void ReplicaLink::on_loaded(const Status& loaded, int db) {
     if (state_ != State::loading) return;
-    if (!loaded && follows_) return fail(loaded.error().text());
+    if (!loaded && follows_) {
+        fail(loaded.error().text());
+        if (snapshot_verified_) back_off();
+        return;
+    }
     if (!loaded) return go_idle(0);
     log_notice("MASTER <-> REPLICA sync: Finished with success");
     begin_streaming(db);
@@ -636,6 +659,7 @@ void ReplicaLink::on_diverged(const Status& why) {
     const std::string text{why.error().text()};
     fail(fmt::format("what the primary sent can't be applied here, so all data is fetched anew: {}", text));
     retry_us_ = clock_.steady_us() + full_retry_us();
+    back_off();
 }
 
 // ---- Time
@@ -679,7 +703,7 @@ void ReplicaLink::tick() {
     }
     if (!follows_) return;
     if (state_ == State::idle) {
-        if (now_us < retry_us_ || !owner_.may_connect()) return;
+        if (now_us < retry_at_us() || !owner_.may_connect()) return;
         if (keeps_since_us_ == 0) log_notice("Connecting to MASTER {}:{}", primary_.host, primary_.port);
         state_ = State::connecting;
         heard_us_ = now_us;
@@ -701,6 +725,7 @@ void ReplicaLink::tick() {
     if (now_us - acked_us_ < period_us || !connected_) return;
     if (state_ == State::streaming) {
         if (now_us - streams_since_us_ > 60 * kSecond) full_failures_ = 0;
+        if (now_us - streams_since_us_ > 600 * kSecond) rejections_ = 0;
         return acknowledge();
     }
     if (state_ != State::receiving && state_ != State::loading) return;

@@ -16,10 +16,13 @@
 //      can promote the replica.
 //   4. After a failed full synchronisation the next one waits 1 s, 2 s, ... 60 s, with a random part. A link that was
 //      lost while it streamed is tried again at once, then every second.
+//   5. Data that arrives intact but is rejected (an unsupported type, a failing command) is likely to be rejected again,
+//      and each attempt forks the primary. One attempt follows as in 4; later ones wait 30 s, 1 min, ... 32 min.
 //
 // Not here: sockets, files, the data.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -124,6 +127,8 @@ class ReplicaLink {
     void refuse(Bytes why) { fail(why); }
     // While there is no connection: tries again after so long.
     void retry_in(std::int64_t us);
+    // The operator has removed the cause of rejected data (invariant 5): reconnects at the next tick().
+    void cancel_backoff();
 
     // ---- What happened
 
@@ -140,6 +145,8 @@ class ReplicaLink {
     void heard_second() { second_.heard_us = clock_.steady_us(); }
     // The primary wants to follow this server.
     void asked_by_primary();
+    // The snapshot is on disk and its checksum matches.
+    void on_snapshot_verified() { snapshot_verified_ = true; }
     void on_loaded(const Status& loaded, int db);
     // Several times a second.
     void tick();
@@ -166,6 +173,8 @@ class ReplicaLink {
     void take_stored(std::size_t most);
     [[nodiscard]] std::int64_t heard_us() const { return heard_us_; }
     [[nodiscard]] std::int64_t down_since_us() const { return down_since_us_; }
+    // While idle: the time of the next connection attempt.
+    [[nodiscard]] std::int64_t retry_at_us() const { return std::max(retry_us_, backoff_until_us_); }
     // Of the snapshot that is received or loaded.
     [[nodiscard]] const Position& snapshot_position() const { return snapshot_position_; }
     [[nodiscard]] std::uint64_t snapshot_bytes() const { return snapshot_bytes_; }  // received so far
@@ -222,6 +231,7 @@ class ReplicaLink {
     void received_all();
     std::size_t apply(Bytes input, std::size_t most);
     void on_diverged(const Status& why);
+    void back_off();
     void fail(Bytes why);
     void lose_stream(Bytes why);
     void begin_streaming(int db);
@@ -262,11 +272,14 @@ class ReplicaLink {
     std::string began_empty_;          // the id of its history, if that began without data
     std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
     int full_failures_ = 0;            // since the link last held for a minute
+    int rejections_ = 0;               // since the link was last up for ten minutes (invariant 5)
+    std::int64_t backoff_until_us_ = 0;
     std::int64_t streams_since_us_ = 0;
     std::uint64_t failed_commands_ = 0;
 
     // A full synchronisation.
     Position snapshot_position_;
+    bool snapshot_verified_ = false;
     Form form_ = Form::unknown;
     std::uint64_t snapshot_bytes_ = 0;
     std::uint64_t snapshot_total_ = 0;

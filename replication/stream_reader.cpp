@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
 namespace keel::repl {
@@ -62,7 +63,7 @@ std::size_t StreamReader::take_batch(Bytes input, Status& status) {
         if (outcome == RequestParser::Outcome::incomplete && parser_.consumed() == 0) break;
         if (!complete || parser_.request().raw.size() != parser_.consumed()) {
             status = Error{fmt::format("the stream has no command where one should begin: {}",
-                                       quoted(input.substr(parsed).substr(0, 32)))};
+                                       quoted(user_data(input.substr(parsed).substr(0, 32))))};
             return parsed;
         }
         add(parser_.request(), parsed);
@@ -91,16 +92,23 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
     return true;
 }
 
+// A command that is applied, but does not belong in the AOF. Redis and Valkey would replay a past SETSLOT at startup,
+// and delete the keys of the slot.
+bool StreamReader::is_transient(const Request& request, Bytes name) const {
+    if (equal_nocase(name, "publish") || equal_nocase(name, "spublish")) return true;
+    return equal_nocase(name, "cluster") && request.count > 1 && equal_nocase(words_[request.first + 1], "setslot");
+}
+
 void StreamReader::add(const Request& request, std::size_t end) {
     const Bytes name = words_[request.first];
     const bool control = add_control(request, name);
-    const bool message = !in_unit_ && (equal_nocase(name, "publish") || equal_nocase(name, "spublish"));
+    const bool transient = !in_unit_ && is_transient(request, name);
     if (!control) requests_.push_back(request);
     if (request.count == 2 && equal_nocase(name, "select"))
         db_ = static_cast<int>(parse_integer(words_[request.first + 1]).value_or(db_));
     if (request.count == 1 && equal_nocase(name, "multi")) in_unit_ = true;
     if (request.count == 1 && equal_nocase(name, "exec")) in_unit_ = false;
-    const bool data = !control && !message;
+    const bool data = !control && !transient;
     if (runs_.empty() || runs_.back().data != data) runs_.push_back({end, data, db_});
     runs_.back().end = end;
     runs_.back().db_after = db_;

@@ -31,7 +31,7 @@ class StreamTarget : public Applier {
 // Whole commands that were applied.
 struct AppliedPart {
     Bytes bytes;
-    bool data;      // false: only replicas need them (PING, PUBLISH), the AOF does not
+    bool data;      // false: only replicas need them (PING, PUBLISH, CLUSTER SETSLOT), the AOF does not
     int db_before;  // the database that is selected in front of them,
     int db_after;   //   and behind them
 };
@@ -76,6 +76,7 @@ class StreamReader {
     std::size_t take_batch(Bytes input, Status& status);
     void add(const Request& request, std::size_t end);
     bool add_control(const Request& request, Bytes name);
+    [[nodiscard]] bool is_transient(const Request& request, Bytes name) const;
     void pass_on(Bytes input, std::size_t parsed);
 
     StreamTarget& target_;

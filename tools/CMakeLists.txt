@@ -14,7 +14,7 @@ target_link_libraries(keel-commands-table PRIVATE ${KEEL_LEFT})
 
 # Checks append-only logs, and cuts a bad end off; checks snapshots, and says what is in them.
 set(check_rdb check_rdb/checker.cpp check_rdb/inventory.cpp)
-add_executable(keel-check-aof check_aof/check_aof_main.cpp check_aof/checker.cpp ${check_rdb})
+add_executable(keel-check-aof check_aof/check_aof_main.cpp check_aof/checker.cpp check_aof/dry_run.cpp ${check_rdb})
 add_executable(keel-check-rdb check_rdb/check_rdb_main.cpp ${check_rdb})
 target_link_libraries(keel-check-aof PRIVATE ${KEEL_LEFT})  # which knows the commands
 target_link_libraries(keel-check-rdb PRIVATE keel_persistence)

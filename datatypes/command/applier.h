@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <span>
+#include <string>
+#include <vector>
 
 #include "protocol/base/result.h"
 #include "protocol/resp/argument_list.h"
@@ -18,18 +20,25 @@ class Applier {
   public:
     virtual ~Applier() = default;
 
+    // A command that returned an error without stopping the replay.
+    struct Failure {
+        std::size_t number;  // counts requests since reset(), from 0; a transaction can begin in an earlier batch
+        std::string text;
+    };
+
     struct Outcome {
         std::size_t applied = 0;  // from the front of the batch
         Status status;            // why the next one was not; good when all were
+        std::size_t queued = 0;   // the last requests, of this or earlier batches, that wait for EXEC
+        std::vector<Failure> failures{};
     };
 
     // From here on as a client that has just connected: database 0, and no transaction; what one had queued is dropped.
     virtual void reset() = 0;
 
     // Runs the requests in order: SELECT, MULTI and EXEC mean what they mean to a client. Words are views of the
-    // caller's, good until this returns. A batch, so that what it will touch can be fetched ahead. What a command
-    // replies, an error too, is of no interest; what makes the data differ from what was logged (a command that is not
-    // known) is an error, in the words that belong before "reading the append only file".
+    // caller's, good until this returns. A batch, so that what it will touch can be fetched ahead. An error in
+    // `status` stops the replay (an unknown command); its text is followed by "reading the append only file".
     [[nodiscard]] virtual Outcome apply(ArgumentList& words, std::span<const Request> batch) = 0;
 };
 

@@ -118,7 +118,7 @@ Result<std::vector<Bytes>> results(Context& cx, const SortRequest& request, std:
     }
     const std::size_t count = items.size() * request.gets.size();
     out.reserve(count);
-    const std::uint64_t most = most_found_bytes();
+    const std::uint64_t most = cx.args.logged() ? UINT64_MAX : most_found_bytes();
     std::uint64_t bytes = 0;
     look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
         bytes += found.value_or(Bytes{}).size();
@@ -133,6 +133,7 @@ void store(Context& cx, const Key& destination, std::span<const Bytes> elements)
     Entry* existing = cx.write(destination);
     if (!elements.empty()) {
         const ValueRef list = type_ops(Type::list).make(elements, cx.settings.encodings);
+        cx.overwrites(destination, existing, Type::list);
         cx.db().put(destination, existing, list, kNoDeadline);
         if (existing == nullptr) cx.appeared(destination.text);
         cx.changed(destination.text, events::kSortStore);

@@ -3,17 +3,18 @@
 // Places of bits as clients give them.
 #pragma once
 
-#include "conf/settings/clients.h"
 #include "datatypes/command/context.h"
+#include "datatypes/string/edit.h"
 #include "protocol/base/number.h"
 
 namespace keel::string {
 
-// A place that a string could reach (proto-max-bulk-len; what was decided elsewhere, when it is replayed, is checked
-// against the same limit).
+// A bit offset within the maximum string length.
 [[nodiscard]] inline Result<std::uint64_t> parse_bit_offset(const Context& cx, Bytes word) {
     const auto offset = parse_integer(word);
-    if (!offset || *offset < 0 || static_cast<std::uint64_t>(*offset) >> 3 >= cx.settings.clients.max_bulk_bytes)
+    if (!offset || *offset < 0) return errors::kBitOffset;
+    const std::uint64_t length = (static_cast<std::uint64_t>(*offset) >> 3) + 1;
+    if (length > cx.settings.clients.max_bulk_bytes && !is_replayable_length(cx, length)) [[unlikely]]
         return errors::kBitOffset;
     return static_cast<std::uint64_t>(*offset);
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/string/edit.h"
 
+#include <sys/sysinfo.h>
+
 #include <algorithm>
 #include <array>
 
@@ -50,6 +52,12 @@ std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t off
     if (block != nullptr) block->size = size;
     store_value(cx, key, existing, block != nullptr ? value_of(std::move(block)) : edited({to, size}), deadline);
     return size;
+}
+
+bool is_replayable_length(const Context& cx, std::uint64_t length) {
+    struct sysinfo machine {};
+    if (!cx.args.logged() || sysinfo(&machine) != 0) return false;
+    return length <= (std::uint64_t{machine.totalram} + machine.totalswap) * machine.mem_unit;
 }
 
 }  // namespace keel::string

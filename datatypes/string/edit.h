@@ -20,9 +20,12 @@ namespace keel::string {
 // The whole must not be longer than fits(); the piece must not lie in the string itself.
 std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t offset, Bytes piece);
 
-// Whether a string may be this long (proto-max-bulk-len).
+// Whether the command comes from an AOF or a primary, and a string of this length fits into the machine's memory.
+[[nodiscard]] bool is_replayable_length(const Context& cx, std::uint64_t length);
+
+// Whether a string may be this long. proto-max-bulk-len limits only clients.
 [[nodiscard]] inline Status check_length(const Context& cx, std::uint64_t length) {
-    if (length > cx.settings.clients.max_bulk_bytes) [[unlikely]]
+    if (length > cx.settings.clients.max_bulk_bytes && !is_replayable_length(cx, length)) [[unlikely]]
         return errors::kStringTooLong;
     return {};
 }

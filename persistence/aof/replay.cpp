@@ -80,6 +80,8 @@ Status Replay::measure() {
 
 Status Replay::open_file() {
     applier_.reset();
+    positions_.clear();
+    first_number_ = 0;
     opened_us_ = clock_.steady_us();
     KEEL_TRY(auto file, folder_.files().open_read(folder_.path_of(files_[index_].name)));
     std::uint64_t offset = 0;
@@ -132,9 +134,14 @@ Status Replay::apply() {
     if (!batch_.empty()) {
         const Applier::Outcome outcome = applier_.apply(words_, batch_);
         commands_ += outcome.applied;
+        for (const Applier::Failure& failure : outcome.failures) {
+            if (on_failure_) on_failure_(file(), positions_[failure.number - first_number_], failure.text);
+        }
         if (!outcome.status) return apply_failed(outcome.applied, outcome.status.error());
         batch_.clear();
-        positions_.clear();
+        const std::size_t finished = positions_.size() - outcome.queued;
+        positions_.erase(positions_.begin(), positions_.begin() + static_cast<std::ptrdiff_t>(finished));
+        first_number_ += finished;
     }
     words_.clear();
     return {};
@@ -144,7 +151,7 @@ Status Replay::apply_failed(std::size_t index, const Error& why) {
     const Request& request = batch_[index];
     const Bytes name = words_[request.first].substr(0, 64);
     return Error{fmt::format("{} reading the append only file {} (command '{}' at offset {})", why.text(), file(), name,
-                             positions_[index])};
+                             positions_[positions_.size() - batch_.size() + index])};
 }
 
 Status Replay::end_of_file(LogReader::Found found) {

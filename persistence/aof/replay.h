@@ -16,6 +16,7 @@
 //      load_truncated it is cut at its last good point, on the disk too, and loading succeeds, as in Redis; else it is
 //      an error. If whole commands are cut off, a copy of them is kept.
 //   4. Commands are parsed where they were read, in batches of up to kBatch.
+//   5. A command that returns an error does not stop the replay. It is reported with its file and offset.
 //
 // Not here: reading RDB. The function that does is lent: given the file at its beginning, it loads what is there and
 // returns where it ends.
@@ -39,9 +40,13 @@ class Replay {
 
     using Preamble = std::function<Result<std::uint64_t>(ReadFile& file)>;
 
+    using FailureHandler = std::function<void(Bytes file, std::uint64_t offset, Bytes text)>;
+
     // What is lent must outlive the replay. An empty `preamble` cannot read RDB: such a file is an error.
     Replay(const Folder& folder, Manifest manifest, bool load_truncated, Applier& applier, Preamble preamble,
            const Clock& clock);
+
+    void set_failure_handler(FailureHandler handler) { on_failure_ = std::move(handler); }
 
     // Goes on for about `budget` bytes of the log. True: all is loaded.
     [[nodiscard]] Result<bool> step(std::uint64_t budget);
@@ -75,6 +80,7 @@ class Replay {
     Folder folder_;
     Applier& applier_;
     Preamble preamble_;
+    FailureHandler on_failure_;
     const Clock& clock_;
     std::vector<LogFile> files_;
     bool has_base_;
@@ -84,7 +90,8 @@ class Replay {
     std::int64_t opened_us_ = 0;
     ArgumentList words_;
     std::vector<Request> batch_;
-    std::vector<std::uint64_t> positions_;  // of the requests in batch_
+    std::vector<std::uint64_t> positions_;  // of the requests of an open transaction, then of those in batch_
+    std::size_t first_number_ = 0;          // the request number (Applier::Failure) of positions_[0]
     std::uint64_t commands_ = 0;
     std::uint64_t total_ = 0;
     std::uint64_t before_ = 0;  // bytes of the files that are done

@@ -9,6 +9,7 @@
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
+#include "server/net/socket_options.h"
 #include "server/server.h"
 
 namespace keel {
@@ -72,6 +73,7 @@ Status ReplicationCommands::replicaof(Context& cx) {
     const repl::Address address{std::string{host}, static_cast<std::int32_t>(*number)};
     if (server_.replicator.follows() && server_.replicator.node().link().primary() == address &&
         !settings.primary_host.empty()) {
+        server_.replicator.node().link().cancel_backoff();
         log_notice(
             "REPLICAOF would result into synchronization with the master we are already connected with. No "
             "operation performed.");
@@ -188,6 +190,7 @@ Status ReplicationCommands::psync(Context& cx) {
         KEEL_TRY(take_over(cx, position));
     }
     if (server_.cluster && server_.cluster->rules().is_silent()) return errors::kLoading;
+    if (server_.settings.replication.disable_tcp_nodelay) disable_tcp_nodelay(session_of(cx).fd);
     server_.replicator.sync(session_of(cx), position.id, position.offset);
     return {};
 }
@@ -195,6 +198,7 @@ Status ReplicationCommands::psync(Context& cx) {
 // SYNC
 Status ReplicationCommands::sync(Context& cx) {
     if (server_.cluster && server_.cluster->rules().is_silent()) return errors::kLoading;
+    if (server_.settings.replication.disable_tcp_nodelay) disable_tcp_nodelay(session_of(cx).fd);
     server_.replicator.sync(session_of(cx), {}, 0, true);
     return {};
 }

@@ -26,6 +26,7 @@ SnapshotTrial::SnapshotTrial(Server& server) : server_(server), child_(server.cl
 bool SnapshotTrial::begin(const std::string& path) {
     const Status started = child_.start([this, &path](int pipe) {
         adjust_child(server_.settings.process);
+        server_.loading.begin(0);  // as in the real load, FUNCTION LOAD has no time limit
         const Status good = server_.snapshots.try_received(path);
         if (good) return 0;
         Report report;

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/replication/stream_applier.h"
 
-#include <fmt/core.h>
-
-#include "protocol/base/words.h"
 #include "server/server.h"
 
 namespace keel {
@@ -18,20 +15,18 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     server_.replicator.set_applying(false);
     server_.keyspace.is_replica = true;
     server_.effects.set_heard(heard);
+    // The commands before the failed one have changed the data, but a failed batch is not appended to the AOF.
+    if (!outcome.status) server_.append_log.schedule_rewrite();
     return outcome;
 }
 
 Status StreamApplier::run(Call& call) {
     const std::uint64_t errors_before = session_.reply.errors_written();
     server_.dispatcher.apply(session_, call);
-    std::string said;
-    if (session_.reply.errors_written() != errors_before) [[unlikely]]
-        said = session_.reply.last_error();
     if (!session_.output.empty()) session_.output.clear();
-    if (said.empty()) [[likely]]
+    if (session_.reply.errors_written() == errors_before) [[likely]]
         return {};
-    return Error{fmt::format("'{}' of the key {} fails: {}", call.command->name(),
-                             call.words.size() > 1 ? quoted(call.words[1].substr(0, 64)) : "", said)};
+    return Error{describe_failure(call)};
 }
 
 }  // namespace keel

@@ -280,6 +280,10 @@ void AppendLog::end_rewrite() {
 
 void AppendLog::note_unsaid() {
     server_.replicator.break_history();
+    schedule_rewrite();
+}
+
+void AppendLog::schedule_rewrite() {
     if (on_) parts_->rewrite.schedule();
 }
 
@@ -307,6 +311,7 @@ std::uint64_t AppendLog::memory_bytes() const {
 
 AppendLog::Figures AppendLog::figures() const {
     Figures out;
+    out.failed_commands = failed_commands_;
     if (parts_ == nullptr) return out;
     const aof::Log& log = parts_->log;
     const aof::Rewrite& rewrite = parts_->rewrite;

@@ -78,6 +78,8 @@ class AppendLog final : private DurabilityListener {
     Result<Begun> rewrite(bool may_wait);
     // The data changed in a way that no command says (DEBUG): a rewrite, soon.
     void note_unsaid();
+    // Schedules a rewrite if the AOF is on.
+    void schedule_rewrite();
     // What the child says, what is due. Several times a second.
     void cron();
 
@@ -148,6 +150,7 @@ class AppendLog final : private DurabilityListener {
         std::uint64_t buffer_bytes = 0;
         bool sync_pending = false;
         std::uint64_t delayed_syncs = 0;
+        std::uint64_t failed_commands = 0;  // returned an error when the AOF was last loaded
     };
     [[nodiscard]] Figures figures() const;
 
@@ -189,6 +192,7 @@ class AppendLog final : private DurabilityListener {
     bool unread_ = false;                        // the folder has a log that the data did not come from
     std::optional<std::uint64_t> last_saved_;    // the fingerprint of the last snapshot of this log's data
     std::optional<aof::KnownSnapshot> to_note_;  // in the manifest, when nothing else changes that
+    std::uint64_t failed_commands_ = 0;
     bool on_ = false;
     bool stop_wanted_ = false;
     bool completions_wait_ = false;

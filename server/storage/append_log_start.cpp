@@ -33,6 +33,7 @@ constexpr ErrorText kNoLog{"ERR The append only file is off, and none is there"}
 constexpr ErrorText kCannotLoad{"ERR Error trying to load the append only file, check server logs."};
 constexpr ErrorText kBeginning{"ERR The append only file has no base yet"};
 constexpr ErrorText kDiskFails{"ERR The append only file can't be written now"};
+constexpr std::uint64_t kMaxLoggedFailures = 100;
 
 }  // namespace
 
@@ -83,9 +84,20 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
     const auto preamble = [this](ReadFile& file) { return server_.snapshots.load_part(file); };
     LogApplier applier{server_};
     aof::Replay replay{folder, manifest, server_.settings.aof.load_truncated, applier, preamble, server_.clock};
+    failed_commands_ = 0;
+    replay.set_failure_handler([this](Bytes file, std::uint64_t offset, Bytes text) {
+        if (++failed_commands_ <= kMaxLoggedFailures)
+            log_warning("Skipped a command in the AOF {} at offset {}: {}", file, offset, text);
+    });
     for (bool done = false; !done;) {
         KEEL_TRY(done, replay.step(static_cast<std::uint64_t>(server_.settings.snapshot.load_events_interval_bytes)));
         KEEL_TRY(server_.loading.go_on(replay.loaded_bytes()));
+    }
+    if (failed_commands_ > 0) {
+        log_warning(
+            "Commands that failed while the AOF was loaded: {} (the first {} are logged). Data may be missing. Copy {} "
+            "before a rewrite replaces it; keel-check-aof lists all failed commands",
+            failed_commands_, std::min(failed_commands_, kMaxLoggedFailures), folder.path());
     }
     server_.stats.dirty = 0;
     if (const auto place = replay.place())

@@ -3,12 +3,16 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 #include "conf/settings/snapshot.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/server.h"
+#include "server/storage/slot_deletion.h"
 
 namespace keel {
 
@@ -27,6 +31,21 @@ bool belongs(const Command& command) {
     return command.is(Flag::write) || command.is(Flag::readonly) || command.is(Flag::may_replicate) || in(command) ||
            (command.parent() != nullptr && in(*command.parent()));
 }
+
+bool is_named(const Call& call, Bytes name) { return call.command != nullptr && call.command->name() == name; }
+
+// Control commands that change no data, but can occur in an AOF or a replication stream. Valkey writes
+// CLUSTER SYNCSLOTS before and after the keys of an atomic slot migration.
+bool is_ignored(const Call& call) {
+    if (is_named(call, "ping") || is_named(call, "replconf")) return true;
+    return is_named(call, "cluster") && call.words.size() > 1 && equal_nocase(call.words[1], "syncslots");
+}
+
+// Earlier versions of keel logged the flush of a replica under the name of the command that caused it.
+bool means_flushall(const Call& call) { return is_named(call, "cluster|reset"); }
+
+// Commands that CommandApplier::execute() replaces with others.
+bool is_translated(const Call& call) { return means_flushall(call) || parse_slot_deletion(call.words); }
 
 }  // namespace
 
@@ -55,6 +74,8 @@ void CommandApplier::reset() {
     session_.db_index = 0;
     queueing_ = false;
     queue_.clear();
+    queued_numbers_.clear();
+    next_number_ = 0;
 }
 
 Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Request> batch) {
@@ -71,11 +92,14 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
     server_.dispatcher.prefetch_keys();
     Outcome outcome;
     for (Call& call : calls_) {
+        running_number_ = next_number_++;
         outcome.status = take(call);
         if (!outcome.status) break;
         ++outcome.applied;
         database_ = session_.db_index;
     }
+    if (!queued_numbers_.empty()) outcome.queued = next_number_ - queued_numbers_.front();
+    outcome.failures.swap(failures_);
     return outcome;
 }
 
@@ -92,7 +116,9 @@ Status CommandApplier::accepts(std::span<const Bytes> words) const {
     Call call;
     call.words = words;
     resolve(call);
-    return check(call);
+    Status checked = check(call);
+    if (!checked && (is_ignored(call) || is_translated(call))) return {};
+    return checked;
 }
 
 Status CommandApplier::check(const Call& call) {
@@ -106,26 +132,63 @@ Status CommandApplier::check(const Call& call) {
 }
 
 Status CommandApplier::take(Call& call) {
-    KEEL_TRY(check(call));
-    const Command* const command = call.command;
-    if (is_transactional(*command, "multi")) {
+    if (Status checked = check(call); !checked) [[unlikely]] {
+        if (is_ignored(call)) return {};
+        if (!is_translated(call)) return checked;
+    } else if (is_transactional(*call.command, "multi")) {
         queueing_ = true;
-    } else if (is_transactional(*command, "exec")) {
+        return {};
+    } else if (is_transactional(*call.command, "exec")) {
         return run_queue();
-    } else if (queueing_) {
-        queue_.add(call);
-    } else {
-        return run(call);
     }
+    if (!queueing_) return execute(call);
+    queue_.add(call);
+    queued_numbers_.push_back(running_number_);
     return {};
+}
+
+Status CommandApplier::execute(Call& call) {
+    if (call.first_key_at != 0) [[likely]]
+        return run(call);
+    if (means_flushall(call)) return run_translation({"flushall"});
+    const auto slots = parse_slot_deletion(call.words);
+    if (!slots) return run(call);
+    const int selected = session_.db_index;
+    for (session_.db_index = 0; session_.db_index < server_.keyspace.count(); ++session_.db_index) {
+        Database& db = server_.keyspace.db(session_.db_index);
+        for (const std::string& key : keys_in_slots(db, *slots, server_.cluster != nullptr)) {
+            KEEL_TRY(run_translation({"unlink", key}));
+        }
+    }
+    session_.db_index = selected;
+    return {};
+}
+
+Status CommandApplier::run_translation(std::initializer_list<Bytes> words) {
+    Call call{.words = {words.begin(), words.size()}};
+    resolve(call);
+    return run(call);
+}
+
+std::string CommandApplier::describe_failure(const Call& call) const {
+    const Bytes error = session_.reply.last_error();
+    const std::size_t code_bytes = std::min(error.find(' '), error.size());  // the message may repeat arguments
+    std::string text = fmt::format("'{}'", call.command->name());
+    if (call.first_key_at != 0)
+        text += fmt::format(" on key {}", quoted(user_data(call.words[call.first_key_at].substr(0, 64))));
+    return fmt::format("{} failed: {} {}", text, error.substr(0, code_bytes),
+                       user_data(error.substr(std::min(code_bytes + 1, error.size()))));
 }
 
 Status CommandApplier::run_queue() {
     queueing_ = false;
     Status done;
+    auto number = queued_numbers_.begin();
     for (Call& call : queue_.kept()) {
-        if (done) done = run(call);
+        running_number_ = *number++;
+        if (done) done = execute(call);
     }
+    queued_numbers_.clear();
     queue_.clear();
     return done;
 }
@@ -134,6 +197,9 @@ Status LogApplier::run(Call& call) {
     const std::int32_t delay_us = server_.settings.snapshot.key_load_delay_us;  // for tests
     if (delay_us > 0) [[unlikely]]
         std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
+    // Slot ownership comes from nodes.conf. Earlier versions of keel wrote this command to a replica's AOF.
+    if (call.command->parent() != nullptr && is_named(call, "cluster|setslot")) [[unlikely]]
+        return {};
     const std::uint64_t errors_before = session_.reply.errors_written();
     server_.dispatcher.replay(session_, call);
     if (!session_.output.empty()) session_.output.clear();
@@ -143,6 +209,7 @@ Status LogApplier::run(Call& call) {
     if (call.command->spec().name == "select")
         return Error{fmt::format("Can't SELECT the database {} ({} are configured)", quoted(call.words[1]),
                                  server_.keyspace.count())};
+    report_failure(call);
     return {};
 }
 

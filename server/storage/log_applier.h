@@ -11,6 +11,7 @@
 //      (DueKeys::show).
 //   2. A transaction whose EXEC does not come runs nothing.
 //   3. Commands are found by the names they were made with, whatever rename-command says now, and else by the new ones.
+//   4. An error reply is never ignored: LogApplier reports it in Outcome::failures, and StreamApplier stops.
 #pragma once
 
 #include <string>
@@ -40,6 +41,9 @@ class CommandApplier : public repl::StreamTarget {
 
   protected:
     virtual Status run(Call& call) = 0;
+    // The command, its key and the error that it has just returned.
+    [[nodiscard]] std::string describe_failure(const Call& call) const;
+    void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
     Server& server_;
     Session session_;
@@ -48,11 +52,17 @@ class CommandApplier : public repl::StreamTarget {
     void resolve(Call& call) const;
     [[nodiscard]] static Status check(const Call& call);
     Status take(Call& call);
+    Status execute(Call& call);
+    Status run_translation(std::initializer_list<Bytes> words);
     Status run_queue();
 
     int database_ = -1;
     bool queueing_ = false;
     CommandQueue queue_;
+    std::size_t next_number_ = 0;              // see Failure::number
+    std::size_t running_number_ = 0;           // of the request that is running
+    std::vector<std::size_t> queued_numbers_;  // of the requests in queue_
+    std::vector<Failure> failures_;
     std::vector<Call> calls_;                            // of the batch
     std::unordered_map<std::string, Command*> renamed_;  // by the names they were made with, in small letters
 };

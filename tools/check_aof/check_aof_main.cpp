@@ -7,6 +7,7 @@
 //                                                                     (aof-timestamp-enabled)
 //     keel-check-aof --json FILE                                      the findings for a program; with --fix it does
 //                                                                     not ask
+//     keel-check-aof --no-replay FILE                                 do not load the data to find failing commands
 #include <cstdio>
 
 #include "conf/config.h"
@@ -17,6 +18,7 @@
 #include "server/server.h"
 #include "server/storage/log_applier.h"
 #include "tools/check_aof/checker.h"
+#include "tools/check_aof/dry_run.h"
 #include "tools/check_rdb/checker.h"
 
 int main(int count, char** words) {
@@ -36,6 +38,7 @@ int main(int count, char** words) {
     keel::check_aof::Checker checker{files, clock, *options, stdout, stderr, stdin};
     checker.set_check_rdb(keel::check_rdb::check_beginning);
     checker.set_judge([&applier](std::span<const keel::Bytes> command) { return applier.accepts(command); });
+    checker.set_dry_run(keel::check_aof::dry_run);
     keel::FolderLock lock;
     checker.set_expect_idle([&lock, &options](const std::string& folder) {
         keel::Status taken = lock.take(folder, keel::Patience::none);

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <limits>
+#include <utility>
 
 #include "conf/settings/process.h"
 #include "persistence/aof/folder.h"
@@ -57,6 +58,8 @@ std::optional<Options> parse_options(int count, char** words) {
         const Bytes word = words[i];
         if (word == "--json") {
             options.json = true;
+        } else if (word == "--no-replay") {
+            options.replay = false;
         } else if (word == "--fix") {
             options.fix = true;
         } else if (word == "--truncate-to-timestamp" && i + 1 < count) {
@@ -87,6 +90,7 @@ int Checker::run() {
     bool valid = find_manifest();
     is_log_ = is_manifest(options_.path);
     if (valid) valid = is_log_ ? check_log() : check_single();
+    print_verdicts();
     if (!trouble_.empty()) say("{}", trouble_);
     if (options_.json) say_json(valid);
     std::fflush(out_);
@@ -169,6 +173,7 @@ bool Checker::check_log() {
         const std::string& name = incremental[i].name;
         if (!check_file(name, join_path(folder, name), kind, "incr", i + 1 == incremental.size())) return false;
     }
+    if (!replay(*manifest)) return false;
     const bool all =
         std::none_of(reports_.begin(), reports_.end(), [](const Report& r) { return r.status == "unchecked"; });
     say("{}", all ? "All AOF files and manifest are valid" : "The manifest and all that was checked are valid");
@@ -190,7 +195,43 @@ bool Checker::may_go_on(const std::string& folder) {
 bool Checker::check_single() {
     if (!may_go_on(folder_of(options_.path))) return false;
     say("Start checking Old-Style AOF");
-    return check_file(options_.path, options_.path, Kind::first_incremental, "file", true);
+    if (!check_file(options_.path, options_.path, Kind::first_incremental, "file", true)) return false;
+    aof::Manifest manifest;
+    manifest.adopt_old_file(Bytes{options_.path}.substr(options_.path.rfind('/') + 1));
+    return replay(manifest);
+}
+
+void Checker::print_verdicts() {
+    for (const auto& [index, line] : std::exchange(verdicts_, {})) {
+        if (reports_[index].status != "invalid") say("{}", line);
+    }
+}
+
+// Returns false if a command fails.
+bool Checker::replay(const aof::Manifest& manifest) {
+    if (!replays()) return true;
+    std::int64_t databases = 1;
+    for (const Report& report : reports_) databases = std::max(databases, report.databases);
+    std::uint64_t failures = 0;
+    const auto on_failure = [&](Bytes file, std::uint64_t offset, Bytes text) {
+        ++failures;
+        say("AOF {} at offset {}: {}", file, offset, text);
+        Report& report = is_log_ ? *std::ranges::find(reports_, file, &Report::name) : reports_.front();
+        report.status = "invalid";
+        if (!options_.json) return;
+        report.failures_json += fmt::format("{}{{\"offset\": {}, \"error\": {}}}",
+                                            report.failures_json.empty() ? "" : ", ", offset, json_text(text));
+    };
+    const aof::Folder folder{files_, "", folder_of(options_.path), manifest_prefix(options_.path)};
+    if (options_.path.ends_with(".incr.aof"))
+        replay_incomplete_ = "an incremental file depends on the files before it. Check the manifest instead";
+    else if (const Status replayed = dry_run_(folder, manifest, databases, on_failure); !replayed)
+        replay_incomplete_ = replayed.error().text();
+    print_verdicts();
+    if (!replay_incomplete_.empty()) say("Not all commands were replayed: {}", replay_incomplete_);
+    if (failures == 0) return true;
+    trouble_ = fmt::format("The AOF is not valid. Commands that fail, and that a server skips: {}", failures);
+    return false;
 }
 
 bool Checker::check_file(const std::string& name, const std::string& path, Kind kind, const char* type, bool last) {
@@ -367,7 +408,8 @@ bool Checker::conclude(Report& report, const Place& place) {
     if (!report.refusal.empty()) say("0x{:16x}: {}", report.refusal_at, report.refusal);
     if (whole && report.refusal.empty()) {
         if (report.seals > 0) say("{} seals, the last one at {}, match", report.seals, report.sealed);
-        say("{} {} is valid", what, report.name);
+        verdicts_.emplace_back(reports_.size() - 1, fmt::format("{} {} is valid", what, report.name));
+        if (!replays()) print_verdicts();
         return true;
     }
     report.status = "invalid";
@@ -487,6 +529,7 @@ void Checker::say_json(bool valid) {
         if (!report.problem.empty()) {
             files += fmt::format(", \"problem\": {}, \"problem_at\": {}", json_text(report.problem), report.problem_at);
         }
+        if (!report.failures_json.empty()) files += fmt::format(", \"failed_commands\": [{}]", report.failures_json);
         if (report.resealable) files += ", \"only_checksums_differ\": true";
         if (!report.kept.empty()) files += fmt::format(", \"kept\": {}", json_text(report.kept));
         files += "}";
@@ -494,6 +537,7 @@ void Checker::say_json(bool valid) {
     fmt::print(out_, "{{\n  \"valid\": {},\n", valid);
     if (is_log_) fmt::print(out_, "  \"manifest\": {},\n", json_text(options_.path));
     if (!trouble_.empty()) fmt::print(out_, "  \"problem\": {},\n", json_text(trouble_));
+    if (!replay_incomplete_.empty()) fmt::print(out_, "  \"replay_incomplete\": {},\n", json_text(replay_incomplete_));
     fmt::print(out_, "  \"files\": [{}\n  ]\n}}\n", files);
 }
 

@@ -8,6 +8,8 @@
 // wrong number of words. Whether a SELECT is refused depends on the `databases` of the server that starts, which is its
 // own affair: the log stays valid, and what it needs is said.
 //
+// An AOF that passes these checks is then replayed in memory (dry_run.h). It is not valid if a command returns an error.
+//
 // --fix:   every command has a good form, the checksums do not match   -> they are written anew, all commands stay
 //          anything else that is damaged or in bad form                -> the last file is cut at its last good point
 //
@@ -30,6 +32,7 @@
 
 #include "persistence/aof/log_reader.h"
 #include "persistence/aof/manifest.h"
+#include "persistence/aof/replay.h"
 #include "persistence/file_system.h"
 #include "protocol/base/clock.h"
 
@@ -38,6 +41,7 @@ namespace keel::check_aof {
 struct Options {
     bool fix = false;
     bool json = false;
+    bool replay = true;
     std::optional<std::int64_t> to_timestamp;  // seconds
     std::string path;
 };
@@ -45,7 +49,8 @@ struct Options {
 // From the words behind the program's name; nothing if they make no sense (say kUsage).
 [[nodiscard]] std::optional<Options> parse_options(int count, char** words);
 inline constexpr const char* kUsage =
-    "Usage: keel-check-aof [--json] [--fix|--truncate-to-timestamp $timestamp] <file.manifest|file.aof|folder>\n";
+    "Usage: keel-check-aof [--json] [--no-replay] [--fix|--truncate-to-timestamp $timestamp] "
+    "<file.manifest|file.aof|folder>\n";
 
 class Checker {
   public:
@@ -60,6 +65,10 @@ class Checker {
     Checker(FileSystem& files, const Clock& clock, Options options, std::FILE* out, std::FILE* progress, std::FILE* in);
     void set_check_rdb(CheckRdb check) { check_rdb_ = std::move(check); }
     void set_judge(JudgeCommand judge) { judge_ = std::move(judge); }
+    // See dry_run.h. If it is not set, commands are not replayed.
+    using DryRun = std::function<Status(const aof::Folder&, const aof::Manifest&, std::int64_t databases,
+                                        const aof::Replay::FailureHandler&)>;
+    void set_dry_run(DryRun dry_run) { dry_run_ = std::move(dry_run); }
     // An error if a server writes to the log in that folder. Where something is changed no server may begin to, until the
     // check is over.
     using ExpectIdle = std::function<Status(const std::string& folder)>;
@@ -92,6 +101,7 @@ class Checker {
         std::int64_t databases = 1;      // so many a server has to have,
         std::uint64_t databases_at = 0;  // for the SELECT that begins here
         std::optional<std::int64_t> first_timestamp, last_timestamp;
+        std::string failures_json;  // the elements of "failed_commands"
     };
 
     // A file, and how it is read.
@@ -106,6 +116,9 @@ class Checker {
     bool find_manifest();
     bool check_log();
     bool check_single();
+    [[nodiscard]] bool replays() const { return dry_run_ && options_.replay && !options_.fix && !options_.to_timestamp; }
+    void print_verdicts();
+    bool replay(const aof::Manifest& manifest);
     bool may_go_on(const std::string& folder);
     Status forget_snapshots();
     bool check_file(const std::string& name, const std::string& path, Kind kind, const char* type, bool last);
@@ -134,6 +147,10 @@ class Checker {
     std::FILE* in_;
     CheckRdb check_rdb_;
     JudgeCommand judge_;
+    DryRun dry_run_;
+    // "... is valid" lines, with their index in reports_. They are printed after the replay, which can disprove them.
+    std::vector<std::pair<std::size_t, std::string>> verdicts_;
+    std::string replay_incomplete_;  // why not all commands were replayed
     ExpectIdle expect_idle_;
     bool is_log_ = false;  // options_.path is a manifest
     aof::Chain chain_;
