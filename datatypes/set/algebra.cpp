@@ -147,6 +147,7 @@ Status show(Context& cx) {
 void put_result(Context& cx, const Key& key, Set& result, Event event) {
     Entry* existing = cx.write(key);
     if (result.count() != 0) {
+        cx.overwrites(key, existing, Type::set);
         cx.db().put(key, existing, result.release(), kNoDeadline);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, event);

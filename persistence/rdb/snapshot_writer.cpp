@@ -23,6 +23,8 @@ enum class Ages : std::uint8_t { none, idle, frequency };
 // Which of an entry's ages the eviction policy would miss.
 Ages ages_of(EvictionPolicy policy) {
     switch (policy) {
+        case EvictionPolicy::allkeys_lrm:
+        case EvictionPolicy::volatile_lrm:
         case EvictionPolicy::allkeys_lru:
         case EvictionPolicy::volatile_lru: return Ages::idle;
         case EvictionPolicy::allkeys_lfu:
