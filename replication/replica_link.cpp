@@ -140,8 +140,8 @@ void ReplicaLink::back_off() {
     const std::int64_t delay_s = kFirstDelayS << std::min(rejections_ - 2, kMaxDoublings);
     backoff_until_us_ = clock_.steady_us() + delay_s * kSecond;
     log_warning(
-        "Data from the primary {0}:{1} was rejected {2} times; the next full resynchronization starts in {3} s. "
-        "Remove the cause, then send REPLICAOF {0} {1} to retry immediately",
+        "Data from the primary {}:{} was rejected {} times; the next full resynchronization starts in {} s. "
+        "To retry sooner, remove the cause, then repeat REPLICAOF or restart this replica",
         primary_.host, primary_.port, rejections_, delay_s);
 }
 

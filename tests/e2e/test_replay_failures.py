@@ -190,7 +190,7 @@ def test_an_atomic_slot_migration_between_peers_replays(start, kind):
             clusters.agreed([first, second, replica])
             together(first, replica)
     together(first, restarted(replica))
-    assert syncs(first)[0] == 1 and failed_on_load(replica) == 0
+    assert syncs(first)[0] == 1 and failed_on_load(replica) == 0, replica.log()
 
 
 @pytest.mark.parametrize("cause", ["database", pytest.param("vector", marks=keel.plain_only)])
