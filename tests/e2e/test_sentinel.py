@@ -31,7 +31,7 @@ def test_the_lines_of_the_operator_stay_as_they_are(start, nobody_there):
     mine = ("# who to call: 4711\r\n\nsentinel failover-timeout  'group'   180000\n"
             "Sentinel monitor group %s %d 1\n\n# a note\nsentinel parallel-syncs group 1\n" % nobody_there)
     port = free_port()
-    sentinel = start(text=mine + "port %d\n" % port, args=["--sentinel"], ready=False)
+    sentinel = start(text=mine + "bind 127.0.0.1\nport %d\n" % port, args=["--sentinel"], ready=False)
     sentinel.port = port
     wait_for(lambda: sentinel._answers(), 5)
     saved(sentinel, "sentinel myid")

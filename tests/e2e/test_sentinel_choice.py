@@ -280,7 +280,7 @@ def test_a_group_in_an_included_file(start, tmp_path):
     included = tmp_path / "group.conf"
     included.write_text("sentinel monitor group 127.0.0.1 %d 1\nsentinel down-after-milliseconds group 1000\n" % servers[0].port)
     port = free_port()
-    sentinel = start(text="port %d\ninclude %s\n" % (port, included), args=["--sentinel"], ready=False)
+    sentinel = start(text="bind 127.0.0.1\nport %d\ninclude %s\n" % (port, included), args=["--sentinel"], ready=False)
     sentinel.port = port
     wait_for(lambda: sentinel._answers(), 5)
     acquainted([sentinel], 1)
