@@ -27,6 +27,7 @@
 
 #include "protocol/base/followed_file.h"
 #include "protocol/base/log_line.h"
+#include "protocol/base/single_line.h"
 
 namespace keel {
 
@@ -136,8 +137,8 @@ class SyslogSink final : public spdlog::sinks::syslog_sink<spdlog::details::null
   protected:
     void sink_it_(const spdlog::details::log_msg& message) override {
         static constexpr int kPriorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
-        ::syslog(kPriorities[message.level - spdlog::level::trace], "%.*s", static_cast<int>(message.payload.size()),
-                 message.payload.data());
+        const std::string text = single_line({message.payload.data(), message.payload.size()});
+        ::syslog(kPriorities[message.level - spdlog::level::trace], "%s", text.c_str());
     }
 };
 

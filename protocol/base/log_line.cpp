@@ -7,6 +7,8 @@
 
 #include <array>
 
+#include "protocol/base/single_line.h"
+
 namespace keel {
 
 namespace {
@@ -88,7 +90,7 @@ std::string log_line(const LogLine& line, LogFormat format, LogTimestamp timesta
     static constexpr std::array<const char*, 4> kLevels = {"debug", "verbose", "notice", "warning"};
     const std::string time = time_text(line, timestamp);
     if (format == LogFormat::legacy)
-        return fmt::format("{}:{} {} {} {}\n", line.pid, line.role, time, ".-*#"[line.level], line.text);
+        return fmt::format("{}:{} {} {} {}\n", line.pid, line.role, time, ".-*#"[line.level], single_line(line.text));
     const char* const form =
         format == LogFormat::json
             ? "{{\"pid\":{},\"role\":\"{}\",\"timestamp\":\"{}\",\"level\":\"{}\",\"message\":{}}}\n"

@@ -15,6 +15,7 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/number.h"
+#include "protocol/base/single_line.h"
 
 namespace keel {
 
@@ -40,7 +41,7 @@ class InfoText {
 
   private:
     void line(const auto&... parts) {
-        (text_.append(parts), ...);
+        (append_single_line(text_, parts), ...);
         text_ += "\r\n";
     }
 
