@@ -555,6 +555,12 @@ void ClientSet::note_input(Connection& connection) {
     account(connection);
     const std::size_t held = session.input_bytes + session.argument_bytes;
     recent_max_input_ = std::max(recent_max_input_, held);
+    if (held != 0) check_input(session, held);
+}
+
+void ClientSet::check_input(Session& session, std::size_t unparsed_bytes) {
+    if (session.closing) return;
+    const std::size_t held = unparsed_bytes + (session.transaction ? session.transaction->queue.argument_bytes() : 0);
     if (held <= settings_.clients.query_buffer_limit_bytes || session.client_class == ClientClass::primary) return;
     ++stats_.query_limit_disconnections;
     log_warning("Closing client that reached max query buffer length: {} ({} bytes)",

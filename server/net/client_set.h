@@ -150,6 +150,8 @@ class ClientSet {
     static constexpr std::size_t kOutputUncounted = 20 * 1024;
     // Ends a session that has more output waiting than it may (client-output-buffer-limit).
     void check_output(Session& session);
+    // Closes a client whose input and commands queued by MULTI exceed client-query-buffer-limit.
+    void check_input(Session& session, std::size_t unparsed_bytes = 0);
 
     // ---- Replies that wait for the disk (appendfsync always) ----
 

@@ -563,6 +563,7 @@ void Dispatcher::queue(Session& session, Call& call) {
 void Dispatcher::keep_lent() {
     for (Session* session : borrowers_) {
         if (session->transaction) session->transaction->queue.keep();
+        server_.clients.check_input(*session);
     }
     borrowers_.clear();
 }

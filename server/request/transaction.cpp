@@ -41,6 +41,7 @@ void CommandQueue::copy(const Call& call) {
     queued.first_word = words_.size();
     queued.ahead = nullptr;
     queued.stays = false;
+    for (const Bytes word : call.words) argument_bytes_ += word.size() + sizeof(void*);
     if (call.raw.empty()) [[unlikely]] {
         for (const Bytes word : call.words) words_.emplace_back(place(word), word.size());
         return;
@@ -65,6 +66,7 @@ std::span<Call> CommandQueue::kept() {
 void CommandQueue::clear() {
     if (pieces_.size() > 1) pieces_.resize(1);
     if (!pieces_.empty()) pieces_.front().clear();
+    argument_bytes_ = 0;
     words_.clear();
     calls_.clear();
     lent_.clear();

@@ -38,6 +38,8 @@ class CommandQueue {
     void keep();
     [[nodiscard]] std::size_t size() const { return calls_.size() + lent_.size(); }
     [[nodiscard]] std::size_t memory_bytes() const;
+    // Of the copied commands: what counts for client-query-buffer-limit.
+    [[nodiscard]] std::size_t argument_bytes() const { return argument_bytes_; }
     void clear();
     // The commands in order: first those that were copied ...
     [[nodiscard]] std::span<Call> kept();
@@ -52,6 +54,7 @@ class CommandQueue {
     std::vector<Bytes> words_;
     std::vector<Call> calls_;  // `first_word` says where their words begin in words_
     std::vector<Call*> lent_;
+    std::size_t argument_bytes_ = 0;
 };
 
 struct WatchedKey {
