@@ -157,7 +157,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
       evictor(keyspace, removals, settings.memory, clock, random,
               [this, untold = UntoldChanges{effects}]() mutable {
-                  const std::uint64_t buffers = append_log.memory_bytes() + replicator.memory_bytes();
+                  const std::uint64_t buffers =
+                      append_log.memory_bytes() + replicator.memory_bytes() + clients.oversized().bytes();
                   return memory_against_limit(*scripting, buffers, untold.bytes()) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
@@ -218,6 +219,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().blocker = &blocking;
     apply_settings();
     facts.memory_at_start = used_memory();
+    clients.oversized().set_baseline(facts.memory_at_start);
 }
 
 Server::~Server() = default;
@@ -318,8 +320,9 @@ bool Server::keeps_all_keys() const {
     return replicator.follows() && settings.replication.ignore_maxmemory;
 }
 
-Room Server::make_room() {
+Room Server::make_room(const Call* call) {
     if (keeps_all_keys()) return Room::enough;
+    if (call != nullptr && call->is_oversized) return Room::none;
     const std::uint64_t started = CycleClock::ticks();
     const Room room = memory_limit.ask();
     compaction.owe(evictor.take_freed_bytes());

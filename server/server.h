@@ -192,7 +192,7 @@ struct Server {
     // Nothing is evicted now: clients are paused, data is loaded, or a primary decides.
     [[nodiscard]] bool keeps_all_keys() const;
     // Makes room for a command that takes memory, and tells others which keys went.
-    Room make_room();
+    Room make_room(const Call* call = nullptr);
     // The end of a turn: whether memory is above maxmemory, or clients wait for room below it;
     [[nodiscard]] bool memory_wants_care() const;
     // then evicts for a slice, and lets clients go on that waited. True: there is more to do at once.

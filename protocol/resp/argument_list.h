@@ -13,6 +13,8 @@
 //   2. A LargeBlock that no handler took is freed by clear().
 #pragma once
 
+#include <malloc.h>
+
 #include <cstddef>
 #include <cstdlib>
 #include <memory>
@@ -39,6 +41,8 @@ class LargeBlock {
 
     [[nodiscard]] char* bytes() const noexcept { return bytes_; }
     [[nodiscard]] std::size_t length() const noexcept { return length_; }
+    // With the allocator's rounding, as it counts for maxmemory.
+    [[nodiscard]] std::size_t allocated_bytes() const noexcept { return malloc_usable_size(memory_.get()); }
 
     // The allocation, from now on the caller's to free().
     [[nodiscard]] void* release() noexcept { return memory_.release(); }

@@ -319,6 +319,13 @@ void RequestParser::reset() {
     request_ = {};
 }
 
+std::size_t RequestParser::large_argument_bytes() const noexcept {
+    std::size_t bytes = 0;
+    if (!extras_) return bytes;
+    for (const auto& [argument, block] : extras_->adopted) bytes += block.allocated_bytes();
+    return bytes;
+}
+
 std::size_t RequestParser::memory_bytes() const noexcept {
     std::size_t bytes = pieces_.capacity() * sizeof(Piece);
     if (!extras_) return bytes;

@@ -122,6 +122,8 @@ class RequestParser {
 
     // Bytes allocated for the request under way.
     [[nodiscard]] std::size_t memory_bytes() const noexcept;
+    // Bytes allocated for the large arguments of the current request.
+    [[nodiscard]] std::size_t large_argument_bytes() const noexcept;
 
   private:
     enum class Stage : std::uint8_t { start, words, count, header, body, block, whole, failed };

@@ -468,6 +468,8 @@ std::size_t ClientSet::gather(Connection& connection, Bytes input) {
             item.call.raw = request.raw;
             if (request.raw.empty()) [[unlikely]] {
                 item.call.request_bytes = encoded_bytes(words_.view(request.first, request.count));
+                item.call.is_oversized = connection.oversized_bytes != 0;
+                oversized_.keep_for_batch(connection.oversized_bytes);
                 set_large(connection, 0);
             }
             // AUTH lifts limits for what follows it: a stranger's requests run one by one.
@@ -496,8 +498,9 @@ std::size_t ClientSet::gather(Connection& connection, Bytes input) {
             dispatcher_.wait_for_room(session);
             break;
         }
-        set_large(connection, connection.large_bytes + *large);
-        parser.adopt(LargeBlock{*large, sizeof(Block)}, input.substr(taken));
+        LargeBlock block{*large, sizeof(Block)};
+        set_large(connection, connection.large_bytes + block.allocated_bytes());
+        parser.adopt(std::move(block), input.substr(taken));
         return input.size();
     }
     return taken;
@@ -515,6 +518,7 @@ bool ClientSet::must_wait_with_large(Connection& connection, std::size_t bytes) 
 
 void ClientSet::set_large(Connection& connection, std::size_t bytes) {
     uploads_.changed(std::exchange(connection.large_bytes, bytes), bytes);
+    oversized_.set_held(connection.oversized_bytes, bytes, settings_.memory.max_bytes);
 }
 
 void ClientSet::keep_rest(Connection& connection, Bytes rest) {
@@ -642,6 +646,7 @@ void ClientSet::run_batch() {
     dispatcher_.end_batch();
     batch_.clear();
     words_.clear();
+    oversized_.end_batch();
 }
 
 // In the middle of the input of the one that is being read: `rest` is what no request of was taken yet. False: a script
@@ -664,7 +669,7 @@ void ClientSet::take_back(Connection& connection, std::size_t from) {
             first_is_large =
                 connection.parser.put_back(*batch_[i].call.list, batch_[i].first_word, batch_[i].word_count);
             if (first_is_large) {
-                set_large(connection, connection.parser.memory_bytes());
+                set_large(connection, connection.parser.large_argument_bytes());
                 continue;
             }
         }

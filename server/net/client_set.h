@@ -70,6 +70,7 @@
 #include "server/net/connection.h"
 #include "server/net/io_batch.h"
 #include "server/net/io_threads.h"
+#include "server/net/oversized_requests.h"
 #include "server/net/upload_queue.h"
 #include "server/request/call.h"
 
@@ -173,6 +174,7 @@ class ClientSet {
     // Frees memory of clients until it is below maxmemory-clients, the largest client first.
     void evict_clients();
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
+    [[nodiscard]] OversizedRequests& oversized() { return oversized_; }
 
     // The process is to end: no request runs any more, in this turn either.
     void stop() { stopped_ = true; }
@@ -377,6 +379,7 @@ class ClientSet {
     OnSecured on_secured_;
     std::deque<std::uint64_t> large_unknown_;  // ids of clients that have not authenticated and hold a large request
     UploadQueue uploads_;
+    OversizedRequests oversized_;
     std::uint64_t cron_at_ = 0;     // id from which the next cron goes on
     std::size_t memory_bytes_ = 0;  // of all sessions, as last looked at
     std::size_t recent_max_input_ = 0;

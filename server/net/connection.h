@@ -76,6 +76,7 @@ struct Connection final : Session {
     std::size_t accounted = 0;   // memory of this one in the sum of all
     std::int64_t began_ms = 0;   // see ClientSet::is_overdue(); 0: it holds nothing unfinished
     std::size_t large_bytes = 0;  // of large arguments that are not complete, or whose command waits
+    std::size_t oversized_bytes = 0;  // see oversized_requests.h
 };
 
 // What each request touches has left the nearest caches since the connection's last turn. It stands at the beginning of the

@@ -26,6 +26,7 @@ struct Call {
     std::size_t request_bytes = 0;  // as it was sent; 0: it came otherwise than from a client just now
     Bytes raw{};                    // as it was sent, in multibulk; empty: the words would have to be encoded
     bool stays = false;             // it and its words stay where they are until Dispatcher::end_batch()
+    bool is_oversized = false;      // its arguments alone exceed maxmemory
 };
 
 // What became of a request.

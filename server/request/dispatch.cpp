@@ -244,10 +244,10 @@ Dispatcher::Verdict Dispatcher::gate_memory(Session& session, Call& call) {
 }
 
 Dispatcher::Verdict Dispatcher::check_memory(Session& session, Call& call) {
-    if (!server_.evictor.over_limit() && !server_.compaction.catching_up()) return Verdict::pass;
+    if (!server_.evictor.over_limit() && !server_.compaction.catching_up() && !call.is_oversized) return Verdict::pass;
     const Need need = need_of_memory(session, call);
     if (need == Need::no) return Verdict::pass;
-    const Room room = server_.make_room();
+    const Room room = server_.make_room(&call);
     begin_laps();  // evicting others is not this command's
     if (room == Room::enough) return Verdict::pass;
     if (room == Room::none) return need == Need::must ? refuse(errors::kOom) : Verdict::pass;

@@ -121,7 +121,8 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     if (read_only && declared && may_write) return kWriteFlag;
     if (server_.cluster && has(program.flags, ScriptFlag::no_cluster)) return kNoCluster;
     slot_ = -1;
-    over_memory_ = server_.settings.memory.max_bytes != 0 && !obeys() && server_.make_room() == Room::none;
+    over_memory_ = server_.settings.memory.max_bytes != 0 && !obeys() &&
+                   server_.make_room(server_.dispatcher.running()) == Room::none;
     if (over_memory_ && declared && may_write && !has(program.flags, ScriptFlag::allow_oom)) return errors::kOom;
     flags_ = program.flags;
     if (read_only) flags_ = flags_ | ScriptFlag::no_writes;

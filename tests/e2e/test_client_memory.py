@@ -21,3 +21,25 @@ def test_queued_commands_count_for_the_query_buffer_limit(start, size):
             for _ in range(6):
                 c.pipeline(megabyte)
     assert server.info("stats")["client_query_buffer_limit_disconnections"] == "1"
+
+
+def start_cache(start, free_bytes, keys=20000):
+    server = start({"maxmemory-policy": "allkeys-lru"})
+    with server.client() as c:
+        assert c("DEBUG", "POPULATE", keys, "key", 400) == "OK"
+        assert c("CONFIG", "SET", "maxmemory", int(server.info("memory")["used_memory"]) + free_bytes) == "OK"
+    return server
+
+
+@pytest.mark.parametrize("before, command", [
+    (["PING"], ["SET", "big"]), (["MULTI"], ["SET", "big"]), (["CLIENT", "PAUSE", 500, "WRITE"], ["RPUSH", "big"]),
+    (["PING"], ["EVAL", "return redis.call('SET', 'big', ARGV[1])", 0])], ids=["set", "multi", "paused", "script"])
+def test_a_value_larger_than_maxmemory_is_refused_without_evicting(start, before, command):
+    server = start_cache(start, 4 * MB)
+    with server.client() as c:
+        c(*before)
+        assert c(*command, b"x" * (2 * int(server.info("memory")["maxmemory"]))).code == "OOM"
+    assert server.info("stats")["evicted_keys"] == "0"
+    with server.client() as c:
+        assert c("SET", "fits", b"x" * (6 * MB)) == "OK"
+    assert int(server.info("stats")["evicted_keys"]) > 0
