@@ -175,7 +175,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
           append_log.bind_message(to, begin);
           clients.pushed_to(to);
       }),
-      tracking(clients, pubsub, settings.clients, random),
+      tracking(clients, pubsub, settings.clients, settings.memory, random),
       key_events(pubsub, settings.notifications),
       scripting(std::make_unique<script::Scripting>(*this, settings.scripting.insecure_api)),
       families(std::make_unique<CommandFamilies>(*this)),

@@ -143,6 +143,8 @@ class ClientSet {
     // The same when it did not ask for it (messages): the session ends here and now if that took it over its output
     // limit, so that one who does not read costs no more than the limit.
     void pushed_to(Session& session);
+    // An I/O thread may have sent output that is still in the buffer.
+    [[nodiscard]] static bool is_sending(Session& session) { return of(session).sending; }
     // A parked session goes on with what it has sent.
     void wake(Session& session);
     void wake_all(Parked why);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conf/settings/clients.h"
+#include "conf/settings/memory.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/resp/request_writer.h"
 #include "server/net/client_set.h"
@@ -42,8 +43,8 @@ class Tracking::Message {
     std::optional<SharedChunk> chunks_[2];
 };
 
-Tracking::Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, Random& random)
-    : clients_(clients), pubsub_(pubsub), settings_(settings), random_(random) {}
+Tracking::Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random)
+    : clients_(clients), pubsub_(pubsub), settings_(settings), memory_(memory), random_(random) {}
 
 Tracking::~Tracking() {
     keys_.drain([](ReadKey* read) { delete read; });
@@ -212,19 +213,38 @@ void Tracking::tell(Session& session, Message& message) {
     Tracker& tracker = *session.tracker;
     if (tracker.redirect == 0) {
         // RESP2 has no way to tell a message from a reply.
-        if (session.reply.protocol() == 3) pubsub_.push(session, message.encoded(3));
+        if (session.reply.protocol() == 3) push(session, message);
         return;
     }
     Session* const other = clients_.find(tracker.redirect);
     if (other != nullptr) {
         const int protocol = other->reply.protocol();
-        if (protocol == 3 || other->subscribed()) pubsub_.push(*other, message.encoded(protocol));
+        if (protocol == 3 || other->subscribed()) push(*other, message);
         return;
     }
     tracker.broken = true;
     if (session.reply.protocol() == 3) {
         const std::string id = std::to_string(tracker.redirect);
         pubsub_.push(session, SharedChunk{">2\r\n$21\r\ntracking-redir-broken\r\n:" + id + "\r\n"});
+    }
+}
+
+// Unread invalidations count for maxmemory, and each eviction adds more of them. So a receiver that is too far behind gets
+// one message that invalidates all keys. While that is the unsent end of its output, it covers later changes too.
+void Tracking::push(Session& receiver, Message& message) {
+    constexpr std::uint64_t kMinBacklogBytes = 64 * 1024;
+    constexpr std::uint64_t kMaxmemoryDivisor = 16;
+    const int protocol = receiver.reply.protocol();
+    InvalidationBacklog& backlog = receiver.invalidations;
+    backlog.bytes = std::min(backlog.bytes, receiver.output.bytes());
+    const bool is_behind = memory_.max_bytes != 0 && receiver.writes && &receiver != pubsub_.answering() &&
+                           backlog.bytes > std::max(kMinBacklogBytes, memory_.max_bytes / kMaxmemoryDivisor / count_);
+    if (!is_behind) {
+        backlog.bytes += message.encoded(protocol).bytes().size();
+        pubsub_.push(receiver, message.encoded(protocol));
+    } else if (backlog.flush_end != receiver.output_end() || ClientSet::is_sending(receiver)) {
+        pubsub_.push(receiver, Message{}.encoded(protocol));
+        backlog.flush_end = receiver.output_end();
     }
 }
 

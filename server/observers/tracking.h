@@ -39,11 +39,12 @@ namespace keel {
 
 class ClientSet;
 class PubSub;
+struct Memory;
 
 class Tracking {
   public:
     // All are lent.
-    Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, Random& random);
+    Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random);
     ~Tracking();
     Tracking(const Tracking&) = delete;
     Tracking& operator=(const Tracking&) = delete;
@@ -98,6 +99,7 @@ class Tracking {
     void key_changed(Bytes key, std::uint64_t by);
     void all_changed();
     void tell(Session& session, Message& message);
+    void push(Session& receiver, Message& message);
     void note_below_prefixes(Bytes key, std::uint64_t by);
     void join(Session& session, std::string prefix);
     void leave(Session& session, const std::string& prefix);
@@ -106,6 +108,7 @@ class Tracking {
     ClientSet& clients_;
     PubSub& pubsub_;
     const Clients& settings_;
+    const Memory& memory_;
     Random& random_;
     std::size_t count_ = 0;  // sessions that track
     Table<ReadKeyTraits> keys_;

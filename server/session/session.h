@@ -112,6 +112,7 @@ class Session : public Caller {
     std::size_t argument_bytes = 0;     // of the request being gathered
     std::size_t waiting_bytes = 0;      // of the command that waits for keys
     std::size_t transport_bytes = 0;    // what its TLS holds
+    InvalidationBacklog invalidations;
     std::string name;
     std::string lib_name;
     std::string lib_ver;

@@ -11,6 +11,12 @@
 
 namespace keel {
 
+// The invalidations in a session's output that its socket has not accepted. The session can be a redirect target.
+struct InvalidationBacklog {
+    std::size_t bytes = 0;        // an upper bound
+    std::uint64_t flush_end = 0;  // output position after the last flush message that replaced invalidations
+};
+
 struct Tracker {
     bool broadcast = false;  // told of all keys below its prefixes, whether it read them or not
     bool opt_in = false;     // only what is read right after CLIENT CACHING YES is remembered

@@ -43,3 +43,20 @@ def test_a_value_larger_than_maxmemory_is_refused_without_evicting(start, before
     with server.client() as c:
         assert c("SET", "fits", b"x" * (6 * MB)) == "OK"
     assert int(server.info("stats")["evicted_keys"]) > 0
+
+
+@pytest.mark.parametrize("redirect", [False, True])
+def test_a_tracking_client_that_never_reads_does_not_empty_the_cache(start, redirect):
+    server = start_cache(start, 6 * MB)
+    with server.client(resp=3) as receiver, server.client() as tracker, server.client() as writer:
+        if redirect:
+            assert tracker("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", receiver("CLIENT", "ID")) == "OK"
+        else:
+            assert receiver("CLIENT", "TRACKING", "ON", "BCAST") == "OK"
+        for i in range(3000):
+            assert writer("SET", "k" * 10000, i) == "OK"
+        assert server.info("stats")["evicted_keys"] == "0"
+        receiver.send("PING")
+        assert list(iter(receiver.read, "PONG"))[-1] == [b"invalidate", None]
+        writer("SET", "later", 1)
+        assert receiver.read() == [b"invalidate", [b"later"]]
