@@ -9,6 +9,7 @@
 #include "conf/settings/memory.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/resp/request_writer.h"
+#include "server/acl/user.h"
 #include "server/net/client_set.h"
 #include "server/observers/pubsub.h"
 
@@ -19,6 +20,20 @@ namespace {
 constexpr Bytes kForOthers = "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n";  // RESP2: a message to a subscriber
 constexpr std::size_t kChangeBytes = 64;  // of a change, but for its key
 constexpr Bytes kForItself = ">2\r\n$10\r\ninvalidate\r\n";
+
+bool may_read_all_keys(const acl::User& user) {
+    return std::any_of(user.selectors().begin(), user.selectors().end(),
+                       [](const acl::Selector& one) { return one.reads_all_keys() && one.all_databases(); });
+}
+
+bool may_read(const acl::User& user, Bytes key, std::span<const int> databases) {
+    for (const acl::Selector& selector : user.selectors()) {
+        for (const int database : databases) {
+            if (selector.may_read_key(key, database)) return true;
+        }
+    }
+    return false;
+}
 
 }  // namespace
 
@@ -178,7 +193,7 @@ void Tracking::note(const Effects& effects) {
     const std::uint64_t id = by == nullptr ? 0 : by->id;
     for (const Change& change : effects.changes()) {
         if (!change.touches) continue;
-        if (!prefixes_.empty()) note_below_prefixes(change.key, id);
+        if (!prefixes_.empty()) note_below_prefixes(change.key, change.db, id);
         if (changed_bytes_ > kMostChangedBytes) [[unlikely]]
             broadcast();
         if (live_ != 0) key_changed(change.key, id);
@@ -250,13 +265,17 @@ void Tracking::push(Session& receiver, Message& message) {
 
 // ---- Prefixes ----
 
-void Tracking::note_below_prefixes(Bytes key, std::uint64_t by) {
+void Tracking::note_below_prefixes(Bytes key, int database, std::uint64_t by) {
     for (const auto& [length, prefixes] : lengths_) {
         if (length > key.size()) break;
         const auto found = prefixes_.find(std::string{key.substr(0, length)});
         if (found == prefixes_.end()) continue;
-        if (found->second->changed.insert_or_assign(std::string{key}, by).second)
-            changed_bytes_ += key.size() + kChangeBytes;
+        const auto [entry, is_new] = found->second->changed.try_emplace(std::string{key});
+        if (is_new) changed_bytes_ += key.size() + kChangeBytes;
+        ChangedKey& change = entry->second;
+        change.by = is_new || change.by == by ? by : 0;
+        if (std::count(change.databases.begin(), change.databases.end(), database) == 0)
+            change.databases.push_back(database);
     }
 }
 
@@ -278,18 +297,20 @@ void Tracking::broadcast() {
 void Tracking::broadcast(Prefix& prefix) {
     const auto changed = std::exchange(prefix.changed, {});
     std::vector<Bytes> keys;
-    for (const auto& [key, by] : changed) keys.push_back(key);
+    for (const auto& [key, change] : changed) keys.push_back(key);
     Message all{keys};
     const std::vector<Session*> listeners = prefix.listeners;
     for (Session* session : listeners) {
         if (session->closing || !session->tracker) continue;
-        if (!session->tracker->no_loop) {
+        const bool no_loop = session->tracker->no_loop;
+        if (!no_loop && may_read_all_keys(*session->rights)) {
             tell(*session, all);
             continue;
         }
         std::vector<Bytes> others;
-        for (const auto& [key, by] : changed) {
-            if (by != session->id) others.push_back(key);
+        for (const auto& [key, change] : changed) {
+            if (no_loop && change.by == session->id) continue;
+            if (may_read(*session->rights, key, change.databases)) others.push_back(key);
         }
         if (others.empty()) continue;
         Message message{others};

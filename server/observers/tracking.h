@@ -21,6 +21,8 @@
 // Not here: the commands (server/commands/tracking_commands).
 #pragma once
 
+#include <absl/container/inlined_vector.h>
+
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -87,9 +89,13 @@ class Tracking {
         using Item = ReadKey;
         static Bytes key(const ReadKey* read) { return read->name; }
     };
+    struct ChangedKey {
+        std::uint64_t by = 0;  // id of the session that made all of its changes; otherwise 0
+        absl::InlinedVector<int, 2> databases;
+    };
     struct Prefix {
         std::vector<Session*> listeners;
-        std::unordered_map<std::string, std::uint64_t> changed;  // and the id of who changed it last; 0: nobody
+        std::unordered_map<std::string, ChangedKey> changed;
     };
 
     void remember(std::uint64_t reader, Bytes key);
@@ -100,7 +106,7 @@ class Tracking {
     void all_changed();
     void tell(Session& session, Message& message);
     void push(Session& receiver, Message& message);
-    void note_below_prefixes(Bytes key, std::uint64_t by);
+    void note_below_prefixes(Bytes key, int database, std::uint64_t by);
     void join(Session& session, std::string prefix);
     void leave(Session& session, const std::string& prefix);
     void broadcast(Prefix& prefix);
