@@ -462,6 +462,8 @@ int Server::idle_ms() {
 
 namespace {
 
+constexpr ErrorText kShutdownFailed{"ERR Errors trying to SHUTDOWN. Check logs."};
+
 // Between two tries to obey a signal.
 constexpr std::int64_t kFirstRetryUs = 1'000'000;
 constexpr std::int64_t kLongestRetryUs = 30'000'000;
@@ -494,7 +496,8 @@ void Server::on_signal(int signal) {
                                   .nosave = (flags & kShutdownNosave) != 0,
                                   .now = (flags & kShutdownNow) != 0,
                                   .force = (flags & kShutdownForce) != 0};
-    const Status status = shutdown(request);
+    // A signal does not change the options of a shutdown in progress.
+    const Status status = shutdown(awaited_shutdown && !request.now ? *awaited_shutdown : request);
     if (awaited_shutdown) shutdown_signal = signal;
     if (!status) {
         StopSignals::forget();
@@ -520,7 +523,14 @@ void Server::refuse_signal(int signal, std::int64_t pause_us, std::int64_t took_
 // Clients' writes wait meanwhile, so that there is an end to it.
 bool Server::waits_for_replicas(const ShutdownRequest& request) {
     const std::int64_t patience_s = settings.process.shutdown_timeout_s;
-    if (request.now || patience_s == 0 || awaited_shutdown || !replicator.replicas_lag()) return false;
+    if (request.now || patience_s == 0) return false;
+    if (scripting->runner.busy()) return false;  // no acknowledgement is read until the script ends
+    stream.hand_over();                          // the writes of this event-loop iteration count too
+    if (!replicator.replicas_lag()) return false;
+    if (awaited_shutdown) {  // new options, the same timeout
+        awaited_shutdown = request;
+        return true;
+    }
     log_notice("Waiting for replicas before shutting down, for at most {} seconds (`shutdown-timeout`).", patience_s);
     if (failover.active()) static_cast<void>(failover.abort());
     awaited_shutdown = request;
@@ -535,8 +545,9 @@ void Server::end_when_replicas_have_all() {
     const bool lag = replicator.replicas_lag();
     if (lag && clock.steady_us() < shutdown_until_us) return;
     if (lag) log_warning("Some replicas have not got all writes.");
-    if (const Status status = shutdown(*awaited_shutdown); !status) {
-        StopSignals::forget();
+    ShutdownRequest request = *awaited_shutdown;
+    request.now = true;
+    if (const Status status = shutdown(request); !status) {
         const std::optional<int> signal = shutdown_signal;
         abort_shutdown();
         if (signal) refuse_signal(*signal, kFirstRetryUs, 0);
@@ -548,9 +559,17 @@ bool Server::abort_shutdown() {
     if (refused_signal) {
         refused_signal.reset();
         notify_supervisor(settings.process, "STATUS=Ready to accept connections\n");
-        return true;
+        if (!awaited_shutdown) return true;
     }
     if (!awaited_shutdown) return false;
+    StopSignals::forget();
+    for (const std::uint64_t id : std::exchange(shutdown_clients, {})) {
+        Session* const session = clients.find(id);
+        if (session == nullptr) continue;
+        clients.wake(*session);
+        dispatcher.answer_late(*session, [](Reply& out) { out.error(kShutdownFailed); });
+        clients.wrote_to(*session);
+    }
     awaited_shutdown.reset();
     shutdown_signal.reset();
     pause.release(Pause::Reason::shutdown);
@@ -573,22 +592,23 @@ Status Server::shutdown(const ShutdownRequest& request) {
     const bool careful = !request.force && !request.nosave;
     if (const Status secured = careful ? append_log.secure() : Status{}; !secured) {
         log_warning("The AOF can't be written now, can't exit: {}", secured.error().text());
-        return Error{"ERR Errors trying to SHUTDOWN. Check logs."};
+        return kShutdownFailed;
     }
     if (careful && append_log.beginning()) {
         log_warning("Writing initial AOF, can't exit.");
-        return Error{"ERR Errors trying to SHUTDOWN. Check logs."};
+        return kShutdownFailed;
     }
     const bool save = request.save || (!request.nosave && !settings.snapshot.save.empty());
     if (!snapshots.shut_down(save) && !request.force) {
         log_warning("Error trying to save the DB, can't exit.");
-        return Error{"ERR Errors trying to SHUTDOWN. Check logs."};
+        return kShutdownFailed;
     }
     stop();
     return {};
 }
 
 void Server::stop() {
+    awaited_shutdown.reset();
     loop->stop();
     clients.stop();
     stream.discard_unit();

@@ -220,6 +220,7 @@ struct Server {
     std::optional<ShutdownRequest> awaited_shutdown;
     std::int64_t shutdown_until_us = 0;
     std::optional<int> shutdown_signal;  // that asked for it
+    std::vector<std::uint64_t> shutdown_clients;  // blocked in SHUTDOWN; they get an error if it is aborted
     // A signal that could not be obeyed, because the data can't be saved now: cron() tries again. The service manager that sent
     // it waits, and sends no other.
     struct RefusedSignal {

@@ -32,7 +32,13 @@ Status ProcessCommands::shutdown(Context& cx) {
         return {};
     }
     KEEL_TRY(server_.shutdown(request));
-    if (!server_.awaited_shutdown) session_of(cx).close_after_reply = true;  // what it sent behind SHUTDOWN is not run
+    Session& session = session_of(cx);
+    if (server_.awaited_shutdown) {
+        session.parked = Parked::blocked;
+        server_.shutdown_clients.push_back(session.id);
+    } else {
+        session.close_after_reply = true;  // what it sent behind SHUTDOWN is not run
+    }
     return {};
 }
 

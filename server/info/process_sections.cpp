@@ -86,6 +86,10 @@ void server(const Server& server, InfoText& out) {
     out.field("executable", server.facts.executable);
     out.field("config_file", server.config.file());
     out.field("io_threads_active", server.clients.threads_active() ? 1 : 0);
+    if (server.awaited_shutdown) {
+        const std::int64_t left_us = server.shutdown_until_us - server.clock.steady_us();
+        out.field("shutdown_in_milliseconds", std::max<std::int64_t>(left_us / 1000, 0));
+    }
     out.field("availability_zone", process.availability_zone);
     if (!server.loop->listeners) return;
     std::size_t number = 0;
