@@ -125,6 +125,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     server.keyspace.is_replica = true;
     server.stream.look_for_readers();
     look_at_settings();
+    server.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
     server.blocking.end_all(kRoleChanged);
     server.confirmations.end_all(kRoleChanged);
     parts_->logged.clear();
@@ -202,6 +203,12 @@ const ErrorText* Replicator::refusal_of_reads() const {
     if (asks_again_) return &errors::kLoading;
     const bool is_stale = follows_ && !node().link().up();
     return is_stale && !parts_->server.settings.replication.serve_stale_data ? &errors::kMasterDown : nullptr;
+}
+
+std::optional<Error> Replicator::redirect_for(const Session& session) const {
+    if (!session.understands_redirect || !follows_ || asks_again_ || parts_->server.cluster) return std::nullopt;
+    const repl::Address& primary = node().link().primary();
+    return Error{fmt::format("REDIRECT {}:{}", primary.host, primary.port)};
 }
 
 // ---- The stream

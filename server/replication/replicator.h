@@ -76,7 +76,9 @@ class Replicator {
     [[nodiscard]] std::size_t good_sentinels() const;
     // Why the data is not to be shown; null: it is. The link is down, for instance.
     [[nodiscard]] const ErrorText* refusal_of_reads() const;
-    // Whether either of the two above has to be asked: neither for most servers.
+    // The REDIRECT error that names the primary, for a client with CLIENT CAPA redirect on a standalone replica.
+    [[nodiscard]] std::optional<Error> redirect_for(const Session& session) const;
+    // Whether any of the refusals above can apply: false for most servers.
     [[nodiscard]] bool restricts() const { return restricts_; }
 
     // ---- The stream (command_stream.h)

@@ -21,6 +21,10 @@ namespace keel {
 
 namespace {
 bool is_exec(const Command& command) { return command.is(Flag::unqueued) && command.spec().name == "exec"; }
+
+bool needs_primary(const Session& session, Flag flags) {
+    return has(flags, Flag::write) || (has(flags, Flag::readonly) && !session.reads_replica);
+}
 }  // namespace
 
 Dispatcher::Dispatcher(Server& server)
@@ -331,6 +335,11 @@ Dispatcher::Verdict Dispatcher::gate_replica(Session& session, Call& call) {
 }
 
 Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
+    if (session.understands_redirect && needs_primary(session, wanted_flags(session, call))) {
+        // During FAILOVER the target may still be a replica, which would redirect the client back.
+        if (auto redirect = server_.replicator.redirect_for(session))
+            return server_.failover.active() ? park(session, Parked::paused) : refuse(*std::move(redirect));
+    }
     const ErrorText* const hidden = server_.replicator.refusal_of_reads();
     if (hidden != nullptr && !call.command->is(Flag::stale)) return refuse(*hidden);
     const ErrorText* const refusal = server_.replicator.refusal_of_writes();
@@ -578,7 +587,7 @@ Error Dispatcher::refuse_exec(Session& session, const Error& error) {
 Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (call.command != nullptr && is_exec(*call.command)) {
         // A cluster client has to read where to go.
-        if (server_.cluster && SlotRouter::is_redirect(error.text()))
+        if (server_.cluster ? SlotRouter::is_redirect(error.text()) : error.text().starts_with("REDIRECT "))
             server_.end_transaction(session);
         else
             error = refuse_exec(session, error);
