@@ -4,6 +4,7 @@
 #include <liburing.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 
 #include "protocol/base/check.h"
@@ -78,19 +79,18 @@ std::span<const int> IoBatch::run() {
     const std::span results{results_.data(), wanted};
     std::fill(results.begin(), results.end(), kNotDone);
     const int taken = io_uring_submit_and_wait(ring_.get(), wanted);
-    unsigned done = 0;
-    while (done < wanted) {
+    // The kernel can accept only the first operations when it is short of memory. Those have run, and must not be repeated.
+    for (int done = 0; done < taken; ++done) {
         io_uring_cqe* completion = nullptr;
-        // All have completed by now; a signal may have cut the waiting short, not the trying.
-        if (taken < static_cast<int>(wanted) || io_uring_wait_cqe(ring_.get(), &completion) != 0) {
-            // Never seen, but then: what it has taken may not outlive this call.
-            log_warning("io_uring fails ({} of {}): sockets are read and written one by one", taken, wanted);
-            ring_.reset();
-            break;
-        }
+        int failure = -EINTR;
+        while (failure == -EINTR || failure == -EAGAIN) failure = io_uring_wait_cqe(ring_.get(), &completion);
+        KEEL_CHECK(failure == 0);  // other errors mean an invalid ring
         results[io_uring_cqe_get_data64(completion)] = completion->res;
         io_uring_cqe_seen(ring_.get(), completion);
-        ++done;
+    }
+    if (taken < static_cast<int>(wanted)) {  // closing the ring discards the rest
+        log_warning("io_uring fails ({} of {}): sockets are read and written one by one", taken, wanted);
+        ring_.reset();
     }
     return results;
 }
