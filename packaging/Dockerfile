@@ -17,12 +17,12 @@ FROM debian:12-slim
 # A fixed id, so that a volume can be prepared for it.
 RUN groupadd --system --gid 999 keel && useradd --system --uid 999 --gid keel --home-dir /var/lib/keel --no-create-home keel
 RUN --mount=type=bind,from=build,source=/keel.deb,target=/tmp/keel.deb \
-    apt-get update && apt-get install -y --no-install-recommends /tmp/keel.deb redis-tools && rm -rf /var/lib/apt/lists/*
+    apt-get update && apt-get install -y --no-install-recommends /tmp/keel.deb redis-tools iproute2 && rm -rf /var/lib/apt/lists/*
 USER 999:999
 WORKDIR /var/lib/keel
 VOLUME /var/lib/keel
 EXPOSE 6379
-# A server that asks for a password is healthy, too.
-HEALTHCHECK --interval=10s --timeout=3s --start-period=60s CMD redis-cli PING | grep -qE 'PONG|NOAUTH'
+COPY packaging/healthcheck /usr/local/bin/keel-healthcheck
+HEALTHCHECK --interval=10s --timeout=9s --start-period=60s CMD ["keel-healthcheck"]
 ENTRYPOINT ["keel-server"]
 CMD ["--protected-mode", "no"]

@@ -56,6 +56,7 @@ WISHED_NEEDS=(
     "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
     "strace (delays of the disk) | has_program strace                    | strace"
     "Node.js and npm (ioredis) | has_npm                                | nodejs&npm"
+    "iproute2 (network namespaces, health check) | has_program ss       | iproute2"
     "logrotate                 | has_program /usr/sbin/logrotate        | logrotate"
     "valgrind (instructions a request) | has_program valgrind           | valgrind"
     "clang-format (checks of new code) | has_program clang-format       | clang-format"
