@@ -9,6 +9,7 @@
 #include "conf/parameter.h"
 #include "conf/settings/acl.h"
 #include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/server.h"
 #include "server/session/client_info.h"
@@ -228,7 +229,7 @@ void welcome(Server& server, Session& session, const std::vector<std::string>& n
     for (const std::string& name : names) {
         auto user = server.users.find(name);
         if (user == nullptr || !user->enabled()) continue;
-        log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, name);
+        log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, user_data(name));
         session.rights = std::move(user);
         session.authenticated = session.known = true;
         return;

@@ -89,7 +89,7 @@ void begin_report() noexcept {
 void write_clients(const Server& server) {
     line("\n------ CLIENT LIST OUTPUT ------");
     const std::int64_t now_ms = server.clock.wall_ms();
-    server.clients.each([now_ms](const Session& session) { line("{}", client_line(session, now_ms)); });
+    server.clients.each([now_ms](const Session& session) { line("{}", client_log_line(session, now_ms)); });
 }
 
 void write_running_command(const Server& server) {
@@ -97,7 +97,7 @@ void write_running_command(const Server& server) {
     if (call == nullptr) return line("\nNo command was running.");
     line("\n------ CURRENT CLIENT INFO ------");
     if (const Session* session = server.dispatcher.running_session()) {
-        line("{}", client_line(*session, server.clock.wall_ms()));
+        line("{}", client_log_line(*session, server.clock.wall_ms()));
     }
     const Bytes name = call->command->name();
     line("running: {}Command, which is {}", name, crash::function_name(call->command->spec().run.address()));
