@@ -297,6 +297,11 @@ void Server::note_call(const Session& session, const Call& call, std::uint64_t t
         log.add(without_secrets(call), figure, now_s, client.peer_address, client.name, max_entries);
     };
     note(call_logs.slow, took_us, threshold(logged.slower_than_us), logged.slow_max_entries);
+    if (took_us >= threshold(logged.slower_than_us) && !call.command->is(Flag::skip_slowlog)) {
+        ++stats.slow_commands;
+        stats.slow_commands_us += took_us;
+        stats.slowest_command_us = std::max(stats.slowest_command_us, took_us);
+    }
     note(call_logs.large_request, call.request_bytes, large_request_bytes, logged.large_request_max_entries);
     note(call_logs.large_reply, reply_bytes, large_reply_bytes, logged.large_reply_max_entries);
     const std::uint64_t took_ms = took_us / 1000;
@@ -399,7 +404,10 @@ void Server::cron() {
     if (const std::int64_t period_ms = settings.debug.watchdog_period_ms; period_ms > 0) {
         feed_watchdog(std::max<std::int64_t>(period_ms, 2000 / settings.process.hz));
     }
-    stats.peak_memory = std::max(stats.peak_memory, used_memory());
+    if (const std::uint64_t used = used_memory(); used > stats.peak_memory) {
+        stats.peak_memory = used;
+        stats.peak_memory_ms = now_ms;
+    }
     stats.commands_rate.sample(now_us, stats.commands);
     stats.bytes_in_rate.sample(now_us, stats.bytes_in);
     stats.bytes_out_rate.sample(now_us, stats.bytes_out);

@@ -118,6 +118,15 @@ void OutputBuffer::append_block(Block& block, std::size_t n, std::size_t at) {
     push_tail(chunk, chunk->end);
 }
 
+void OutputBuffer::add_referenced_bytes(ReferencedBytes& sum) const noexcept {
+    for (const Chunk* chunk = head_; chunk != nullptr; chunk = chunk->next) {
+        if (!chunk->shared) continue;
+        const std::size_t bytes = chunk->allocated - sizeof(Chunk);
+        sum.total += bytes;
+        if (!chunk->shared->shared()) sum.sole_owner += bytes;
+    }
+}
+
 void OutputBuffer::append(OutputBuffer&& other) {
     KEEL_DCHECK(other.open_marks_ == 0);
     if (tail_ == nullptr) return swap(other);

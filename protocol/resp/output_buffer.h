@@ -139,6 +139,13 @@ class OutputBuffer {
     // Bytes allocated for this client. A shared block counts in full for each client that refers to it.
     [[nodiscard]] std::size_t memory_bytes() const noexcept { return allocated_; }
 
+    // Pending bytes that refer to a block instead of being copied, and those whose block has no other owner. O(chunks).
+    struct ReferencedBytes {
+        std::size_t total = 0;
+        std::size_t sole_owner = 0;
+    };
+    void add_referenced_bytes(ReferencedBytes& sum) const noexcept;
+
     void swap(OutputBuffer& other) noexcept;
 
   private:

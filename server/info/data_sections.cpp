@@ -39,6 +39,7 @@ void write_snapshots(const Server& server, InfoText& out) {
     out.field("rdb_last_bgsave_time_sec", figures.last_took_s);
     out.field("rdb_current_bgsave_time_sec", child.running() ? running_s : -1);
     out.field("rdb_saves", figures.saves);
+    out.field("rdb_saves_consecutive_failures", figures.consecutive_failures);
     out.field("rdb_last_cow_size", child.last_copied_bytes());
     out.field("rdb_last_load_keys_expired", figures.keys_expired);
     out.field("rdb_last_load_keys_loaded", figures.keys_loaded);
@@ -125,6 +126,17 @@ void write_link(const Server& server, InfoText& out) {
     out.field("replica_announced", settings.announced ? 1 : 0);
 }
 
+void write_link_stats(const Server& server, InfoText& out) {
+    const LinkStats& stats = server.replicator.link_stats();
+    out.field("replica_full_sync_buffer_size", server.replicator.node().link().stored_bytes());
+    out.field("replica_full_sync_buffer_peak", stats.peak_stored_bytes);
+    out.field("master_current_sync_attempts", stats.current_attempts);
+    out.field("master_total_sync_attempts", stats.total_attempts);
+    if (stats.is_up) out.field("master_link_up_since_seconds", seconds_since(server, stats.changed_us));
+    out.field("master_client_io_thread", 0);  // always the main thread
+    out.field("total_disconnect_time_sec", stats.downtime_us(server.clock.steady_us()) / 1'000'000);
+}
+
 Bytes failover_state(Failover::State state) {
     if (state == Failover::State::waits) return "waiting-for-sync";
     return state == Failover::State::hands_over ? "failover-in-progress" : "no-failover";
@@ -196,7 +208,10 @@ void replication(const Server& server, InfoText& out) {
     const repl::Backlog& backlog = node.backlog();
     const bool is_replica = server.replicator.follows() && !server.replicator.asks_again();
     out.field("role", is_replica ? "slave" : "master");
-    if (is_replica) write_link(server, out);
+    if (is_replica) {
+        write_link(server, out);
+        write_link_stats(server, out);
+    }
     if (node.voters().active()) write_voters(node, out);
     write_replicas(server, out);
     if (const std::string& refusal = server.replicator.node().replicas().last_refusal(); !refusal.empty())

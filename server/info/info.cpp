@@ -26,6 +26,7 @@ constexpr Section kSections[] = {
     {"clients", "Clients", Shown::usually, info::clients, true},
     {"memory", "Memory", Shown::usually, info::memory},
     {"persistence", "Persistence", Shown::usually, info::persistence},
+    {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},
     {"replication", "Replication", Shown::usually, info::replication},
     {"cpu", "CPU", Shown::usually, info::cpu, true},

@@ -77,7 +77,20 @@ void write_buffers(const MemoryReport& report, InfoText& out) {
     out.field("mem_cluster_links", report.cluster_links);
     out.field("mem_cluster_slot_export", 0);
     out.field("mem_cluster_slot_import", 0);
+    // Buffers of atomic slot migration, which keel does not have.
+    out.field("mem_cluster_slot_migration_output_buffer", 0);
+    out.field("mem_cluster_slot_migration_input_buffer", 0);
+    out.field("mem_cluster_slot_migration_input_buffer_peak", 0);
     out.field("mem_aof_buffer", report.log);
+}
+
+void write_referenced_output(const ClientSet& clients, InfoText& out) {
+    OutputBuffer::ReferencedBytes bytes;
+    clients.each([&bytes](const Session& session) {
+        if (session.client_class != ClientClass::replica) session.output.add_referenced_bytes(bytes);
+    });
+    out.field("mem_clients_normal_shared", bytes.total);
+    out.field("mem_clients_normal_unshared", bytes.sole_owner);
 }
 
 }  // namespace
@@ -85,6 +98,8 @@ void write_buffers(const MemoryReport& report, InfoText& out) {
 void memory(const Server& server, InfoText& out) {
     const MemoryReport report = memory_report(server);
     write_usage(report, out);
+    const bool is_at_peak = report.used > server.stats.peak_memory;
+    out.field("used_memory_peak_time", (is_at_peak ? server.clock.wall_ms() : server.stats.peak_memory_ms) / 1000);
     out.size("total_system_memory", machine_bytes());
     write_scripts(*server.scripting, out);
     out.size("maxmemory", server.settings.memory.max_bytes);
@@ -93,6 +108,7 @@ void memory(const Server& server, InfoText& out) {
     write_buffers(report, out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);
+    write_referenced_output(server.clients, out);
     out.field("mem_overhead_db_hashtable_rehashing", 0);  // a table grows in place: there is never a second one
     out.field("mem_allocator", allocator_name());
     out.field("mem_small_heap_used", small_heap().bytes_used());

@@ -108,7 +108,10 @@ void clients(const Server& server, InfoText& out) {
     std::size_t replicas = 0;
     std::size_t subscribed = 0;
     std::size_t held = 0;  // by CLIENT PAUSE, or until there is memory
+    std::size_t active = 0;
+    constexpr std::int64_t kActiveMs = 512;
     server.clients.each([&](const Session& session) {
+        active += server.keyspace.now() - session.last_used_ms < kActiveMs ? 1U : 0U;
         replicas += session.client_class == ClientClass::replica ? 1 : 0;
         subscribed += session.subscribed() ? 1 : 0;
         held += session.parked == Parked::paused || session.parked == Parked::room ? 1 : 0;
@@ -116,6 +119,7 @@ void clients(const Server& server, InfoText& out) {
     const Pause& pause = server.pause;
     const std::int64_t pause_left_ms = pause.until_ms() != 0 ? pause.until_ms() - server.keyspace.now() : 0;
     out.field("connected_clients", server.clients.count() - replicas);
+    out.field("active_clients", active);
     out.field("maxclients", server.settings.clients.max_clients);
     out.field("client_recent_max_input_buffer", server.clients.recent_max_input());
     out.field("client_recent_max_output_buffer", server.clients.recent_max_output());

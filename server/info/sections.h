@@ -16,6 +16,7 @@ void server(const Server& server, InfoText& out);
 void clients(const Server& server, InfoText& out);
 void memory(const Server& server, InfoText& out);
 void persistence(const Server& server, InfoText& out);
+void threads(const Server& server, InfoText& out);
 void stats(const Server& server, InfoText& out);
 void replication(const Server& server, InfoText& out);
 void cpu(const Server& server, InfoText& out);

@@ -35,7 +35,9 @@ void write_keys(const Server& server, InfoText& out) {
     const LagHistogram& lag = server.keyspace.expiry_lag;
     out.field("expired_subkeys", counters.expired_members);
     out.field("expired_fields", counters.expired_members);
+    out.field("expired_subkeys_active", counters.expired_members_actively);
     out.field("expired_keys", counters.expired);
+    out.field("expired_keys_active", counters.expired_actively);
     out.decimal("expired_stale_perc", 0, 2);  // an estimate of what sampling missed: here nothing is sampled
     out.field("expired_time_cap_reached_count", counters.expire_cap_reached);
     out.field("expire_cycle_cpu_milliseconds", counters.expire_us / 1000);
@@ -80,6 +82,8 @@ void write_denied(const Stats& stats, InfoText& out) {
 void write_threads(const Stats& stats, InfoText& out) {
     out.field("io_threaded_reads_processed", stats.threaded_reads);
     out.field("io_threaded_writes_processed", stats.threaded_writes);
+    out.field("io_threaded_total_prefetch_batches", stats.prefetch_batches);
+    out.field("io_threaded_total_prefetch_entries", stats.prefetch_entries);
     out.field("io_batch_waits", stats.batch_waits);
     out.field("reply_buffer_shrinks", 0);  // all have one size
     out.field("reply_buffer_expands", 0);
@@ -98,7 +102,27 @@ void write_loop(const Stats& stats, InfoText& out) {
     out.field("instantaneous_eventloop_duration_usec", mean(loop.turn_ns, loop.cycles) / 1000);
 }
 
+void write_requests(const Stats& stats, InfoText& out) {
+    out.field("eventloop_cycles_with_clients_processing", stats.loop.cycles_with_input);
+    out.field("total_client_processing_events", stats.parse_passes);
+    out.field("avg_pipeline_length_sum", stats.pipelined_requests);
+    out.field("avg_pipeline_length_cnt", stats.pipelines);
+    out.decimal("avg_pipeline_length",
+                share(static_cast<double>(stats.pipelined_requests), static_cast<double>(stats.pipelines)), 2);
+    out.field("slowlog_commands_count", stats.slow_commands);
+    out.decimal("slowlog_commands_time_ms_max", static_cast<double>(stats.slowest_command_us) / 1000, 2);
+    out.decimal("slowlog_commands_time_ms_sum", static_cast<double>(stats.slow_commands_us) / 1000, 2);
+}
+
 }  // namespace
+
+// I/O threads take jobs, not clients, so all clients belong to the main thread.
+void threads(const Server& server, InfoText& out) {
+    const Stats& stats = server.stats;
+    out.field("io_thread_0", fmt::format("clients={},reads={},writes={}", server.clients.count(),
+                                         stats.reads - std::min(stats.reads, stats.threaded_reads),
+                                         stats.writes - std::min(stats.writes, stats.threaded_writes)));
+}
 
 void stats(const Server& server, InfoText& out) {
     const Stats& stats = server.stats;
@@ -125,6 +149,7 @@ void stats(const Server& server, InfoText& out) {
     out.field("client_output_buffer_limit_disconnections", stats.output_limit_disconnections);
     write_denied(stats, out);
     write_loop(stats, out);
+    write_requests(stats, out);
 }
 
 void keyspace(const Server& server, InfoText& out) {

@@ -21,6 +21,7 @@ void Stats::reset() {
     Stats fresh;
     fresh.dirty = dirty;
     fresh.peak_memory = peak_memory;
+    fresh.peak_memory_ms = peak_memory_ms;
     *this = std::move(fresh);
 }
 

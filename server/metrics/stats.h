@@ -41,6 +41,7 @@ class Rate {
 // Where the loop's time goes, in nanoseconds, always on.
 struct LoopTimes {
     std::uint64_t cycles = 0;
+    std::uint64_t cycles_with_input = 0;
     std::uint64_t read_ns = 0;     // receiving, parsing, looking up, gates
     std::uint64_t execute_ns = 0;  // running commands
     std::uint64_t record_ns = 0;   // telling others what commands changed
@@ -77,6 +78,15 @@ struct Stats {
     std::uint64_t acl_denied_certificate = 0;
     std::uint64_t dirty = 0;  // changes since the last save
     std::uint64_t peak_memory = 0;
+    std::int64_t peak_memory_ms = 0;  // Unix time
+    std::uint64_t prefetch_batches = 0;
+    std::uint64_t prefetch_entries = 0;
+    std::uint64_t parse_passes = 0;  // over the input of one client
+    std::uint64_t pipelines = 0;     // passes that found a request
+    std::uint64_t pipelined_requests = 0;
+    std::uint64_t slow_commands = 0;
+    std::uint64_t slow_commands_us = 0;
+    std::uint64_t slowest_command_us = 0;
     std::map<std::string, std::uint64_t, std::less<>> errors;  // by code, for errorstats
     LoopTimes loop;
     Rate commands_rate;
@@ -89,6 +99,11 @@ struct Stats {
     // Counts an error reply by its code (the first word of its text). The number of codes is bounded, since a
     // script can make them up.
     void count_error(Bytes text);
+    void count_parse_pass(std::uint64_t requests) {
+        ++parse_passes;
+        pipelines += requests != 0 ? 1 : 0;
+        pipelined_requests += requests;
+    }
     // CONFIG RESETSTAT. Peak memory and `dirty` stay.
     void reset();
 };

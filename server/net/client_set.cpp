@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/net/client_set.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -162,6 +163,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     if ((count + returned == 0 && !has_more()) || stopped_) return sent;
     const std::uint64_t started = CycleClock::ticks();
     const std::uint64_t executed_before = stats_.loop.execute_ns + stats_.loop.record_ns;
+    const std::uint64_t passes_before = stats_.parse_passes;
 
     // Taken out first: whoever is left over below, or comes to wait meanwhile, stands behind them.
     serving_.clear();
@@ -193,6 +195,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     const std::uint64_t took = CycleClock::ns(CycleClock::ticks() - started);
     const std::uint64_t executed = stats_.loop.execute_ns + stats_.loop.record_ns - executed_before;
     stats_.loop.read_ns += took > executed ? took - executed : 0;
+    if (stats_.parse_passes != passes_before) ++stats_.loop.cycles_with_input;
     return served + count + returned + sent;
 }
 
@@ -455,6 +458,8 @@ std::size_t ClientSet::gather(Connection& connection, Bytes input) {
     Session& session = connection;
     RequestParser& parser = connection.parser;
     std::size_t taken = 0;
+    std::uint64_t requests = 0;
+    const absl::Cleanup count = [&] { stats_.count_parse_pass(requests); };
     while (session.parked == Parked::no && !session.closing && !session.close_after_reply && !stopped_) {
         const std::size_t start = taken;
         parser.limits().authenticated = session.authenticated;
@@ -462,6 +467,7 @@ std::size_t ClientSet::gather(Connection& connection, Bytes input) {
         const auto outcome = parser.next(input.substr(taken), words_);
         taken += parser.consumed();
         if (outcome == RequestParser::Outcome::complete) {
+            ++requests;
             const Request& request = parser.request();
             Item& item = batch_.emplace_back(Item{&connection, request.first, request.count, {}});
             item.call.request_bytes = request.raw.size();
@@ -595,6 +601,8 @@ void ClientSet::protocol_error(Connection& connection) {
 // ---- Batches ----
 
 void ClientSet::fetch_ahead() {
+    ++stats_.prefetch_batches;
+    stats_.prefetch_entries += batch_.size();
     for (const Item& item : batch_) dispatcher_.want_key(item.call, *item.connection);
     dispatcher_.prefetch_keys();
     bool members = false;

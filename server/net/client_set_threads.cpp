@@ -324,6 +324,7 @@ void ClientSet::run_parsed(Connection& connection, IoJob& job, const IoReceive& 
     const Session& session = connection;
     std::size_t taken = 0;
     busy_with_ = &connection;
+    stats_.count_parse_pass(got.call_count);
     for (std::uint32_t i = 0; i < got.call_count; ++i) {
         if (session.parked != Parked::no || session.closing || session.close_after_reply || stopped_) break;
         const Call& call = job.calls[got.first_call + i];

@@ -118,6 +118,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     server.stream.hand_over();  // the last that this server did by itself
     follows_ = true;
     asks_again_ = false;
+    link_stats_ = {};
     log_role('S');
     parts_->keep_old_data();
     parts_->node.follow({host, port}, takes_over);
@@ -348,6 +349,8 @@ std::unique_ptr<OutgoingLink> Replicator::Parts::new_link(const repl::Address& p
 }
 
 void Replicator::Parts::connect(const repl::Address& primary) {
+    owner.update_link_stats();
+    owner.link_stats_.count_attempt();
     link_opened = false;
     link_bytes = 0;
     link = new_link(primary);
@@ -522,7 +525,14 @@ bool Replicator::work() {
     parts.node.link().take_stored(kShareBytes);
     more = parts.take_second() || more;
     more = parts.take_received() || more;
+    update_link_stats();
     return more || parts.node.link().has_stored();
+}
+
+void Replicator::update_link_stats() {
+    const repl::ReplicaLink& link = node().link();
+    link_stats_.peak_stored_bytes = std::max<std::uint64_t>(link_stats_.peak_stored_bytes, link.stored_bytes());
+    if (link.up() != link_stats_.is_up) link_stats_.set_up(link.up(), parts_->server.clock.steady_us());
 }
 
 void Replicator::send() {

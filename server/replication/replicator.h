@@ -21,6 +21,7 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
+#include "server/replication/link_stats.h"
 
 namespace keel {
 
@@ -142,12 +143,14 @@ class Replicator {
     // `consistency-voters` has changed.
     [[nodiscard]] Status look_at_voters();
 
+    [[nodiscard]] const LinkStats& link_stats() const { return link_stats_; }
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();
 
   private:
     struct Parts;
     void look_at_activity();
+    void update_link_stats();
 
     std::unique_ptr<Parts> parts_;
     bool active_ = false;
@@ -157,6 +160,7 @@ class Replicator {
     bool has_data_ = true;
     bool applies_ = false;
     bool asks_again_ = false;
+    LinkStats link_stats_;
 };
 
 }  // namespace keel

@@ -295,6 +295,7 @@ Status Snapshots::save_now() {
 void Snapshots::on_saved() {
     figures_.last_save_s = server_.clock.wall_ms() / 1000;
     figures_.last_ok = true;
+    figures_.consecutive_failures = 0;
     guard_.saved();
     // Where the AOF was switched on during the save, the child could not note that the snapshot has more.
     if (!logged_at_fork_ && !server_.settings.aof.enabled) return;
@@ -321,6 +322,7 @@ Status Snapshots::start_child() {
     }
     if (!started) {
         figures_.last_ok = false;
+        ++figures_.consecutive_failures;
         log_warning("{}", started.error().text());
         return started;
     }
@@ -369,7 +371,10 @@ void Snapshots::ended(SnapshotChild::Outcome outcome) {
         server_.stats.dirty -= std::min(dirty_at_fork_, server_.stats.dirty);
         return on_saved();
     }
-    if (outcome == SnapshotChild::Outcome::failed) figures_.last_ok = false;
+    if (outcome == SnapshotChild::Outcome::failed) {
+        figures_.last_ok = false;
+        ++figures_.consecutive_failures;
+    }
 }
 
 // After a failure not at once: the disk may be full for a while.

@@ -83,6 +83,7 @@ class Snapshots final : private rdb::LibrarySink {
         std::int64_t last_try_s = 0;
         std::int64_t last_took_s = -1;  // in the background
         bool last_ok = true;
+        std::uint64_t consecutive_failures = 0;
         std::uint64_t saves = 0;
         std::uint64_t keys_loaded = 0;
         std::uint64_t keys_expired = 0;
