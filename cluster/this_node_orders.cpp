@@ -228,7 +228,12 @@ void ThisNode::set_own(const Endpoint& at, const std::string& announced_ip, cons
 
 void ThisNode::set_client_addresses(const std::string& ipv4, const std::string& ipv6) {
     Node& self = nodes_.self();
-    if (self.client_ipv4 == ipv4 && self.client_ipv6 == ipv6) return;
+    const auto port = static_cast<std::uint16_t>(settings_.announce_client_port);
+    const auto tls_port = static_cast<std::uint16_t>(settings_.announce_client_tls_port);
+    const bool same_ports = self.client_port == port && self.client_tls_port == tls_port;
+    if (same_ports && self.client_ipv4 == ipv4 && self.client_ipv6 == ipv6) return;
+    self.client_port = port;
+    self.client_tls_port = tls_port;
     self.client_ipv4 = ipv4;
     self.client_ipv6 = ipv6;
     tell(Audience::all);

@@ -125,10 +125,12 @@ Status DumpCommands::restore(Context& cx) {
     if (past && cx.keyspace.due_keys == DueKeys::remove) {
         drop_restored(cx, key, existing, *value);
     } else {
+        const Type old_type = existing != nullptr ? existing->type() : value->type;
         Entry* entry = cx.db().put(key, existing, *value, deadline);
         set_age(cx, *entry, options);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, events::kRestore);
+        if (existing != nullptr) cx.overwrote(cx.db(), key.text, old_type, value->type);
         if (deadline != kNoDeadline && !options.absolute) replicate_moment(cx, deadline, words);
     }
     cx.reply().ok();

@@ -46,14 +46,18 @@ Status ClusterCommands::asking(Context& cx) {
 }
 
 Status ClusterCommands::readonly(Context& cx) {
-    if (!session_of(cx).understands_redirect) KEEL_TRY(node());
+    if (!session_of(cx).understands_redirect) {
+        KEEL_TRY(node());
+    }
     session_of(cx).reads_replica = true;
     cx.reply().ok();
     return {};
 }
 
 Status ClusterCommands::readwrite(Context& cx) {
-    if (!session_of(cx).understands_redirect) KEEL_TRY(node());
+    if (!session_of(cx).understands_redirect) {
+        KEEL_TRY(node());
+    }
     session_of(cx).reads_replica = false;
     cx.reply().ok();
     return {};

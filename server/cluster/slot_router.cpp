@@ -178,8 +178,8 @@ std::string SlotRouter::ip_of(const cluster::Node& node, const Session& caller) 
 SlotRouter::Place SlotRouter::place_of(const cluster::Node& node, const Session& caller) const {
     const Session& session = server_.scripting->runner.client_of(caller);
     Place place;
-    place.port = session.tls ? node.at.tls_port : node.at.port;
-    if (place.port == 0) place.port = session.tls ? node.at.port : node.at.tls_port;
+    place.port = node.port_for_clients(session.tls);
+    if (place.port == 0) place.port = node.port_for_clients(!session.tls);
     switch (server_.settings.cluster.preferred_endpoint) {
         case keel::Cluster::Endpoint::ip: place.host = ip_of(node, session); break;
         case keel::Cluster::Endpoint::hostname: place.host = node.host_name.empty() ? "?" : node.host_name; break;

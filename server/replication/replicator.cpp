@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conf/settings/aof.h"
+#include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "persistence/aof/place_line.h"
@@ -17,6 +18,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/net/loop.h"
 #include "server/net/tls_channel.h"
+#include "server/process/process.h"
 #include "server/replication/replicator_parts.h"
 #include "server/script/scripting.h"
 
@@ -120,6 +122,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     asks_again_ = false;
     link_stats_ = {};
     log_role('S');
+    static_cast<void>(apply_oom_score(server.settings.process, true));
     parts_->keep_old_data();
     parts_->node.follow({host, port}, takes_over);
     reads_stream_ = false;
@@ -153,6 +156,7 @@ void Replicator::Parts::on_leads() {
     owner.follows_ = owner.asks_again_ = server.keyspace.is_replica = false;
     server.config.edit(server.settings.replication).primary_host.clear();  // nobody may have said so
     log_role('M');
+    static_cast<void>(apply_oom_score(server.settings.process, false));
     own_deadlines.clear();  // from now on keys expire as on any primary
     if (!std::exchange(owner.has_data_, true)) {
         log_warning("This server is primary without data: the last snapshot could not be loaded");
@@ -345,7 +349,7 @@ std::unique_ptr<OutgoingLink> Replicator::Parts::new_link(const repl::Address& p
     }
     return std::make_unique<OutgoingLink>(
         server.loop->context(), server.clients, primary.host, integer_text(primary.port), [] {}, kLinkBytes,
-        std::move(tls));
+        std::move(tls), server.settings.network.bind_source_address);
 }
 
 void Replicator::Parts::connect(const repl::Address& primary) {
