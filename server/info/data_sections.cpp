@@ -56,6 +56,7 @@ void write_log(const Server& server, InfoText& out) {
     out.field("aof_rewrites", log.rewrites);
     out.field("aof_rewrites_consecutive_failures", log.failures);
     out.field("aof_last_write_status", log.last_write_ok ? "ok" : "err");
+    out.field("aof_load_commands_failed", log.failed_commands);
     out.field("aof_last_cow_size", log.last_copied_bytes);
     out.field("module_fork_in_progress", 0);
     out.field("module_fork_last_cow_size", 0);
@@ -120,6 +121,10 @@ void write_link(const Server& server, InfoText& out) {
     }
     if (!link.up()) out.field("master_link_down_since_seconds", seconds_since(server, link.down_since_us()));
     if (!link.last_error().empty()) out.field("master_link_error", one_line(link.last_error()));
+    if (link.state() == repl::ReplicaLink::State::idle) {
+        const std::int64_t wait_us = std::max<std::int64_t>(link.retry_at_us() - server.clock.steady_us(), 0);
+        out.field("master_link_retry_in_seconds", wait_us / 1'000'000);
+    }
     out.field("master_commands_failed", link.failed_commands());
     out.field("slave_priority", settings.priority);
     out.field("slave_read_only", settings.read_only ? 1 : 0);

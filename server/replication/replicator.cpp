@@ -451,6 +451,7 @@ void Replicator::Parts::keep_old_data() {
 }
 
 void Replicator::Parts::look_at_received(const Status& received) {
+    if (received) node.link().on_snapshot_verified();
     if (!received || !has_data() || !trial.begin(receiver.path())) begin_loading(received);
 }
 

@@ -361,7 +361,7 @@ Status Runner::kill(bool function) {
 void Runner::pause(lua_State* lua) {
     if (load_began_ != 0) {
         const auto took_ms = static_cast<std::int64_t>(CycleClock::ns(CycleClock::ticks() - load_began_) / 1'000'000);
-        if (took_ms > kLoadMs) end_with(lua, "ERR FUNCTION LOAD timeout");
+        if (took_ms > kLoadMs && !obeys()) end_with(lua, "ERR FUNCTION LOAD timeout");
         return;
     }
     if (!running_) return;
