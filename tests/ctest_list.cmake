@@ -4,7 +4,7 @@
 # KEEL_TEST_MODE     quick, normal or long
 # KEEL_PYTHON        the Python that has the distribution's pytest and redis modules
 # KEEL_PEER_SERVER   a redis-server 7.0 to compare with; empty: no comparing
-# KEEL_NEWEST_PEERS  a folder with redis8-server and valkey-server (tools/newest_peers); empty: these two are not compared with
+# KEEL_NEWEST_PEERS  a folder that tools/newest_peers filled; tests with a peer that is not there are skipped
 # KEEL_ASAN_DIR      the build folder of the asan preset, whose programs are run as well; empty: none
 # KEEL_TSAN_DIR      the same of the tsan preset, for what threads do
 # KEEL_FUZZ_DIR      the same for the fuzz preset
@@ -99,14 +99,18 @@ function(add_e2e prefix server label)
     endif()
     string(REGEX REPLACE "^test_" "" short ${name})
     add_test(NAME ${prefix}.${short}
-             COMMAND ${KEEL_PYTHON} -m pytest -q -p no:cacheprovider --durations=3 ${file}
+             COMMAND ${KEEL_PYTHON} -m pytest -q -p no:cacheprovider --durations=3 -rfEs ${file}
              WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
     set(seconds 300)
-    if(prefix STREQUAL "tsan.e2e")
+    if(prefix STREQUAL "tsan.e2e" OR name STREQUAL "test_replication_peers")
       set(seconds 900)
     endif()
     set_tests_properties(${prefix}.${short} PROPERTIES LABELS "${label}" TIMEOUT ${seconds}
       ENVIRONMENT "KEEL_SERVER=${server};KEEL_PEER_SERVER=${KEEL_PEER_SERVER};PYTHONDONTWRITEBYTECODE=1;${ARGN}")
+    # Clusters with the newest peers run in the long form only, where tools/test exports the variable.
+    if(prefix STREQUAL "e2e" AND KEEL_NEWEST_PEERS AND NOT name MATCHES "^test_cluster_(peers|tools|clients)$")
+      set_property(TEST ${prefix}.${short} APPEND PROPERTY ENVIRONMENT "KEEL_NEWEST_PEERS=${KEEL_NEWEST_PEERS}")
+    endif()
     if(name IN_LIST e2e_alone)
       set_tests_properties(${prefix}.${short} PROPERTIES RUN_SERIAL ON)
     endif()
@@ -197,7 +201,29 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
       add_differential(differential.newest_redis ${KEEL_NEWEST_PEERS}/redis8-server ${newest_stream})
       add_differential(differential.newest_valkey ${KEEL_NEWEST_PEERS}/valkey-server ${newest_stream})
     endif()
+    if(EXISTS ${KEEL_NEWEST_PEERS}/redis88-server)
+      add_differential(differential.redis_8_8 ${KEEL_NEWEST_PEERS}/redis88-server ${newest_stream})
+    else()
+      add_test(NAME differential.redis_8_8 COMMAND ${CMAKE_COMMAND} -E echo "Redis 8.8 is not installed (tools/newest_peers)")
+      set_tests_properties(differential.redis_8_8 PROPERTIES LABELS differential SKIP_REGULAR_EXPRESSION "not installed")
+    endif()
   endif()
+endif()
+
+# Data moves between keel and each peer by AOF, RDB and replication (tests/replay).
+if(TARGET keel-server AND NOT KEEL_TEST_MODE STREQUAL "quick")
+  file(GLOB replay_files CONFIGURE_DEPENDS replay/test_*.py)
+  foreach(file ${replay_files})
+    get_filename_component(name ${file} NAME_WE)
+    string(REGEX REPLACE "^test_" "replay." name ${name})
+    add_test(NAME ${name} COMMAND ${KEEL_PYTHON} -B -m pytest -q -p no:cacheprovider -rfEs ${file}
+             WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/replay)
+    set_tests_properties(${name} PROPERTIES LABELS replay TIMEOUT 3600
+      ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_NEWEST_PEERS=${KEEL_NEWEST_PEERS}")
+    if(KEEL_TEST_MODE STREQUAL "long")
+      set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT KEEL_ROUNDS=10)
+    endif()
+  endforeach()
 endif()
 
 # Log folders of ours loaded by redis-server, and the other way round.

@@ -20,6 +20,7 @@ def nodes(start):
     primary, other, replica = cluster(start, 2, 1, config={
         "cluster-node-timeout": 60000, "cluster-ping-interval": 100, "cluster-manual-failover-timeout": 60000,
         "shutdown-timeout": 0})
+    wait_for(lambda: "state=online" in primary.info("replication")["slave0"])
     other_id = id_of(other)
     os.kill(other.pid, signal.SIGSTOP)
     return primary, replica, other_id
