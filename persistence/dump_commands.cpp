@@ -113,7 +113,9 @@ Status DumpCommands::restore(Context& cx) {
     const auto ttl = parse_integer(ttl_word);
     if (!ttl) return errors::kNotInteger;
     KEEL_TRY(const UnixMs deadline, deadline_of(*ttl, options, cx.now()));
-    KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_));
+    // Redis propagates the keys of an atomic slot migration with a checksum of zero.
+    const bool no_checksum = cx.args.logged() && payload.ends_with(std::string(sizeof(std::uint64_t), '\0'));
+    KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_ && !no_checksum));
     std::string scratch;
     const Result<ValueRef> value = rdb::restore_value(payload, cx.settings, scratch);
     if (!value) {
