@@ -23,7 +23,16 @@ constexpr std::uint8_t kHolding = 1U << 0;
 constexpr std::uint8_t kForcesVote = 1U << 1;
 constexpr std::uint8_t kReadsExtensions = 1U << 2;
 
-enum class Extension : std::uint16_t { host_name, label, forgotten, shard, client_ipv4, client_ipv6, client_port, client_tls_port };
+enum class Extension : std::uint16_t {
+    host_name,
+    label,
+    forgotten,
+    shard,
+    client_ipv4,
+    client_ipv6,
+    client_port,
+    client_tls_port
+};
 
 constexpr ErrorText kForeign{"this is no message of a cluster bus"};
 constexpr ErrorText kOtherVersion{"another version of the bus"};
@@ -118,7 +127,10 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
     PacketReader in{data};
     switch (type) {
         case Extension::host_name: out.host_name = word_or_nothing(in.text(data.size())); break;
-        case Extension::label: out.label = word_or_nothing(in.text(data.size())); break;
+        case Extension::label:
+            out.label = in.text(data.size());
+            if (!is_visible_ascii(out.label)) out.label.clear();
+            break;
         case Extension::client_ipv4: out.client_ipv4 = address_or_nothing(AF_INET, in.text(data.size())); break;
         case Extension::client_ipv6: out.client_ipv6 = address_or_nothing(AF_INET6, in.text(data.size())); break;
         case Extension::client_port:
@@ -287,6 +299,10 @@ bool is_plain_word(Bytes text) {
         return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '.' || c == ':' ||
                c == '-' || c == '_' || c == '%';
     });
+}
+
+bool is_visible_ascii(Bytes text) {
+    return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
 }
 
 Result<std::size_t> packet_length(Bytes received) {

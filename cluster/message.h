@@ -133,5 +133,7 @@ struct Message {
 // Whether a text may stand in nodes.conf and in replies, where blanks, commas and control characters would be read as
 // something else.
 [[nodiscard]] bool is_plain_word(Bytes text);
+// Printable ASCII without spaces.
+[[nodiscard]] bool is_visible_ascii(Bytes text);
 
 }  // namespace keel::cluster

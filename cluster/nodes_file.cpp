@@ -109,7 +109,13 @@ Status NodesReader::address(Bytes word, SavedNode& node) {
         if (!is_plain_word(parts[1])) return bad("this is no host name", parts[1]);
         node.host_name = parts[1];
     }
-    for (std::size_t i = 2; i < parts.size(); ++i) KEEL_TRY(field(parts[i], node, tcp, tls));
+    for (std::size_t i = 2; i < parts.size(); ++i) {
+        std::string part{parts[i]};
+        // Existing files may have a node name with commas.
+        while (part.starts_with("nodename=") && i + 1 < parts.size() && parts[i + 1].find('=') == Bytes::npos)
+            part.append(",").append(parts[++i]);
+        KEEL_TRY(field(part, node, tcp, tls));
+    }
     const std::size_t colon = parts[0].rfind(':');  // an IPv6 address has some of its own
     if (colon == Bytes::npos) return bad("an address is <ip>:<port>@<bus port>", word);
     node.at.ip = parts[0].substr(0, colon);
@@ -117,7 +123,7 @@ Status NodesReader::address(Bytes word, SavedNode& node) {
     const auto port = port_of(ports[0]);
     const auto bus = ports.size() > 1 ? port_of(ports[1]) : std::optional<std::uint16_t>{};
     if (!port || (ports.size() > 1 && !bus)) return bad("this is no port", parts[0].substr(colon + 1));
-    if (!is_plain_word(node.at.ip)) return bad("this is no address", node.at.ip);
+    if (!is_visible_ascii(node.at.ip)) return bad("this is no address", node.at.ip);
     node.at.port = tcp.value_or(tls_ ? std::uint16_t{0} : *port);
     node.at.tls_port = tls.value_or(tls_ ? *port : std::uint16_t{0});
     // Files from before Redis 4 have no port of the bus.
@@ -136,7 +142,7 @@ Status NodesReader::field(Bytes word, SavedNode& node, std::optional<std::uint16
         if (!is_node_id(value)) return bad("this is no id of a shard", value);
         node.shard = value;
     } else if (name == "nodename") {
-        if (!is_plain_word(value)) return bad("this is no name of a node", value);
+        if (!is_visible_ascii(value)) return bad("this is no name of a node", value);
         node.label = value;
     } else if (name == "tcp-port" || name == "tls-port") {
         const auto port = port_of(value);
@@ -230,7 +236,9 @@ std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style
         fmt::format("{} {}:{}@{}", node.id, style.ip.empty() ? node.at.ip : style.ip, port, node.at.bus_port);
     if (style.for_file) {
         line += ',' + node.host_name;
-        if (!node.label.empty()) line += ",nodename=" + node.label;
+        // A name with separators or quotes is omitted. It is restored from the configuration or the bus.
+        if (!node.label.empty() && node.label.find_first_of(",=\"'") == std::string::npos)
+            line += ",nodename=" + node.label;
         line += style.tls ? fmt::format(",tcp-port={}", node.at.port) : fmt::format(",tls-port={}", node.at.tls_port);
         if (is_node_id(node.shard)) line += ",shard-id=" + node.shard;
     } else if (!node.host_name.empty()) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conf/settings/cluster.h"
+#include "protocol/base/single_line.h"
 #include "protocol/resp/reply.h"
 #include "server/cluster/cluster_node.h"
 #include "server/server.h"
@@ -222,7 +223,7 @@ std::string info_text(ClusterNode& cluster) {
     // In words, for people. Clients split each line at its colons, and expect one.
     const auto words = [&line](Bytes name, std::string value) {
         std::replace(value.begin(), value.end(), ':', ' ');
-        if (!value.empty()) line(name, value);
+        if (!value.empty()) line(name, single_line(value));
     };
     words("cluster_state_reason", rules.why_down());
     words("cluster_no_failover_reason", rules.why_not_standing());
