@@ -241,8 +241,7 @@ TEST_CASE_METHOD(Fixture, "config file: what has no effect is taken and noted, o
     REQUIRE(config.notes().size() == 5);
     CHECK(config.notes()[1] == "The setting 'activedefrag' is ignored. Defragmentation is always automatic.");
     CHECK(config.notes()[4].starts_with("'loadmodule /x.so' is ignored."));
-    CHECK(text("hz 1
-lookahead 5") == "OK");
+    CHECK(text("hz 1\nlookahead 5") == "OK");
     CHECK(config.notes().size() == 5);
 }
 
