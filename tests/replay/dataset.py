@@ -10,8 +10,7 @@ from resp import Error
 
 BATCH = 500
 READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "hash": ["HGETALL"]}
-STREAM_PROPERTIES = [b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added", b"idmp-duration", b"idmp-maxsize",
-                     b"pids-tracked", b"iids-tracked"]
+STREAM_PROPERTIES = [b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added", b"idmp-duration", b"idmp-maxsize"]
 
 
 def read(client):
@@ -67,12 +66,18 @@ def _read_keys(client, keys):
 
 def _stream_properties(info):
     groups = info[b"groups"]
+    ids = {entry[0] for entry in info[b"entries"]}
+    # XNACK releases an entry: it stays pending with an empty consumer name.
+    pending = [[entry for entry in group[b"pending"] if entry[1] or entry[0] in ids] for group in groups]
     return {
         **{name.decode(): info[name] for name in STREAM_PROPERTIES if name in info},
+        "IDMP records": (info.get(b"pids-tracked", 0), info.get(b"iids-tracked", 0)),
         "groups": [(group[b"name"], group[b"last-delivered-id"]) for group in groups],
         "entries-read": [group[b"entries-read"] for group in groups],
-        "consumers": [[consumer[b"name"] for consumer in group[b"consumers"]] for group in groups],
-        "pending entries": [[entry[:2] for entry in group[b"pending"]] for group in groups],
-        "delivery times": [[entry[2] for entry in group[b"pending"]] for group in groups],
-        "delivery counts": [[entry[3] for entry in group[b"pending"]] for group in groups],
+        "consumers": [[consumer[b"name"] for consumer in group[b"consumers"] if consumer[b"name"]] for group in groups],
+        "unnamed consumer": [any(not consumer[b"name"] for consumer in group[b"consumers"]) for group in groups],
+        "pending entries": [[entry[:2] for entry in entries] for entries in pending],
+        "delivery times": [[entry[2] for entry in entries] for entries in pending],
+        "delivery counts": [[entry[3] for entry in entries] for entries in pending],
+        "released and deleted": [[entry for entry in group[b"pending"] if entry not in kept] for group, kept in zip(groups, pending)],
     }

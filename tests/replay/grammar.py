@@ -30,6 +30,8 @@ CHOICES = {
     "geo count": [1, 2, 300], "num-vertices": [3], "bitop operation": ["AND", "OR", "XOR", "NOT"],
     "group": ["g", "g", "g", "h"], "groupname": ["g", "h"], "consumer": ["ann", "bob", "eve"], "consumername": ["ann", "eve"],
     "xgroup|create group": ["i", "j"], "xgroup|create groupname": ["i", "j"],
+    # The peers disagree with each other about an ENTRIESREAD above the number of entries added.
+    "xgroup|create entriesread": [0], "xgroup|create entries-read": [0],
     "id": STREAM_IDS, "lastid": STREAM_IDS, "stream-id": [FUTURE_ID], "max-deleted-id": STREAM_IDS[:3],
     "xadd id": ["900-1", "900-*", "5000000000000"], "xreadgroup id": [">", ">", "0"],
     "last-id": ["900-0", "5000000000000-0"], "entries-added": [1000],

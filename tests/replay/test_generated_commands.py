@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Generated write commands run on a source server; a target loads the result in every possible way and must have equal data.
 
-    source --+-- replication stream --> target --> the replica's own AOF --> keel
+    source --+-- replication stream --> target --> the replica's own AOF --> the source's program
              +-- full resynchronization, incremental AOF, rewritten AOF (commands or RDB), RDB file --> target
 
 A peer does not always propagate all of its state. Where a second server of the same peer also differs from the source,
@@ -28,6 +28,9 @@ RUNS = [(*pair, seed) for seed in SEEDS for pair in PAIRS]
 CONFIG = {"loglevel": "notice", "always-show-logo": "no", "hz": 200, "repl-diskless-sync-delay": 0, "auto-aof-rewrite-percentage": 0}
 # The value of rdb-compatible-with for files that a peer has to load.
 FILE_FORMATS = {"redis-7.0": "redis-7.0", "redis-8.0": "redis-7.4", "valkey-9.1": "valkey-9"}
+# These peers lack some stream commands, and get an approximation (docs/migrate.md). By argument: what may then differ.
+APPROXIMATED = {"XNACK": ["unnamed consumer", "released and deleted"], "ACKED": ["max-deleted-entry-id"],
+                "IDMP": ["IDMP records"], "IDMPAUTO": ["IDMP records"], "XIDMPRECORD": ["IDMP records"]}
 
 
 class Run:
@@ -67,12 +70,17 @@ class Run:
         """`start_control(name)` starts a server that gets the data in the same way as `target`."""
         actual = dataset.of(target)
         found = dataset.differences(self.expected, actual)
+        if self.target_name in FILE_FORMATS:
+            found = {where: values for where, values in found.items() if not self.is_approximated(*where[1:])}
         if found and self.source_name != "keel":
             from_control = dataset.differences(dataset.of(start_control(self.source_name)), actual)
             found = {where: values for where, values in found.items() if where in from_control}
         problems = failed_commands(target) + self.describe(found)
         if problems:
             pytest.fail("\n".join(problems), pytrace=False)
+
+    def is_approximated(self, key, name):
+        return any(name in APPROXIMATED.get(word, []) for command in self.workload.commands_for(key) for word in command)
 
     def check_files(self, directory):
         self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory))
@@ -82,7 +90,7 @@ class Run:
         kinds = collections.defaultdict(list)
         for (db, key, name), values in sorted(found.items(), key=lambda item: len(str(self.workload.commands_for(item[0][1])))):
             commands = self.workload.commands_for(key)
-            text = "; ".join(" ".join(str(word)[:24] for word in command) for command in commands)
+            text = "; ".join(" ".join(str(word)[:16] for word in command) for command in commands)
             kinds[name, commands[-1][0] if commands else ""].append(
                 "%s of %r in db %d after: %s\n    source: %.300r\n    target: %.300r" % (name, key, db, text, *values))
         return ["%d like: %s" % (len(examples), examples[0]) for examples in kinds.values()]
@@ -119,18 +127,16 @@ def test_every_write_command_and_option_was_accepted(run):
     assert run.workload.never_accepted() == []
 
 
-def test_replication_stream(run):
+def test_replication_stream(run, tmp_path):
+    def start_control(name):
+        return run.load(name, run.incremental_aof)
+
     keel.wait_for(lambda: group.position(run.replica) == group.position(run.source) or failed_commands(run.replica), 30, 0.05)
-    if group.position(run.replica) != group.position(run.source) and run.target_name == "keel":
-        assert failed_commands(run.replica) == []
-    run.check(run.replica, lambda name: run.load(name, run.incremental_aof))
+    assert failed_commands(run.replica) == []
     assert run.replica.log().count("sync: Finished with success") == 1, "unplanned full resynchronization"
-
-
-def test_aof_of_the_replica(run, tmp_path):
-    keel.wait_for(lambda: group.position(run.replica) == group.position(run.source), 30, 0.05)
-    aof.rewritten(run.replica, 0)
-    run.check(run.load("keel", copy_aof(run.replica, tmp_path)), lambda name: run.load(name, run.incremental_aof))
+    run.check(run.replica, start_control)
+    if run.target_name == "keel":
+        run.check(run.load(run.source_name, copy_aof(run.replica, tmp_path)), start_control)
 
 
 def test_full_resynchronization(run):

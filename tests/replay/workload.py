@@ -60,6 +60,7 @@ def _templates(field_ttls):
 class Workload:
     def __init__(self, server, seed, field_ttls=True):
         self._server = server
+        self._seed = seed
         self._rng = random.Random(seed)
         self._field_ttls = field_ttls
         self._cases = []
@@ -130,6 +131,10 @@ class Workload:
         grammars = [Grammar(name, docs[name.encode()], self._rng, choices) for name in sorted(names)]
         return [grammar for grammar in grammars if grammar.group not in UNSUPPORTED_GROUPS]
 
+    def _reseed(self, *case):
+        """Keeps each case independent of timing and random replies in earlier cases."""
+        self._rng.seed(repr((self._seed, *case)))
+
     def _next_keys(self):
         return ["%d:%s" % (len(self._cases), letter) for letter in "abc"]
 
@@ -150,6 +155,7 @@ class Workload:
         for i in range(MAX_CANDIDATES):
             if i >= 6 + 30 * len(grammar.keywords) and not self._never_accepted(grammar):
                 break
+            self._reseed(grammar.name, i)
             command = grammar.generate(self._next_keys())
             orders = option_orders(command) | {()}
             if i >= 6 and all(attempts[order] >= MAX_ATTEMPTS and order[:1] in accepted for order in orders):
@@ -163,6 +169,7 @@ class Workload:
     def _run_sequences(self):
         """Each command again in a transaction, a script and a function, among other commands on the same keys."""
         for grammar in self._grammars:
+            self._reseed(grammar.name)
             related = [other for other in self._grammars if other.group == grammar.group]
             for prefix in ([], ["EVAL", SCRIPT, 0], ["FCALL", "run", 0]):
                 commands = [prefix + one.generate(self._next_keys()) for one in self._rng.choices(related, k=3) + [grammar]]
