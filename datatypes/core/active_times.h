@@ -3,7 +3,8 @@
 // The active times of stream consumers in snapshots of RDB version 10, whose streams have no place for them. They go
 // into an aux field directly before the key. Other servers skip unknown aux fields, so Redis 7.0 still loads the file.
 //
-//     | active time, i64 ms, little-endian | ...      one for each consumer, by group name and then by consumer name
+// The value is text, because redis-check-rdb prints it: for each consumer, by group name and then by consumer name,
+// the Unix time in milliseconds (-1: never active) and a space.
 //
 // Implemented in datatypes/stream/active_times.cpp.
 #pragma once

@@ -124,8 +124,7 @@ void finish_getex(Context& cx, Bytes key, Opened& hash, const GetexOptions& opti
 // HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS numfields field [field ...]
 Status hgetex(Context& cx) {
     const Key key = cx.next_key();
-    Entry* entry = cx.read(key);
-    if (entry == nullptr) entry = cx.write(key);  // a miss may be a key that is due: then it goes now
+    Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::hash));
     KEEL_TRY(const GetexOptions options, read_getex(cx, cx.args));
     const UnixMs at = options.at;
@@ -227,6 +226,7 @@ bool allows(Opened& hash, bool exists, const SetexOptions& options) {
 
 // What had a past moment is not there afterwards, whether or not it was before.
 void remove_all(Context& cx, Bytes key, Opened& hash, std::span<const Bytes> pairs) {
+    hash->admit(pairs);  // Redis sets the fields before it deletes them, which can change the encoding
     std::vector<Bytes> names;
     for (std::size_t i = 0; i < pairs.size(); i += 2) {
         names.push_back(pairs[i]);

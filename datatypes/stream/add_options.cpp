@@ -140,9 +140,12 @@ void replicate_trim_with_gaps(Context& cx, Bytes key, std::span<const StreamId> 
 
 }  // namespace
 
-void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id) {
+void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id,
+                     std::optional<std::uint64_t> maxlen) {
     if (!cx.effects.heard()) return;
-    std::vector<std::string> words{"XADD", std::string{key}, IdText{id}.str()};
+    std::vector<std::string> words{"XADD", std::string{key}};
+    if (maxlen) words.insert(words.end(), {"MAXLEN", "=", std::to_string(*maxlen)});
+    words.push_back(IdText{id}.str());
     for (const Bytes word : cx.args.words().subspan(options.id_at + 1)) words.emplace_back(word);
     cx.effects.replicate_as(cx.db().index(), std::move(words));
 }
@@ -151,7 +154,7 @@ void replicate_trim(Context& cx, Bytes key, const AddOptions& options, const Str
     if (trimmed.entries == 0 || !cx.effects.heard()) return;
     if (options.references == References::acked && !trimmed.chosen.empty())
         return replicate_trim_with_gaps(cx, key, trimmed.chosen);
-    cx.effects.replicate_as(cx.db().index(), {"XTRIM", key, "MAXLEN", std::to_string(stream.length())});
+    cx.effects.replicate_as(cx.db().index(), {"XTRIM", key, "MAXLEN", "=", std::to_string(stream.length())});
     replicate_forgotten(cx, key, stream, trimmed.chosen);
 }
 
@@ -196,6 +199,11 @@ void replicate_exactly(Context& cx, Bytes key, const AddOptions& options, const 
     if (!cx.effects.heard()) return;
     if (options.references == References::keep)
         return cx.effects.replicate_as(cx.db().index(), exact_words(cx, options, stream));
+    const bool left_gaps = options.references == References::acked && !trimmed.chosen.empty();
+    if (options.id_at != 0 && trimmed.entries != 0 && !left_gaps) {
+        replicate_entry(cx, key, options, stream.last_id, stream.length());
+        return replicate_forgotten(cx, key, stream, trimmed.chosen);
+    }
     if (options.id_at != 0) replicate_entry(cx, key, options, stream.last_id);
     replicate_trim(cx, key, options, stream, trimmed);
 }

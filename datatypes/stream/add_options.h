@@ -34,7 +34,8 @@ enum class For : std::uint8_t { xadd, xtrim };
 // was given; a trim that names exactly what stays, or, where the groups decided, the ids that went.
 void replicate_exactly(Context& cx, Bytes key, const AddOptions& options, const Stream& stream, const Trimmed& trimmed);
 // The two halves of that, as separate commands.
-void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id);
+void replicate_entry(Context& cx, Bytes key, const AddOptions& options, StreamId id,
+                     std::optional<std::uint64_t> maxlen = std::nullopt);
 void replicate_trim(Context& cx, Bytes key, const AddOptions& options, const Stream& stream, const Trimmed& trimmed);
 
 }  // namespace keel::stream

@@ -34,7 +34,7 @@ Status xack(Context& cx) {
 Status xackdel(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(Stream * stream, write_stream(cx, key));
+    KEEL_TRY(Stream * stream, read_stream(cx, key));
     KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return reply_not_found(cx.reply(), option.ids.size());

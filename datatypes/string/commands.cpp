@@ -250,7 +250,7 @@ Status delifeq(Context& cx) {
 Status delex(Context& cx) {
     const Key key = cx.next_key();
     if (cx.args.more() && cx.args.left() != 2) return errors::wrong_arity(cx.command->name());
-    Entry* entry = cx.write(key);
+    Entry* entry = cx.args.more() ? read_then_write(cx, key) : cx.write(key);
     bool removes = entry != nullptr;
     if (removes && cx.args.more()) {
         if (!expect_type(entry, Type::string)) return kDelexNotString;

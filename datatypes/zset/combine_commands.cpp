@@ -239,32 +239,12 @@ Status combined(Context& cx, Kind kind) {
     return {};
 }
 
-void replicate_members(Context& cx, Bytes key, const Entry* entry) {
-    if (!cx.effects.heard()) return;
-    constexpr std::size_t kWordsAtOnce = 10'000;
-    const int db = cx.db().index();
-    cx.effects.replicate_as(db, {"DEL", key});
-    std::vector<std::string> words;
-    const auto send = [&] {
-        if (!words.empty()) cx.effects.replicate_as(db, std::exchange(words, {}));
-    };
-    if (entry == nullptr) return;
-    ZSetView{entry->value()}.each([&](Bytes member, double score) {
-        if (words.empty()) words = {"ZADD", std::string{key}};
-        words.push_back(double_text(score));
-        words.emplace_back(member);
-        if (words.size() >= kWordsAtOnce) send();
-        return true;
-    });
-    send();
-}
-
 Status stored(Context& cx, Kind kind, Event event) {
     const Key target = cx.next_key();
     KEEL_TRY(const Request request, read_request(cx, {.kind = kind, .stores = true}));
     store_result(cx, target, combine(request, kind).finish(limits_of(cx.settings)), event);
     if (request.aggregate == Aggregate::count && cx.effects.dirty() != 0)
-        replicate_members(cx, target.text, cx.db().peek(target));
+        replicate_result(cx, target.text, cx.db().peek(target));
     return {};
 }
 

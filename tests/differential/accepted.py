@@ -31,7 +31,10 @@ def empty_key_under_stars(words, ours, theirs):
 def more_words(words, ours, theirs):
     """Lists of the words an enum takes, where ours goes on."""
     ours, theirs = _error_in(ours), _error_in(theirs)
-    return ours is not None and theirs is not None and "must be one of the following: " in theirs and ours.startswith(theirs + ", ")
+    if ours is None or theirs is None:
+        return False
+    (our_head, _, our_list), (their_head, found, their_list) = (e.partition("must be one of the following: ") for e in (ours, theirs))
+    return bool(found) and our_head == their_head and set(our_list.split(", ")) > set(their_list.split(", "))
 
 
 def _error_in(reply):

@@ -100,17 +100,28 @@ def malformed_fields(words, ours, theirs):
             and re.search("fields|number of arguments", ours, re.IGNORECASE) is not None)
 
 
+def triggers_peer_fault(peer, words):
+    name = command(words)
+    if name == b"SET":  # Redis 8.8 sends two replies to GET with a malformed digest
+        options = [word.upper() for word in words[3:]]
+        return b"GET" in options and any(a in (b"IFDEQ", b"IFDNE") and len(b) != 16 for a, b in zip(options, options[1:]))
+    if name == b"ACL":  # Valkey cuts a pattern in a selector at the byte 0xff
+        return peer in VALKEY and any(word.startswith(b"(") for word in words) and any(b"\xff" in word for word in words)
+    if name == b"LSET":  # only 32 bits of the index are used
+        return peer in NEWEST and len(words) > 2 and len(words[2].lstrip(b"-")) >= 10
+    return name == b"ZRANGESTORE" and peer in NEWEST and negative_offset(words, 0, None)
+
+
 def parts_ways(peer, words):
     """Whether the two servers would have different data behind this command, for a reason that stands below."""
-    if grammar_of_another_peer(peer, words):
+    if grammar_of_another_peer(peer, words) or triggers_peer_fault(peer, words):
         return True
     writes_a_range = command(words) in (b"ZREMRANGEBYSCORE", b"ZRANGESTORE")
     if writes_a_range and spelled_with_a_blank(words, None, None):
         return peer in ("redis 7.0", "redis 8.8")
     if least_count(words, None, None):
         return peer == "redis 7.0"
-    wide_index = command(words) == b"LSET" and len(words) > 2 and len(words[2]) > 10  # of which Valkey takes 32 bits
-    if wide_index or payload_of_zeros(words, None, Error("")):
+    if payload_of_zeros(words, None, Error("")):
         return peer in VALKEY
     return peer in REDIS and command(words)[:1] in b"ZG" and has_hexadecimal(words)
 
@@ -184,7 +195,13 @@ def event_class_list(words, ours, theirs):
     return command(words) == b"CONFIG" and len({re.sub(r"Use 'Ag\S*", "", repr(reply)) for reply in (ours, theirs)}) == 1
 
 
+def newer_event_classes(words, ours, theirs):
+    values = [value for name, value in zip(words, words[1:]) if name.lower() == b"notify-keyspace-events"]
+    return "Invalid event class" in repr(theirs) and any(re.fullmatch(rb"[Ag$lshzxeKEtmdnocaSTIV]+", value) for value in values)
+
+
 NEWEST_ROWS = [
+    Accepted("event classes of Redis 8.8", "older peers refuse them", newer_event_classes, ("redis 7.0", "redis 8.0", "valkey 9.1")),
     Accepted("COMMAND INFO of SUBSCRIBE, CLUSTER and HOTKEYS START",
              "the flags of Redis 8.0: clients may subscribe when memory is full; HOTKEYS START counts METRICS in its arity",
              flags_of_redis_8_8, REDIS_8_8),
@@ -229,7 +246,8 @@ NEWEST_ROWS = [
     Accepted("CLIENT LIST ID 0", "nobody, as in Redis; Valkey refuses it", client_zero, VALKEY),
     Accepted("CONFIG: latency-tracking-info-percentiles", "any spelling of a number, as in Redis",
              config_of(b"latency-tracking-info-percentiles"), VALKEY),
-    Accepted("CONFIG: cluster-announce-ip", "any text, as in Redis 8.0", config_of(b"cluster-announce-ip"), VALKEY + REDIS_8_8),
+    Accepted("CONFIG: cluster-announce-ip", "keel refuses only what would corrupt nodes.conf; older peers refuse less, newer ones more",
+             config_of(b"cluster-announce-ip"), EVERY),
 ]
 
 

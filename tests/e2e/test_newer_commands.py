@@ -38,7 +38,7 @@ def test_set_ifeq_compares_integers_as_text(c):
 
 
 def test_set_ifeq_goes_with_neither_nx_nor_xx(c):
-    for words in (("NX", "IFEQ", "x"), ("IFEQ", "x", "XX"), ("IFEQ",), ("IFEQ", "x", "IFEQ", "y")):
+    for words in (("NX", "IFEQ", "x"), ("IFEQ", "x", "XX"), ("IFEQ",), ("IFEQ", "x", "IFNE", "y")):
         assert c("SET", "k", "v", *words) == Error("ERR syntax error"), words
 
 
@@ -69,10 +69,11 @@ def test_delex(c):
     assert c("DELEX", "k", "IFDNE", c("DIGEST", "k")) == 0
     assert c("DELEX", "k", "IFDEQ", c("DIGEST", "k")) == 1 and c("EXISTS", "k") == 0
     c("RPUSH", "l", "x")
-    assert c("DELEX", "l", "IFEQ", "x").startswith("WRONGTYPE")
+    assert c("DELEX", "l", "IFEQ", "x").startswith("ERR Key should be of string type")
     assert c("DELEX", "l") == 1 and c("DELEX", "l") == 0 and c("DELEX", "l", "IFNE", "x") == 0
-    for words in (("IFEQ",), ("EX", "1"), ("NX",), ("IFEQ", "a", "IFNE", "b")):
-        assert c("DELEX", "k", *words) == Error("ERR syntax error")
+    for words in (("IFEQ",), ("NX",), ("IFEQ", "a", "IFNE", "b")):
+        assert c("DELEX", "k", *words) == Error("ERR wrong number of arguments for 'delex' command")
+    assert c("SET", "k", "v") == "OK" and c("DELEX", "k", "EX", "1").startswith("ERR Invalid condition")
 
 
 @pytest.mark.parametrize("count", [3, 300])

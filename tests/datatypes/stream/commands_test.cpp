@@ -199,11 +199,11 @@ TEST_CASE("a trim that asked the groups is replicated by what went", "[stream]")
     keel("XREADGROUP GROUP g a COUNT 10 STREAMS s >");
     keel("XACK s g 2-0 5-0");
     CHECK(keel("XTRIM s MAXLEN ~ 100 ACKED") == ":2\r\n");
-    CHECK(keel.replicated() == Strings{"XDEL s 2-0 5-0"});
+    CHECK(keel.replicated().at(0).ends_with("end 1 s 5-1 2-0 5-0"));  // gaps: a script with MINID and the removed IDs
     keel("XACK s g 1-0");
     keel("XADD s ACKED MAXLEN ~ 100 251-* f v");
-    CHECK(keel.replicated() == Strings{"XADD s 251-0 f v", "XDEL s 1-0"});
-    CHECK(keel("XTRIM s MAXLEN ~ 100 DELREF") == ":97\r\n");
-    CHECK(keel.replicated() == Strings{"XTRIM s MAXLEN = 151", "XACK s g 3-0 4-0 6-0 7-0 8-0 9-0 10-0"});
+    CHECK(keel.replicated() == Strings{"XADD s MAXLEN = 248 251-0 f v"});
+    CHECK(keel("XTRIM s MAXLEN ~ 100 DELREF") == ":148\r\n");
+    CHECK(keel.replicated() == Strings{"XTRIM s MAXLEN = 100", "XACK s g 3-0 4-0 6-0 7-0 8-0 9-0 10-0"});
     CHECK(keel("XPENDING s g").substr(0, 8) == "*4\r\n:0\r\n");
 }

@@ -128,16 +128,18 @@ TEST_CASE("xcfgset: how long and how many messages are remembered", "[stream]") 
 TEST_CASE("xadd idmp: replicas get the entry and what it was", "[stream]") {
     CommandRunner keel;
     const std::string made = text_of(keel("XADD s MAXLEN 5 IDMP p LIMIT * f v"));
-    CHECK(keel.replicated() == Strings{"XADD s MAXLEN 5 " + made + " f v", if_known("XIDMPRECORD", "p LIMIT " + made)});
+    CHECK(keel.replicated() == Strings{"XADD s " + made + " f v",
+                                       if_known("XCFGSET", "IDMP-DURATION 100 IDMP-MAXSIZE 100"),
+                                       if_known("XIDMPRECORD", "p LIMIT " + made)});
     keel("XCFGSET s IDMP-MAXSIZE 100");
     CHECK(keel.replicated().empty());
     CHECK(text_of(keel("XADD s IDMP p LIMIT * f v")) == made);
     CHECK(keel.replicated().empty());
     keel("XADD s MAXLEN 0 IDMP p gone * f v");
-    CHECK(keel.replicated().size() == 1);
-    CHECK(told(keel, "iids-tracked") == 1);
+    CHECK(keel.replicated().at(2) == "XTRIM s MAXLEN = 0");  // after XIDMPRECORD, which needs the entry
+    CHECK(told(keel, "iids-tracked") == 2);
     keel("XCFGSET s IDMP-MAXSIZE 99");
-    CHECK(keel.replicated() == Strings{if_known("XCFGSET", "IDMP-MAXSIZE 99")});
+    CHECK(keel.replicated() == Strings{if_known("XCFGSET", "IDMP-DURATION 100 IDMP-MAXSIZE 99")});
 }
 
 TEST_CASE("xadd idmp: Redis tells its replicas the id, and of the second time, too", "[stream]") {

@@ -196,7 +196,7 @@ TEST_CASE("set: a key that is due does not count as there") {
 TEST_CASE("set: options that do not go together") {
     CommandRunner keel;
     for (const char* options :
-         {"NX XX", "XX NX", "NX IFEQ a", "IFEQ a XX", "IFEQ a IFEQ a", "IFEQ", "EX", "PX", "EX 1 PX 1", "EXAT 1 EX 1",
+         {"NX XX", "XX NX", "NX IFEQ a", "IFEQ a XX", "IFEQ a IFNE a", "IFEQ", "EX", "PX", "EX 1 PX 1", "EXAT 1 EX 1",
           "KEEPTTL EX 1", "PXAT 1 KEEPTTL", "PERSIST", "FOO", "EX 1 foo", ""}) {
         CAPTURE(options);
         const bool empty = Bytes{options}.empty();

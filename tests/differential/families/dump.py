@@ -54,7 +54,8 @@ def damaged(g):
             return payload
         at = place % len(payload)
         wrong = payload[:at] + bytes([payload[at] ^ bit]) + payload[at + 1:]
-        return [client(b"RESTORE", target, b"0", wrong), client(b"RESTORE", target, b"0", payload[:at])]
+        # Redis 8.8 would take trailing zeros as "no checksum".
+        return [client(b"RESTORE", target, b"0", wrong), client(b"RESTORE", target, b"0", payload[:at].rstrip(b"\0"))]
 
     return Step([b"DUMP", source], session=session)
 

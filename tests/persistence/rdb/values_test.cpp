@@ -295,6 +295,10 @@ TEST_CASE("rdb values: streams of five ages, with groups") {
     CHECK(keel("XINFO STREAM copy FULL") == shown);
     CHECK(load(keel, RdbTag::stream5, group(facts(), true).length(0).raw(producers), 14) == kValueOk);
     CHECK(keel("XRANGE k - +") == entries);
+    for (const unsigned seq : {1U, 3U}) {  // 5-1 has a consumer, 5-3 is not pending
+        CHECK(reason(RdbTag::stream5, group(facts(), true).length(1).id(5, seq).raw(producers), 14) ==
+              "a stream entry released by XNACK is not pending, has a consumer, or is listed twice");
+    }
 
     RdbBytes unused;
     unused.length(100).length(100).length(0).length(0).length(0);
