@@ -397,8 +397,12 @@ Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect) {
 
 void save(const ValueRef& value, RdbTag tag, Saver& out) {
     const Stream& stream = *static_cast<const Stream*>(value.payload);
-    out.length(stream.blocks().size());
-    for (const auto& [id, raw] : stream.blocks()) {
+    // A trim by MINID can leave a block with only deleted entries. Redis 8.8 refuses to load such a block.
+    const auto has_entries = [](const auto& block) { return BlockView{block.first, block.second}.count() != 0; };
+    out.length(static_cast<std::uint64_t>(std::ranges::count_if(stream.blocks(), has_entries)));
+    for (const auto& block : stream.blocks()) {
+        if (!has_entries(block)) continue;
+        const auto& [id, raw] = block;
         out.string(RawId{id});
         out.string(ListpackView{raw}.bytes());
     }

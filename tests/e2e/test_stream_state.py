@@ -144,6 +144,14 @@ def test_acked_and_delref_have_the_same_result_on_a_replica(start, peer):
             assert run(server, "XINFO STREAM s")[b"max-deleted-entry-id"] == b"0-0"
 
 
+def test_redis_8_8_loads_a_stream_with_a_node_of_only_deleted_entries(start):
+    source = start({"stream-node-max-entries": 2})
+    deliver(source)
+    payload = run(source, "XDEL s 2", "XTRIM s MINID 2", "DUMP s")
+    with start(binary=peers.binary("redis-8.8")).client() as c:
+        assert c("RESTORE", "s", 0, payload) == "OK" and c("XLEN", "s") == 4
+
+
 def test_active_times_survive_a_restart_in_a_snapshot_that_redis_7_0_loads(start):
     server = start()
     deliver(server)
