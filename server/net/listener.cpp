@@ -300,10 +300,12 @@ bool Listeners::Listener::accept(Server& server, std::uint32_t most) {
             continue;
         }
         if (errno == EINTR || errno == ECONNABORTED) continue;
-        if (errno == EAGAIN) break;
+        if (errno == EAGAIN) return true;
         log_warning("Accepting client connection: {}", std::strerror(errno));
         return false;
     }
+    // Asio polls until nothing is ready. End this poll, so that clients are served before more are accepted.
+    server.loop->context().stop();
     return true;
 }
 

@@ -137,7 +137,10 @@ void Loop::poll_asio() {
 }
 
 void Loop::poll_inside() {
-    poll_asio();
+    // A listener may end a poll early, and no further iteration follows while a script runs.
+    do {
+        poll_asio();
+    } while (asio_busy_);
     asio_busy_ = true;
 }
 
