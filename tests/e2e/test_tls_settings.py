@@ -140,3 +140,49 @@ def test_tls_clients_get_cluster_announce_client_tls_port(start, authority):
     with owner.client() as c:
         assert c("CONFIG", "SET", "cluster-announce-client-tls-port", 7002) == "OK"
     wait_for(lambda: min(ask(other, "SLOTS"))[2][1] == 7002, 10, what="the announced port")
+
+
+def test_tls_session_cache_timeout_ends_resumption(start, authority):
+    server = start_tls(start, authority, tls_session_cache_timeout=1)
+    context = tls_client(authority, "server")
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+
+    def is_resumed(session):
+        with connect(server.tls_port, context, session) as link:
+            return link.session_reused
+
+    with connect(server.tls_port, context) as first:
+        assert first.session.ticket_lifetime_hint == 1
+        wait_for(lambda: not is_resumed(first.session), 20, pause=0.2, what="the session to expire")
+
+
+@pytest.mark.parametrize("size, is_resumed", [(2, False), (100, True)])
+def test_tls_session_cache_size_bounds_the_cache(start, authority, size, is_resumed):
+    server = start_tls(start, authority, tls_session_cache_size=size)
+    context = tls_client(authority, "server")
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    context.options |= ssl.OP_NO_TICKET
+    links = [connect(server.tls_port, context) for _ in range(5)]
+    with connect(server.tls_port, context, links[0].session) as again:
+        assert again.session_reused == is_resumed
+    for link in links:
+        link.close()
+
+
+def test_tls_dh_params_file_is_loaded_and_validated(start, authority):
+    parameters = authority.path("dh.pem")
+    certificates.run("genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe3072", "-out", parameters)
+    with start_tls(start, authority, tls_dh_params_file=parameters).client() as c:
+        assert isinstance(c("CONFIG", "SET", "tls-dh-params-file", authority.path("ca.crt")), Error)
+
+
+def test_a_replica_decrypts_its_client_key_with_the_passphrase(start, authority):
+    key = authority.path("encrypted.key")
+    certificates.run("pkey", "-in", authority.path("other.key"), "-aes128", "-passout", "pass:secret", "-out", key)
+    primary = start_tls(start, authority)
+    replica = start_tls(start, authority, tls_replication="yes", replicaof="127.0.0.1 %d" % primary.tls_port,
+                        tls_client_cert_file=authority.path("other.crt"), tls_client_key_file=key,
+                        tls_client_key_file_pass="secret")
+    linked(replica)
+    with replica.client() as c:
+        assert isinstance(c("CONFIG", "SET", "tls-client-key-file-pass", "wrong"), Error)
