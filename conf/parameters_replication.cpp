@@ -100,9 +100,8 @@ void add_primary(Rows& rows) {
                            "Sentinels that must say that this server is the primary, or writes are refused."));
     rows.push_back(integer("min-sentinels-max-lag", repl<&Replication::min_sentinels_max_lag_s>, {3, kMaxInt}, {},
                            "Seconds for which it counts that a Sentinel said so."));
-    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError,
-                          ParameterFlag::ignored,
-                          "After a failed command a replica resynchronizes, and the AOF loader logs it."));
+    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError, {},
+                          "What happens when a replicated command, or one in the AOF, fails."));
 }
 
 void add_voters(Rows& rows) {

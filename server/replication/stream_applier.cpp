@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/replication/stream_applier.h"
 
+#include <cstdlib>
+
+#include "conf/settings/replication.h"
+#include "protocol/base/log.h"
 #include "server/server.h"
 
 namespace keel {
@@ -15,6 +19,11 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     server_.replicator.set_applying(false);
     server_.keyspace.is_replica = true;
     server_.effects.set_heard(heard);
+    if (!outcome.status && server_.settings.replication.propagation_error != Replication::PropagationError::ignore) {
+        log_warning("A command from the primary failed: {}. Exiting, as propagation-error-behavior requires.",
+                    outcome.status.error().text());
+        std::_Exit(1);  // without saving: the data may have diverged
+    }
     // The commands before the failed one have changed the data, but a failed batch is not appended to the AOF.
     if (!outcome.status) server_.append_log.schedule_rewrite();
     return outcome;

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -209,6 +210,8 @@ Status LogApplier::run(Call& call) {
     if (call.command->spec().name == "select")
         return Error{fmt::format("Can't SELECT the database {} ({} are configured)", quoted(call.words[1]),
                                  server_.keyspace.count())};
+    if (server_.settings.replication.propagation_error == Replication::PropagationError::panic)
+        return Error{describe_failure(call) + " ('propagation-error-behavior ignore' skips failing commands)"};
     report_failure(call);
     return {};
 }

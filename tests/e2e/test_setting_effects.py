@@ -7,8 +7,9 @@ import pytest
 
 import peers
 from clusters import start_node
-from group import primary, replica_of
+from group import linked, primary, replica_of
 from keel import Error, config_get, keel_only, plain_only, wait_for
+from test_replay_failures import write_aof
 
 pytestmark = keel_only
 
@@ -111,3 +112,23 @@ def test_server_cpulist_applies_to_the_main_thread_and_the_io_threads(start):
     tasks = pathlib.Path("/proc/%d/task" % server.pid)
     threads = wait_for(lambda: [int(t.name) for t in tasks.iterdir() if (t / "comm").read_text().startswith("io_")])
     assert [os.sched_getaffinity(thread) for thread in [server.pid] + threads] == [{cpu}, {cpu}]
+
+
+@pytest.mark.parametrize("behavior", ["panic", "panic-on-replicas"])
+def test_a_replica_that_is_set_to_panic_exits_after_a_failed_command(start, behavior):
+    source = primary(start)
+    replica = replica_of(start, source, {"replica-read-only": "no"})
+    linked(replica)
+    with replica.client() as r, source.client() as c:
+        assert r("CONFIG", "SET", "propagation-error-behavior", behavior) == r("SET", "k", 1) == "OK"
+        c("SADD", "k", 1)
+    assert replica.wait_exit() == 1
+    assert "WRONGTYPE" in replica.log()
+
+
+def test_only_panic_refuses_an_aof_with_a_failing_command(start, tmp_path):
+    config = write_aof(tmp_path, [["LSET", "missing", 0, 0]])
+    refused = start({**config, "propagation-error-behavior": "panic"}, ready=False)
+    assert refused.wait_exit() == 1
+    assert "'propagation-error-behavior ignore' skips" in refused.stderr()
+    start({**config, "propagation-error-behavior": "panic-on-replicas"})
