@@ -145,6 +145,18 @@ void store(Context& cx, const Key& destination, std::span<const Bytes> elements)
     cx.reply().integer(static_cast<std::int64_t>(elements.size()));
 }
 
+// Propagates the stored list instead of the command.
+void replicate_sorted(Context& cx, Bytes destination, std::span<const Bytes> elements) {
+    constexpr std::size_t kElementsPerCommand = 1024;
+    cx.effects.replicate_as(cx.db().index(), {"DEL", destination});
+    for (std::size_t at = 0; at < elements.size(); at += kElementsPerCommand) {
+        std::vector<std::string> words{"RPUSH", std::string{destination}};
+        for (const Bytes element : elements.subspan(at, std::min(kElementsPerCommand, elements.size() - at)))
+            words.emplace_back(element);
+        cx.effects.replicate_as(cx.db().index(), std::move(words));
+    }
+}
+
 Status answer(Context& cx, Dialect dialect) {
     const Key key = cx.next_key();
     KEEL_TRY(const SortRequest request, read_request(cx, dialect));
@@ -160,6 +172,9 @@ Status answer(Context& cx, Dialect dialect) {
     if (!request.destination) return show(cx, request, items);
     KEEL_TRY(const std::vector<Bytes> elements, results(cx, request, items, sorting.texts()));
     store(cx, Key{*request.destination}, elements);
+    // In Redis and Valkey, the order of elements with equal text weights is unspecified.
+    if (request.alpha && request.by && !request.unordered && !elements.empty() && cx.effects.heard())
+        replicate_sorted(cx, *request.destination, elements);
     return {};
 }
 

@@ -16,6 +16,13 @@ STREAM_IDS = ["1-1", "2-1", "3-1", "4-1", "5-1", "6-1", "8-1"]
 FUTURE_ID = "4000000000000-1"  # an IDMP record expires relative to the time in its entry ID
 COUNT_NAMES = ("numkeys", "numfields", "numids")
 
+# Numbers at the limits, and spellings that only some servers accept.
+EDGE_VALUES = [-1, 0, 2**31, 2**53 + 1, 2**63 - 1, -2**63, "+1", "01", "-0", " 1", "", "0x10", "1e3", ".5",
+               "5e-324", "1e300", "inf", "-inf"]
+# An edge value for these would allocate gigabytes, block, let a key expire during the test, or exceed entries-added.
+# Some peers truncate the index of LSET to 32 bits; keel reports such a command as failed.
+NO_EDGE_VALUES = ("index", "offset", "timeout", "seconds", "ttl", "duration", "read")
+
 # Keyed by "command argument", "group argument", argument name, or argument type; the first match is used.
 CHOICES = {
     "integer": [0, 1, 1, 2, 3], "double": [1, "0.1", "-2.5", "1e17", "0.30000000000000004"], "string": MEMBERS,
@@ -56,9 +63,10 @@ class Grammar:
         self._choices = {**CHOICES, **extra_choices}
         self.keywords = set(_keywords(self._arguments))
 
-    def generate(self, keys):
+    def generate(self, keys, edge_rate=0):
         """A random form of the command. Its key arguments are taken from `keys` in rotation."""
         self._keys = list(keys)
+        self._edge_rate = edge_rate
         self._repeats = self._rng.choice([1, 1, 2, 3])
         self._option_rate = self._rng.choice([0.2, 0.5, 0.9])
         clauses = [clause for argument in self._arguments for clause in self._clauses(argument)]
@@ -105,6 +113,8 @@ class Grammar:
             return self._keys[-1]
         if name in COUNT_NAMES:
             return self._repeats
+        if self._edge_rate and self._rng.random() < self._edge_rate and not name.endswith(NO_EDGE_VALUES):
+            return self._rng.choice(EDGE_VALUES)
         for selector in ("%s %s" % (self.name, name), "%s %s" % (self.group, name), name):
             if selector in self._choices:
                 return self._rng.choice(self._choices[selector])

@@ -8,9 +8,9 @@ import collections
 import random
 import time
 
-from grammar import FUTURE_ID, Grammar, option_orders
+from grammar import EDGE_VALUES, FUTURE_ID, Grammar, option_orders
 from keel import info_of, wait_for
-from resp import Error
+from resp import Error, encode
 
 # Commands that affect more than their own keys: _run_global_commands() runs these.
 GLOBAL = {"flushall", "flushdb", "swapdb", "function|load", "function|delete", "function|flush", "function|restore", "pfdebug"}
@@ -21,6 +21,7 @@ FIELD_TTL_COMMANDS = {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersis
 # Attempts to change data with an order of options before it counts as not accepted.
 MAX_ATTEMPTS = 5
 MAX_CANDIDATES = 3000  # for one command
+EDGE_CASES = 10
 
 SCRIPT = "return redis.pcall(unpack(ARGV))"
 LIBRARY = "#!lua name=%s\nredis.register_function('%s', function(keys, args) return redis.pcall(unpack(args)) end)"
@@ -53,7 +54,7 @@ def _templates(field_ttls):
         "stream": [_stream(7), _stream(5) + [["XDEL", None, "3-1"], ["XADD", None, FUTURE_ID, "g", "v"]]],
     }
     templates["generic"] = templates["server"] = [variant for variants in templates.values() for variant in variants]
-    templates["sort"] = templates["list"][:2] + templates["set"][:2] + templates["sorted-set"]
+    templates["sort"] = templates["list"][:2] + templates["set"] + templates["sorted-set"]
     return templates
 
 
@@ -75,6 +76,7 @@ class Workload:
             self._grammars = self._read_grammars()
             for grammar in self._grammars:
                 self._cover_options(grammar)
+                self._run_edge_values(grammar)
             self._run_sequences()
             self._serve_blocked_clients()
         time.sleep(0.01)  # the TTLs of one millisecond end
@@ -114,7 +116,7 @@ class Workload:
                        ["MULTI"], ["SPUBLISH", "channel", "message"], ["SELECT", 1], ["INCR", "n"], ["SELECT", 0], ["INCR", "n"], ["EXEC"]])
 
     def _create_templates(self):
-        self._require([["SET", "weight:%s" % member, 9 - i] for i, member in enumerate("abcd137")])
+        self._require([["SET", "weight:%s" % member, -i] for i, member in enumerate([*"abcd", *range(200)])])
         for group, variants in self._templates.items():
             for i, commands in enumerate(variants):
                 self._require([["template:%s:%d" % (group, i) if word is None else word for word in command] for command in commands])
@@ -138,8 +140,9 @@ class Workload:
     def _next_keys(self):
         return ["%d:%s" % (len(self._cases), letter) for letter in "abc"]
 
-    def _add_case(self, group, commands):
+    def _add_case(self, grammar, commands):
         """Registers a case and returns the commands that create its keys. Some keys stay missing, and some get a TTL."""
+        group = "sort" if grammar.name == "sort" else grammar.group
         setup = []
         for key in self._next_keys():
             if any(key in command for command in commands) and self._rng.random() < 0.85:
@@ -160,11 +163,23 @@ class Workload:
             orders = option_orders(command) | {()}
             if i >= 6 and all(attempts[order] >= MAX_ATTEMPTS and order[:1] in accepted for order in orders):
                 continue
-            setup = self._add_case("sort" if grammar.name == "sort" else grammar.group, [command])
+            setup = self._add_case(grammar, [command])
             before, reply, after = self._client.pipeline(setup + [["ROLE"], command, ["ROLE"]])[-3:]
             attempts.update(dict.fromkeys(orders, MAX_ATTEMPTS if after[1] > before[1] else 1))
             if not isinstance(reply, Error):
                 accepted |= orders
+
+    def _run_edge_values(self, grammar):
+        self._reseed(grammar.name, "edge values")
+        requests = []
+        for _ in range(EDGE_CASES):
+            command = grammar.generate(self._next_keys(), edge_rate=0.4)
+            if any(word in EDGE_VALUES for word in command):
+                requests += self._add_case(grammar, [command]) + [command]
+        with self._server.client(timeout=60) as client:  # Redis 8.8 can send two replies to one of these, so none is parsed
+            client.send_raw(b"".join(encode(*request) for request in requests + [["ECHO", "finished"]]))
+            while not client.buffer.endswith(b"finished\r\n"):
+                client.fill()
 
     def _run_sequences(self):
         """Each command again in a transaction, a script and a function, among other commands on the same keys."""
@@ -175,7 +190,7 @@ class Workload:
                 commands = [prefix + one.generate(self._next_keys()) for one in self._rng.choices(related, k=3) + [grammar]]
                 if not prefix:
                     commands = [["MULTI"], *commands, ["EXEC"]]
-                self._client.pipeline(self._add_case(grammar.group, commands) + commands)
+                self._client.pipeline(self._add_case(grammar, commands) + commands)
 
     def _serve_blocked_clients(self):
         push, add = ["RPUSH", "K", *"abcd"], ["ZADD", "K", 1, "a", 2, "b", 3, "c"]

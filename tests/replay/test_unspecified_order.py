@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""GEOSEARCHSTORE with COUNT may select any of several members. A replica must store those that its primary selected."""
+"""Commands that have several correct results. A replica must store the same result as its primary."""
 import random
 
 import pytest
@@ -41,3 +41,15 @@ def test_count_any_stores_the_same_members_on_a_replica(start, name, keel_is_pri
     wait_for(lambda: group.position(primary) == group.position(replica), 20)
     assert sorted(dataset.differences(dataset.of(primary), dataset.of(replica))) == []
     assert group.syncs(primary)[0] == 1
+
+
+@pytest.mark.parametrize("name", peers.NAMES)
+def test_sort_with_equal_weights_stores_the_same_list_on_a_replica(start, name):
+    primary = group.primary(start)
+    replica = group.replica_of(start, primary, binary=peers.binary(name))
+    group.linked(replica)
+    with primary.client() as c:
+        c.pipeline([["SADD", "set", "text", *range(2500)], ["SET", "sorted", 1, "EX", 1000], ["SET", "emptied", 1]])
+        assert c("SORT", "set", "BY", "missing:*", "ALPHA", "STORE", "sorted") == 2501
+        assert c("SORT", "missing", "BY", "missing:*", "ALPHA", "STORE", "emptied") == 0
+    group.together(primary, replica)
