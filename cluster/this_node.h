@@ -66,7 +66,6 @@ class ThisNode {
     // As a replica: its primary has answered where it is looked for. Another node there would have other data.
     [[nodiscard]] bool finds_primary() const;
     [[nodiscard]] std::uint64_t current_epoch() const { return current_epoch_; }
-    [[nodiscard]] std::uint64_t vote_epoch() const { return vote_epoch_; }
     [[nodiscard]] std::string file_text() const;
     [[nodiscard]] std::size_t accusers(const Node& node) const;
     // A replica knows this node's slots and epoch as they are now, and would take over with them; also if there is no replica.

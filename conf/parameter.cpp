@@ -284,11 +284,6 @@ Parameter&& Parameter::checked(Check check) && {
     return std::move(*this);
 }
 
-Parameter&& Parameter::unless(Veto veto) && {
-    veto_ = veto;
-    return std::move(*this);
-}
-
 Parameter&& Parameter::adjusted(Adjust adjust) && {
     adjust_ = adjust;
     return std::move(*this);
@@ -325,14 +320,7 @@ Status Parameter::store(Settings& settings, std::span<const std::string> words, 
     if (check_ != nullptr) {
         KEEL_TRY(check_(words));
     }
-    if (veto_ == nullptr || origin == Origin::file) {
-        KEEL_TRY(kind_->set(settings, words, origin));
-    } else {
-        Settings after = settings;
-        KEEL_TRY(kind_->set(after, words, origin));
-        KEEL_TRY(veto_(settings, after));
-        settings = std::move(after);
-    }
+    KEEL_TRY(kind_->set(settings, words, origin));
     if (adjust_ != nullptr) adjust_(settings);
     return {};
 }

@@ -106,8 +106,6 @@ class Parameter {
     Parameter&& also(Bytes alias) &&;  // another name for the same field
     using Check = Status (*)(std::span<const std::string> words);
     Parameter&& checked(Check check) &&;  // asked before the kind sets anything
-    using Veto = Status (*)(const Settings& before, const Settings& after);
-    Parameter&& unless(Veto veto) &&;  // asked at CONFIG SET, not when a file is read
 
     using Adjust = void (*)(Settings& settings);
     Parameter&& adjusted(Adjust adjust) &&;  // run after a value was stored
@@ -143,7 +141,6 @@ class Parameter {
     std::vector<std::pair<Bytes, Bytes>> ignored_values_;  // with their reasons
     std::unique_ptr<Kind> kind_;
     Check check_ = nullptr;
-    Veto veto_ = nullptr;
     Adjust adjust_ = nullptr;
     ParameterFlags flags_;
 };

@@ -93,7 +93,6 @@ class Promotion {
     [[nodiscard]] bool active() const { return state_ != State::idle; }
     // It has begun to ask for promises.
     [[nodiscard]] bool stands() const { return state_ > State::trying; }
-    [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
     // Voters that it waits for, "host:port, host:port".
     [[nodiscard]] std::string missing() const;
     // Voters that have promised so far, this server included.

@@ -20,6 +20,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
+#include "replication/node.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
@@ -277,6 +278,7 @@ void Server::reset_statistics() {
     lazy_free.reset_freed();
     scripting->scripts.reset_evicted();
     memory_limit.reset_exceeded();
+    replicator.node().replicas().reset_figures();
     if (cluster) cluster->use().reset();
     registry.each([](Command& command) { command.stats = {}; });
 }

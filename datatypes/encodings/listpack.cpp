@@ -532,14 +532,4 @@ Place Listpack::erase(Place at, std::size_t count) {
     return is_end(left) ? nullptr : left;
 }
 
-void Listpack::append_all(const ListpackView& other) {
-    const std::size_t more = other.size_bytes() - kEmptyBytes;
-    const std::size_t entries = load_le<std::uint16_t>(other.data() + kCountAt);
-    const std::size_t offset = size_bytes() - 1;
-    const bool same = other.data() == raw_;
-    char* at = reshape(offset, 0, more);
-    std::memcpy(at, (same ? raw_ : other.data()) + kHeaderBytes, more);
-    add_to_count(entries);
-}
-
 }  // namespace keel

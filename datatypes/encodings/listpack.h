@@ -167,7 +167,6 @@ class Listpack : public ListpackView {
     Place prepend(std::int64_t integer) { return insert(raw_ + kHeaderBytes, integer); }
     Place insert(Place before, Bytes text);  // `text` may lie in this very list
     Place insert(Place before, std::int64_t integer);
-    Place insert_after(Place at, Bytes text) { return insert(at + entry_bytes(at), text); }
     // Two entries at once (field and value, member and score): one move of what lies behind. Returns the first.
     Place insert_pair(Place before, Bytes first, Bytes second);
 
@@ -178,9 +177,6 @@ class Listpack : public ListpackView {
     // Takes out `count` entries from `at` on (as many as there are). Returns the place of the first behind them, null
     // if none is. O(bytes behind).
     Place erase(Place at, std::size_t count = 1);
-
-    // Appends the entries of `other`, which stays as it is.
-    void append_all(const ListpackView& other);
 
     // Whether `more` bytes of text could be added as one entry without passing 1 GiB, the most a listpack may have.
     [[nodiscard]] bool takes(std::size_t more) const noexcept { return size_bytes() + more < kMaxBytes; }

@@ -84,10 +84,6 @@ class Database {
     Entry* put(const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline);
     // Takes over an entry made elsewhere (Entry::make, with its age), whose key is not here: for loading many.
     void adopt(Entry* entry, std::uint64_t hash);
-    // The same, keeping the deadline.
-    Entry* put_keeping_deadline(const Key& key, Entry* existing, const ValueRef& value) {
-        return put(key, existing, value, existing != nullptr ? existing->deadline() : kNoDeadline);
-    }
     // The three below come in two forms: who knows the entry's key with its hash saves the hashing.
 
     // kNoDeadline removes it. Returns the entry, which may be a new one.

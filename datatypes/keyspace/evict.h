@@ -62,7 +62,7 @@ class Evictor {
     }
     // Whether keys may go at all.
     [[nodiscard]] bool may_evict() const {
-        return !held_ && !importing_ && settings_.policy != EvictionPolicy::noeviction;
+        return !importing_ && settings_.policy != EvictionPolicy::noeviction;
     }
     // With import-mode, writes above the limit are refused and no key is evicted.
     void set_importing(bool on) { importing_ = on; }
@@ -70,9 +70,6 @@ class Evictor {
     [[nodiscard]] std::uint64_t take_freed_bytes() { return std::exchange(freed_bytes_, 0); }
     // The time that maxmemory-eviction-tenacity gives one call: 500 us at the default of 10, no end at 100.
     [[nodiscard]] std::int64_t slice_us() const;
-
-    // DEBUG and CLIENT PAUSE hold eviction back.
-    void hold(bool on) { held_ = on; }
 
   private:
     static constexpr int kChanceBits = 16;
@@ -106,7 +103,6 @@ class Evictor {
     bool walked_ = false;  // since the clock was last read
     std::uint64_t freed_bytes_ = 0;
     bool importing_ = false;
-    bool held_ = false;
 };
 
 }  // namespace keel

@@ -48,7 +48,6 @@ class BlockView {
     [[nodiscard]] const ListpackView& list() const noexcept { return list_; }
 
     // Deleted entries are shown too. `at` null: no more.
-    [[nodiscard]] BlockEntry first() const noexcept { return read(entries_); }
     // Offsets count from the first entry, so they stay true when the block moves or its counters grow.
     [[nodiscard]] BlockEntry at_offset(std::size_t offset) const noexcept { return read(entries_ + offset); }
     [[nodiscard]] std::size_t offset_of(const BlockEntry& entry) const noexcept {

@@ -98,8 +98,4 @@ Error misconf_aof(Bytes why) { return line(fmt::format("MISCONF Errors writing t
 
 Error exec_abort(Bytes why) { return line(fmt::format("EXECABORT Transaction discarded because of: {}", why)); }
 
-Error moved(unsigned slot, Bytes endpoint) { return line(fmt::format("MOVED {} {}", slot, endpoint)); }
-
-Error ask(unsigned slot, Bytes endpoint) { return line(fmt::format("ASK {} {}", slot, endpoint)); }
-
 }  // namespace keel::errors

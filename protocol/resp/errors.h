@@ -288,8 +288,4 @@ inline constexpr ErrorText kInvalidCrlf{"ERR Protocol error: invalid CRLF in req
 // EXECABORT Transaction discarded because of: <text of the error>
 [[nodiscard]] Error exec_abort(Bytes why);
 
-// MOVED 3999 127.0.0.1:6381, ASK 3999 127.0.0.1:6381
-[[nodiscard]] Error moved(unsigned slot, Bytes endpoint);
-[[nodiscard]] Error ask(unsigned slot, Bytes endpoint);
-
 }  // namespace keel::errors

@@ -132,7 +132,6 @@ class Reply {
     [[nodiscard]] DeferredLength deferred_array() { return defer('*', false); }
     [[nodiscard]] DeferredLength deferred_map() { return defer(protocol_ == 3 ? '%' : '*', protocol_ != 3); }
     [[nodiscard]] DeferredLength deferred_set() { return defer(protocol_ == 3 ? '~' : '*', false); }
-    [[nodiscard]] DeferredLength deferred_push() { return defer(protocol_ == 3 ? '>' : '*', false); }
 
     // Whole replies, encoded elsewhere.
     void raw(Bytes encoded) {

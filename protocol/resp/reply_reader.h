@@ -58,7 +58,6 @@ struct ReplyValue {
     std::vector<ReplyValue> attributes;  // key, value, ...: sent before this value (RESP3 '|')
 
     [[nodiscard]] bool is_error() const noexcept { return kind == Kind::error; }
-    [[nodiscard]] bool is_null() const noexcept { return kind == Kind::null || kind == Kind::null_array; }
     bool operator==(const ReplyValue&) const = default;
 };
 

@@ -2,6 +2,7 @@
 #include "server/commands/memory_commands.h"
 
 #include "datatypes/command/help.h"
+#include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
 #include "server/info/info_text.h"
 #include "server/info/memory_doctor.h"
@@ -145,6 +146,7 @@ Status MemoryCommands::doctor(Context& cx) {
 // MEMORY PURGE
 Status MemoryCommands::purge(Context& cx) {
     if (!small_heap().shared()) small_heap().trim();  // not while another thread frees
+    if (!small_heap().shared()) line_heap().trim();
     server_.compaction.start();                       // in slices, from the end of this turn on
     if (!purge_allocator()) return Error{"ERR Error purging dirty pages"};
     cx.reply().ok();

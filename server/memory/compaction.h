@@ -56,8 +56,6 @@ class Compaction {
     // There are holes that commands have still to wait for.
     [[nodiscard]] bool catching_up() const { return owed_us_ > 0 && running() && compactor_.may_move() && tight(); }
 
-    [[nodiscard]] std::uint64_t passes() const { return compactor_.passes(); }
-
   private:
     void measure();
     [[nodiscard]] std::uint64_t holes() const;

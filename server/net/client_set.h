@@ -175,7 +175,6 @@ class ClientSet {
     void cron(std::int64_t now_ms);
     // Frees memory of clients until it is below maxmemory-clients, the largest client first.
     void evict_clients();
-    [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     [[nodiscard]] OversizedRequests& oversized() { return oversized_; }
 
     // The process is to end: no request runs any more, in this turn either.
@@ -191,7 +190,6 @@ class ClientSet {
     // user by.
     using OnSecured = std::function<void(Session&, const std::vector<std::string>& names)>;
     void set_on_secured(OnSecured hook) { on_secured_ = std::move(hook); }
-    [[nodiscard]] std::uint64_t next_id() const { return next_id_; }
     // Seconds-grade maxima of the recent past, for INFO.
     [[nodiscard]] std::size_t recent_max_input() const { return recent_max_input_; }
     [[nodiscard]] std::size_t recent_max_output() const { return recent_max_output_; }

@@ -32,6 +32,7 @@
 
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
+#include "datatypes/encodings/hash.h"
 #include "datatypes/encodings/table.h"
 #include "protocol/base/random.h"
 #include "server/session/session.h"
@@ -95,7 +96,7 @@ class Tracking {
     };
     struct Prefix {
         std::vector<Session*> listeners;
-        std::unordered_map<std::string, ChangedKey> changed;
+        std::unordered_map<std::string, ChangedKey, BytesHash> changed;
     };
 
     void remember(std::uint64_t reader, Bytes key);
@@ -122,7 +123,7 @@ class Tracking {
     std::size_t live_ = 0;     // keys of this generation,
     std::size_t items_ = 0;    //   and their readers
     std::uint64_t swept_ = 0;  // how far: a cursor of keys_
-    std::unordered_map<std::string, std::unique_ptr<Prefix>> prefixes_;
+    std::unordered_map<std::string, std::unique_ptr<Prefix>, BytesHash> prefixes_;
     std::map<std::size_t, std::size_t> lengths_;  // of prefixes, and of how many: keys are looked up by beginnings
     std::size_t changed_bytes_ = 0;               // about what the changes take that prefixes have still to tell
     KeyList found_;

@@ -24,7 +24,6 @@ class SnapshotTrial {
     // To be called now and then: how it ended, once.
     [[nodiscard]] std::optional<Status> poll();
     void stop();
-    [[nodiscard]] bool running() const { return child_.running(); }
 
   private:
     Server& server_;

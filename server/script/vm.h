@@ -41,7 +41,6 @@ class Vm {
     Vm(const Vm&) = delete;
     Vm& operator=(const Vm&) = delete;
 
-    [[nodiscard]] lua_State* lua() const { return lua_; }
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
     // Runs `work` so that an error in it ends only it. False: there was one, whose text is in `error`.

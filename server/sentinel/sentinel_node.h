@@ -50,7 +50,6 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     [[nodiscard]] const sentinel::Setup& setup() const { return setup_; }
     [[nodiscard]] const EventScripts& scripts() const { return scripts_; }
     [[nodiscard]] const WatchLinks& links() const { return links_; }
-    [[nodiscard]] HostNames& names() { return names_; }
     // Watches it from now on. False: there is a group of that name.
     bool monitor(const sentinel::GroupSetup& setup);
     void remove(const std::string& group);

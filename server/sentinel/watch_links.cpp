@@ -138,13 +138,11 @@ bool WatchLinks::keep_open(const std::shared_ptr<Link>& link, Connection& connec
         if (state == State::open) {
             if (std::exchange(connection.is_open, true)) return true;
             connection.failures = 0;
-            connection.error.clear();
             connection.heard_us = now_us;
             greet(*link, connection, what, now_us);
             return true;
         }
         if (state != State::ended && now_us - connection.begun_us < patience_us) return false;
-        connection.error = state == State::ended ? connection.link->error() : "no answer";
         connection.link.reset();
         ++connection.failures;
     }
@@ -242,7 +240,6 @@ void WatchLinks::read(Connection& connection, std::int64_t now_us, const Take& t
         const ReplyReader::Outcome outcome = connection.reader.next(link->received());
         connection.link->consume(connection.reader.consumed());
         if (outcome == ReplyReader::Outcome::error) {
-            connection.error = connection.reader.error();
             connection.link.reset();
             return;
         }
@@ -270,11 +267,6 @@ std::size_t WatchLinks::unanswered(std::uint64_t number) const {
 std::size_t WatchLinks::sharers(std::uint64_t number) const {
     const Link* const link = find(number);
     return link == nullptr ? 0 : link->members.size();
-}
-
-std::string WatchLinks::error(std::uint64_t number) const {
-    const Link* const link = find(number);
-    return link == nullptr ? std::string{} : link->commands.error;
 }
 
 std::string WatchLinks::local_address(std::uint64_t number) const {

@@ -68,8 +68,6 @@ class WatchLinks {
     [[nodiscard]] bool is_ready(std::uint64_t number) const;
     [[nodiscard]] std::size_t unanswered(std::uint64_t number) const;
     [[nodiscard]] std::size_t sharers(std::uint64_t number) const;
-    // Why there is no connection; empty: unknown, or there is one.
-    [[nodiscard]] std::string error(std::uint64_t number) const;
     // This side's address as the other one sees it; empty: there is no connection.
     [[nodiscard]] std::string local_address(std::uint64_t number) const;
 
@@ -92,7 +90,6 @@ class WatchLinks {
         std::int64_t heard_us = 0;
         int failures = 0;
         bool is_open = false;
-        std::string error;
         [[nodiscard]] bool takes() const { return is_open && link != nullptr; }
     };
     struct Link {

@@ -85,3 +85,11 @@ def test_reconnections_of_a_replica_are_counted(start, node):
     info = group.replication(replica)
     assert int(info["master_total_sync_attempts"]) > int(info["master_current_sync_attempts"]) >= 1
     assert int(info["master_link_up_since_seconds"]) >= 0
+
+
+def test_resetstat_resets_the_sync_counters(start, node):
+    group.linked(group.replica_of(start, node, binary=node.binary))
+    assert group.syncs(node)[0] == 1
+    with node.client() as c:
+        assert c("CONFIG", "RESETSTAT") == "OK"
+    assert group.syncs(node) == (0, 0)

@@ -167,8 +167,7 @@ class World {
         else
             fresh.deadline = any_deadline();
         const ValueRef value = ref(fresh);
-        Entry* entry =
-            keep ? db(i).put_keeping_deadline(key, existing, value) : db(i).put(key, existing, value, fresh.deadline);
+        Entry* entry = db(i).put(key, existing, value, fresh.deadline);
         models_[i][name] = fresh;
         check(*entry, name, fresh);
         REQUIRE(db(i).peek(key) == entry);

@@ -53,8 +53,6 @@ TEST_CASE("errors: made on the spot") {
     CHECK(text(errors::expected_dollar('x')) == "ERR Protocol error: expected '$', got 'x'");
     CHECK(text(errors::expected_dollar('\r')) == "ERR Protocol error: expected '$', got ' '");
     CHECK(text(errors::no_permission("bob", "get")) == "NOPERM User bob has no permissions to run the 'get' command");
-    CHECK(text(errors::moved(3999, "127.0.0.1:6381")) == "MOVED 3999 127.0.0.1:6381");
-    CHECK(text(errors::ask(0, ":1")) == "ASK 0 :1");
     CHECK(text(errors::exec_abort(errors::kOom.text)) ==
           "EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.");
     CHECK(text(errors::misconf_aof("No space left")) == "MISCONF Errors writing to the AOF file: No space left");

@@ -172,8 +172,7 @@ TEST_CASE("reply: lengths told afterwards") {
         map.end(1);
         auto set = r.deferred_set();
         set.end(0);
-        auto push = r.deferred_push();
-        push.end(0);
+        r.push(0);
         list.end(4);
     };
     CHECK(bytes_of(2, nested) == "*4\r\n:1\r\n*2\r\n$1\r\nk\r\n$1\r\nv\r\n*0\r\n*0\r\n");
