@@ -35,6 +35,8 @@ class Applier {
 
     // From here on as a client that has just connected: database 0, and no transaction; what one had queued is dropped.
     virtual void reset() = 0;
+    // Whether Redis or Valkey wrote the next commands. They and keel select different members for geo COUNT ANY.
+    virtual void set_from_peer(bool /*from_peer*/) {}
 
     // Runs the requests in order: SELECT, MULTI and EXEC mean what they mean to a client. Words are views of the
     // caller's, good until this returns. A batch, so that what it will touch can be fetched ahead. An error in

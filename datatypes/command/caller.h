@@ -22,6 +22,8 @@ class Caller {
     bool deny_blocking = false;  // inside MULTI or a script: blocking commands answer at once
     bool is_obeyed = false;      // the primary or the log: what it says has happened
     bool in_script = false;      // what has no order of its own is shown in one that is the same everywhere
+    bool replays_peer = false;   // the AOF file or the primary is not keel's
+    bool used_peer_order = false;  // set by a command whose result depended on replays_peer
 };
 
 }  // namespace keel

@@ -168,7 +168,7 @@ Result<AddOptions> read_add_options(Context& cx, For command) {
             KEEL_TRY(read_strategy(args, out, Trim::By::id));
         } else if (args.accept_with_value("LIMIT")) {
             KEEL_TRY(read_limit(args, out));
-        } else if (const auto references = out.references_given ? std::nullopt : accept_references(args)) {
+        } else if (const auto references = accept_references(args)) {
             out.references = *references;
             out.references_given = true;
         } else if (command == For::xadd && args.accept("NOMKSTREAM")) {

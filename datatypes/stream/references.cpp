@@ -2,7 +2,6 @@
 #include "datatypes/stream/references.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "datatypes/stream/lookup.h"
 
@@ -24,10 +23,8 @@ std::optional<References> accept_references(Args& args) {
 
 Result<IdsOption> read_ids_option(Args& args) {
     IdsOption out;
-    bool references_given = false;
     while (args.more()) {
         if (const auto references = accept_references(args)) {
-            if (std::exchange(references_given, true)) return errors::kSyntax;
             out.references = *references;
             continue;
         }

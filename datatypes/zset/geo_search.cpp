@@ -375,8 +375,9 @@ Status find(Context& cx, const GeoDialect& dialect) {
     }
     KEEL_TRY(const ZSetView set, read_set(cx, key));
     KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(target));
-    const std::vector<Hit> hits =
-        query.any && cx.args.logged() ? search_in_redis_order(set, query) : search(set, query);
+    const bool as_peer = query.any && cx.caller->replays_peer;
+    if (as_peer) cx.caller->used_peer_order = true;
+    const std::vector<Hit> hits = as_peer ? search_in_redis_order(set, query) : search(set, query);
     if (query.target)
         store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);
     else

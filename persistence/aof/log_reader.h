@@ -83,6 +83,7 @@ class LogReader {
     // Where the last seal that was right ends; 0: there was none.
     [[nodiscard]] std::uint64_t sealed() const { return sealed_; }
     [[nodiscard]] std::uint64_t seals() const { return seals_; }
+    [[nodiscard]] bool has_keel_header() const { return ours_; }
     [[nodiscard]] bool in_transaction() const { return in_transaction_; }
     // The last #TS line before the current command, in seconds; and where it begins.
     [[nodiscard]] std::optional<std::int64_t> timestamp() const { return timestamp_; }

@@ -2,9 +2,11 @@
 #include "server/replication/stream_applier.h"
 
 #include <cstdlib>
+#include <utility>
 
 #include "conf/settings/replication.h"
 #include "protocol/base/log.h"
+#include "replication/node.h"
 #include "server/server.h"
 
 namespace keel {
@@ -15,6 +17,7 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     server_.effects.set_heard(false);
     server_.replicator.set_applying(true);
     server_.keyspace.is_replica = false;
+    set_from_peer(server_.replicator.node().link().above().empty());
     Outcome outcome = CommandApplier::apply(words, batch);
     server_.replicator.set_applying(false);
     server_.keyspace.is_replica = true;
@@ -26,6 +29,8 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     }
     // The commands before the failed one have changed the data, but a failed batch is not appended to the AOF.
     if (!outcome.status) server_.append_log.schedule_rewrite();
+    // Loaded from keel's own AOF, the peer's command would have a different result.
+    if (std::exchange(session_.used_peer_order, false)) server_.append_log.schedule_rewrite();
     return outcome;
 }
 
