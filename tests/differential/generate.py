@@ -133,7 +133,10 @@ class Generator:
         if roll == 0 and len(words) > 1:
             del words[min(at, len(words) - 1)]
         elif roll == 1 and len(words) > 1:
-            words.insert(at, words[min(at, len(words) - 1)])
+            doubled = words[min(at, len(words) - 1)]
+            # keel accepts these twice and Redis does not (docs/differences.md), so their data would diverge.
+            if not (isinstance(doubled, bytes) and doubled.upper() in (b"KEEPREF", b"DELREF", b"ACKED")):
+                words.insert(at, doubled)
         elif roll == 2:
             words.insert(at, self.rng.choice([b"", b"x", b"NX", b"XX", b"GET", b"COUNT", b"0", b"-1", b"\x00"]))
         elif roll == 3 and at < len(words):
