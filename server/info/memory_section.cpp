@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // INFO memory.
-#include <array>
-
 #include "conf/settings/memory.h"
 #include "datatypes/encodings/small_heap.h"
 #include "server/info/memory_report.h"
@@ -14,10 +12,10 @@ namespace keel::info {
 
 namespace {
 
-Bytes policy_name(EvictionPolicy policy) {
-    static constexpr std::array<Bytes, 8> kNames = {"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-                                                    "allkeys-lru",  "allkeys-lfu",  "allkeys-random",  "noeviction"};
-    return kNames[static_cast<std::size_t>(policy)];
+std::string policy_name(const Config& config) {
+    static constexpr Bytes kSetting[] = {"maxmemory-policy"};
+    const auto [name, value] = config.get(kSetting).front();
+    return value;
 }
 
 // May be below zero: what the kernel holds back is counted as ours by the allocator.
@@ -103,7 +101,7 @@ void memory(const Server& server, InfoText& out) {
     out.size("total_system_memory", machine_bytes());
     write_scripts(*server.scripting, out);
     out.size("maxmemory", server.settings.memory.max_bytes);
-    out.field("maxmemory_policy", policy_name(server.settings.memory.policy));
+    out.field("maxmemory_policy", policy_name(server.config));
     write_ratios(report, out);
     write_buffers(report, out);
     out.field("mem_clients_slaves", report.clients_replica);

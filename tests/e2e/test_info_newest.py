@@ -93,3 +93,11 @@ def test_resetstat_resets_the_sync_counters(start, node):
     with node.client() as c:
         assert c("CONFIG", "RESETSTAT") == "OK"
     assert group.syncs(node) == (0, 0)
+
+
+def test_every_eviction_policy_is_reported_by_its_name(node):
+    policies = [scope + order for scope in ("allkeys-", "volatile-") for order in ("lru", "lfu", "lrm", "random")]
+    with node.client() as c:
+        for policy in [*policies, "volatile-ttl", "noeviction"]:
+            assert c("CONFIG", "SET", "maxmemory-policy", policy) == "OK"
+            assert info_of(c, "memory")["maxmemory_policy"] == policy
