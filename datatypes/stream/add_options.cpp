@@ -127,15 +127,13 @@ std::vector<std::string> exact_words(Context& cx, const AddOptions& options, con
     return out;
 }
 
-// An ACKED trim that skipped entries. XDEL alone would also raise max-deleted-entry-id, so it is only the fallback for
-// servers without ACKED.
+// An ACKED trim that skipped entries. XDEL works on every server, but raises max-deleted-entry-id. It finds nothing left
+// to delete where the trim before it could run.
 void replicate_trim_with_gaps(Context& cx, Bytes key, std::span<const StreamId> removed) {
-    constexpr Bytes kScript =
-        "redis.pcall('XTRIM',KEYS[1],'MINID',ARGV[1],'ACKED') for i=2,#ARGV do redis.call('XDEL',KEYS[1],ARGV[i]) end";
-    std::vector<std::string> command{"EVAL", Blob{kScript}, "1", Blob{key}};
-    command.push_back(IdText{removed.back().next().value_or(kMaxId)}.str());
-    for (const StreamId id : removed) command.push_back(IdText{id}.str());
-    cx.effects.replicate_as(cx.db().index(), std::move(command));
+    const IdText bound{removed.back().next().value_or(kMaxId)};
+    const Bytes arguments[] = {"MINID", bound, "ACKED"};
+    replicate_if_known(cx, "XTRIM", key, arguments);
+    replicate_deleted(cx, key, removed);
 }
 
 }  // namespace

@@ -289,6 +289,12 @@ Runner::Called Runner::call(lua_State* lua) {
     if (!gather(lua)) return push_error(lua, kBadArguments.text, false), Called::failed;
     Call call{.words = words_};
     server_.dispatcher.resolve(call);
+    if (call.command == nullptr && obeys()) [[unlikely]] {  // a replayed script has the names from before rename-command
+        for (const auto& command : server_.registry.all()) {
+            if (command->parent() == nullptr && equal_nocase(command->spec().name, words_[0]))
+                server_.dispatcher.resolve(call, command.get());
+        }
+    }
     if (const Status status = check(call); !status) return refuse(lua, call, status.error()), Called::failed;
     wrote_ = wrote_ || call.command->is(Flag::write);
     const std::uint64_t errors_before = session_.reply.errors_written();

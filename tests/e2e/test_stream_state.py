@@ -182,3 +182,23 @@ def test_idmp_settings_apply_to_new_streams_and_survive_a_restart(start):
     assert (limits("old"), limits("new")) == ((100, 100, 3), (500, 2, 2))
     server.restart(**{"stream-idmp-maxsize": 1})
     assert (limits("old"), limits("new")) == ((100, 100, 3), (500, 2, 2))
+
+
+def test_acked_trims_and_xnack_replay_with_renamed_commands(start):
+    server = start({"appendonly": "yes"})
+    release(server)
+    deliver(server, "trimmed")
+    assert run(server, "XACK trimmed g 2 3", "XTRIM trimmed MAXLEN 0 ACKED") == 2
+    server.restart(rename_command=[name + ' ""' for name in ("EVAL", "XTRIM", "XDEL", "XNACK")])
+    assert run(server, "XLEN trimmed") == 4
+    check_released(server)
+
+
+def test_redis_loads_an_acked_trim_although_its_default_user_may_not_trim(start):
+    source = start({"appendonly": "yes"})
+    deliver(source)
+    assert run(source, "XACK s g 2 3", "XTRIM s MAXLEN 0 ACKED") == 2
+    source.kill()
+    source.wait_exit()
+    redis = start({"appendonly": "yes", "dir": source.dir, "user": "default on nopass ~* +@all -@write"}, binary=peers.binary("redis-8.8"))
+    assert run(redis, "XLEN s") == 4

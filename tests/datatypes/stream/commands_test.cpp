@@ -199,7 +199,8 @@ TEST_CASE("a trim that asked the groups is replicated by what went", "[stream]")
     keel("XREADGROUP GROUP g a COUNT 10 STREAMS s >");
     keel("XACK s g 2-0 5-0");
     CHECK(keel("XTRIM s MAXLEN ~ 100 ACKED") == ":2\r\n");
-    CHECK(keel.replicated().at(0).ends_with("end 1 s 5-1 2-0 5-0"));  // gaps: a script with MINID and the removed IDs
+    CHECK(keel.replicated().at(0).ends_with("1 s XTRIM MINID 5-1 ACKED"));
+    CHECK(keel.replicated().at(1) == "XDEL s 2-0 5-0");
     keel("XACK s g 1-0");
     keel("XADD s ACKED MAXLEN ~ 100 251-* f v");
     CHECK(keel.replicated() == Strings{"XADD s MAXLEN = 248 251-0 f v"});
