@@ -204,7 +204,7 @@ void reply_entries(Context& cx, const Request& request, const Source& source) {
 }
 
 // What the consumer was given before and has not acknowledged. Counts as one more delivery.
-void reply_history(Context& cx, const Request& request, const Source& source, const Named& named, Consumer& consumer) {
+void reply_history(Context& cx, const Request& request, const Source& source, Consumer& consumer) {
     DeferredLength entries = cx.reply().deferred_array();
     std::size_t shown = 0;
     const auto from = source.after.next();
@@ -214,7 +214,6 @@ void reply_history(Context& cx, const Request& request, const Source& source, co
             Nack& nack = *source.group->pending_at(*at);
             source.group->date(*at, nack, cx.now());
             nack.count_delivery();
-            replicate_claim(cx, named, *at, nack);
             continue;
         }
         cx.reply().array(2);
@@ -331,7 +330,7 @@ void reply_source(Context& cx, const Request& request, std::size_t i, const Sour
     cx.reply().bulk(request.keys[i]);
     if (source.group == nullptr) return reply_entries(cx, request, source);
     const Named named{request.keys[i], request.group, *source.group};
-    if (!source.fresh) return reply_history(cx, request, source, named, *consumer);
+    if (!source.fresh) return reply_history(cx, request, source, *consumer);
     reply_given(cx, request, source, named, *consumer);
 }
 

@@ -60,12 +60,12 @@ def test_released_entries_survive_a_restart_from_the_aof(start, preamble):
     check_released(server)
 
 
-def test_delivery_counts_raised_by_reading_the_history_survive_a_restart(start):
+def test_reading_the_history_is_not_propagated(start):
     server = start({"appendonly": "yes"})
     deliver(server)
-    run(server, "XDEL s 2", "XREADGROUP GROUP g a COUNT 3 STREAMS s 0")
-    crash(server)
-    assert [row[3] for row in run(server, "XPENDING s g - + 9")] == [2, 1, 2, 1, 1]
+    before = position(server)
+    run(server, "XREADGROUP GROUP g a STREAMS s 0")
+    assert position(server) == before
 
 
 def test_xnack_wakes_a_client_blocked_in_claim(server, c):

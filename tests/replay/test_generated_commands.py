@@ -72,6 +72,7 @@ class Run:
         found = dataset.differences(self.expected, actual)
         if self.target_name in FILE_FORMATS:
             found = {where: values for where, values in found.items() if not self.is_approximated(*where[1:])}
+        found = {where: values for where, values in found.items() if not (where[2].startswith("delivery") and self.read_history(where[1]))}
         if found and self.source_name != "keel":
             from_control = dataset.differences(dataset.of(start_control(self.source_name)), actual)
             found = {where: values for where, values in found.items() if where in from_control}
@@ -81,6 +82,15 @@ class Run:
 
     def is_approximated(self, key, name):
         return any(name in APPROXIMATED.get(word, []) for command in self.workload.commands_for(key) for word in command)
+
+    def read_history(self, key):
+        """XREADGROUP with an ID changes delivery counts and times, which no server propagates."""
+        for command in self.workload.commands_for(key):
+            if "XREADGROUP" in command and "STREAMS" in command:
+                keys_and_ids = command[command.index("STREAMS") + 1:]
+                if 2 * keys_and_ids.count(">") < len(keys_and_ids):
+                    return True
+        return False
 
     def check_files(self, directory):
         self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory))
