@@ -83,7 +83,9 @@ class LogReader {
     // Where the last seal that was right ends; 0: there was none.
     [[nodiscard]] std::uint64_t sealed() const { return sealed_; }
     [[nodiscard]] std::uint64_t seals() const { return seals_; }
-    [[nodiscard]] bool has_keel_header() const { return ours_; }
+    // A replica writes this line before a command of Redis or Valkey that depends on Applier::set_from_peer().
+    static constexpr Bytes kPeerLine = "#PEER\r\n";
+    [[nodiscard]] bool is_from_peer() const { return !ours_ || has_peer_line_; }
     [[nodiscard]] bool in_transaction() const { return in_transaction_; }
     // The last #TS line before the current command, in seconds; and where it begins.
     [[nodiscard]] std::optional<std::int64_t> timestamp() const { return timestamp_; }
@@ -141,6 +143,7 @@ class LogReader {
     std::uint64_t seals_ = 0;
     bool ours_ = false;   // the file has a first line of ours
     bool ended_ = false;  // ... and a last one
+    bool has_peer_line_ = false;
     bool in_transaction_ = false;
     bool bad_form_ = false;
     bool renews_ = false;

@@ -132,7 +132,7 @@ Result<bool> Replay::read(std::uint64_t until) {
 
 Status Replay::apply() {
     if (!batch_.empty()) {
-        applier_.set_from_peer(!reader_->has_keel_header());
+        applier_.set_from_peer(reader_->is_from_peer());
         const Applier::Outcome outcome = applier_.apply(words_, batch_);
         commands_ += outcome.applied;
         for (const Applier::Failure& failure : outcome.failures) {

@@ -29,8 +29,7 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     }
     // The commands before the failed one have changed the data, but a failed batch is not appended to the AOF.
     if (!outcome.status) server_.append_log.schedule_rewrite();
-    // Loaded from keel's own AOF, the peer's command would have a different result.
-    if (std::exchange(session_.used_peer_order, false)) server_.append_log.schedule_rewrite();
+    if (std::exchange(session_.used_peer_order, false)) server_.append_log.mark_peer_commands();
     return outcome;
 }
 

@@ -105,6 +105,8 @@ class AppendLog final : private DurabilityListener {
     void take_own(std::string&& bytes, int selected);
     // What was applied of a primary's stream.
     void take_applied(const repl::AppliedPart& part);
+    // The next commands must be replayed as Redis and Valkey run them.
+    void mark_peer_commands();
     // Bytes of the stream that only replicas need went by.
     void skip(std::size_t bytes) { skipped_ += bytes; }
     // Writes what has to be said of the position, if anything. `db`: what follows needs this database to be selected; -1:

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "persistence/aof/log_reader.h"
 #include "persistence/aof/place_line.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -43,6 +44,10 @@ void AppendLog::take(std::string&& bytes, int selected) {
 void AppendLog::take_own(std::string&& bytes, int selected) {
     take(std::move(bytes), selected);
     place_due_ = place_urgent_ = on_;  // the primary's stream goes on where it was, in the database that it selected
+}
+
+void AppendLog::mark_peer_commands() {
+    if (on_) parts_->log.annotate(aof::LogReader::kPeerLine);
 }
 
 void AppendLog::take_applied(const repl::AppliedPart& part) {

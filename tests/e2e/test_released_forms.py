@@ -4,7 +4,7 @@ import pathlib
 
 import group
 import peers
-from keel import keel_only, plain_only, wait_for
+from keel import keel_only, plain_only
 from resp import encode
 
 pytestmark = keel_only
@@ -42,5 +42,5 @@ def test_count_any_of_a_redis_primary_survives_a_restart_of_the_replica(start):
     with primary.client() as c, replica.client() as r:
         assert c.pipeline([GRID, ["GEOSEARCHSTORE", "stored", *SEARCH], ["WAIT", 1, 8000]]) == [400, 5, 1]
         assert sorted(r("GEOSEARCH", *SEARCH)) != stored(primary)
-    wait_for(lambda: replica.info().items() >= {("aof_rewrite_scheduled", "0"), ("aof_rewrite_in_progress", "0")}, 20)
     assert stored(replica.restart()) == stored(primary)
+    assert group.syncs(primary)[0] == 1
