@@ -116,6 +116,7 @@ void clients(const Server& server, InfoText& out) {
         subscribed += session.subscribed() ? 1 : 0;
         held += session.parked == Parked::paused || session.parked == Parked::room ? 1 : 0;
     });
+    for (const std::uint64_t id : server.shutdown_clients) held += server.clients.find(id) != nullptr ? 1U : 0U;
     const Pause& pause = server.pause;
     const std::int64_t pause_left_ms = pause.until_ms() != 0 ? pause.until_ms() - server.keyspace.now() : 0;
     out.field("connected_clients", server.clients.count() - replicas);

@@ -60,6 +60,7 @@ def test_an_aborted_shutdown_replies_with_an_error(pair):
         assert c("SET", "key", 1) == "OK"
         c.send_raw(encode("SHUTDOWN") + encode("PING"))
         primary.wait_log("Waiting for replicas")
+        assert primary.info("clients")["blocked_clients"] == "1"
         assert admin("SHUTDOWN", "ABORT") == "OK"
         assert [c.read(), c.read()] == [Error("ERR Errors trying to SHUTDOWN. Check logs."), "PONG"]
         assert "shutdown_in_milliseconds" not in primary.info("server")
