@@ -124,7 +124,11 @@ bool Migrations::Job::read_replies() {
         const auto outcome = reader_.next(link_->received());
         link_->consume(reader_.consumed());
         if (outcome == ReplyReader::Outcome::incomplete) return true;
-        if (outcome == ReplyReader::Outcome::error) return false;
+        if (outcome == ReplyReader::Outcome::error) {
+            log_warning("MIGRATE to {}:{} failed because the target sent an invalid reply: {}", request_().host,
+                        request_().port, reader_.error());
+            return false;
+        }
         heard_ = true;
         if (!migration_.on_reply(*this, reader_.take())) return false;
     }

@@ -382,6 +382,7 @@ def test_a_target_that_talks_nonsense(server, c, listener, nonsense):
         else:
             assert client.read() == READING
             assert c("GET", "k") == b"v"
+            server.wait_log(r"MIGRATE to \S+ failed because the target sent an invalid reply: \w")
     assert c("PING") == "PONG"
 
 
