@@ -249,10 +249,11 @@ def test_minus_zero_is_zero_in_every_form(c):
     assert c("ZMSCORE", "z", "a", "b") == [b"0", b"0"]
 
 
-@keel_only
-def test_weight_0_of_an_infinite_score_in_any_order(c):
+def test_weight_0_of_an_infinite_score_depends_on_the_order_as_in_redis(c):
+    """ZINTERSTORE is propagated as written, so a result of keel's own would differ from that of a Redis replica."""
     c("ZADD", "i", "inf", "m"), c("ZADD", "j", "1", "m")
-    assert c("ZINTER", "2", "i", "j", "WEIGHTS", "0", "1", "WITHSCORES") == c("ZINTER", "2", "j", "i", "WEIGHTS", "1", "0", "WITHSCORES")
+    assert c("ZINTER", "2", "i", "j", "WEIGHTS", "0", "1", "WITHSCORES") == [b"m", b"1"]
+    assert c("ZINTER", "2", "j", "i", "WEIGHTS", "1", "0", "WITHSCORES") == [b"m", b"0"]
 
 
 @keel_only
