@@ -119,6 +119,10 @@ def main():
         if theirs:
             said = subprocess.run([theirs, manifest], stdout=subprocess.PIPE, text=True)
             assert said.returncode == 0, said.stdout
+            # With a replay, each file is declared valid only after its commands have run, so those lines come later.
+            lines = [line for line in ours.stdout.splitlines() if " seals, " not in line]
+            assert sorted(lines) == sorted(said.stdout.splitlines()), "\n".join(lines) + "\n---\n" + said.stdout
+            ours = subprocess.run([args.check, "--no-replay", manifest], stdout=subprocess.PIPE, text=True, check=True)
             lines = [line for line in ours.stdout.splitlines() if " seals, " not in line]
             assert lines == said.stdout.splitlines(), "\n".join(lines) + "\n---\n" + said.stdout
 
