@@ -2,6 +2,7 @@
 """Many clients whose requests come at the same moment, which the server reads and answers together where it can."""
 import os
 import random
+import select
 import signal
 import time
 
@@ -23,6 +24,7 @@ def stopped(server):
     class Stopped:
         def __enter__(self):
             os.kill(server.process.pid, signal.SIGSTOP)
+            os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)  # a signal takes effect only when the process runs
 
         def __exit__(self, *_):
             os.kill(server.process.pid, signal.SIGCONT)
@@ -149,10 +151,12 @@ def test_a_write_of_the_same_turn_is_not_confirmed_while_a_script_runs(start):
         wait_for(lambda: c("PING") == Error("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."))
         writer.send("PING")
         time.sleep(0.2)
-        writer.socket.setblocking(False)
-        with pytest.raises(BlockingIOError):
-            writer.socket.recv(1)
-        writer.socket.setblocking(True)
+        acknowledged = bool(select.select([writer.socket], [], [], 0)[0])
+        if "KEEL_TEST_THREADS" in os.environ:
+            # I/O threads may deliver the SET one iteration before the script. Then it is in the AOF, and may be acknowledged.
+            assert not acknowledged or "SET" in server.text("appendonlydir/appendonly.aof.1.incr.aof")
+        else:
+            assert not acknowledged
         assert c("SCRIPT", "KILL") == "OK"
     assert writer.read() == "OK"
 
