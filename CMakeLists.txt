@@ -106,12 +106,13 @@ set(KEEL_JOINED_FOLDERS
   "datatypes/hash datatypes/list"
   "persistence persistence/rdb"
   "server server/replication server/storage"
-  "server/debug server/info server/memory server/metrics server/observers server/session"
-  "server/acl server/process"
+  "server/debug server/info server/memory server/metrics server/observers"
+  "server/acl server/core server/process server/session"
+  "server/net server/clients"
   "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/command tests/datatypes/generic"
-  "tests/server tests/server/acl tests/server/net tests/server/process tests/server/script tests/server/storage"
+  "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage"
   "tests/server/commands tests/server/debug tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
   "tools tools/check_aof tools/check_rdb")
 function(keel_join_sources target)

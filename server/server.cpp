@@ -24,17 +24,17 @@
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
+#include "server/loop.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/process/crash_report.h"
 #include "server/process/pid_file.h"
 #include "server/process/process.h"
 #include "server/process/signals.h"
 #include "server/process/version.h"
-#include "server/request/secrets.h"
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
+#include "server/session/secrets.h"
 
 namespace keel {
 
@@ -152,7 +152,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       random(random_seed()),
       hot_keys(clock, random),
       loop(std::make_unique<Loop>()),
-      background([this] { loop->post([this] { background.run_completions(); }); }, "bio_lazy_free"),
+      background([this] { poller.post([this] { background.run_completions(); }); }, "bio_lazy_free"),
       lazy_free(&background),
       removals(effects, latency, settings.latency, clock),
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
@@ -167,7 +167,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       key_sizes(keyspace, clock),
       after_command(effects, stats, settings),
       dispatcher(*this),
-      clients(dispatcher, settings, stats, clock, lazy_free),
+      clients(poller, dispatcher, settings, stats, clock, lazy_free),
       blocking(dispatcher, clients, keyspace, pause, clock),
       watches(keyspace),
       monitors(
@@ -181,6 +181,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       scripting(std::make_unique<script::Scripting>(*this, settings.scripting.insecure_api)),
       families(std::make_unique<CommandFamilies>(*this)),
       users(registry, settings.acl),
+      acceptor(clients, tls, users, settings, stats),
       loading(*this),
       source(clock, [this](bool beside) { keyspace.set_beside_child(beside); }),
       snapshots(*this),
@@ -423,7 +424,7 @@ void Server::cron() {
     clients.cron(now_ms);
     clients.evict_clients();
     tracking.cron();
-    loop->tls.cron(settings.tls, now_ms);
+    tls.cron(settings.tls, now_ms);
     if (sentinel) return;
     if (!loading.active()) {
         snapshots.cron();
@@ -439,7 +440,7 @@ void Server::cron() {
 
 void Server::serve_while_busy() {
     // Asio takes connections and signals; nothing that it runs touches what the turn is at.
-    if (clients.serve_while_busy(stream.recorded())) loop->poll_inside();
+    if (clients.serve_while_busy(stream.recorded())) poller.poll_nested();
     if (cluster) cluster->serve_while_busy();
     clients.end_busy();
 }
@@ -632,7 +633,7 @@ bool Server::finish() {
     replicator.send();
     notify_supervisor(settings.process, "STOPPING=1\n");
     if (!settings.network.unix_socket.empty()) log_notice("Removing the unix socket file.");
-    loop->listeners.reset();
+    listeners.reset();
     if (cluster) cluster->end();
     const bool whole = append_log.close().has_value();
     clients.drain(kLastWordsUs);

@@ -24,6 +24,9 @@
 #include "protocol/base/random.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
+#include "server/clients/acceptor.h"
+#include "server/clients/client_set.h"
+#include "server/core/loading.h"
 #include "server/memory/compaction.h"
 #include "server/memory/limit.h"
 #include "server/metrics/call_log.h"
@@ -31,7 +34,8 @@
 #include "server/metrics/hot_keys.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
-#include "server/net/client_set.h"
+#include "server/net/poller.h"
+#include "server/net/tls_context.h"
 #include "server/observers/blocking.h"
 #include "server/observers/key_events.h"
 #include "server/observers/monitors.h"
@@ -43,10 +47,9 @@
 #include "server/replication/replicator.h"
 #include "server/request/after_command.h"
 #include "server/request/dispatch.h"
-#include "server/request/pause.h"
+#include "server/session/pause.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
-#include "server/storage/loading.h"
 #include "server/storage/migrations.h"
 #include "server/storage/snapshots.h"
 
@@ -127,7 +130,9 @@ struct Server {
     HotKeys hot_keys;
     Pause pause;
 
-    std::unique_ptr<Loop> loop;  // above what it wakes: background's completions
+    Poller poller;  // before everything that posts work to it
+    TlsContext tls;
+    std::unique_ptr<Loop> loop;
     Background background;
     LazyFree lazy_free;
     Effects effects;
@@ -151,6 +156,8 @@ struct Server {
     std::unique_ptr<CommandFamilies> families;
     acl::Users users;  // below the families: it has to know all commands
     acl::AccessLog access_log;
+    ClientAcceptor acceptor;
+    std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes
     Loading loading;
     ForkedSource source;
     Snapshots snapshots;

@@ -26,9 +26,9 @@
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/loop.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/process/build_facts.h"
 #include "server/process/crash_report.h"
 #include "server/process/inherited.h"
@@ -103,7 +103,7 @@ Status configure_access(Server& server) {
     const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
     if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
     if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
-        if (const Status made = server.loop->tls.configure(settings.tls); !made)
+        if (const Status made = server.tls.configure(settings.tls); !made)
             return Error{fmt::format("Failed to configure TLS: {}", made.error().text())};
     }
     return {};
@@ -143,9 +143,9 @@ int serve(Config& config, ProcessFacts facts) {
     if (const Status renamed = server.rename_commands(); !renamed) return fail(renamed.error().text());
     if (const Status ready = configure_access(server); !ready) return fail_logged(ready.error().text());
     config.own_lines("user", [&server] { return acl::user_lines(server); });
-    auto listeners = Listeners::open(server.loop->context(), settings.network, settings.tls.port);
+    auto listeners = Listeners::open(server.poller.context(), settings.network, settings.tls.port);
     if (!listeners) return fail_logged(listeners.error().text());
-    server.loop->listeners = *std::move(listeners);
+    server.listeners = *std::move(listeners);
     if (const Status adopted = adopt_process_settings(server); !adopted) return fail_logged(adopted.error().text());
     follow_settings(server);
     log_notice("Server initialized");
@@ -156,7 +156,7 @@ int serve(Config& config, ProcessFacts facts) {
     for (const std::string& note : config.notes()) log_warning("{}", note);
     // Who comes while the data is loaded is told so.
     server.loop->begin(server);
-    server.loop->listeners->start(server);
+    server.listeners->start(server.poller, settings.network, server.acceptor);
     if (server.sentinel) return serve_as_sentinel(server);
     if (server.cluster) {
         if (const Status opened = server.cluster->open(); !opened) return fail_logged(opened.error().text());

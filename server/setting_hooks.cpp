@@ -14,7 +14,6 @@
 #include "protocol/base/log.h"
 #include "server/cluster/cluster_node.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
 #include "server/server.h"
@@ -25,13 +24,12 @@ namespace {
 
 // Listens where the settings say; where that cannot be, the old sockets go on as they were.
 Status listen_anew(Server& server) {
-    Loop& loop = *server.loop;
     const Network& network = server.settings.network;
     const int tls_port = server.settings.tls.port;
-    KEEL_TRY(auto opened, Listeners::open(loop.context(), network, tls_port, loop.listeners.get()));
-    if (loop.listeners) loop.listeners->stop(server);
-    loop.listeners = std::move(opened);
-    loop.listeners->start(server);
+    KEEL_TRY(auto opened, Listeners::open(server.poller.context(), network, tls_port, server.listeners.get()));
+    if (server.listeners) server.listeners->stop();
+    server.listeners = std::move(opened);
+    server.listeners->start(server.poller, network, server.acceptor);
     return {};
 }
 
@@ -53,7 +51,7 @@ void follow_addresses(Server& server) {
 Status read_tls(Server& server) {
     const Tls& tls = server.settings.tls;
     if (tls.port == 0 && !tls.replication && !tls.cluster) return {};
-    const Status read = server.loop->tls.configure(server.settings.tls);
+    const Status read = server.tls.configure(server.settings.tls);
     if (read) return {};
     log_warning("Failed to configure TLS: {}", read.error().text());
     return Error{"Unable to update TLS configuration. Check server logs."};

@@ -178,7 +178,7 @@ TEST_CASE("layers: the rule itself tells left from right") {
 }
 
 TEST_CASE("layers: Asio stays at the edge") {
-    CHECK(may_see_asio("server/net/loop.cpp"));
+    CHECK(may_see_asio("server/loop.cpp"));
     CHECK(may_see_asio("replication/link_io.cpp"));
     CHECK(may_see_asio("server/server_main.cpp"));
     CHECK_FALSE(may_see_asio("server/request/dispatch.cpp"));

@@ -15,7 +15,6 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/net/outgoing_link.h"
 #include "server/net/socket_address.h"
 #include "server/net/tls_channel.h"
@@ -51,21 +50,21 @@ Status BusLinks::listen(std::uint16_t port) {
     Network network = server_.settings.network;
     network.port = port;
     network.unix_socket.clear();
-    auto listeners = Listeners::open(server_.loop->context(), network);
+    auto listeners = Listeners::open(server_.poller.context(), network);
     if (!listeners)
         return Error{fmt::format("The port of the cluster bus can't be used: {}", listeners.error().text())};
     listeners_ = *std::move(listeners);
-    listeners_->hand_to([this](int socket) { take(socket); });
-    listeners_->start(server_);
+    listeners_->start(server_.poller, server_.settings.network, *this);
     return {};
 }
 
-void BusLinks::take(int socket) {
+void BusLinks::on_connection(const Incoming& incoming) {
+    const int socket = incoming.socket;
     const auto strangers = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
     std::unique_ptr<TlsChannel> tls;
-    if (server_.settings.tls.cluster) tls = server_.loop->tls.accept_on_bus();
+    if (server_.settings.tls.cluster) tls = server_.tls.accept_on_bus();
     if (static_cast<std::size_t>(strangers) >= kMostStrangers || (server_.settings.tls.cluster && tls == nullptr)) {
         ::close(socket);
         return;
@@ -77,7 +76,7 @@ void BusLinks::take(int socket) {
     link->was_open = true;
     link->facts = {.is_inbound = true, .created_ms = server_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = std::make_unique<OutgoingLink>(
-        server_.loop->context(), server_.clients, socket, [this] { has_news_ = true; }, kStrangerBytes, std::move(tls));
+        server_.poller, socket, [this] { has_news_ = true; }, kStrangerBytes, std::move(tls));
     const LinkId id = next_++;
     links_[id] = std::move(link);
     owner_.on_accepted(id, remote_ip, local_ip);
@@ -87,7 +86,7 @@ void BusLinks::take(int socket) {
 BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) {
     std::unique_ptr<TlsChannel> tls;
     if (server_.settings.tls.cluster) {
-        tls = server_.loop->tls.connect();
+        tls = server_.tls.connect();
         if (!tls) return 0;
     }
     auto link = std::make_shared<Link>();
@@ -95,7 +94,7 @@ BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) 
     link->created_us = server_.clock.steady_us();
     link->facts = {.is_inbound = false, .created_ms = server_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = std::make_unique<OutgoingLink>(
-        server_.loop->context(), server_.clients, host, integer_text(port), [this] { has_news_ = true; },
+        server_.poller, host, integer_text(port), [this] { has_news_ = true; },
         kStrangerBytes, std::move(tls), server_.settings.network.bind_source_address);
     const LinkId id = next_++;
     links_[id] = std::move(link);

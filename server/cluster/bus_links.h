@@ -20,14 +20,14 @@
 
 #include "cluster/host.h"
 #include "protocol/base/result.h"
+#include "server/net/listener.h"
 
 namespace keel {
 
-class Listeners;
 class OutgoingLink;
 struct Server;
 
-class BusLinks {
+class BusLinks final : private ConnectionSink {
   public:
     using LinkId = cluster::LinkId;
     // Takes what comes.
@@ -95,7 +95,7 @@ class BusLinks {
         bool is_closed = false;  // its bytes may be looked at just now
         mutable Facts facts{};
     };
-    void take(int socket);
+    void on_connection(const Incoming& incoming) override;
     [[nodiscard]] bool read(LinkId id, Link& link);
     void feed(Link& link);
     [[nodiscard]] std::size_t data_limit() const;

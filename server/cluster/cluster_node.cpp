@@ -12,7 +12,6 @@
 #include "conf/settings/tls.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
-#include "server/net/loop.h"
 #include "server/server.h"
 
 namespace keel {
@@ -25,7 +24,7 @@ constexpr int kBusDistance = 10000;  // between the port for clients and that of
 
 ClusterNode::ClusterNode(Server& server)
     : server_(server),
-      disk_([this] { server_.loop->post([this] { disk_.run_completions(); }); }, "bio_cluster"),
+      disk_([this] { server_.poller.post([this] { disk_.run_completions(); }); }, "bio_cluster"),
       links_(server, *this),
       rules_(*this, server.settings.cluster, server.clock, server.random),
       file_(server.config.machine(), disk_, server.clock, [this] { return rules_.file_text(); }),

@@ -9,9 +9,9 @@
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
 #include "protocol/base/host.h"
-#include "server/request/transaction.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/session/transaction.h"
 
 namespace keel {
 

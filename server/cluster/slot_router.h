@@ -21,7 +21,7 @@
 #include "cluster/this_node.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/slot.h"
-#include "server/request/call.h"
+#include "server/session/call.h"
 
 namespace keel {
 

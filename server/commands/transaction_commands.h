@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
-#include "server/request/transaction.h"
+#include "server/session/transaction.h"
 
 namespace keel {
 

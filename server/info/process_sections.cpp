@@ -15,7 +15,6 @@
 #include "server/cluster/cluster_node.h"
 #include "server/info/sections.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/net/tls_context.h"
 #include "server/process/build_facts.h"
 #include "server/process/version.h"
@@ -91,9 +90,9 @@ void server(const Server& server, InfoText& out) {
         out.field("shutdown_in_milliseconds", std::max<std::int64_t>(left_us / 1000, 0));
     }
     out.field("availability_zone", process.availability_zone);
-    if (!server.loop->listeners) return;
+    if (!server.listeners) return;
     std::size_t number = 0;
-    for (const std::string& listener : server.loop->listeners->descriptions()) {
+    for (const std::string& listener : server.listeners->descriptions()) {
         out.field(fmt::format("listener{}", number++), listener);
     }
 }
@@ -166,9 +165,9 @@ void tls(const Server& server, InfoText& out) {
         out.field(fmt::format("tls_{}_cert_expires_in_seconds", whose), facts->expires_in_s);
     };
     out.field("tls_port", server.settings.tls.port);
-    show("server", server.loop->tls.certificate(now_ms));
-    show("client", server.loop->tls.link_certificate(now_ms));
-    show("ca", server.loop->tls.authority(now_ms));
+    show("server", server.tls.certificate(now_ms));
+    show("client", server.tls.link_certificate(now_ms));
+    show("ca", server.tls.authority(now_ms));
 }
 
 // There are none to list: keel loads no modules.

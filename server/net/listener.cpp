@@ -18,15 +18,12 @@
 #include <cstring>
 #include <utility>
 
-#include "conf/settings/clients.h"
 #include "conf/settings/network.h"
 #include "protocol/base/log.h"
-#include "protocol/resp/errors.h"
-#include "server/net/loop.h"
+#include "server/net/poller.h"
 #include "server/net/socket_address.h"
-#include "server/net/tls_channel.h"
+#include "server/net/socket_options.h"
 #include "server/net/unix_socket.h"
-#include "server/server.h"
 
 namespace keel {
 
@@ -42,11 +39,12 @@ struct Listeners::Listener {
     bool tls = false;
     bool unix_socket = false;
     UnixSocketName name;  // in the file system, of the unix socket
-    std::function<void(int)> taker;  // empty: clients come here
+    Poller* poller = nullptr;  // these three are set by start()
+    const Network* limits = nullptr;
+    ConnectionSink* sink = nullptr;
 
-    static void wait(const std::shared_ptr<Listener>& self, Server& server);
-    bool accept(Server& server, std::uint32_t most);
-    void accepted(Server& server, int connection) const;
+    static void wait(const std::shared_ptr<Listener>& self);
+    bool accept(std::uint32_t most);
 };
 
 namespace {
@@ -60,17 +58,6 @@ struct SocketCloser {
     }
     int release() { return std::exchange(fd, -1); }
 };
-
-void set_option(int fd, int level, int name, int value) { setsockopt(fd, level, name, &value, sizeof(value)); }
-
-// keepalive probes after `seconds` of silence, three of them a third of that apart.
-void set_keepalive(int fd, int seconds) {
-    if (seconds <= 0) return;
-    set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, seconds / 3));
-    set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
-}
 
 // What redis.conf promises of `bind`: a protocol that this machine does not have is skipped, and so is an address with '-'
 // that is not one of its own. An address that another program uses is never skipped: clients would talk to that program.
@@ -251,39 +238,38 @@ Status Listeners::open_unix(const Network& network, Listeners* previous) {
     return {};
 }
 
-void Listeners::hand_to(std::function<void(int socket)> taker) {
-    for (const auto& listener : listeners_) listener->taker = taker;
-}
-
-void Listeners::start(Server& server) {
+void Listeners::start(Poller& poller, const Network& limits, ConnectionSink& sink) {
     for (const auto& listener : listeners_) {
-        server.clients.add_bell(listener->fd);
-        Listener::wait(listener, server);
+        listener->poller = &poller;
+        listener->limits = &limits;
+        listener->sink = &sink;
+        poller.add_wakeup(listener->fd);
+        Listener::wait(listener);
     }
 }
 
-void Listeners::stop(Server& server) {
+void Listeners::stop() {
     constexpr std::uint32_t kMostWaiting = 65536;  // no backlog is longer, though new ones may come meanwhile
     for (const auto& listener : listeners_) {
-        static_cast<void>(listener->accept(server, kMostWaiting));
-        server.clients.remove_bell(listener->fd);
+        static_cast<void>(listener->accept(kMostWaiting));
+        listener->poller->remove_wakeup(listener->fd);
     }
 }
 
 // The handler may run after the set is gone: it holds on to nothing by itself.
-void Listeners::Listener::wait(const std::shared_ptr<Listener>& self, Server& server) {
-    const auto again = [weak = std::weak_ptr<Listener>{self}, &server](const boost::system::error_code& error) {
+void Listeners::Listener::wait(const std::shared_ptr<Listener>& self) {
+    const auto again = [weak = std::weak_ptr<Listener>{self}](const boost::system::error_code& error) {
         const auto listener = weak.lock();
-        if (listener && !error) wait(listener, server);
+        if (listener && !error) wait(listener);
     };
-    const auto ready = [weak = std::weak_ptr<Listener>{self}, &server, again](const boost::system::error_code& error) {
+    const auto ready = [weak = std::weak_ptr<Listener>{self}, again](const boost::system::error_code& error) {
         const auto listener = weak.lock();
         if (!listener || error) return;
-        const Network& network = server.settings.network;
+        const Network& network = *listener->limits;
         const std::uint32_t most =
             listener->tls ? network.new_tls_connections_per_cycle : network.new_connections_per_cycle;
-        const bool healthy = listener->accept(server, most);
-        server.clients.flush();
+        const bool healthy = listener->accept(most);
+        listener->sink->after_accepting();
         if (healthy) return again({});
         listener->retry.expires_after(kRetryAfter);
         listener->retry.async_wait(again);
@@ -292,11 +278,11 @@ void Listeners::Listener::wait(const std::shared_ptr<Listener>& self, Server& se
 }
 
 // Up to `most` of those that wait. False: nothing can be accepted for now, though connections wait.
-bool Listeners::Listener::accept(Server& server, std::uint32_t most) {
+bool Listeners::Listener::accept(std::uint32_t most) {
     for (std::uint32_t i = 0; i < most; ++i) {
         const int connection = ::accept4(fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (connection >= 0) {
-            accepted(server, connection);
+            sink->on_connection({connection, address, unix_socket, tls});
             continue;
         }
         if (errno == EINTR || errno == ECONNABORTED) continue;
@@ -305,49 +291,8 @@ bool Listeners::Listener::accept(Server& server, std::uint32_t most) {
         return false;
     }
     // Asio polls until nothing is ready. End this poll, so that clients are served before more are accepted.
-    server.loop->context().stop();
+    poller->yield();
     return true;
-}
-
-void Listeners::Listener::accepted(Server& server, int connection) const {
-    if (taker) return taker(connection);
-    const SocketAddress peer = address_of_peer(connection);
-    std::string peer_text = address + ":0";
-    std::string local_text = peer_text;
-    if (!unix_socket) {
-        peer_text = address_text(peer);
-        local_text = address_text(address_of(connection));
-        set_option(connection, IPPROTO_TCP, TCP_NODELAY, 1);
-        set_keepalive(connection, server.settings.network.tcp_keepalive_s);
-    }
-    const auto refuse = [&](Bytes text) {
-        const std::string line = fmt::format("-{}\r\n", text);
-        // At best; with TLS, before its handshake, there is no way to say it.
-        if (tls)
-            log_verbose("Refused {} before its TLS handshake: {}", peer_text, text);
-        else
-            static_cast<void>(::send(connection, line.data(), line.size(), MSG_NOSIGNAL));
-        ::close(connection);
-        ++server.stats.connections_rejected;
-    };
-    const std::uint32_t most = server.settings.clients.max_clients;
-    if (server.clients.count() >= most) server.clients.close_gone();
-    if (server.clients.count() >= most) return refuse(errors::kTooManyClients.text);
-    const bool loopback = is_loopback(peer);
-    const bool open_to_all = server.settings.network.protected_mode && server.users.default_user()->without_password();
-    const bool denied = open_to_all && !loopback;
-    if (denied && !tls) {
-        ++server.stats.connections_received;
-        return refuse(errors::kProtectedMode.text);
-    }
-    Accepted accepted{connection, std::move(peer_text), std::move(local_text), unix_socket, loopback, nullptr};
-    if (denied) {
-        accepted.refusal = errors::kProtectedMode.text;
-        ++server.stats.connections_rejected;
-    }
-    if (tls && (accepted.tls = server.loop->tls.accept()) == nullptr) return refuse(errors::kTooManyClients.text);
-    const Session& session = server.clients.adopt(std::move(accepted));
-    log_verbose("Accepted {}", session.peer_address);
 }
 
 std::string Listeners::first_address() const {

@@ -5,18 +5,18 @@
 // Always true:
 //   1. A set of listeners is opened as a whole, or not at all. Skipped are only protocols that the machine lacks, and
 //      addresses with '-' that it does not have.
-//   2. Over maxclients, or from outside in protected mode, a connection is told why and closed.
+//   2. Admission (maxclients, protected mode) is the job of the ConnectionSink.
 //   3. A connection that waits to be accepted survives a change of `bind`: where its address is kept, the new set has
 //      the old socket, and who waits at a socket that goes is accepted before.
 //   4. With TLS a connection is handed on before its handshake, which is part of reading it (tls_channel.h).
 //   5. An old set listens until the new one does as a whole, even where their addresses overlap.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "conf/settings/network.h"
 #include "protocol/base/result.h"
 
 namespace boost::asio {
@@ -25,7 +25,23 @@ class io_context;
 
 namespace keel {
 
-struct Server;
+class Poller;
+
+// Receives the connections that a set of listeners accepts.
+class ConnectionSink {
+  public:
+    struct Incoming {
+        int socket;            // non-blocking; the sink owns it
+        Bytes listen_address;  // host or path
+        bool unix_socket;
+        bool tls;
+    };
+    virtual void on_connection(const Incoming& incoming) = 0;
+    virtual void after_accepting() {}
+
+  protected:
+    ~ConnectionSink() = default;
+};
 
 class Listeners {
   public:
@@ -37,13 +53,11 @@ class Listeners {
                                                    int tls_port = 0, Listeners* previous = nullptr);
     ~Listeners();
 
-    // Connections go to `taker`, which owns the socket, and not to clients. Before start().
-    void hand_to(std::function<void(int socket)> taker);
-    // Begins to accept; the server must outlive this.
-    void start(Server& server);
+    // Begins to accept, at the rates that `limits` allows. All arguments must outlive this.
+    void start(Poller& poller, const Network& limits, ConnectionSink& sink);
     // Accepts what waits, and takes its bells off: those of sockets that another set shares would ring on. To be called
     // before a set goes.
-    void stop(Server& server);
+    void stop();
     // "127.0.0.1:6379" of the first, for the process title; empty if there is none.
     [[nodiscard]] std::string first_address() const;
     // For INFO listener0: "name=tcp,bind=127.0.0.1,port=6379", also with name=tls and name=unix.

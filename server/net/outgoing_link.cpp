@@ -10,7 +10,7 @@
 
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
-#include "server/net/client_set.h"
+#include "server/net/poller.h"
 #include "server/net/socket_address.h"
 #include "server/net/socket_options.h"
 #include "server/net/tls_channel.h"
@@ -23,12 +23,12 @@ using Code = boost::system::error_code;
 
 // What Asio's handlers hold on to: it may outlive its owner until the last of them ran.
 struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
-    Socket(asio::io_context& context, ClientSet& bell_set, std::function<void()> on_news, std::size_t most,
+    Socket(Poller& the_poller, std::function<void()> on_news, std::size_t most,
            std::unique_ptr<TlsChannel> channel)
         : tls(std::move(channel)),
-          resolver(context),
-          socket(context),
-          bells(bell_set),
+          resolver(the_poller.context()),
+          socket(the_poller.context()),
+          poller(the_poller),
           news(std::move(on_news)),
           usual_most(most),
           room(most / 4) {}
@@ -36,7 +36,7 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     std::unique_ptr<TlsChannel> tls;  // null: plain text
     tcp::resolver resolver;
     tcp::socket socket;
-    ClientSet& bells;
+    Poller& poller;
     std::function<void()> news;  // empty: the owner is gone
     State state = State::resolving;
     bool was_open = false;
@@ -123,7 +123,7 @@ void OutgoingLink::Socket::try_next(const Code& before) {
     if (code) return try_next(code);
     if (!source.empty()) bind_source();
     socket.non_blocking(true, code);
-    bells.add_bell(socket.native_handle(), true);
+    poller.add_wakeup(socket.native_handle(), true);
     socket.async_connect(endpoint, guarded([](Socket& self, const Code& failed) {
                              if (failed) return self.try_next(failed);
                              self.opened();
@@ -154,7 +154,7 @@ void OutgoingLink::Socket::adopt(int accepted) {
     tried = 1;
     is_accepted = true;
     socket.non_blocking(true, code);
-    bells.add_bell(socket.native_handle(), true);
+    poller.add_wakeup(socket.native_handle(), true);
     opened();
 }
 
@@ -259,17 +259,17 @@ bool OutgoingLink::Socket::receive_sealed() {
     return state == State::open;
 }
 
-OutgoingLink::OutgoingLink(asio::io_context& context, ClientSet& bells, const std::string& host,
+OutgoingLink::OutgoingLink(Poller& poller, const std::string& host,
                            const std::string& port, std::function<void()> news, std::size_t most_received,
                            std::unique_ptr<TlsChannel> tls, std::string source)
-    : socket_(std::make_shared<Socket>(context, bells, std::move(news), most_received, std::move(tls))) {
+    : socket_(std::make_shared<Socket>(poller, std::move(news), most_received, std::move(tls))) {
     socket_->source = std::move(source);
     socket_->resolve(host, port);
 }
 
-OutgoingLink::OutgoingLink(asio::io_context& context, ClientSet& bells, int accepted, std::function<void()> news,
+OutgoingLink::OutgoingLink(Poller& poller, int accepted, std::function<void()> news,
                            std::size_t most_received, std::unique_ptr<TlsChannel> tls)
-    : socket_(std::make_shared<Socket>(context, bells, std::move(news), most_received, std::move(tls))) {
+    : socket_(std::make_shared<Socket>(poller, std::move(news), most_received, std::move(tls))) {
     socket_->adopt(accepted);
 }
 

@@ -22,13 +22,9 @@
 
 #include "protocol/base/bytes.h"
 
-namespace boost::asio {
-class io_context;
-}
-
 namespace keel {
 
-class ClientSet;
+class Poller;
 class TlsChannel;
 
 class OutgoingLink {
@@ -36,13 +32,13 @@ class OutgoingLink {
     enum class State : std::uint8_t { resolving, connecting, open, ended };
     static constexpr std::size_t kMostReceived = 64 * 1024;
 
-    // Connects; `port` may be anything. `bells`: where the loop waits. With `tls` all is sent and received through it.
+    // Connects; `port` may be anything. With `tls` all is sent and received through it.
     // `source` is the value of bind-source-addr.
-    OutgoingLink(boost::asio::io_context& context, ClientSet& bells, const std::string& host, const std::string& port,
+    OutgoingLink(Poller& poller, const std::string& host, const std::string& port,
                  std::function<void()> news, std::size_t most_received = kMostReceived,
                  std::unique_ptr<TlsChannel> tls = nullptr, std::string source = {});
     // Takes over a socket that was accepted. `tls`: the server's end.
-    OutgoingLink(boost::asio::io_context& context, ClientSet& bells, int accepted, std::function<void()> news,
+    OutgoingLink(Poller& poller, int accepted, std::function<void()> news,
                  std::size_t most_received = kMostReceived, std::unique_ptr<TlsChannel> tls = nullptr);
     ~OutgoingLink();
     OutgoingLink(const OutgoingLink&) = delete;

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "datatypes/command/context.h"
-#include "server/net/client_set.h"
+#include "server/clients/client_set.h"
 #include "server/request/dispatch.h"
-#include "server/request/pause.h"
+#include "server/session/pause.h"
 
 namespace keel {
 

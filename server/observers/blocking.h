@@ -45,7 +45,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/clock.h"
 #include "protocol/resp/errors.h"
-#include "server/observers/key_spot.h"
+#include "server/session/key_spot.h"
 #include "server/session/session.h"
 
 namespace keel {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// MONITOR: sessions that see every command as it runs. Passwords stand there as (redacted): server/request/secrets.h.
+// MONITOR: sessions that see every command as it runs. Passwords stand there as (redacted): server/session/secrets.h.
 #pragma once
 
 #include <cstdint>

@@ -10,8 +10,8 @@
 #include "datatypes/encodings/hash.h"
 #include "protocol/resp/request_writer.h"
 #include "server/acl/user.h"
-#include "server/net/client_set.h"
 #include "server/observers/pubsub.h"
+#include "server/session/sessions.h"
 
 namespace keel {
 
@@ -58,7 +58,7 @@ class Tracking::Message {
     std::optional<SharedChunk> chunks_[2];
 };
 
-Tracking::Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random)
+Tracking::Tracking(Sessions& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random)
     : clients_(clients), pubsub_(pubsub), settings_(settings), memory_(memory), random_(random) {}
 
 Tracking::~Tracking() {
@@ -257,7 +257,7 @@ void Tracking::push(Session& receiver, Message& message) {
     if (!is_behind) {
         backlog.bytes += message.encoded(protocol).bytes().size();
         pubsub_.push(receiver, message.encoded(protocol));
-    } else if (backlog.flush_end != receiver.output_end() || ClientSet::is_sending(receiver)) {
+    } else if (backlog.flush_end != receiver.output_end() || clients_.is_sending(receiver)) {
         pubsub_.push(receiver, Message{}.encoded(protocol));
         backlog.flush_end = receiver.output_end();
     }

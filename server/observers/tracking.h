@@ -40,14 +40,14 @@
 
 namespace keel {
 
-class ClientSet;
+class Sessions;
 class PubSub;
 struct Memory;
 
 class Tracking {
   public:
     // All are lent.
-    Tracking(ClientSet& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random);
+    Tracking(Sessions& clients, PubSub& pubsub, const Clients& settings, const Memory& memory, Random& random);
     ~Tracking();
     Tracking(const Tracking&) = delete;
     Tracking& operator=(const Tracking&) = delete;
@@ -112,7 +112,7 @@ class Tracking {
     void leave(Session& session, const std::string& prefix);
     void broadcast(Prefix& prefix);
 
-    ClientSet& clients_;
+    Sessions& clients_;
     PubSub& pubsub_;
     const Clients& settings_;
     const Memory& memory_;

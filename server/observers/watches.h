@@ -19,7 +19,7 @@
 
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "server/observers/key_spot.h"
+#include "server/session/key_spot.h"
 #include "server/session/session.h"
 
 namespace keel {

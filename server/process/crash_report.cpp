@@ -20,9 +20,9 @@
 #include "server/info/info.h"
 #include "server/process/crash_text.h"
 #include "server/process/version.h"
-#include "server/request/secrets.h"
 #include "server/server.h"
 #include "server/session/client_info.h"
+#include "server/session/secrets.h"
 
 namespace keel {
 

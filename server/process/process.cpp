@@ -30,7 +30,6 @@
 #include "protocol/base/log_line.h"
 #include "protocol/base/words.h"
 #include "server/net/listener.h"
-#include "server/net/loop.h"
 #include "server/process/build_facts.h"
 #include "server/process/cpu_list.h"
 #include "server/process/pid_file.h"
@@ -385,7 +384,7 @@ void remember_title_area(int argc, char** argv) {
 Status set_process_title(const Server& server, const std::string& title_template) {
     if (!server.settings.process.set_title || g_title_begin == nullptr) return {};
     const Network& network = server.settings.network;
-    const std::string first = server.loop->listeners ? server.loop->listeners->first_address() : "";
+    const std::string first = server.listeners ? server.listeners->first_address() : "";
     const std::pair<Bytes, std::string> variables[] = {
         {"{title}", g_program},
         {"{listen-addr}", first},

@@ -16,7 +16,6 @@
 #include "protocol/resp/request_writer.h"
 #include "sentinel/watched.h"
 #include "server/cluster/cluster_node.h"
-#include "server/net/loop.h"
 #include "server/net/tls_channel.h"
 #include "server/process/process.h"
 #include "server/replication/replicator_parts.h"
@@ -142,7 +141,7 @@ void Replicator::lead() {
     parts.keep_old_data();
     for (std::uint64_t before = 0; parts.link && parts.link->received_bytes() != before;) {
         before = parts.link->received_bytes();
-        parts.server.loop->poll_inside();
+        parts.server.poller.poll_nested();
         while (parts.link && !parts.link->received().empty()) {
             const std::size_t taken = parts.node.take(parts.link->received(), kLinkBytes);
             if (taken == 0 || !parts.link) break;
@@ -344,11 +343,11 @@ std::optional<std::string> Replicator::Parts::key_with_field_deadlines() const {
 std::unique_ptr<OutgoingLink> Replicator::Parts::new_link(const repl::Address& primary) {
     std::unique_ptr<TlsChannel> tls;
     if (server.settings.tls.replication) {
-        tls = server.loop->tls.connect();
+        tls = server.tls.connect();
         if (!tls) return nullptr;
     }
     return std::make_unique<OutgoingLink>(
-        server.loop->context(), server.clients, primary.host, integer_text(primary.port), [] {}, kLinkBytes,
+        server.poller, primary.host, integer_text(primary.port), [] {}, kLinkBytes,
         std::move(tls), server.settings.network.bind_source_address);
 }
 

@@ -18,7 +18,6 @@
 #include "conf/settings/process.h"
 #include "replication/node.h"
 #include "server/net/outgoing_link.h"
-#include "server/observers/key_spot.h"
 #include "server/replication/heard_sentinels.h"
 #include "server/replication/replicator.h"
 #include "server/replication/snapshot_receiver.h"
@@ -28,6 +27,7 @@
 #include "server/replication/voter_file.h"
 #include "server/replication/voter_links.h"
 #include "server/server.h"
+#include "server/session/key_spot.h"
 
 namespace keel {
 

@@ -113,14 +113,14 @@ Status SnapshotSender::start(const repl::SnapshotWish& wish) {
     id_ = *started;
     bytes_ = written_ = 0;
     is_written_ = false;
-    server_.clients.add_bell(by_file_ ? last_word_ : pipe_);
+    server_.poller.add_wakeup(by_file_ ? last_word_ : pipe_);
     log_notice("Background RDB transfer started by pid {}", id_);
     return {};
 }
 
 void SnapshotSender::close_pipes() {
     if (pipe_ == -1) return;
-    server_.clients.remove_bell(by_file_ ? last_word_ : pipe_);
+    server_.poller.remove_wakeup(by_file_ ? last_word_ : pipe_);
     ::close(std::exchange(pipe_, -1));
     ::close(std::exchange(last_word_, -1));
 }

@@ -13,9 +13,9 @@
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
-#include "server/request/secrets.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/session/secrets.h"
 
 namespace keel {
 

@@ -25,7 +25,7 @@
 #include "datatypes/keyspace/keys_ahead.h"
 #include "server/acl/access_log.h"
 #include "server/metrics/cycle_clock.h"
-#include "server/request/call.h"
+#include "server/session/call.h"
 #include "server/session/session.h"
 
 namespace keel {

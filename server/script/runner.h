@@ -24,9 +24,9 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
-#include "server/request/call.h"
 #include "server/script/program.h"
 #include "server/script/vm.h"
+#include "server/session/call.h"
 #include "server/session/session.h"
 
 namespace keel {

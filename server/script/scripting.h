@@ -4,10 +4,10 @@
 #pragma once
 
 #include "datatypes/keyspace/lazy_free.h"
-#include "server/request/call.h"
 #include "server/script/eval_scripts.h"
 #include "server/script/libraries.h"
 #include "server/script/runner.h"
+#include "server/session/call.h"
 
 namespace keel::script {
 

@@ -13,7 +13,6 @@
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
 #include "protocol/base/log.h"
-#include "server/net/loop.h"
 #include "server/net/outgoing_link.h"
 #include "server/net/tls_channel.h"
 #include "server/server.h"
@@ -26,7 +25,7 @@ using sentinel::Watched;
 SentinelNode::SentinelNode(Server& server, sentinel::Setup setup)
     : server_(server),
       setup_(std::move(setup)),
-      names_(server.loop->context(), setup_,
+      names_(server.poller.context(), setup_,
              [this](const repl::Address& from, const repl::Address& to) { rules_.move(from, to); }),
       links_(*this),
       file_(server.config, server.background, server.clock, [this](Bytes old_text) { return rewritten(old_text); }),
@@ -216,10 +215,10 @@ std::unique_ptr<OutgoingLink> SentinelNode::open(const repl::Address& address, s
     if (!sentinel::is_ip(address.host)) return nullptr;  // the look-up is under way
     std::unique_ptr<TlsChannel> tls;
     if (server_.settings.tls.replication) {
-        tls = server_.loop->tls.connect();
+        tls = server_.tls.connect();
         if (tls == nullptr) return nullptr;
     }
-    return std::make_unique<OutgoingLink>(server_.loop->context(), server_.clients, address.host,
+    return std::make_unique<OutgoingLink>(server_.poller, address.host,
                                           std::to_string(address.port), std::move(news), OutgoingLink::kMostReceived,
                                           std::move(tls), server_.settings.network.bind_source_address);
 }

@@ -18,10 +18,10 @@
 #include "datatypes/command/context.h"
 #include "protocol/resp/output_buffer.h"
 #include "protocol/resp/reply.h"
-#include "server/request/transaction.h"
 #include "server/session/reply_marks.h"
 #include "server/session/subscriber.h"
 #include "server/session/tracker.h"
+#include "server/session/transaction.h"
 
 namespace keel {
 

@@ -10,7 +10,6 @@
 #include "persistence/aof/helper.h"
 #include "persistence/folder_lock.h"
 #include "protocol/base/log.h"
-#include "server/net/loop.h"
 #include "server/process/cpu_list.h"
 #include "server/process/process.h"
 #include "server/server.h"
@@ -22,7 +21,7 @@ struct AppendLog::Parts {
     Parts(AppendLog& owner, Server& server)
         : directory(server.settings.process.directory),
           // What was posted may run when these parts are gone.
-          helper([&owner, &server] { server.loop->post([&owner] { owner.run_completions(); }); }, "bio_aof_fsync",
+          helper([&owner, &server] { server.poller.post([&owner] { owner.run_completions(); }); }, "bio_aof_fsync",
                  [list = server.settings.process.background_cpus] { bind_thread("bio-cpulist", list); }),
           child(server.source,
                 [this, &server] {

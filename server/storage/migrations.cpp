@@ -14,7 +14,6 @@
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "protocol/resp/reply_reader.h"
-#include "server/net/loop.h"
 #include "server/net/outgoing_link.h"
 #include "server/net/tls_channel.h"
 #include "server/server.h"
@@ -234,7 +233,7 @@ Status Migrations::run_inside(Context& cx, MigrateRequest request) {
     Job job{*this, std::move(request), 0, true};
     while (!job.look()) {
         std::this_thread::sleep_for(kInsideEvery);
-        server_.loop->poll_inside();
+        server_.poller.poll_nested();
     }
     if (job.error()) return Error{*job.error()};
     cx.reply().ok();
@@ -308,7 +307,7 @@ void Migrations::forget(const Session& session) {
 // ---- Connections ----
 
 std::unique_ptr<OutgoingLink> Migrations::new_link(const MigrateRequest& request) {
-    return std::make_unique<OutgoingLink>(server_.loop->context(), server_.clients, request.host, request.port,
+    return std::make_unique<OutgoingLink>(server_.poller, request.host, request.port,
                                           [this] { news_ = true; }, OutgoingLink::kMostReceived, nullptr,
                                           server_.settings.network.bind_source_address);
 }

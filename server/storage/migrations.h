@@ -30,7 +30,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/command/effects.h"
-#include "server/observers/key_spot.h"
+#include "server/session/key_spot.h"
 #include "server/storage/migration.h"
 
 namespace keel {

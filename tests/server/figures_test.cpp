@@ -9,7 +9,7 @@
 #include "server/metrics/call_log.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
-#include "server/request/pause.h"
+#include "server/session/pause.h"
 
 using namespace keel;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/client_set.h"
+#include "server/clients/client_set.h"
 
 #include <unistd.h>
 #include <catch2/catch.hpp>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/batch_wait.h"
+#include "server/clients/batch_wait.h"
 
 #include <catch2/catch.hpp>
 #include <vector>

@@ -28,8 +28,8 @@
 #include "conf/settings/network.h"
 #include "datatypes/encodings/prefetch.h"
 #include "protocol/base/log.h"
+#include "server/clients/client_set.h"
 #include "server/metrics/stats.h"
-#include "server/net/client_set.h"
 #include "server/net/tls_channel.h"
 #include "server/request/dispatch.h"
 
@@ -72,7 +72,7 @@ void ClientSet::set_threads() {
         settle();
         returned_.clear();  // their requests wait with the connections now
         returned_at_ = 0;
-        remove_bell(threads_->bell());
+        epoll_ctl(epoll_, EPOLL_CTL_DEL, threads_->bell(), nullptr);
         threads_.reset();
     }
     lends_ = false;

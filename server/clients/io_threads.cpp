@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/io_threads.h"
+#include "server/clients/io_threads.h"
 
 #include <fmt/core.h>
 #include <linux/futex.h>

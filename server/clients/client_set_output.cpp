@@ -16,9 +16,9 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
 #include "protocol/base/log.h"
+#include "server/clients/client_set.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
-#include "server/net/client_set.h"
 #include "server/net/tls_channel.h"
 #include "server/session/client_info.h"
 

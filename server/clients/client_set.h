@@ -2,7 +2,7 @@
 //
 // All client connections: reads, parses, runs and writes them, a turn at a time.
 //
-// The sockets stand in an epoll set of their own, in which the loop (loop.h) waits. A turn takes every ready socket,
+// The sockets are in the epoll set of the Poller, in which the event loop waits. A turn takes every ready socket,
 // reads once from each, and gathers requests of all of them into batches of up to 64. For a batch the commands are
 // looked up, the memory their keys lie in is prefetched, and then they run in order. System calls are recv, send and
 // one epoll_wait a turn; epoll_ctl only where reading stops or output does not fit.
@@ -67,17 +67,19 @@
 #include "conf/settings/network.h"
 #include "conf/settings_view.h"
 #include "protocol/base/mapped_bytes.h"
-#include "server/net/connection.h"
+#include "server/clients/connection.h"
+#include "server/clients/io_threads.h"
+#include "server/clients/oversized_requests.h"
+#include "server/clients/upload_queue.h"
 #include "server/net/io_batch.h"
-#include "server/net/io_threads.h"
-#include "server/net/oversized_requests.h"
-#include "server/net/upload_queue.h"
-#include "server/request/call.h"
+#include "server/session/call.h"
+#include "server/session/sessions.h"
 
 namespace keel {
 
 class Dispatcher;
 class LazyFree;
+class Poller;
 struct Stats;
 
 // A connection as the listener hands it over. The addresses are as CLIENT LIST shows them.
@@ -91,9 +93,9 @@ struct Accepted {
     Bytes refusal{};  // what it is told instead of being served, once its TLS stands; lives as long as the process
 };
 
-class ClientSet {
+class ClientSet final : public Sessions, public HeldReplies {
   public:
-    ClientSet(Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
+    ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
               LazyFree& lazy_free);
     ~ClientSet();
 
@@ -103,11 +105,6 @@ class ClientSet {
     // Waits until a connection is ready or a bell rings, at most `most_ms` (0: not at all), and notes which connections
     // are, for turn(). True: a bell rang.
     bool wait(int most_ms);
-    // From now on wait() also ends when something new is to be read from this descriptor, which is another's to read
-    // (or, `writes`: when it came to be connected, or to take more): a bell. It rings once for each arrival. Closing
-    // the descriptor takes it off, unless another one stands for the same file: then it has to be taken off before.
-    void add_bell(int descriptor, bool writes = false);
-    void remove_bell(int descriptor);
     // One turn, at the moment `now_ms`: everything that is ready, and sessions that were woken. Returns how many
     // connections had something to do.
     std::size_t turn(std::int64_t now_ms);
@@ -129,25 +126,18 @@ class ClientSet {
     // Closes clients that hung up before now, without waiting for the turn that would notice it. To be called while Asio
     // is polled, when a newcomer finds no place.
     void close_gone();
-    [[nodiscard]] Session* find(std::uint64_t id) const;
-    template <typename F>
-    void each(F&& visit) const {
-        for (const auto& [id, connection] : by_id_) {
-            if (!connection->closing) visit(static_cast<Session&>(*connection));
-        }
-    }
-    // Ends a session at the end of this turn, its output lost; or, `politely`, once its output is sent.
-    void close(Session& session, bool politely = false);
-    // To be called when something was written to a session other than the one whose command runs.
-    void wrote_to(Session& session);
-    // The same when it did not ask for it (messages): the session ends here and now if that took it over its output
-    // limit, so that one who does not read costs no more than the limit.
-    void pushed_to(Session& session);
-    // An I/O thread may have sent output that is still in the buffer.
-    [[nodiscard]] static bool is_sending(Session& session) { return of(session).sending; }
-    // A parked session goes on with what it has sent.
-    void wake(Session& session);
-    void wake_all(Parked why);
+
+    // ---- Sessions ----
+
+    [[nodiscard]] Session* find(std::uint64_t id) const override;
+    void each(absl::FunctionRef<void(Session&)> visit) const override;
+    using Sessions::close;
+    void close(Session& session, bool politely) override;
+    void wrote_to(Session& session) override;
+    void pushed_to(Session& session) override;
+    [[nodiscard]] bool is_sending(Session& session) const override { return of(session).sending; }
+    void wake(Session& session) override;
+    void wake_all(Parked why) override;
 
     // A limit of a few bytes must not make an ordinary reply deadly: Redis does not count its 16 KiB buffer either.
     static constexpr std::size_t kOutputUncounted = 20 * 1024;
@@ -156,17 +146,12 @@ class ClientSet {
     // Closes a client whose input and commands queued by MULTI exceed client-query-buffer-limit.
     void check_input(Session& session, std::size_t unparsed_bytes = 0);
 
-    // ---- Replies that wait for the disk (appendfsync always) ----
+    // ---- HeldReplies ----
 
-    // The log is durable up to `offset`: output that waits for no more than that (Session::reply_marks) may go; the
-    // rest is held, while the server goes on.
-    void set_durable(std::uint64_t offset);
-    // What is held cannot be made durable: in its place goes `refusal`, and the connection ends. One that got a part of
-    // it already ends at once.
-    void refuse_held(const Error& refusal);
-    // Lets go all that is held: nothing waits for the disk any more. O(clients)
-    void release_held();
-    [[nodiscard]] bool holds_replies() const { return !held_.empty(); }
+    void set_durable(std::uint64_t offset) override;
+    void refuse_held(const Error& refusal) override;
+    void release_held() override;
+    [[nodiscard]] bool holds_replies() const override { return !held_.empty(); }
 
     // ---- Time ----
 
@@ -328,7 +313,7 @@ class ClientSet {
     Stats& stats_;
     const Clock& clock_;
     LazyFree& lazy_free_;
-    int epoll_;
+    int epoll_;  // the Poller's
     std::array<epoll_event, 256> ready_;
     std::size_t ready_count_ = 0;
     std::size_t ready_at_ = 0;   // of the turn that runs: the next one to be looked at,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/pending_input.h"
+#include "server/clients/pending_input.h"
 
 #include <catch2/catch.hpp>
 

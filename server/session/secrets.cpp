@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/request/secrets.h"
+#include "server/session/secrets.h"
 
 #include <algorithm>
 

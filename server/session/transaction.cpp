@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/request/transaction.h"
+#include "server/session/transaction.h"
 
 #include <algorithm>
 #include <cstring>

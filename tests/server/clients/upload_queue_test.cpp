@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/upload_queue.h"
+#include "server/clients/upload_queue.h"
 
 #include <catch2/catch.hpp>
 

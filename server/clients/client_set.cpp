@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/client_set.h"
+#include "server/clients/client_set.h"
 
 #include <absl/cleanup/cleanup.h>
 #include <sys/epoll.h>
@@ -21,6 +21,7 @@
 #include "protocol/resp/errors.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
+#include "server/net/poller.h"
 #include "server/net/tls_channel.h"
 #include "server/request/dispatch.h"
 #include "server/session/client_info.h"
@@ -48,23 +49,21 @@ std::size_t encoded_bytes(std::span<const Bytes> words) {
 
 }  // namespace
 
-ClientSet::ClientSet(Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
+ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
                      LazyFree& lazy_free)
     : dispatcher_(dispatcher),
       settings_(settings),
       stats_(stats),
       clock_(clock),
       lazy_free_(lazy_free),
-      epoll_(epoll_create1(EPOLL_CLOEXEC)),
+      epoll_(poller.epoll_descriptor()),
       shared_(kSharedBytes) {
-    KEEL_CHECK(epoll_ >= 0);
     batch_.reserve(kBatch);
 }
 
 ClientSet::~ClientSet() {
     threads_.reset();
     for (const auto& [id, connection] : by_id_) ::close(connection->fd);
-    ::close(epoll_);
 }
 
 Connection& ClientSet::of(Session& session) { return static_cast<Connection&>(session); }
@@ -98,6 +97,12 @@ Session* ClientSet::find(std::uint64_t id) const {
     const auto found = by_id_.find(id);
     if (found == by_id_.end() || found->second->closing) return nullptr;
     return found->second.get();
+}
+
+void ClientSet::each(absl::FunctionRef<void(Session&)> visit) const {
+    for (const auto& [id, connection] : by_id_) {
+        if (!connection->closing) visit(*connection);
+    }
 }
 
 // ---- A turn ----
@@ -146,14 +151,6 @@ bool ClientSet::wait(int most_ms) {
     }
     return rang;
 }
-
-void ClientSet::add_bell(int descriptor, bool writes) {
-    epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
-    if (writes) event.events |= EPOLLOUT;
-    KEEL_CHECK(epoll_ctl(epoll_, EPOLL_CTL_ADD, descriptor, &event) == 0 || errno == EEXIST);
-}
-
-void ClientSet::remove_bell(int descriptor) { epoll_ctl(epoll_, EPOLL_CTL_DEL, descriptor, nullptr); }
 
 std::size_t ClientSet::turn(std::int64_t now_ms) {
     turn_ms_ = now_ms;

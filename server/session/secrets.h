@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "server/request/call.h"
+#include "server/session/call.h"
 
 namespace keel {
 

@@ -36,7 +36,7 @@
 #include "protocol/resp/argument_list.h"
 #include "protocol/resp/request_parser.h"
 #include "server/net/io_batch.h"
-#include "server/request/call.h"
+#include "server/session/call.h"
 
 namespace keel {
 

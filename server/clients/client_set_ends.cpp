@@ -9,7 +9,7 @@
 #include <array>
 
 #include "datatypes/keyspace/lazy_free.h"
-#include "server/net/client_set.h"
+#include "server/clients/client_set.h"
 #include "server/net/tls_channel.h"
 
 namespace keel {

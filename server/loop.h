@@ -16,29 +16,18 @@
 //   3. As long as a poll found something to do in Asio, the next turn does not wait.
 #pragma once
 
-#include <functional>
+#include <cstdint>
 #include <memory>
-
-#include "server/net/tls_context.h"
-
-namespace boost::asio {
-class io_context;
-}
 
 namespace keel {
 
 struct Server;
-class Listeners;
 class StopSignals;
 
 class Loop {
   public:
     Loop();
     ~Loop();
-
-    boost::asio::io_context& context();
-    // From any thread: makes the loop run `work` soon.
-    void post(std::function<void()> work);
 
     // Signals are heard from now on. Before run() and serve_meanwhile(), once; the server must be complete.
     void begin(Server& server);
@@ -48,31 +37,17 @@ class Loop {
     bool serve_meanwhile(Server& server);
     void stop() { stopped_ = true; }
     [[nodiscard]] bool stopped() const { return stopped_; }
-    // Asio's part of a turn, in the middle of another one: new connections, signals. The next turn polls again.
-    void poll_inside();
-
-    // Accepts connections; replaced as a whole when bind or a port change.
-    std::unique_ptr<Listeners> listeners;
-    // What those of the TLS port are made with.
-    TlsContext tls;
 
   private:
-    struct Asio;  // its headers take long to compile: only this folder's sources read them
-
     void turn(Server& server, bool may_wait);
     [[nodiscard]] int wait_ms(Server& server) const;
     void note_times(Server& server, std::uint64_t started, std::uint64_t commands_before) const;
-    void poll_asio();
-    void watch_signals(Server& server);
 
-    std::unique_ptr<Asio> asio_;
-    int posted_;  // an eventfd: work was posted
     std::unique_ptr<StopSignals> signals_;
     bool stopped_ = false;
     bool due_left_ = false;
     bool over_limit_ = false;  // of memory, and eviction has more to do
     bool replicates_ = false;  // a replica has more to apply or to load
-    bool asio_busy_ = true;    // the last poll found something; there may be more
     std::int64_t next_cron_us_ = 0;
     std::int64_t next_poll_us_ = 0;
 };

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/storage/loading.h"
+#include "server/core/loading.h"
 
 #include <algorithm>
 
 #include "protocol/base/log.h"
 #include "server/info/info_text.h"
-#include "server/net/loop.h"
+#include "server/loop.h"
 #include "server/server.h"
 
 namespace keel {

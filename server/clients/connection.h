@@ -22,8 +22,8 @@
 
 #include "datatypes/encodings/prefetch.h"
 #include "protocol/resp/request_parser.h"
-#include "server/net/batch_wait.h"
-#include "server/net/pending_input.h"
+#include "server/clients/batch_wait.h"
+#include "server/clients/pending_input.h"
 #include "server/session/session.h"
 
 namespace keel {

@@ -10,8 +10,8 @@
 #include <array>
 #include <vector>
 
-#include "server/net/client_set.h"
-#include "server/net/connection.h"
+#include "server/clients/client_set.h"
+#include "server/clients/connection.h"
 #include "server/request/dispatch.h"
 
 namespace keel {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/net/connection.h"
+#include "server/clients/connection.h"
 
 #include <sys/socket.h>
 

@@ -22,8 +22,8 @@
 #include <string>
 #include <vector>
 
-#include "server/observers/key_spot.h"
-#include "server/request/call.h"
+#include "server/session/call.h"
+#include "server/session/key_spot.h"
 
 namespace keel {
 

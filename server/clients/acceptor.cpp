@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/clients/acceptor.h"
+
+#include <fmt/core.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "conf/settings/clients.h"
+#include "conf/settings/network.h"
+#include "protocol/base/log.h"
+#include "protocol/resp/errors.h"
+#include "server/acl/users.h"
+#include "server/clients/client_set.h"
+#include "server/metrics/stats.h"
+#include "server/net/socket_address.h"
+#include "server/net/socket_options.h"
+#include "server/net/tls_channel.h"
+#include "server/net/tls_context.h"
+
+namespace keel {
+
+void ClientAcceptor::on_connection(const Incoming& incoming) {
+    const int socket = incoming.socket;
+    const SocketAddress peer = address_of_peer(socket);
+    Accepted accepted{socket, {}, {}, incoming.unix_socket, is_loopback(peer), nullptr};
+    if (incoming.unix_socket) {
+        accepted.peer = accepted.local = fmt::format("{}:0", incoming.listen_address);
+    } else {
+        accepted.peer = address_text(peer);
+        accepted.local = address_text(address_of(socket));
+        set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
+        set_keepalive(socket, settings_.network.tcp_keepalive_s);
+    }
+    const std::uint32_t max_clients = settings_.clients.max_clients;
+    if (clients_.count() >= max_clients) clients_.close_gone();
+    if (clients_.count() >= max_clients) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
+    if (settings_.network.protected_mode && users_.default_user()->without_password() && !accepted.loopback) {
+        if (!incoming.tls) {
+            ++stats_.connections_received;
+            return refuse(incoming, accepted.peer, errors::kProtectedMode.text);
+        }
+        accepted.refusal = errors::kProtectedMode.text;  // sent after the handshake
+        ++stats_.connections_rejected;
+    }
+    if (incoming.tls) {
+        accepted.tls = tls_.accept();
+        if (accepted.tls == nullptr) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
+    }
+    const Session& session = clients_.adopt(std::move(accepted));
+    log_verbose("Accepted {}", session.peer_address);
+}
+
+void ClientAcceptor::after_accepting() { clients_.flush(); }
+
+void ClientAcceptor::refuse(const Incoming& incoming, Bytes peer, Bytes error) {
+    if (incoming.tls) {
+        log_verbose("Refused {} before its TLS handshake: {}", peer, error);
+    } else {
+        const std::string line = fmt::format("-{}\r\n", error);
+        static_cast<void>(::send(incoming.socket, line.data(), line.size(), MSG_NOSIGNAL));
+    }
+    ::close(incoming.socket);
+    ++stats_.connections_rejected;
+}
+
+}  // namespace keel

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Admits or refuses new client connections: maxclients, protected mode, TLS. An admitted connection goes to the ClientSet;
+// a refused one receives the reason, if that is possible without a TLS handshake, and is closed.
+#pragma once
+
+#include "conf/settings_view.h"
+#include "server/net/listener.h"
+
+namespace keel {
+
+class ClientSet;
+class TlsContext;
+struct Stats;
+namespace acl {
+class Users;
+}
+
+class ClientAcceptor final : public ConnectionSink {
+  public:
+    ClientAcceptor(ClientSet& clients, TlsContext& tls, const acl::Users& users, const SettingsView& settings,
+                   Stats& stats)
+        : clients_(clients), tls_(tls), users_(users), settings_(settings), stats_(stats) {}
+
+    void on_connection(const Incoming& incoming) override;
+    void after_accepting() override;
+
+  private:
+    void refuse(const Incoming& incoming, Bytes peer, Bytes error);
+
+    ClientSet& clients_;
+    TlsContext& tls_;
+    const acl::Users& users_;
+    const SettingsView& settings_;
+    Stats& stats_;
+};
+
+}  // namespace keel

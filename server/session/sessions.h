@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The connected clients, as features see them: sessions without sockets. ClientSet implements both interfaces.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+
+#include "protocol/base/result.h"
+#include "server/session/session.h"
+
+namespace keel {
+
+class Sessions {
+  public:
+    // Null if the session has ended or is closing.
+    [[nodiscard]] virtual Session* find(std::uint64_t id) const = 0;
+    virtual void each(absl::FunctionRef<void(Session&)> visit) const = 0;
+
+    // Closes the connection at the end of this event-loop iteration and drops its output.
+    void close(Session& session) { close(session, false); }
+    // `politely`: once its output is sent.
+    virtual void close(Session& session, bool politely) = 0;
+    // Call after writing to a session other than the one whose command is running.
+    virtual void wrote_to(Session& session) = 0;
+    // The same for output that the client did not request. Closes it at once if that exceeds its output buffer limit.
+    virtual void pushed_to(Session& session) = 0;
+    // True while an I/O thread may have sent output that is still in the buffer.
+    [[nodiscard]] virtual bool is_sending(Session& session) const = 0;
+    // A parked session continues with the requests that it has sent.
+    virtual void wake(Session& session) = 0;
+    virtual void wake_all(Parked why) = 0;
+
+  protected:
+    ~Sessions() = default;
+};
+
+// Replies that wait until the AOF is durable (Session::reply_marks).
+class HeldReplies {
+  public:
+    // Releases the output that waits for no more than this AOF offset.
+    virtual void set_durable(std::uint64_t offset) = 0;
+    // Replaces each held reply with `refusal` and closes its connection, at once if part of the reply was already sent.
+    virtual void refuse_held(const Error& refusal) = 0;
+    // Releases all held output. O(clients)
+    virtual void release_held() = 0;
+    [[nodiscard]] virtual bool holds_replies() const = 0;
+
+  protected:
+    ~HeldReplies() = default;
+};
+
+}  // namespace keel
