@@ -5,7 +5,7 @@
 // the whole.
 //
 // Always true:
-//   1. Members are declared in the order of building; each uses only those above it.
+//   1. Members are declared in the order of building; a constructor uses only those above it.
 //   2. One Server lives for the life of the process (tests make their own).
 #pragma once
 
@@ -22,13 +22,22 @@
 #include "persistence/snapshot_source.h"
 #include "protocol/base/background.h"
 #include "protocol/base/random.h"
+#include "server/acl/access.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
 #include "server/clients/acceptor.h"
 #include "server/clients/client_set.h"
+#include "server/cluster/dependencies.h"
+#include "server/core/debug_switches.h"
 #include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/core/scheduler.h"
+#include "server/core/waiters.h"
+#include "server/loop.h"
 #include "server/memory/compaction.h"
 #include "server/memory/limit.h"
+#include "server/memory/reclaimer.h"
+#include "server/memory/removal_effects.h"
 #include "server/metrics/call_log.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/hot_keys.h"
@@ -43,39 +52,23 @@
 #include "server/observers/tracking.h"
 #include "server/observers/watches.h"
 #include "server/replication/confirmations.h"
+#include "server/replication/dependencies.h"
 #include "server/replication/failover.h"
 #include "server/replication/replicator.h"
 #include "server/request/after_command.h"
+#include "server/request/call_recorder.h"
 #include "server/request/dispatch.h"
+#include "server/request/script_host.h"
+#include "server/sentinel/dependencies.h"
 #include "server/session/pause.h"
+#include "server/shutdown.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
+#include "server/storage/dependencies.h"
 #include "server/storage/migrations.h"
 #include "server/storage/snapshots.h"
 
 namespace keel {
-
-// Tells effects of keys that go by themselves, and the latency monitor how long it took to free them.
-class RemovalEffects final : public KeyspaceListener {
-  public:
-    RemovalEffects(Effects& effects, LatencyMonitor& latency, const Latency& settings, const Clock& clock)
-        : effects_(effects), latency_(latency), settings_(settings), clock_(clock) {}
-    void on_expired(Database& db, const Entry& entry) override;
-    void on_members_expired(Database& db, const Entry& entry, std::span<const Bytes> names) override;
-    void on_emptied(Database& db, const Entry& entry) override;
-    void on_evicted(Database& db, const Entry& entry) override;
-    void on_removed() override;
-
-  private:
-    void begins(Bytes event);
-
-    Effects& effects_;
-    LatencyMonitor& latency_;
-    const Latency& settings_;
-    const Clock& clock_;
-    Bytes removing_;             // the event that is under way
-    std::uint64_t started_ = 0;  // since then
-};
 
 namespace sentinel {
 struct Setup;
@@ -93,22 +86,7 @@ struct ProcessFacts {
     std::shared_ptr<sentinel::Setup> sentinel;  // what the file says to a Sentinel; null: the process holds data
 };
 
-// What DEBUG turns on and off for tests, and no other part owns.
-struct DebugSwitches {
-    bool skip_checksums = false;        // RESTORE and loading trust what they are given
-    bool scripts_may_call_all = false;  // commands that scripts may not call are let through
-};
-
-// How SHUTDOWN or a signal wants the process to end.
-struct ShutdownRequest {
-    bool save = false;
-    bool nosave = false;
-    bool now = false;
-    bool force = false;
-};
-
 class ClusterNode;
-class Loop;
 class CommandFamilies;
 class SentinelNode;
 namespace script {
@@ -129,10 +107,12 @@ struct Server {
     LatencyMonitor latency;
     HotKeys hot_keys;
     Pause pause;
+    Role role;
+    DebugSwitches debug;
 
     Poller poller;  // before everything that posts work to it
     TlsContext tls;
-    std::unique_ptr<Loop> loop;
+    Scheduler scheduler;
     Background background;
     LazyFree lazy_free;
     Effects effects;
@@ -144,45 +124,46 @@ struct Server {
     KeySizes key_sizes;
     Registry registry;
     AfterCommand after_command;
+    CallRecorder call_recorder;
     Dispatcher dispatcher;
     ClientSet clients;
+    Waiters waiters;
+    Loading loading;
+    Reclaimer reclaimer;
     Blocking blocking;
     Watches watches;
     Monitors monitors;
     PubSub pubsub;
     Tracking tracking;
     KeyEvents key_events;
+    ScriptHost script_host;
     std::unique_ptr<script::Scripting> scripting;
     std::unique_ptr<CommandFamilies> families;
     acl::Users users;  // below the families: it has to know all commands
     acl::AccessLog access_log;
+    const acl::Access access;
     ClientAcceptor acceptor;
     std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes
-    Loading loading;
     ForkedSource source;
+    const ReplayDependencies replay_deps;
+    const ReplicationDependencies replication_deps;
+    Replicator replicator;  // before persistence, which takes it as ReplicationHooks
+    const StorageDependencies storage_deps;
     Snapshots snapshots;
     CommandStream stream;
     AppendLog append_log;
-    Replicator replicator;
     Migrations migrations;
     Confirmations confirmations;
     Failover failover;
+    const SentinelDependencies sentinel_deps;
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
-    std::unique_ptr<ClusterNode> cluster;    // null: it is no node of a cluster
-
-    // Commands that ran at least so long, or were or answered so much, are looked at for their logs and the latency
-    // monitor.
-    std::uint64_t slow_threshold_ns = 0;
-    std::uint64_t large_request_bytes = 0;
-    std::uint64_t large_reply_bytes = 0;
-    bool cron_paused = false;  // DEBUG PAUSE-CRON
-    DebugSwitches debug;
+    const ClusterDependencies cluster_deps;
+    std::unique_ptr<ClusterNode> cluster;  // null: it is no node of a cluster
+    Shutdown shutdown;
+    Loop loop;
 
     // Takes the settings that parts keep in a form of their own; after start and after every CONFIG SET.
     void apply_settings();
-    // Sets slow_threshold_ns and its neighbours by the settings. While HOTKEYS watches, note_call() gets every command.
-    void watch_calls();
-    void note_call(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes);
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();
@@ -190,66 +171,8 @@ struct Server {
     // CONFIG RESETSTAT.
     void reset_statistics();
 
-    // Notes an event for the latency monitor if it began (CycleClock) long enough ago.
-    void note_latency(Bytes event, std::uint64_t started);
-
     // What the session had queued and watched, which it has not any more; null if nothing.
     std::unique_ptr<Transaction> end_transaction(Session& session);
-
-    // Nothing is evicted now: clients are paused, data is loaded, or a primary decides.
-    [[nodiscard]] bool keeps_all_keys() const;
-    // Makes room for a command that takes memory, and tells others which keys went.
-    Room make_room(const Call* call = nullptr);
-    // The end of a turn: whether memory is above maxmemory, or clients wait for room below it;
-    [[nodiscard]] bool memory_wants_care() const;
-    // then evicts for a slice, and lets clients go on that waited. True: there is more to do at once.
-    bool keep_memory();
-    // Whether a key is due that we have to remove.
-    [[nodiscard]] bool has_due();
-    // Removes due keys for at most about `budget_us`; true if some are left.
-    bool expire(std::int64_t budget_us);
-    // Before replies are sent: serves and ends those who wait for keys, as far as keys came by themselves or their time
-    // is over, and tells those who cache of what changed.
-    void settle();
-    // Lets clients go on if CLIENT PAUSE is over.
-    void end_pause_in_time();
-    // Periodic work, hz times a second.
-    void cron();
-    // A script runs for long: answers others in the middle of its turn (net/client_set.h).
-    void serve_while_busy();
-    // Milliseconds until there is something to do without any input: at most 1000 / hz.
-    [[nodiscard]] int idle_ms();
-
-    std::string pid_file;  // that was written, to be removed at the end; empty: none
-    // The signal to stop that waits for the end of a script (on_signal()).
-    std::optional<int> awaited_signal;
-    // An end that waits for replicas, and until when.
-    std::optional<ShutdownRequest> awaited_shutdown;
-    std::int64_t shutdown_until_us = 0;
-    std::optional<int> shutdown_signal;  // that asked for it
-    std::vector<std::uint64_t> shutdown_clients;  // blocked in SHUTDOWN; they get an error if it is aborted
-    // A signal that could not be obeyed, because the data can't be saved now: cron() tries again. The service manager that sent
-    // it waits, and sends no other.
-    struct RefusedSignal {
-        int signal;
-        std::int64_t retry_us;
-        std::int64_t pause_us;
-    };
-    std::optional<RefusedSignal> refused_signal;
-    void on_signal(int signal);
-    void refuse_signal(int signal, std::int64_t pause_us, std::int64_t took_us);
-    // Ends the process in order: the loop stops after this turn, or once replicas have all (`shutdown-timeout`). An error if
-    // it can't be done (the reply of SHUTDOWN).
-    Status shutdown(const ShutdownRequest& request);
-    // SHUTDOWN ABORT. False: nothing waits.
-    bool abort_shutdown();
-    bool waits_for_replicas(const ShutdownRequest& request);
-    void end_when_replicas_have_all();
-    // No request runs from here on; a script that runs is ended, and nothing of it is logged.
-    void stop();
-    // After the loop: sends what clients have still to get, as far as they take it at once, and leaves no file behind.
-    // False: the end of the log could not be written.
-    [[nodiscard]] bool finish();
 };
 
 // "standalone", "sentinel" or "cluster", as INFO and HELLO say it.

@@ -26,7 +26,7 @@
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
-#include "server/loop.h"
+#include "server/info/crash_state.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/net/listener.h"
 #include "server/process/build_facts.h"
@@ -80,7 +80,7 @@ int fail_logged(Bytes text) {
 }
 
 int end(Server& server) {
-    const int status = server.finish() ? 0 : 1;
+    const int status = server.shutdown.finish() ? 0 : 1;
 #ifdef KEEL_SANITIZED
     return status;  // everything is taken down, so that leaks show
 #else
@@ -90,16 +90,16 @@ int end(Server& server) {
 
 int serve_as_sentinel(Server& server) {
     if (const Status begun = server.sentinel->begin(); !begun) return fail_logged(begun.error().text());
-    announce_ready(server);
+    announce_ready(server.settings);
     daemon_ready();
-    server.loop->run(server);
+    server.loop.run();
     return end(server);
 }
 
 // Loads the ACL users and the TLS files, and checks that there is an address to listen on.
 Status configure_access(Server& server) {
     const SettingsView& settings = server.settings;
-    KEEL_TRY(acl::load_users(server));
+    KEEL_TRY(acl::load_users(server.access));
     const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
     if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
     if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
@@ -134,19 +134,21 @@ int serve(Config& config, ProcessFacts facts) {
     const bool supervised = greet_supervisor(settings.process);
     if (settings.process.daemonize && !supervised) daemonize();
     map_program();
-    announce_start(config, facts);
+    announce_start(config, facts.sentinel != nullptr);
     if (const Status fits = fit_clients_to_file_limit(config); !fits) return fail_logged(fits.error().text());
 
     Server server{config, clock, std::move(facts)};
-    const CrashReportScope crash_report{server};
+    const CrashReportScope crash_report{config, [&server] { write_crash_state(server); }};
     if (const Status& started = server.background.started(); !started) return fail_logged(started.error().text());
     if (const Status renamed = server.rename_commands(); !renamed) return fail(renamed.error().text());
     if (const Status ready = configure_access(server); !ready) return fail_logged(ready.error().text());
-    config.own_lines("user", [&server] { return acl::user_lines(server); });
+    config.own_lines("user", [&server] { return acl::user_lines(server.access); });
     auto listeners = Listeners::open(server.poller.context(), settings.network, settings.tls.port);
     if (!listeners) return fail_logged(listeners.error().text());
     server.listeners = *std::move(listeners);
-    if (const Status adopted = adopt_process_settings(server); !adopted) return fail_logged(adopted.error().text());
+    auto pid_file = adopt_process_settings(config, server.background);
+    if (!pid_file) return fail_logged(pid_file.error().text());
+    server.shutdown.set_pid_file(*std::move(pid_file));
     follow_settings(server);
     log_notice("Server initialized");
     if (!server.sentinel) {
@@ -155,20 +157,20 @@ int serve(Config& config, ProcessFacts facts) {
     }
     for (const std::string& note : config.notes()) log_warning("{}", note);
     // Who comes while the data is loaded is told so.
-    server.loop->begin(server);
+    server.loop.begin();
     server.listeners->start(server.poller, settings.network, server.acceptor);
     if (server.sentinel) return serve_as_sentinel(server);
     if (server.cluster) {
         if (const Status opened = server.cluster->open(); !opened) return fail_logged(opened.error().text());
     }
     const Status loaded = settings.aof.enabled ? server.append_log.load() : server.snapshots.load();
-    if (!loaded && !server.loop->stopped()) return fail_logged(loaded.error().text());
+    if (!loaded && !server.loop.stopped()) return fail_logged(loaded.error().text());
     if (loaded) {
         if (const Status begun = server.replicator.begin(); !begun) return fail_logged(begun.error().text());
         if (server.cluster) server.cluster->begin();
-        announce_ready(server);
+        announce_ready(server.settings);
         daemon_ready();
-        server.loop->run(server);
+        server.loop.run();
     }
     return end(server);
 }

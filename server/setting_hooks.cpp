@@ -33,6 +33,10 @@ Status listen_anew(Server& server) {
     return {};
 }
 
+void update_title(Server& server) {
+    set_process_title(server.config, server.listeners->first_address(), server.sentinel != nullptr);
+}
+
 void follow_addresses(Server& server) {
     const auto hook = [&server](Bytes refusal) {
         return [&server, refusal]() -> Status {
@@ -40,7 +44,8 @@ void follow_addresses(Server& server) {
                 log_warning("{}", heard.error().text());
                 return Error{std::string{refusal}};
             }
-            return set_process_title(server, server.settings.process.title_template);
+            update_title(server);
+            return {};
         };
     };
     server.config.on_change({"port", "tls-port"}, hook("Unable to listen on this port. Check server logs."));
@@ -100,7 +105,7 @@ void follow_memory(Server& server) {
             "Keys will be evicted, or commands that take memory refused, as maxmemory-policy says.",
             limit, used);
         apply_eviction_settings(server);  // the same CONFIG SET may have turned import-mode on
-        server.make_room();  // a first step; the end of each turn does the rest
+        server.reclaimer.make_room();  // a first step; the end of each turn does the rest
         return {};
     });
     server.config.on_change({"maxmemory-clients"}, [&server]() -> Status {
@@ -151,6 +156,9 @@ void follow_clients(Server& server) {
 }  // namespace
 
 void follow_settings(Server& server) {
+    apply_now_and_on_change(server, {"proc-title-template"}, update_title);
+    server.config.on_change({"oom-score-adj", "oom-score-adj-values"},
+                            [&server] { return apply_oom_score(server.settings.process, server.role.is_replica); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
         server.append_log.stop();

@@ -6,7 +6,7 @@
 namespace keel {
 
 void end_turn(Server& server) {
-    server.settle();
+    server.scheduler.settle();
     server.stream.hand_over();
     server.append_log.write();
     if (server.replicator.active()) server.replicator.send();

@@ -6,11 +6,15 @@
 //                                             |
 //            encodings < core < keyspace < command < each type folder and generic < all_types.cpp
 //
+// Inside server/, see kServerLayers.
+//
 // Always true:
 //   1. No include leads to a folder on the right, nor to one that stands beside (type folders, tools and tests).
 //   2. Asio is seen only by server/net, by files named *_io and by server_main: all else is free of sockets.
 //   3. Every include of ours begins at the root and names a file that exists.
 //   4. Files that call fmt::join include fmt/ranges.h, where fmt 11 has it. Older releases have it in fmt/format.h, too.
+//   5. Only wiring, request dispatch and administration include server/server.h.
+//   6. Only Waiters suspends a client.
 #include <algorithm>
 #include <array>
 #include <catch2/catch.hpp>
@@ -29,6 +33,13 @@ namespace fs = std::filesystem;
 constexpr std::array<std::string_view, 10> kFolders = {"protocol", "conf",    "datatypes", "persistence", "replication",
                                                        "sentinel", "cluster", "server",    "tools",       "tests"};
 constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core", "keyspace", "command"};
+
+// The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
+// the wiring, and may include all of them.
+constexpr std::array<std::string_view, 16> kServerLayers = {
+    "metrics", "process",          "net",     "session", "acl",  "core",  "memory observers", "script", "storage",
+    "replication", "sentinel cluster", "request", "clients", "info", "debug", "commands"};
+constexpr std::array<std::string_view, 4> kUsersOfServer = {"request", "info", "debug", "commands"};
 
 // Where a file stands: whole numbers order the layers, `place` tells apart those that stand beside one another.
 struct Layer {
@@ -49,19 +60,33 @@ int rank_within_datatypes(const std::vector<std::string>& parts) {
     return found == kDatatypesOrder.end() ? 7 : static_cast<int>(found - kDatatypesOrder.begin());
 }
 
+std::optional<int> rank_within_server(const std::vector<std::string>& parts) {
+    if (parts.size() == 2) return static_cast<int>(kServerLayers.size());
+    for (std::size_t i = 0; i < kServerLayers.size(); ++i) {
+        const std::string names = " " + std::string{kServerLayers[i]} + " ";
+        if (names.find(" " + parts[1] + " ") != std::string::npos) return static_cast<int>(i);
+    }
+    return std::nullopt;
+}
+
 // The layer of a path that begins at the root; nothing if it lies in none of the folders.
 std::optional<Layer> layer_of(const std::string& path) {
     const auto parts = parts_of(path);
     const auto* found = std::find(kFolders.begin(), kFolders.end(), parts.front());
     if (found == kFolders.end() || parts.size() < 2) return std::nullopt;
     const int folder = static_cast<int>(found - kFolders.begin());
-    Layer layer{folder * 10, parts[0]};
+    Layer layer{folder * 100, parts[0]};
     if (parts[0] == "protocol") layer = {parts[1] == "base" ? 0 : 1, "protocol/" + parts[1]};
     if (parts[0] == "datatypes") {
         const int rank = rank_within_datatypes(parts);
-        layer = {folder * 10 + rank, rank == 8 ? "datatypes" : "datatypes/" + parts[1]};
+        layer = {folder * 100 + rank, rank == 8 ? "datatypes" : "datatypes/" + parts[1]};
     }
-    if (parts[0] == "tests") layer.rank = 80;  // tools and tests stand beside each other
+    if (parts[0] == "server") {
+        const auto rank = rank_within_server(parts);
+        if (!rank) return std::nullopt;
+        layer = {folder * 100 + *rank, parts.size() == 2 ? "server" : "server/" + parts[1]};
+    }
+    if (parts[0] == "tests") layer.rank = 800;  // tools and tests stand beside each other
     return layer;
 }
 
@@ -69,6 +94,11 @@ bool may_include(const Layer& from, const Layer& to) {
     if (from.place == to.place) return true;
     if (from.place == "tests") return true;  // tests may include anything
     return to.rank < from.rank;
+}
+
+bool may_use_server(const std::string& path) {
+    const auto parts = parts_of(path);
+    return parts[0] == "server" && std::find(kUsersOfServer.begin(), kUsersOfServer.end(), parts[1]) != kUsersOfServer.end();
 }
 
 bool may_see_asio(const std::string& path) {
@@ -132,7 +162,10 @@ std::string complaint(const Include& include) {
     if (!include.quoted) return {};
     const auto to = layer_of(include.target);
     if (!to || !fs::exists(fs::path(KEEL_SOURCE_DIR) / include.target)) return "names no file from the root";
-    return may_include(*layer_of(include.file), *to) ? std::string{} : "is an arrow to the right";
+    const auto from = layer_of(include.file);
+    if (!from) return "is in a directory that kServerLayers lacks";
+    if (include.target == "server/server.h" && may_use_server(include.file)) return {};
+    return may_include(*from, *to) ? std::string{} : "is an arrow to the right";
 }
 
 }  // namespace
@@ -177,8 +210,36 @@ TEST_CASE("layers: the rule itself tells left from right") {
     CHECK(allowed("tests/support/harness.h", "server/server.h"));
 }
 
+TEST_CASE("layers: inside server, features depend on services and not on Server") {
+    const auto allowed = [](const char* from, const char* to) { return complaint({from, 1, to, true}).empty(); };
+    CHECK(allowed("server/replication/failover.cpp", "server/core/waiters.h"));
+    CHECK(allowed("server/replication/failover.cpp", "server/storage/append_log.h"));
+    CHECK_FALSE(allowed("server/storage/append_log.cpp", "server/replication/replicator.h"));
+    CHECK_FALSE(allowed("server/net/listener.cpp", "server/clients/client_set.h"));
+    CHECK_FALSE(allowed("server/cluster/bus_links.cpp", "server/sentinel/sentinel_node.h"));
+    CHECK_FALSE(allowed("server/sentinel/watch_links.cpp", "server/cluster/cluster_node.h"));
+    CHECK_FALSE(allowed("server/cluster/bus_links.cpp", "server/server.h"));
+    CHECK_FALSE(allowed("server/clients/client_set.cpp", "server/server.h"));
+    CHECK(allowed("server/request/dispatch.cpp", "server/server.h"));
+    CHECK_FALSE(allowed("server/request/dispatch.cpp", "server/loop.h"));
+    CHECK_FALSE(allowed("server/unlisted/file.cpp", "server/core/waiters.h"));
+}
+
+TEST_CASE("layers: only Waiters suspends a client") {
+    const std::string assignment = std::string{"parked = Parked::"} + "blocked";
+    std::vector<std::string> files;
+    for (const fs::path& file : all_sources()) {
+        std::ifstream in(file);
+        const std::string text{std::istreambuf_iterator<char>{in}, {}};
+        const std::string name = fs::relative(file, KEEL_SOURCE_DIR).generic_string();
+        if (!name.starts_with("tests/") && text.find(assignment) != std::string::npos) files.push_back(name);
+    }
+    std::sort(files.begin(), files.end());
+    CHECK(files == std::vector<std::string>{"server/core/waiters.cpp", "server/core/waiters.h"});
+}
+
 TEST_CASE("layers: Asio stays at the edge") {
-    CHECK(may_see_asio("server/loop.cpp"));
+    CHECK(may_see_asio("server/net/poller.cpp"));
     CHECK(may_see_asio("replication/link_io.cpp"));
     CHECK(may_see_asio("server/server_main.cpp"));
     CHECK_FALSE(may_see_asio("server/request/dispatch.cpp"));

@@ -11,8 +11,11 @@
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
-#include "server/server.h"
+#include "protocol/resp/errors.h"
+#include "server/metrics/stats.h"
+#include "server/session/call.h"
 #include "server/session/client_info.h"
+#include "server/session/sessions.h"
 
 namespace keel::acl {
 
@@ -38,10 +41,10 @@ bool may_go_on_listening(const Session& session, const User& user) {
 }
 
 // Until its connection is closed it is a stranger: what it sent before is not run with rights it no longer has.
-void end_session(Server& server, Session& session) {
-    session.rights = server.users.default_user();
+void end_session(const Access& access, Session& session, bool after_reply) {
+    session.rights = access.users.default_user();
     session.authenticated = false;
-    server.clients.close(session, &session == server.dispatcher.running_session());
+    access.clients.close(session, after_reply);
 }
 
 void warn_of_disabled(const Users& users) {
@@ -64,77 +67,77 @@ void greet(const Users& users, Session& session) {
 
 // ---- Where users come from ----
 
-Status load_users(Server& server) {
-    const bool by_file = !server.settings.acl.file.empty();
-    if (by_file && !server.facts.users.empty()) return kBothWays;
+Status load_users(const Access& access) {
+    const bool by_file = !access.settings.acl.file.empty();
+    if (by_file && !access.configured.empty()) return kBothWays;
     if (by_file) {
-        const Status loaded = load_file(server);
+        const Status loaded = load_file(access);
         if (!loaded) {
             return Error{
                 fmt::format("Aborting Redis startup because of ACL errors: {}", loaded.error().text().substr(4))};
         }
     }
-    for (UserLine& line : server.facts.users) {
-        KEEL_TRY(server.users.define(line.words));
-        line.loaded = server.users.find(line.words[0])->text();
+    for (UserLine& line : access.configured) {
+        KEEL_TRY(access.users.define(line.words));
+        line.loaded = access.users.find(line.words[0])->text();
     }
-    warn_of_disabled(server.users);
-    warn_of_idle_password(server);
+    warn_of_disabled(access.users);
+    warn_of_idle_password(access);
     return {};
 }
 
-Status load_file(Server& server) {
-    const std::string& path = server.settings.acl.file;
+Status load_file(const Access& access) {
+    const std::string& path = access.settings.acl.file;
     const Result<std::string> text = RealMachine{}.read(path);
     if (!text) return Error{fmt::format("ERR Error loading ACLs, opening file '{}': {}", path, text.error().text())};
-    if (const Status loaded = server.users.load(*text, path); !loaded) {
+    if (const Status loaded = access.users.load(*text, path); !loaded) {
         return Error{fmt::format("ERR {}", loaded.error().text())};
     }
     return {};
 }
 
-Status save_file(Server& server) {
-    const Status saved = RealMachine{}.replace(server.settings.acl.file, server.users.text());
+Status save_file(const Access& access) {
+    const Status saved = RealMachine{}.replace(access.settings.acl.file, access.users.text());
     if (saved) return {};
-    log_warning("Saving the ACL file '{}': {}", server.settings.acl.file, saved.error().text());
+    log_warning("Saving the ACL file '{}': {}", access.settings.acl.file, saved.error().text());
     return kNotSaved;
 }
 
-void warn_of_idle_password(const Server& server) {
-    const std::string& required = server.settings.acl.require_pass;
-    const User& user = *server.users.default_user();
+void warn_of_idle_password(const Access& access) {
+    const std::string& required = access.settings.acl.require_pass;
+    const User& user = *access.users.default_user();
     if (required.empty() || (!user.without_password() && user.accepts(hash_password(required)))) return;
     log_warning("WARNING: 'requirepass' has no effect. The user 'default' {}, as {} says.",
                 !user.without_password() ? "has another password"
                 : user.enabled()         ? "needs no password, so that anyone who can connect is let in"
                                          : "needs no password, and is switched off",
-                server.settings.acl.file.empty() ? "its 'user' line in the configuration" : "the ACL file");
+                access.settings.acl.file.empty() ? "its 'user' line in the configuration" : "the ACL file");
 }
 
-std::vector<std::string> user_lines(const Server& server) {
+std::vector<std::string> user_lines(const Access& access) {
     std::vector<std::string> out;
-    if (!server.settings.acl.file.empty()) return out;
+    if (!access.settings.acl.file.empty()) return out;
     // An edit of an included file is to count at the next start.
     const auto left_to_its_file = [&](const User& user) {
-        const auto& lines = server.facts.users;
+        const auto& lines = access.configured;
         return std::any_of(lines.begin(), lines.end(), [&](const UserLine& line) {
             return line.source == Config::Source::included_file && line.words[0] == user.name() &&
                    line.loaded == user.text();
         });
     };
-    for (const UserLine& line : server.facts.users) {
-        const bool deleted = server.users.find(line.words[0]) == nullptr;
+    for (const UserLine& line : access.configured) {
+        const bool deleted = access.users.find(line.words[0]) == nullptr;
         if (deleted && line.included)
             out.push_back("user " + file_word(line.words[0]) + " reset");  // that file brings the name back
     }
     const bool default_included =
-        std::any_of(server.facts.users.begin(), server.facts.users.end(),
+        std::any_of(access.configured.begin(), access.configured.end(),
                     [](const UserLine& line) { return line.included && line.words[0] == "default"; });
-    server.users.each([&](const User& user) {
+    access.users.each([&](const User& user) {
         if (left_to_its_file(user)) return;
         // requirepass says the same, but an included file with such a line would outvote it.
-        const bool is_default = &user == server.users.default_user().get();
-        if (is_default && server.users.default_is_required() && !default_included) return;
+        const bool is_default = &user == access.users.default_user().get();
+        if (is_default && access.users.default_is_required() && !default_included) return;
         std::string line = "user " + file_word(user.name());
         const std::string text = user.text();
         for (Bytes rest = text; !rest.empty();) {
@@ -149,24 +152,24 @@ std::vector<std::string> user_lines(const Server& server) {
 
 // ---- Sessions ----
 
-void apply_to_sessions(Server& server) {
+void apply_to_sessions(const Access& access, const Session& caller) {
     std::vector<Session*> ended;
-    server.clients.each([&](Session& session) {
-        if (!session.authenticated && server.users.open()) greet(server.users, session);
+    access.clients.each([&](Session& session) {
+        if (!session.authenticated && access.users.open()) greet(access.users, session);
         const User& user = *session.rights;
         if (user.gone() || !may_go_on_listening(session, user)) ended.push_back(&session);
     });
-    for (Session* session : ended) end_session(server, *session);
+    for (Session* session : ended) end_session(access, *session, session == &caller);
 }
 
 // ---- Refusals ----
 
 namespace {
 
-void note(Server& server, const Session& session, AccessLog::Entry entry) {
-    const std::int64_t now_ms = server.clock.wall_ms();
+void note(const Access& access, const Session& session, AccessLog::Entry entry) {
+    const std::int64_t now_ms = access.clock.wall_ms();
     entry.client = client_line(session, now_ms);
-    server.access_log.add(std::move(entry), now_ms, server.settings.acl.log_max_entries);
+    access.access_log.add(std::move(entry), now_ms, access.settings.acl.log_max_entries);
 }
 
 std::uint64_t& counter(Stats& stats, Denied what) {
@@ -207,13 +210,13 @@ bool told_by_command(const Command& command, const Refusal& refusal) {
     return std::any_of(specs.begin(), specs.end(), [](const KeySpec& spec) { return spec.counted; });
 }
 
-Error refused(Server& server, Session& session, const Call& call, const Refusal& refusal, Where where) {
+Error refused(const Access& access, Session& session, const Call& call, const Refusal& refusal, Where where) {
     if (refusal.what == Denied::malformed) return errors::kInvalidArguments;
     // What the client's line in the log shows: this one, or the EXEC or script that it is of.
     if (where == Where::toplevel || where == Where::multi) session.last_command = call.command;
     const bool command = refusal.what == Denied::command;
-    ++counter(server.stats, refusal.what);
-    note(server, session,
+    ++counter(access.stats, refusal.what);
+    note(access, session,
          {.reason = refusal.what,
           .where = where,
           .object = std::string{command ? call.command->name() : call.words[refusal.word]},
@@ -225,17 +228,17 @@ Error refused(Server& server, Session& session, const Call& call, const Refusal&
     return Error{fmt::format("NOPERM ACL failure in script: {}", error.text().substr(kNoPerm.size()))};
 }
 
-void welcome(Server& server, Session& session, const std::vector<std::string>& names) {
+void welcome(const Access& access, Session& session, const std::vector<std::string>& names) {
     for (const std::string& name : names) {
-        auto user = server.users.find(name);
+        auto user = access.users.find(name);
         if (user == nullptr || !user->enabled()) continue;
         log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, user_data(name));
         session.rights = std::move(user);
         session.authenticated = session.known = true;
         return;
     }
-    ++counter(server.stats, Denied::certificate);
-    note(server, session,
+    ++counter(access.stats, Denied::certificate);
+    note(access, session,
          {.reason = Denied::certificate,
           .where = Where::toplevel,
           .object = names.front(),
@@ -243,9 +246,9 @@ void welcome(Server& server, Session& session, const std::vector<std::string>& n
           .client = {}});
 }
 
-Error refused_login(Server& server, const Session& session, Bytes command, Bytes user) {
-    ++counter(server.stats, Denied::auth);
-    note(server, session,
+Error refused_login(const Access& access, const Session& session, Bytes command, Bytes user) {
+    ++counter(access.stats, Denied::auth);
+    note(access, session,
          {.reason = Denied::auth,
           .where = Where::toplevel,
           .object = std::string{command},

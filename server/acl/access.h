@@ -4,47 +4,61 @@
 // change, and how a refusal is told.
 #pragma once
 
+#include "conf/settings_view.h"
+#include "protocol/base/clock.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
 
 namespace keel {
-struct Server;
-class Session;
 struct Call;
+class Session;
+class Sessions;
+struct Stats;
 }  // namespace keel
 
 namespace keel::acl {
+
+// The ACL state and what it acts on. All references are borrowed.
+struct Access {
+    Users& users;
+    std::vector<UserLine>& configured;  // the `user` lines of the configuration
+    AccessLog& access_log;
+    Sessions& clients;
+    const SettingsView& settings;
+    Stats& stats;
+    const Clock& clock;
+};
 
 // A session begins: it is the default user, and in if that one lets everyone in.
 void greet(const Users& users, Session& session);
 
 // Its certificate names it (tls-auth-clients-user): the first of `names` that is a user makes it that user, without a
 // password; if none is, or it is switched off, it stays who it is, and the refusal is counted and logged.
-void welcome(Server& server, Session& session, const std::vector<std::string>& names);
+void welcome(const Access& access, Session& session, const std::vector<std::string>& names);
 
 // The users of the configuration's lines, or of the aclfile. The error is ready for the log.
-Status load_users(Server& server);
+Status load_users(const Access& access);
 // Reads the aclfile. The error is ready to be replied.
-Status load_file(Server& server);
-Status save_file(Server& server);
+Status load_file(const Access& access);
+Status save_file(const Access& access);
 // A line in the log if requirepass is set, but the default user's rules say something else.
-void warn_of_idle_password(const Server& server);
+void warn_of_idle_password(const Access& access);
 // CONFIG REWRITE: a line for each user, but for those that an included file or requirepass still describes. None if there
 // is an ACL file.
-[[nodiscard]] std::vector<std::string> user_lines(const Server& server);
+[[nodiscard]] std::vector<std::string> user_lines(const Access& access);
 
 // To be called after users changed: ends sessions whose user is gone, or who listen to what they no longer may; the one
 // that runs the command gets its answer first. Lets everyone in if the default user does so now.
-void apply_to_sessions(Server& server);
+void apply_to_sessions(const Access& access, const Session& caller);
 
 // Of a request whose words contradict the command's grammar: whether the command is to say so, in words of its own. It
 // is where the number of keys that follow is no such number, as its handler looks at that before it looks at any key.
 [[nodiscard]] bool told_by_command(const Command& command, const Refusal& refusal);
 
 // Counts a refusal and notes it in the log; the error tells the client.
-Error refused(Server& server, Session& session, const Call& call, const Refusal& refusal, Where where);
+Error refused(const Access& access, Session& session, const Call& call, const Refusal& refusal, Where where);
 // The same for a name and password that do not let anyone in. `command` as the client spelled it.
-Error refused_login(Server& server, const Session& session, Bytes command, Bytes user);
+Error refused_login(const Access& access, const Session& session, Bytes command, Bytes user);
 
 // "User bob has no permissions to ...", of a refusal that names a command, key or channel.
 [[nodiscard]] std::string reason_text(const User& user, const Request& request, const Refusal& refusal);

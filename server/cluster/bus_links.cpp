@@ -14,11 +14,13 @@
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "server/cluster/dependencies.h"
 #include "server/net/listener.h"
 #include "server/net/outgoing_link.h"
+#include "server/net/poller.h"
 #include "server/net/socket_address.h"
 #include "server/net/tls_channel.h"
-#include "server/server.h"
+#include "server/net/tls_context.h"
 
 namespace keel {
 
@@ -42,19 +44,19 @@ bool is_published(Bytes packet) {
 
 }  // namespace
 
-BusLinks::BusLinks(Server& server, Owner& owner) : server_(server), owner_(owner) {}
+BusLinks::BusLinks(const ClusterDependencies& deps, Owner& owner) : deps_(deps), owner_(owner) {}
 
 BusLinks::~BusLinks() = default;
 
 Status BusLinks::listen(std::uint16_t port) {
-    Network network = server_.settings.network;
+    Network network = deps_.settings.network;
     network.port = port;
     network.unix_socket.clear();
-    auto listeners = Listeners::open(server_.poller.context(), network);
+    auto listeners = Listeners::open(deps_.poller.context(), network);
     if (!listeners)
         return Error{fmt::format("The port of the cluster bus can't be used: {}", listeners.error().text())};
     listeners_ = *std::move(listeners);
-    listeners_->start(server_.poller, server_.settings.network, *this);
+    listeners_->start(deps_.poller, deps_.settings.network, *this);
     return {};
 }
 
@@ -64,19 +66,19 @@ void BusLinks::on_connection(const Incoming& incoming) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
     std::unique_ptr<TlsChannel> tls;
-    if (server_.settings.tls.cluster) tls = server_.tls.accept_on_bus();
-    if (static_cast<std::size_t>(strangers) >= kMostStrangers || (server_.settings.tls.cluster && tls == nullptr)) {
+    if (deps_.settings.tls.cluster) tls = deps_.tls.accept_on_bus();
+    if (static_cast<std::size_t>(strangers) >= kMostStrangers || (deps_.settings.tls.cluster && tls == nullptr)) {
         ::close(socket);
         return;
     }
     const std::string remote_ip{host_part(address_text(address_of_peer(socket)))};
     const std::string local_ip{host_part(address_text(address_of(socket)))};
     auto link = std::make_shared<Link>();
-    link->created_us = server_.clock.steady_us();
+    link->created_us = deps_.clock.steady_us();
     link->was_open = true;
-    link->facts = {.is_inbound = true, .created_ms = server_.clock.wall_ms(), .unsent_bytes = 0};
+    link->facts = {.is_inbound = true, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = std::make_unique<OutgoingLink>(
-        server_.poller, socket, [this] { has_news_ = true; }, kStrangerBytes, std::move(tls));
+        deps_.poller, socket, [this] { has_news_ = true; }, kStrangerBytes, std::move(tls));
     const LinkId id = next_++;
     links_[id] = std::move(link);
     owner_.on_accepted(id, remote_ip, local_ip);
@@ -85,17 +87,17 @@ void BusLinks::on_connection(const Incoming& incoming) {
 
 BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) {
     std::unique_ptr<TlsChannel> tls;
-    if (server_.settings.tls.cluster) {
-        tls = server_.tls.connect();
+    if (deps_.settings.tls.cluster) {
+        tls = deps_.tls.connect();
         if (!tls) return 0;
     }
     auto link = std::make_shared<Link>();
     link->target = fmt::format("{}:{}", host, port);
-    link->created_us = server_.clock.steady_us();
-    link->facts = {.is_inbound = false, .created_ms = server_.clock.wall_ms(), .unsent_bytes = 0};
+    link->created_us = deps_.clock.steady_us();
+    link->facts = {.is_inbound = false, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = std::make_unique<OutgoingLink>(
-        server_.poller, host, integer_text(port), [this] { has_news_ = true; },
-        kStrangerBytes, std::move(tls), server_.settings.network.bind_source_address);
+        deps_.poller, host, integer_text(port), [this] { has_news_ = true; }, kStrangerBytes, std::move(tls),
+        deps_.settings.network.bind_source_address);
     const LinkId id = next_++;
     links_[id] = std::move(link);
     has_news_ = true;
@@ -116,7 +118,7 @@ void BusLinks::lose(LinkId id) {
 }
 
 std::size_t BusLinks::data_limit() const {
-    const std::uint64_t limit = server_.settings.cluster.link_send_limit_bytes;
+    const std::uint64_t limit = deps_.settings.cluster.link_send_limit_bytes;
     return limit == 0 ? kUsualDataBytes : limit;
 }
 
@@ -160,7 +162,7 @@ void BusLinks::work() {
         if (link->is_closed) continue;
         feed(*link);
         const bool is_stranger = link->target.empty() && !owner_.is_known(id);
-        const bool is_late = is_stranger && (server_.clock.steady_us() - link->created_us > kStrangerUs ||
+        const bool is_late = is_stranger && (deps_.clock.steady_us() - link->created_us > kStrangerUs ||
                                              link->socket->unsent() > kStrangerBytes);
         if (is_whole && !is_late && link->socket->state() != OutgoingLink::State::ended) continue;
         constexpr std::size_t kMostErrors = 1000;  // addresses change, and old ones are not asked for again
@@ -206,7 +208,7 @@ bool BusLinks::read(LinkId id, Link& link) {
         if (*length == 0) break;
         if (*length > rest.size()) {
             const std::uint64_t most =
-                owner_.is_known(id) ? server_.settings.clients.max_bulk_bytes + kStrangerBytes : kStrangerBytes;
+                owner_.is_known(id) ? deps_.settings.clients.max_bulk_bytes + kStrangerBytes : kStrangerBytes;
             if (*length > most) return false;
             if (taken == 0) link.socket->want_more();
             break;

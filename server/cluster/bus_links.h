@@ -25,7 +25,7 @@
 namespace keel {
 
 class OutgoingLink;
-struct Server;
+struct ClusterDependencies;
 
 class BusLinks final : private ConnectionSink {
   public:
@@ -44,7 +44,7 @@ class BusLinks final : private ConnectionSink {
         virtual void on_ping_while_busy(LinkId link) = 0;
     };
 
-    BusLinks(Server& server, Owner& owner);
+    BusLinks(const ClusterDependencies& deps, Owner& owner);
     ~BusLinks();
     BusLinks(const BusLinks&) = delete;
     BusLinks& operator=(const BusLinks&) = delete;
@@ -100,7 +100,7 @@ class BusLinks final : private ConnectionSink {
     void feed(Link& link);
     [[nodiscard]] std::size_t data_limit() const;
 
-    Server& server_;
+    const ClusterDependencies& deps_;
     Owner& owner_;
     std::unique_ptr<Listeners> listeners_;
     std::unordered_map<LinkId, std::shared_ptr<Link>> links_;

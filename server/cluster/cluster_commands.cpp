@@ -7,12 +7,16 @@
 #include <array>
 
 #include "conf/settings/cluster.h"
+#include "datatypes/command/effects.h"
 #include "datatypes/command/help.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/cluster_replies.h"
-#include "server/server.h"
+#include "server/cluster/dependencies.h"
+#include "server/replication/replicator.h"
+#include "server/session/session.h"
 
 namespace keel {
 
@@ -32,8 +36,8 @@ bool is_address(const std::string& text) {
 }  // namespace
 
 Result<ClusterNode*> ClusterCommands::node() const {
-    if (!server_.cluster) return errors::kClusterDisabled;
-    return server_.cluster.get();
+    if (!deps_.cluster) return errors::kClusterDisabled;
+    return deps_.cluster.get();
 }
 
 // ---- For clients
@@ -177,7 +181,7 @@ Status ClusterCommands::forget(Context& cx) {
 // CLUSTER REPLICATE node-id
 Status ClusterCommands::replicate(Context& cx) {
     KEEL_TRY(ClusterNode* const cluster, node());
-    KEEL_TRY(cluster->rules().replicate(cx.args.next<Bytes>(), server_.keyspace.keys() > 0));
+    KEEL_TRY(cluster->rules().replicate(cx.args.next<Bytes>(), deps_.keyspace.keys() > 0));
     cluster->answer_when_saved(cx);
     return {};
 }
@@ -207,14 +211,14 @@ Status ClusterCommands::reset(Context& cx) {
         return errors::subcommand_syntax("CLUSTER", cx.args.words()[1]);
     if (cx.args.more()) return errors::kSyntax;
     const bool is_replica = cluster->rules().nodes().self().is_replica;
-    if (!is_replica && server_.keyspace.keys() > 0) return kHasKeys;
-    if (const Status left = server_.replicator.leave_group(); !left)
+    if (!is_replica && deps_.keyspace.keys() > 0) return kHasKeys;
+    if (const Status left = deps_.replicator.leave_group(); !left)
         return Error{fmt::format("ERR Can't leave the voter group: {}", left.error().text())};
     cluster->rules().reset(hard);
     if (is_replica) {  // its data was its primary's
-        server_.keyspace.clear(true);
-        server_.effects.flushed(-1);
-        server_.effects.replicate_as(0, {"FLUSHALL"});
+        deps_.keyspace.clear(true);
+        deps_.effects.flushed(-1);
+        deps_.effects.replicate_as(0, {"FLUSHALL"});
     }
     cx.reply().ok();
     return {};

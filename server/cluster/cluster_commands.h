@@ -8,11 +8,11 @@
 namespace keel {
 
 class ClusterNode;
-struct Server;
+struct ClusterDependencies;
 
 class ClusterCommands {
   public:
-    explicit ClusterCommands(Server& server) : server_(server) {}
+    explicit ClusterCommands(const ClusterDependencies& deps) : deps_(deps) {}
     static std::span<const CommandSpec> rows();
 
     // ---- For clients
@@ -57,7 +57,7 @@ class ClusterCommands {
     [[nodiscard]] Result<ClusterNode*> node() const;
     Status change_slots(Context& cx, bool adds, bool ranges);
 
-    Server& server_;
+    const ClusterDependencies& deps_;
 };
 
 }  // namespace keel

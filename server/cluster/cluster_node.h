@@ -28,7 +28,7 @@ namespace keel {
 
 class ClusterNode final : public cluster::Host, public BusLinks::Owner {
   public:
-    explicit ClusterNode(Server& server);
+    explicit ClusterNode(const ClusterDependencies& deps);
     ~ClusterNode() override;
 
     // Before the data is loaded: reads nodes.conf, and listens for other nodes.
@@ -44,9 +44,8 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void end();
     // Answers OK once nodes.conf has what was changed, or can't be written.
     void answer_when_saved(Context& cx);
-    // The same for a session that is parked already.
-    void answer_when_saved(std::uint64_t session) { waiting_.push_back({session, file_.wanted()}); }
-    void forget(const Session& session);
+    // The same for a session that may block, or is already waiting.
+    void wait_until_saved(Session& session);
     // `cluster-announce-*`, ports and the like may have changed.
     void look_at_settings();
 
@@ -92,15 +91,10 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void on_ping_while_busy(cluster::LinkId link) override { rules_.answer_while_busy(link); }
 
   private:
-    struct Waiter {
-        std::uint64_t session;
-        std::uint64_t save;
-    };
     [[nodiscard]] bool is_synchronised() const;
     void look_at_replication();
-    void answer_waiters();
 
-    Server& server_;
+    const ClusterDependencies& deps_;
     Background disk_;
     BusLinks links_;
     cluster::ThisNode rules_;
@@ -109,8 +103,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     ForeignKeys foreign_;
     SlotOrders orders_;
     SlotUse use_;
-    std::vector<Waiter> waiting_;  // for the disk
-    bool is_new_ = false;          // without a past
+    bool is_new_ = false;  // without a past
     bool has_begun_ = false;
     bool has_changed_ = false;
     std::string followed_;        // id of the primary that the data is copied from

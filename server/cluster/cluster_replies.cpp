@@ -11,7 +11,6 @@
 #include "protocol/base/single_line.h"
 #include "protocol/resp/reply.h"
 #include "server/cluster/cluster_node.h"
-#include "server/server.h"
 
 namespace keel {
 

@@ -6,8 +6,12 @@
 #include <vector>
 
 #include "conf/settings/cluster.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
-#include "server/server.h"
+#include "server/cluster/dependencies.h"
+#include "server/core/executor.h"
+#include "server/replication/replicator.h"
 
 namespace keel {
 
@@ -20,15 +24,15 @@ bool ForeignKeys::is_foreign(unsigned slot) const {
 
 void ForeignKeys::look(std::int64_t now_us) {
     constexpr std::int64_t kEveryUs = 1'000'000;
-    if (now_us - looked_us_ < kEveryUs || server_.replicator.follows() || !rules_.is_up()) return;
+    if (now_us - looked_us_ < kEveryUs || deps_.replicator.follows() || !rules_.is_up()) return;
     looked_us_ = now_us;
     constexpr std::int64_t kMostPatienceUs = 2'000'000;
     const std::int64_t patience_us =
-        std::clamp(server_.settings.cluster.node_timeout_ms * 1000, kEveryUs, kMostPatienceUs);
+        std::clamp(deps_.settings.cluster.node_timeout_ms * 1000, kEveryUs, kMostPatienceUs);
     for (unsigned slot = 0; slot < kSlotCount; ++slot) {
         std::size_t keys = 0;
-        for (int i = 0; i < server_.keyspace.count() && is_foreign(slot); ++i)
-            keys += server_.keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot));
+        for (int i = 0; i < deps_.keyspace.count() && is_foreign(slot); ++i)
+            keys += deps_.keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot));
         if (keys == 0) {
             if (!since_us_.empty()) since_us_.erase(slot);
             continue;
@@ -46,11 +50,11 @@ void ForeignKeys::work() {
         return;
     constexpr std::size_t kAtOnce = 64;
     const unsigned slot = doomed_.front();
-    if (!is_foreign(slot) || server_.replicator.follows()) return doomed_.pop_front();
+    if (!is_foreign(slot) || deps_.replicator.follows()) return doomed_.pop_front();
     std::vector<std::string> names;
     int index = 0;
-    for (; index < server_.keyspace.count() && names.empty(); ++index) {
-        const Database& db = server_.keyspace.db(index);
+    for (; index < deps_.keyspace.count() && names.empty(); ++index) {
+        const Database& db = deps_.keyspace.db(index);
         std::uint64_t cursor = 0;
         do {
             cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor,
@@ -58,15 +62,15 @@ void ForeignKeys::work() {
         } while (cursor != 0 && names.size() < kAtOnce);
     }
     if (names.empty()) return doomed_.pop_front();
-    Database& db = server_.keyspace.db(index - 1);
+    Database& db = deps_.keyspace.db(index - 1);
     for (const std::string& name : names) {
         const Key key{name};
         Entry* const entry = db.peek(key);
         if (entry == nullptr) continue;
         db.erase(key, entry, true);
-        server_.effects.changed(db.index(), name, events::kDel);
-        server_.effects.before(db.index(), {"DEL", name});
-        server_.after_command.drain();
+        deps_.effects.changed(db.index(), name, events::kDel);
+        deps_.effects.before(db.index(), {"DEL", name});
+        deps_.executor.drain_effects();
     }
 }
 

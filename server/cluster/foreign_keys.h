@@ -12,11 +12,11 @@
 
 namespace keel {
 
-struct Server;
+struct ClusterDependencies;
 
 class ForeignKeys {
   public:
-    ForeignKeys(Server& server, const cluster::ThisNode& rules) : server_(server), rules_(rules) {}
+    ForeignKeys(const ClusterDependencies& deps, const cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
 
     // Several times a second: looks which slots have such keys.
     void look(std::int64_t now_us);
@@ -26,7 +26,7 @@ class ForeignKeys {
   private:
     [[nodiscard]] bool is_foreign(unsigned slot) const;
 
-    Server& server_;
+    const ClusterDependencies& deps_;
     const cluster::ThisNode& rules_;
     std::int64_t looked_us_ = 0;
     std::map<unsigned, std::int64_t> since_us_;  // slots with such keys

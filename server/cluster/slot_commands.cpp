@@ -9,7 +9,8 @@
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_commands.h"
 #include "server/cluster/cluster_node.h"
-#include "server/server.h"
+#include "server/cluster/dependencies.h"
+#include "server/core/loading.h"
 
 namespace keel {
 
@@ -134,7 +135,7 @@ void reply_figures(Reply& reply, const std::vector<SlotFigures>& slots, const st
 Status ClusterCommands::slot_stats(Context& cx) {
     KEEL_TRY(const ClusterNode* const cluster, node());
     const cluster::Nodes& nodes = cluster->rules().nodes();
-    const std::vector<std::size_t> metrics = enabled_metrics(server_.settings.cluster.slot_stats);
+    const std::vector<std::size_t> metrics = enabled_metrics(deps_.settings.cluster.slot_stats);
     std::vector<SlotFigures> slots;
     const auto add = [&](unsigned slot) {
         if (nodes.owner(slot) != &nodes.leader()) return;
@@ -250,7 +251,7 @@ Status ClusterCommands::setslot(Context& cx) {
         if (!cx.args.more()) return kNoTimeout;
         KEEL_TRY(timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
     }
-    if (server_.loading.active()) return {};  // an order of the past, in the AOF of a replica
+    if (deps_.loading.active()) return {};  // an order of the past, in the AOF of a replica
     KEEL_TRY(cluster->rules().check(order));
     cluster->orders().begin(cx, order, timeout_ms);
     return {};

@@ -7,7 +7,10 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
-#include "server/server.h"
+#include "server/cluster/dependencies.h"
+#include "server/core/waiters.h"
+#include "server/replication/replicator.h"
+#include "server/storage/command_stream.h"
 
 namespace keel {
 
@@ -34,7 +37,7 @@ bool understands_orders(const repl::Replica& replica) {
 
 bool SlotOrders::is_told() const {
     std::size_t online = 0;
-    for (const auto& replica : server_.replicator.node().replicas().all()) {
+    for (const auto& replica : deps_.replicator.node().replicas().all()) {
         if (!replica->is_online() || replica->is_only_snapshot) continue;
         if (!understands_orders(*replica)) return false;
         ++online;
@@ -43,7 +46,7 @@ bool SlotOrders::is_told() const {
 }
 
 bool SlotOrders::all_have(std::uint64_t offset) const {
-    const auto& replicas = server_.replicator.node().replicas().all();
+    const auto& replicas = deps_.replicator.node().replicas().all();
     return std::all_of(replicas.begin(), replicas.end(),
                        [offset](const auto& replica) { return !replica->is_online() || replica->acked >= offset; });
 }
@@ -58,15 +61,24 @@ void SlotOrders::begin(Context& cx, const Order& order, std::int64_t timeout_ms)
     if (changes_nothing(order)) return cx.reply().ok();
     if (cx.caller->is_obeyed || cx.caller->deny_blocking || !is_told()) {
         rules_.carry_out(order);
-        return server_.cluster->answer_when_saved(cx);
+        return deps_.cluster->answer_when_saved(cx);
     }
     tell(order);
-    server_.replicator.ask_for_acks();
-    Session& session = session_of(cx);
-    session.parked = Parked::blocked;
-    session.waiting_bytes = sizeof(Waiter);
-    waiters_.push_back({session.id, order, server_.replicator.node().history().offset(),
-                        server_.clock.steady_us() + timeout_ms * 1000});
+    deps_.replicator.ask_for_acks();
+    const std::uint64_t offset = deps_.replicator.node().history().offset();
+    deps_.waiters.suspend(session_of(cx),
+                          {.reason = WaitReason::slot_order,
+                           .timeout_ms = std::max<std::int64_t>(timeout_ms, 1),
+                           .timeout_reply = [](Reply& out) { out.error(errors::kNoReplicas); },
+                           .check = [this, order, offset](Session& session) { check(session, order, offset); }});
+}
+
+void SlotOrders::check(Session& session, const Order& order, std::uint64_t offset) {
+    if (!all_have(offset)) return;
+    if (const Status possible = rules_.check(order); !possible)
+        return deps_.waiters.cancel(session.id, possible.error());
+    rules_.carry_out(order);
+    deps_.cluster->wait_until_saved(session);
 }
 
 void SlotOrders::tell(const Order& order) {
@@ -76,13 +88,13 @@ void SlotOrders::tell(const Order& order) {
         append_request(command, {"CLUSTER", "SETSLOT", slot, "STABLE"});
     else
         append_request(command, {"CLUSTER", "SETSLOT", slot, word_of(order.what), order.node});
-    server_.stream.tell_replicas(command);
+    deps_.stream.tell_replicas(command);
 }
 
 // A replica that is new has not heard of moves that began before.
 void SlotOrders::look_for_new_replicas() {
     const cluster::Nodes& nodes = rules_.nodes();
-    const auto& replicas = server_.replicator.node().replicas().all();
+    const auto& replicas = deps_.replicator.node().replicas().all();
     const auto online = static_cast<std::size_t>(
         std::count_if(replicas.begin(), replicas.end(), [](const auto& replica) { return replica->is_online(); }));
     const bool is_new = online > std::exchange(online_, online);
@@ -92,36 +104,8 @@ void SlotOrders::look_for_new_replicas() {
 }
 
 void SlotOrders::settle() {
-    if (!server_.replicator.follows() && !server_.replicator.is_offset_frozen()) look_for_new_replicas();
-    if (waiters_.empty()) [[likely]]
-        return;
-    const std::int64_t now_us = server_.clock.steady_us();
-    std::vector<Waiter> over;
-    std::erase_if(waiters_, [&](const Waiter& waiter) {
-        const bool ends = waiter.deadline_us <= now_us || all_have(waiter.offset) || server_.replicator.follows();
-        if (ends) over.push_back(waiter);
-        return ends;
-    });
-    for (const Waiter& waiter : over) {
-        Session* const session = server_.clients.find(waiter.session);
-        if (session == nullptr || session->closing) continue;
-        const bool is_told = all_have(waiter.offset) && !server_.replicator.follows();
-        const Status possible = is_told ? rules_.check(waiter.order) : Status{errors::kNoReplicas};
-        if (possible) {
-            rules_.carry_out(waiter.order);
-            server_.cluster->answer_when_saved(waiter.session);
-            continue;
-        }
-        session->parked = Parked::no;
-        session->waiting_bytes = 0;
-        server_.dispatcher.answer_late(*session, [&possible](Reply& out) { out.error(possible.error()); });
-        server_.clients.wrote_to(*session);
-        server_.clients.wake(*session);
-    }
-}
-
-void SlotOrders::forget(const Session& session) {
-    std::erase_if(waiters_, [&session](const Waiter& waiter) { return waiter.session == session.id; });
+    if (!deps_.replicator.follows() && !deps_.replicator.is_offset_frozen()) look_for_new_replicas();
+    deps_.waiters.check(WaitReason::slot_order);
 }
 
 }  // namespace keel

@@ -9,43 +9,35 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
 #include "cluster/this_node.h"
 
 namespace keel {
 
 struct Context;
-struct Server;
+struct ClusterDependencies;
 class Session;
 
 class SlotOrders {
   public:
     using Order = cluster::ThisNode::SlotOrder;
-    SlotOrders(Server& server, cluster::ThisNode& rules) : server_(server), rules_(rules) {}
+    SlotOrders(const ClusterDependencies& deps, cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
 
     // Answers, now or later.
     void begin(Context& cx, const Order& order, std::int64_t timeout_ms);
     // Once a turn.
     void settle();
-    void forget(const Session& session);
 
   private:
-    struct Waiter {
-        std::uint64_t session;
-        Order order;
-        std::uint64_t offset;  // that replicas have to have
-        std::int64_t deadline_us;
-    };
+    void check(Session& session, const Order& order, std::uint64_t offset);
     void tell(const Order& order);
     void look_for_new_replicas();
     [[nodiscard]] bool changes_nothing(const Order& order) const;
     [[nodiscard]] bool is_told() const;
     [[nodiscard]] bool all_have(std::uint64_t offset) const;
 
-    Server& server_;
+    const ClusterDependencies& deps_;
     cluster::ThisNode& rules_;
-    std::vector<Waiter> waiters_;
     std::size_t online_ = 0;  // replicas, when they were last looked at
 };
 

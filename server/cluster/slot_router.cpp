@@ -8,9 +8,12 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/host.h"
+#include "server/cluster/dependencies.h"
+#include "server/observers/blocking.h"
+#include "server/observers/pubsub.h"
 #include "server/script/scripting.h"
-#include "server/server.h"
 #include "server/session/transaction.h"
 
 namespace keel {
@@ -72,7 +75,7 @@ void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
         const bool moves = nodes.leaves_to(static_cast<unsigned>(slot)) != nullptr ||
                            nodes.arrives_from(static_cast<unsigned>(slot)) != nullptr;
         if (!moves || has(position.use, Use::not_key)) continue;
-        ++(server_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
+        ++(deps_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
     }
 }
 
@@ -99,11 +102,11 @@ Status SlotRouter::route(Session& session, const Call& call, bool is_asking) {
     const cluster::Node* const owner = nodes.owner(slot);
     if (owner == nullptr) return errors::kClusterDownSlot;
 
-    Flag flags = server_.scripting->flags_of(call);
+    Flag flags = deps_.scripting.flags_of(call);
     if (is_exec) flags = flags | session.transaction->flags;
     const bool is_pubsub = has(flags, Flag::pubsub);
     const bool writes = has(flags, Flag::write);
-    const keel::Cluster& settings = server_.settings.cluster;
+    const keel::Cluster& settings = deps_.settings.cluster;
     if (!rules_.is_up()) {
         const bool may_read = is_pubsub ? settings.allow_pubsubshard_when_down : settings.allow_reads_when_down;
         if (!may_read) return errors::kClusterDown;
@@ -145,8 +148,8 @@ void SlotRouter::on_change() {
         const unsigned slot = slot_of(name);
         return nodes.owner(slot) == &nodes.leader() || nodes.arrives_from(slot) != nullptr;
     };
-    if (server_.blocking.any()) {
-        server_.blocking.end_if([&](const Session& session, Bytes key) -> std::optional<Error> {
+    if (deps_.blocking.any()) {
+        deps_.blocking.end_if([&](const Session& session, Bytes key) -> std::optional<Error> {
             if (!rules_.is_up()) return errors::kClusterDown;
             const unsigned slot = slot_of(key);
             const cluster::Node* const owner = nodes.owner(slot);
@@ -156,17 +159,17 @@ void SlotRouter::on_change() {
         });
     }
     std::vector<std::string> gone;
-    server_.pubsub.each(TopicKind::shard, [&](Bytes name) {
+    deps_.pubsub.each(TopicKind::shard, [&](Bytes name) {
         if (!is_here(name)) gone.emplace_back(name);
     });
-    for (const std::string& name : gone) server_.pubsub.end_shard_channel(name);
+    for (const std::string& name : gone) deps_.pubsub.end_shard_channel(name);
 }
 
 // ---- How a client is told of a node
 
 std::string SlotRouter::ip_of(const cluster::Node& node, const Session& caller) const {
-    const keel::Cluster& settings = server_.settings.cluster;
-    const Session& session = server_.scripting->runner.client_of(caller);
+    const keel::Cluster& settings = deps_.settings.cluster;
+    const Session& session = deps_.scripting.runner.client_of(caller);
     const bool v6 = is_ipv6_client(session);
     const std::string& announced = node.is_self ? (v6 ? settings.announce_client_ipv6 : settings.announce_client_ipv4)
                                                 : (v6 ? node.client_ipv6 : node.client_ipv4);
@@ -176,11 +179,11 @@ std::string SlotRouter::ip_of(const cluster::Node& node, const Session& caller) 
 }
 
 SlotRouter::Place SlotRouter::place_of(const cluster::Node& node, const Session& caller) const {
-    const Session& session = server_.scripting->runner.client_of(caller);
+    const Session& session = deps_.scripting.runner.client_of(caller);
     Place place;
     place.port = node.port_for_clients(session.tls);
     if (place.port == 0) place.port = node.port_for_clients(!session.tls);
-    switch (server_.settings.cluster.preferred_endpoint) {
+    switch (deps_.settings.cluster.preferred_endpoint) {
         case keel::Cluster::Endpoint::ip: place.host = ip_of(node, session); break;
         case keel::Cluster::Endpoint::hostname: place.host = node.host_name.empty() ? "?" : node.host_name; break;
         case keel::Cluster::Endpoint::unknown: break;

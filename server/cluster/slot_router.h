@@ -25,13 +25,13 @@
 
 namespace keel {
 
-struct Server;
+struct ClusterDependencies;
 class Session;
 struct Transaction;
 
 class SlotRouter {
   public:
-    SlotRouter(Server& server, const cluster::ThisNode& rules) : server_(server), rules_(rules) {}
+    SlotRouter(const ClusterDependencies& deps, const cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
 
     // An error: another node answers, or none.
     [[nodiscard]] Status check(Session& session, const Call& call) {
@@ -72,7 +72,7 @@ class SlotRouter {
     void add_keys(const Call& call, int db, Keys& keys);
     [[nodiscard]] Error moved(const char* word, unsigned slot, const cluster::Node& to, const Session& session) const;
 
-    Server& server_;
+    const ClusterDependencies& deps_;
     const cluster::ThisNode& rules_;
     KeyList found_;
     std::string first_key_;

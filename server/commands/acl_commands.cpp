@@ -78,7 +78,7 @@ Status AclCommands::dry_run(Context& cx) {
 Status AclCommands::set_user(Context& cx) {
     const Bytes name = cx.args.next<Bytes>();
     KEEL_TRY(server_.users.set(name, cx.args.rest()));
-    acl::apply_to_sessions(server_);
+    acl::apply_to_sessions(server_.access, session_of(cx));
     cx.reply().ok();
     return {};
 }
@@ -89,7 +89,7 @@ Status AclCommands::remove_users(Context& cx) {
     if (std::find(names.begin(), names.end(), Bytes{"default"}) != names.end()) return kDefaultStays;
     const auto removed =
         std::count_if(names.begin(), names.end(), [this](Bytes name) { return server_.users.remove(name); });
-    if (removed != 0) acl::apply_to_sessions(server_);
+    if (removed != 0) acl::apply_to_sessions(server_.access, session_of(cx));
     cx.reply().integer(removed);
     return {};
 }
@@ -186,9 +186,9 @@ Status AclCommands::generate_password(Context& cx) {
 // ACL LOAD
 Status AclCommands::load(Context& cx) {
     if (server_.settings.acl.file.empty()) return kNoFile;
-    KEEL_TRY(acl::load_file(server_));
-    acl::warn_of_idle_password(server_);
-    acl::apply_to_sessions(server_);
+    KEEL_TRY(acl::load_file(server_.access));
+    acl::warn_of_idle_password(server_.access);
+    acl::apply_to_sessions(server_.access, session_of(cx));
     cx.reply().ok();
     return {};
 }
@@ -196,7 +196,7 @@ Status AclCommands::load(Context& cx) {
 // ACL SAVE
 Status AclCommands::save(Context& cx) {
     if (server_.settings.acl.file.empty()) return kNoFile;
-    KEEL_TRY(acl::save_file(server_));
+    KEEL_TRY(acl::save_file(server_.access));
     cx.reply().ok();
     return {};
 }

@@ -210,10 +210,7 @@ Status ClientCommands::unblock(Context& cx) {
     if (!with_error && cx.args.more() && !cx.args.accept("TIMEOUT")) return kBadUnblockReason;
     const auto id = parse_integer(id_word);
     if (!id) return errors::kNotInteger;
-    Session* session = *id > 0 ? server_.clients.find(static_cast<std::uint64_t>(*id)) : nullptr;
-    const bool blocked = session != nullptr && session->parked == Parked::blocked;
-    const bool ended = blocked && (server_.blocking.unblock(*session, with_error) ||
-                                   server_.confirmations.unblock(*session, with_error));
+    const bool ended = *id > 0 && server_.waiters.unblock(static_cast<std::uint64_t>(*id), with_error);
     cx.reply().integer(ended ? 1 : 0);
     return {};
 }

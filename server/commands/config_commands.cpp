@@ -44,7 +44,7 @@ Status ConfigCommands::set(Context& cx) {
     }
     // Not by a hook: one that is undone would have made an open door of a default user whose password came from ACL
     // SETUSER.
-    if (server_.users.follow_required_password()) acl::apply_to_sessions(server_);
+    if (server_.users.follow_required_password()) acl::apply_to_sessions(server_.access, session_of(cx));
     cx.reply().ok();
     return {};
 }

@@ -76,7 +76,7 @@ Status DebugCommands::out_of_memory(Context&) {
 Status DebugCommands::restart(Context& cx) {
     const std::int64_t delay_ms = cx.args.more() ? cx.args.next<std::int64_t>() : 0;
     KEEL_TRY(cx.args.done());
-    KEEL_TRY(server_.shutdown({.now = true}));
+    KEEL_TRY(server_.shutdown.request({.now = true}));
     static_cast<void>(server_.append_log.close());
     Status failed = restart_process(server_.facts, delay_ms);  // it comes back only if it could not begin
     if (server_.settings.aof.enabled) static_cast<void>(server_.append_log.start());
@@ -101,7 +101,7 @@ Status DebugCommands::set_active_expire(Context& cx) {
 
 // PAUSE-CRON 0|1
 Status DebugCommands::pause_cron(Context& cx) {
-    server_.cron_paused = is_on(cx.args.next<Bytes>());
+    server_.scheduler.pause_periodic(is_on(cx.args.next<Bytes>()));
     cx.reply().ok();
     return {};
 }

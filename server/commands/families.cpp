@@ -44,7 +44,7 @@ void CommandFamilies::add(Server& server) {
 CommandFamilies::CommandFamilies(Server& server) {
     if (server.facts.sentinel) {
         server.registry.take_only(Flag::sentinel);
-        add<SentinelCommands>(server);
+        add<SentinelCommands>(server, server.sentinel_deps);
     }
     add_data_commands(server.registry);
     server.registry.add(kCommandCommands);
@@ -68,7 +68,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<DumpCommands>(server, server.debug.skip_checksums);
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
-    add<ClusterCommands>(server);
+    add<ClusterCommands>(server, server.cluster_deps);
 }
 
 CommandFamilies::~CommandFamilies() = default;

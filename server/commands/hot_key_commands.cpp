@@ -140,7 +140,7 @@ Status HotKeyCommands::start(Context& cx) {
     KEEL_TRY(read_metrics(cx.args, wish));
     KEEL_TRY(read_options(cx.args, wish));
     server_.hot_keys.start(wish);
-    server_.watch_calls();
+    server_.call_recorder.update_thresholds();
     cx.reply().ok();
     return {};
 }
@@ -152,7 +152,7 @@ Status HotKeyCommands::stop(Context& cx) {
         return {};
     }
     server_.hot_keys.stop();
-    server_.watch_calls();
+    server_.call_recorder.update_thresholds();
     cx.reply().ok();
     return {};
 }

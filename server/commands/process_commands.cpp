@@ -27,15 +27,14 @@ Status ProcessCommands::shutdown(Context& cx) {
     if (!request.nosave && !abort && server_.scripting->runner.busy())
         return server_.scripting->runner.running()->is_function ? errors::kBusyFunction : errors::kBusyScript;
     if (abort) {  // only one that waits for replicas
-        if (!server_.abort_shutdown()) return kNoShutdown;
+        if (!server_.shutdown.abort()) return kNoShutdown;
         cx.reply().ok();
         return {};
     }
-    KEEL_TRY(server_.shutdown(request));
+    KEEL_TRY(server_.shutdown.request(request));
     Session& session = session_of(cx);
-    if (server_.awaited_shutdown) {
-        session.parked = Parked::blocked;
-        server_.shutdown_clients.push_back(session.id);
+    if (server_.shutdown.is_waiting() && !session.deny_blocking) {
+        server_.waiters.suspend(session, {.reason = WaitReason::shutdown, .ends_on_role_change = false});
     } else {
         session.close_after_reply = true;  // what it sent behind SHUTDOWN is not run
     }

@@ -12,17 +12,19 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <utility>
 
 #include "protocol/base/clock.h"
 #include "protocol/base/result.h"
 
 namespace keel {
 
-struct Server;
-
 class Loading {
   public:
-    explicit Loading(Server& server) : server_(server) {}
+    // `serve_clients` runs one event-loop iteration, and returns false if the process is shutting down.
+    Loading(const Clock& clock, std::function<bool()> serve_clients)
+        : clock_(clock), serve_clients_(std::move(serve_clients)) {}
 
     // Of a load that leaves clients without an answer (DEBUG RELOAD) nothing needs to be told.
     void begin(std::uint64_t total_bytes);
@@ -47,7 +49,8 @@ class Loading {
     [[nodiscard]] std::int64_t left_s() const;
 
   private:
-    Server& server_;
+    const Clock& clock_;
+    std::function<bool()> serve_clients_;
     bool active_ = false;
     std::int64_t started_s_ = 0;
     std::int64_t said_us_ = 0;

@@ -85,8 +85,8 @@ void server(const Server& server, InfoText& out) {
     out.field("executable", server.facts.executable);
     out.field("config_file", server.config.file());
     out.field("io_threads_active", server.clients.threads_active() ? 1 : 0);
-    if (server.awaited_shutdown) {
-        const std::int64_t left_us = server.shutdown_until_us - server.clock.steady_us();
+    if (server.shutdown.is_waiting()) {
+        const std::int64_t left_us = server.shutdown.timeout_us() - server.clock.steady_us();
         out.field("shutdown_in_milliseconds", std::max<std::int64_t>(left_us / 1000, 0));
     }
     out.field("availability_zone", process.availability_zone);
@@ -115,7 +115,6 @@ void clients(const Server& server, InfoText& out) {
         subscribed += session.subscribed() ? 1 : 0;
         held += session.parked == Parked::paused || session.parked == Parked::room ? 1 : 0;
     });
-    for (const std::uint64_t id : server.shutdown_clients) held += server.clients.find(id) != nullptr ? 1U : 0U;
     const Pause& pause = server.pause;
     const std::int64_t pause_left_ms = pause.until_ms() != 0 ? pause.until_ms() - server.keyspace.now() : 0;
     out.field("connected_clients", server.clients.count() - replicas);
@@ -123,7 +122,7 @@ void clients(const Server& server, InfoText& out) {
     out.field("maxclients", server.settings.clients.max_clients);
     out.field("client_recent_max_input_buffer", server.clients.recent_max_input());
     out.field("client_recent_max_output_buffer", server.clients.recent_max_output());
-    out.field("blocked_clients", server.blocking.count() + server.confirmations.count() + held);
+    out.field("blocked_clients", server.waiters.count() + held);
     out.field("pubsub_clients", subscribed);
     out.field("monitor_clients", server.monitors.count());
     out.field("paused_reason", pause_reason(pause));
@@ -131,7 +130,7 @@ void clients(const Server& server, InfoText& out) {
     out.field("paused_timeout_milliseconds", std::max<std::int64_t>(pause_left_ms, 0));
     out.field("cluster_connections", server.cluster ? server.cluster->links().count() : 0);
     out.field("tracking_clients", server.tracking.client_count());
-    out.field("clients_in_timeout_table", server.blocking.timeout_count() + server.confirmations.timeout_count());
+    out.field("clients_in_timeout_table", server.waiters.timeout_count());
     out.field("watching_clients", server.watches.client_count());
     out.field("total_watched_keys", server.watches.key_count());
     out.field("total_blocking_keys", server.blocking.key_count());

@@ -8,7 +8,7 @@
 // The time and the bytes of a command are divided among the keys that it names. A command without a key is not counted.
 // Of a script only the call counts, with its keys; of a transaction each command.
 //
-// Always true: while it is stopped, no command comes here (Server::watch_calls).
+// Always true: while it is stopped, no command comes here (CallRecorder).
 #pragma once
 
 #include <sys/resource.h>

@@ -2,24 +2,15 @@
 #include "server/observers/blocking.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "datatypes/command/context.h"
-#include "server/clients/client_set.h"
-#include "server/request/dispatch.h"
+#include "server/core/waiters.h"
 #include "server/session/pause.h"
 
 namespace keel {
 
 namespace {
-
-constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();
-
-std::int64_t deadline_after(std::int64_t now_us, std::int64_t timeout_ms) {
-    if (timeout_ms == 0 || timeout_ms > (kNever - now_us) / 1000) return kNever;
-    return now_us + timeout_ms * 1000;
-}
 
 std::size_t bytes_of(const std::vector<std::string>& words) {
     std::size_t bytes = words.size() * sizeof(std::string);
@@ -33,27 +24,30 @@ std::size_t bytes_of(const std::vector<std::string>& words) {
 
 void Blocking::wait(Context& cx, Wait wait) {
     Session& session = session_of(cx);
-    session.parked = Parked::blocked;
-    const std::int64_t now_us = clock_.steady_us();
-    const std::int64_t look_us = deadline_after(now_us, wait.look_again_ms);
-    if (const auto found = waiters_.find(session.id); found != waiters_.end())
-        return look_at(*found->second, look_us);  // again: place, deadline and words stay
-
+    const std::int64_t look_us = time_after_us(clock_.steady_us(), wait.look_again_ms);
+    if (session.closing) return;  // closed during a retry: no reply is needed
+    if (const auto found = waiters_.find(session.id); found != waiters_.end()) {
+        Waiters::keep_waiting(session);  // with the same position, timeout and arguments
+        return look_at(*found->second, look_us);
+    }
     auto owned = std::make_unique<Waiter>(Waiter{.session_id = session.id,
                                                  .ticket = next_ticket_++,
                                                  .type = wait.type,
                                                  .also_when_gone = wait.also_when_gone,
-                                                 .deadline_us = deadline_after(now_us, wait.timeout_ms),
-                                                 .look_us = kNever,
+                                                 .look_us = kNeverUs,
                                                  .words = std::move(wait.instead),
                                                  .queues = {}});
     Waiter& waiter = *owned;
     if (waiter.words.empty()) waiter.words.assign(cx.args.words().begin(), cx.args.words().end());
     for (const Bytes key : wait.keys) enlist(waiter, {cx.db().index(), key});
-    if (waiter.deadline_us != kNever) timeouts_.emplace(std::pair{waiter.deadline_us, waiter.ticket}, &waiter);
     look_at(waiter, look_us);
-    session.waiting_bytes = bytes_of(waiter.words);
     waiters_.emplace(session.id, std::move(owned));
+    // Redis replies to a timeout with a null array, also for BLMOVE, which otherwise returns a string.
+    waits_.suspend(session, {.reason = WaitReason::keys,
+                             .timeout_ms = wait.timeout_ms,
+                             .memory_bytes = bytes_of(waiter.words),
+                             .timeout_reply = [](Reply& out) { out.null_array(); },
+                             .on_cancel = [this, id = session.id](bool) { remove(id); }});
 }
 
 void Blocking::enlist(Waiter& waiter, const KeySpot& spot) {
@@ -68,7 +62,7 @@ void Blocking::enlist(Waiter& waiter, const KeySpot& spot) {
 void Blocking::look_at(Waiter& waiter, std::int64_t moment_us) {
     looks_.erase({waiter.look_us, waiter.ticket});
     waiter.look_us = moment_us;
-    if (moment_us != kNever) looks_.emplace(std::pair{moment_us, waiter.ticket}, &waiter);
+    if (moment_us != kNeverUs) looks_.emplace(std::pair{moment_us, waiter.ticket}, &waiter);
 }
 
 // ---- Which keys are ready ----
@@ -105,7 +99,7 @@ void Blocking::mark(Queues::value_type& queue) {
 void Blocking::note_due_looks() {
     while (!looks_.empty() && looks_.begin()->first.first <= clock_.steady_us()) {
         Waiter& waiter = *looks_.begin()->second;
-        look_at(waiter, kNever);
+        look_at(waiter, kNeverUs);
         for (Queues::value_type* queue : waiter.queues) mark(*queue);
     }
 }
@@ -155,55 +149,21 @@ Blocking::Waiter* Blocking::next_for(const Queue& queue, std::uint64_t behind_ti
 
 void Blocking::run_again(Waiter& waiter) {
     const std::uint64_t id = waiter.session_id;
-    Session* session = clients_.find(id);
-    KEEL_CHECK(session != nullptr);
     // The session may be closed while its command runs, and the waiter with it: the words stay here meanwhile.
     std::vector<std::string> words = std::move(waiter.words);
     const std::vector<Bytes> views{words.begin(), words.end()};
     Call call{.words = views};
-    dispatcher_.resolve(call);
-    session->parked = Parked::no;
-    dispatcher_.execute_again(*session, call);
-    clients_.wrote_to(*session);
-    const auto found = waiters_.find(id);
-    if (found == waiters_.end()) return;
-    if (session->parked == Parked::blocked) {
-        found->second->words = std::move(words);
-        return;
-    }
-    remove(*found->second);
-    clients_.wake(*session);
+    executor_.resolve(call);
+    if (waits_.retry(id, call))
+        waiter.words = std::move(words);
+    else
+        remove(id);
 }
 
 // ---- Other ends ----
 
-void Blocking::end_due() {
-    while (!timeouts_.empty() && timeouts_.begin()->first.first <= clock_.steady_us())
-        end(*timeouts_.begin()->second, nullptr);
-}
-
-std::optional<std::int64_t> Blocking::next_timeout_us() const {
-    std::int64_t next = timeouts_.empty() ? kNever : timeouts_.begin()->first.first;
-    if (!looks_.empty() && !pause_.active()) next = std::min(next, looks_.begin()->first.first);
-    return next == kNever ? std::nullopt : std::optional{next};
-}
-
-bool Blocking::unblock(Session& session, bool with_error) {
-    const auto found = waiters_.find(session.id);
-    if (found == waiters_.end()) return false;
-    const Error error{errors::kUnblockedByClient};
-    end(*found->second, with_error ? &error : nullptr);
-    return true;
-}
-
-void Blocking::end_all(const ErrorText& why) {
-    std::vector<std::uint64_t> ids;
-    for (const auto& [id, waiter] : waiters_) ids.push_back(id);
-    std::sort(ids.begin(), ids.end());
-    const Error error{why};
-    for (const std::uint64_t id : ids) {
-        if (const auto found = waiters_.find(id); found != waiters_.end()) end(*found->second, &error);
-    }
+std::int64_t Blocking::next_look_us() const {
+    return looks_.empty() || pause_.active() ? kNeverUs : looks_.begin()->first.first;
 }
 
 void Blocking::end_if(absl::FunctionRef<std::optional<Error>(const Session&, Bytes key)> why) {
@@ -213,44 +173,21 @@ void Blocking::end_if(absl::FunctionRef<std::optional<Error>(const Session&, Byt
         if (session == nullptr || waiter->queues.empty()) continue;
         if (auto error = why(*session, waiter->queues.front()->first.key)) ended.emplace_back(id, *std::move(error));
     }
-    for (const auto& [id, error] : ended) {
-        if (const auto found = waiters_.find(id); found != waiters_.end()) end(*found->second, &error);
-    }
+    for (const auto& [id, error] : ended) waits_.cancel(id, error);
 }
 
-// Answers in the command's place: with the error, or as its time is over. That is a null array for every command in
-// Redis, also for BLMOVE, whose own "nothing" is a null string.
-void Blocking::end(Waiter& waiter, const Error* error) {
-    Session* session = clients_.find(waiter.session_id);
-    KEEL_CHECK(session != nullptr);
-    remove(waiter);
-    session->parked = Parked::no;
-    dispatcher_.answer_late(*session, [&](Reply& out) {
-        if (error != nullptr)
-            out.error(*error);
-        else
-            out.null_array();
-    });
-    clients_.wrote_to(*session);
-    clients_.wake(*session);
-}
-
-void Blocking::forget(const Session& session) {
-    const auto found = waiters_.find(session.id);
-    if (found != waiters_.end()) remove(*found->second);
-}
-
-void Blocking::remove(Waiter& waiter) {
-    if (Session* session = clients_.find(waiter.session_id)) session->waiting_bytes = 0;
+void Blocking::remove(std::uint64_t session_id) {
+    const auto found = waiters_.find(session_id);
+    if (found == waiters_.end()) return;
+    const Waiter& waiter = *found->second;
     for (Queues::value_type* node : waiter.queues) {
         Queue& queue = node->second;
         queue.waiters.erase(waiter.ticket);
         queue.gone_waiters -= waiter.also_when_gone ? 1 : 0;
         if (queue.waiters.empty()) queues_.erase(queues_.find(node->first));
     }
-    timeouts_.erase({waiter.deadline_us, waiter.ticket});
     looks_.erase({waiter.look_us, waiter.ticket});
-    waiters_.erase(waiter.session_id);
+    waiters_.erase(found);
 }
 
 std::size_t Blocking::gone_key_count() const {

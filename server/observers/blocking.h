@@ -4,24 +4,21 @@
 // when, which keys are worth another look, and the look.
 //
 //     queues_    (db, key) -> the waiters for it, by ticket: in the order in which they came
-//     waiters_   session id -> words, deadline, the queues it stands in
-//     timeouts_  (deadline, ticket) -> waiter
+//     waiters_   session id -> words, the queues it stands in
 //     looks_     (moment, ticket) -> waiter whose keys are ready then, whatever happens to them
 //     ready_     keys someone waits for that a command changed, in the order of the changes
 //
 //     BLPOP -wait()-> Parked::blocked -note(): its key changed-> serve(): run again -answers-> goes on
 //                        |        ^                                             |
 //                        |        `------------------- asks to wait again ------'   (keeps ticket and deadline)
-//                        |-end_due()-> answer of a timeout      |-unblock(), end_all()-> an error
-//                        `-forget(): its connection ended
+//                        `-timeout, CLIENT UNBLOCK, role change, disconnect: server/core/waiters.h
 //
 // Changes are noted while effects are drained, and served when the command that made them is over (for EXEC and
 // scripts: the whole of it), before anybody's next one. Serving may change further keys: it goes on until none is
 // ready.
 //
 // Always true:
-//   1. A session is parked as blocked exactly while a waiter has its id, except during that waiter's own run. (Or while
-//      its MIGRATE is under way, which has no waiter here: migrations.h.)
+//   1. A session has a waiter here exactly while it waits for WaitReason::keys.
 //   2. Of several who wait for a key, the one who came first is run first.
 //   3. Nobody is served while clients are paused; timeouts end all the same.
 //   4. A command that asks to wait again has changed nothing (else serving would not come to an end).
@@ -50,15 +47,16 @@
 
 namespace keel {
 
-class ClientSet;
-class Dispatcher;
+class Executor;
 class Pause;
+class Sessions;
+class Waiters;
 
 class Blocking final : public Blocker {
   public:
-    // All are lent. The clock is the steady one: a jump of the wall clock ends nobody's waiting.
-    Blocking(Dispatcher& dispatcher, ClientSet& clients, Keyspace& keyspace, const Pause& pause, const Clock& clock)
-        : dispatcher_(dispatcher), clients_(clients), keyspace_(keyspace), pause_(pause), clock_(clock) {}
+    Blocking(Waiters& waits, Executor& executor, Sessions& clients, Keyspace& keyspace, const Pause& pause,
+             const Clock& clock)
+        : waits_(waits), executor_(executor), clients_(clients), keyspace_(keyspace), pause_(pause), clock_(clock) {}
 
     void wait(Context& cx, Wait wait) override;
 
@@ -69,25 +67,15 @@ class Blocking final : public Blocker {
     // Runs the commands of those who wait for keys that are ready.
     void serve();
 
-    // Answers those whose time is over.
-    void end_due();
-    // By the steady clock.
-    [[nodiscard]] std::optional<std::int64_t> next_timeout_us() const;
+    // When serve() must run although no key has changed, by the steady clock.
+    [[nodiscard]] std::int64_t next_look_us() const;
 
-    // CLIENT UNBLOCK: as a timeout, or with an error. False if the session does not wait.
-    bool unblock(Session& session, bool with_error);
-    // Ends all waiting with an error, for when this server takes another role.
-    void end_all(const ErrorText& why);
     // Ends the waiting of sessions for which `why` has an error; it gets the first key that they wait for.
     void end_if(absl::FunctionRef<std::optional<Error>(const Session&, Bytes key)> why);
-    // The session is about to go.
-    void forget(const Session& session);
 
     // For INFO.
-    [[nodiscard]] std::size_t count() const { return waiters_.size(); }
     [[nodiscard]] std::size_t key_count() const { return queues_.size(); }
     [[nodiscard]] std::size_t gone_key_count() const;  // keys whose going is waited for, too
-    [[nodiscard]] std::size_t timeout_count() const { return timeouts_.size(); }
 
   private:
     struct Waiter;
@@ -102,12 +90,11 @@ class Blocking final : public Blocker {
         std::uint64_t ticket;
         Type type;
         bool also_when_gone;
-        std::int64_t deadline_us;  // kNever: none
-        std::int64_t look_us;      // kNever: none
+        std::int64_t look_us;  // kNeverUs: none
         std::vector<std::string> words;
         std::vector<Queues::value_type*> queues;
     };
-    using Waiters = std::unordered_map<std::uint64_t, std::unique_ptr<Waiter>>;
+    using BySession = std::unordered_map<std::uint64_t, std::unique_ptr<Waiter>>;
     using Moments = std::map<std::pair<std::int64_t, std::uint64_t>, Waiter*>;
 
     void note_key(const KeySpot& spot);
@@ -119,18 +106,17 @@ class Blocking final : public Blocker {
     void serve_key(const KeySpot& spot);
     [[nodiscard]] static Waiter* next_for(const Queue& queue, std::uint64_t behind_ticket, const Entry* entry);
     void run_again(Waiter& waiter);
-    void end(Waiter& waiter, const Error* error);
-    void remove(Waiter& waiter);
+    void remove(std::uint64_t session_id);
 
-    Dispatcher& dispatcher_;
-    ClientSet& clients_;
+    Waiters& waits_;
+    Executor& executor_;
+    Sessions& clients_;
     Keyspace& keyspace_;
     const Pause& pause_;
     const Clock& clock_;
     std::uint64_t next_ticket_ = 1;
-    Waiters waiters_;
+    BySession waiters_;
     Queues queues_;
-    Moments timeouts_;
     Moments looks_;
     std::vector<KeptKeySpot> ready_;
 };

@@ -18,10 +18,18 @@
 #include <string>
 
 #include "conf/settings/notifications.h"
+#include "datatypes/command/effects.h"
 #include "server/observers/pubsub.h"
-#include "server/request/after_command.h"
 
 namespace keel {
+
+// Takes keyspace events (notify-keyspace-events); the pub/sub part is one. `members`: those that the event is about, if
+// clients listen to their events (Effects::tells_members).
+class KeyEventSink {
+  public:
+    virtual ~KeyEventSink() = default;
+    virtual void on_key_event(int db, Bytes key, Event event, std::span<const Bytes> members) = 0;
+};
 
 class KeyEvents final : public KeyEventSink {
   public:

@@ -38,21 +38,6 @@
 
 namespace keel {
 
-struct Topic {
-    std::string name;
-    TopicKind kind;
-    std::uint32_t at_patterns = 0;  // place in the list of patterns, if it is one
-    std::vector<Subscription*> subscriptions;
-};
-
-struct Subscription {
-    // The key: these two, one behind the other.
-    Topic* topic;
-    Session* session;
-    std::uint32_t at_topic;
-    std::uint32_t at_session;
-};
-
 class PubSub {
   public:
     // `pushed` is told of each session that a message was written to, and where that begins (Session::output_end). It

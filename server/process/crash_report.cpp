@@ -13,16 +13,14 @@
 #include <exception>
 #include <new>
 
+#include "conf/config.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "protocol/base/check.h"
+#include "protocol/base/log.h"
 #include "protocol/base/words.h"
-#include "server/info/info.h"
 #include "server/process/crash_text.h"
 #include "server/process/version.h"
-#include "server/server.h"
-#include "server/session/client_info.h"
-#include "server/session/secrets.h"
 
 namespace keel {
 
@@ -32,11 +30,9 @@ using crash::line;
 
 constexpr std::array kFaults = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
 constexpr unsigned kPatienceSeconds = 10;
-constexpr std::size_t kMostArguments = 64;
-constexpr std::size_t kArgumentBytes = 256;
 
 // A signal handler can be handed nothing: these are its world.
-std::atomic<Server*> g_server{nullptr};
+std::atomic<const std::function<void()>*> g_write_state{nullptr};
 std::atomic<bool> g_reporting{false};
 std::atomic<bool> g_installed{false};
 volatile std::sig_atomic_t g_dying_by = 0;
@@ -86,46 +82,10 @@ void begin_report() noexcept {
     line("=== REDIS BUG REPORT START: (the same, for tools that look for this line) ===");
 }
 
-void write_clients(const Server& server) {
-    line("\n------ CLIENT LIST OUTPUT ------");
-    const std::int64_t now_ms = server.clock.wall_ms();
-    server.clients.each([now_ms](const Session& session) { line("{}", client_log_line(session, now_ms)); });
-}
-
-void write_running_command(const Server& server) {
-    const Call* call = server.dispatcher.running();
-    if (call == nullptr) return line("\nNo command was running.");
-    line("\n------ CURRENT CLIENT INFO ------");
-    if (const Session* session = server.dispatcher.running_session()) {
-        line("{}", client_log_line(*session, server.clock.wall_ms()));
-    }
-    const Bytes name = call->command->name();
-    line("running: {}Command, which is {}", name, crash::function_name(call->command->spec().run.address()));
-    line("argc: '{}'", call->words.size());
-    if (server.settings.logging.hide_user_data) return line("arguments are not shown: hide-user-data-from-log is yes");
-    const std::vector<Bytes> words = without_secrets(*call);
-    const std::size_t shown = std::min(words.size(), kMostArguments);
-    for (std::size_t i = 0; i < shown; ++i) {
-        const Bytes word = words[i];
-        line("argv[{}]: {}{}", i, quoted(word.substr(0, kArgumentBytes)), word.size() > kArgumentBytes ? "..." : "");
-    }
-    if (shown < words.size()) line("... and {} more", words.size() - shown);
-}
-
-void write_info(const Server& server) {
-    static constexpr Bytes kEverything[] = {"everything"};
-    line("\n------ INFO OUTPUT ------");
-    log_crash_write(info_text(server, kEverything));
-}
-
 // All that needs a working heap.
 void write_state() {
     crash::write_readable_trace();
-    const Server* server = g_server.load();
-    if (server == nullptr) return;
-    write_running_command(*server);
-    write_info(*server);
-    write_clients(*server);
+    if (const auto* const write = g_write_state.load()) (*write)();
 }
 
 // What follows the account of what happened. Does not return.
@@ -219,22 +179,23 @@ void remove_crash_report() {
     std::set_new_handler(nullptr);
 }
 
-CrashReportScope::CrashReportScope(Server& server) {
-    const auto follow = [&server]() -> Status {
-        if (server.settings.logging.crash_log) install_crash_report();
+CrashReportScope::CrashReportScope(Config& config, std::function<void()> write_state)
+    : write_state_(std::move(write_state)) {
+    const auto follow = [&config]() -> Status {
+        if (config.settings().logging.crash_log) install_crash_report();
         else remove_crash_report();
         return {};
     };
     (void)follow();
-    server.config.on_change({"crash-log-enabled"}, follow);
-    server.config.on_change({"watchdog-period"}, [&server]() -> Status {
-        feed_watchdog(server.settings.debug.watchdog_period_ms);
+    config.on_change({"crash-log-enabled"}, follow);
+    config.on_change({"watchdog-period"}, [&config]() -> Status {
+        feed_watchdog(config.settings().debug.watchdog_period_ms);
         return {};
     });
-    g_server = &server;
+    g_write_state = &write_state_;
 }
 
-CrashReportScope::~CrashReportScope() { g_server = nullptr; }
+CrashReportScope::~CrashReportScope() { g_write_state = nullptr; }
 
 void feed_watchdog(std::int64_t period_ms) {
     itimerval timer{};

@@ -22,23 +22,27 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 namespace keel {
 
-struct Server;
+class Config;
 
 // Once in main(); from then on crashes are reported, without what only a server knows.
 void install_crash_report();
 // For crash-log-enabled no: faults have their default effect again.
 void remove_crash_report();
 
-// The server whose state reports show, while this object lives. Follows crash-log-enabled and watchdog-period.
+// While this object lives, reports include what `write_state` logs. Follows crash-log-enabled and watchdog-period.
 class CrashReportScope {
   public:
-    explicit CrashReportScope(Server& server);
+    CrashReportScope(Config& config, std::function<void()> write_state);
     ~CrashReportScope();
     CrashReportScope(const CrashReportScope&) = delete;
     CrashReportScope& operator=(const CrashReportScope&) = delete;
+
+  private:
+    std::function<void()> write_state_;
 };
 
 // Starts the time over after which SIGALRM comes; 0 stops it. To be called again and again by what must not stall.

@@ -26,15 +26,14 @@
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
 #include "conf/settings/tls.h"
+#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 #include "protocol/base/log_line.h"
 #include "protocol/base/words.h"
-#include "server/net/listener.h"
 #include "server/process/build_facts.h"
 #include "server/process/cpu_list.h"
 #include "server/process/pid_file.h"
 #include "server/process/version.h"
-#include "server/server.h"
 
 extern "C" {
 extern char** environ;
@@ -69,16 +68,15 @@ bool write_file(const std::string& path, const std::string& text) {
     return written;
 }
 
-void leave_process_id(Server& server) {
-    const Process& settings = server.settings.process;
+std::string leave_process_id(const Process& settings) {
     std::string path = settings.pid_file;
     if (path.empty() && settings.daemonize) path = "/var/run/keel.pid";
-    if (path.empty()) return;
+    if (path.empty()) return {};
     if (const Status written = write_pid_file(path); !written) {
         log_warning("Failed to write PID file '{}': {}", path, written.error().text());
-        return;
+        return {};
     }
-    server.pid_file = path;
+    return path;
 }
 
 // systemd's readiness protocol: a datagram to the socket that the environment names.
@@ -244,7 +242,7 @@ void daemon_ready() {
     if (null > STDERR_FILENO) ::close(null);
 }
 
-void announce_start(const Config& config, const ProcessFacts& facts) {
+void announce_start(const Config& config, bool is_sentinel) {
     const SettingsView& settings = config.settings();
     log_notice("oO0OoO0OoO0Oo keel is starting oO0OoO0OoO0Oo");
     log_notice("keel version={}, bits={}, redis_version={}, commit={}, modified={}, pid={}, just started", kKeelVersion,
@@ -259,7 +257,7 @@ void announce_start(const Config& config, const ProcessFacts& facts) {
     const bool logo = settings.process.always_show_logo ||
                       (!settings.logging.syslog && settings.logging.file.empty() && isatty(STDOUT_FILENO) == 1);
     const int port = settings.network.port != 0 ? settings.network.port : settings.tls.port;
-    const char* mode = facts.sentinel ? "sentinel" : settings.cluster.enabled ? "cluster" : "standalone";
+    const char* mode = is_sentinel ? "sentinel" : settings.cluster.enabled ? "cluster" : "standalone";
     if (logo) {
         log_raw(
             fmt::format("\n"
@@ -274,12 +272,12 @@ void announce_start(const Config& config, const ProcessFacts& facts) {
     }
 }
 
-void announce_ready(Server& server) {
-    const Network& network = server.settings.network;
+void announce_ready(const SettingsView& settings) {
+    const Network& network = settings.network;
     if (network.port != 0) log_notice("Ready to accept connections tcp");
-    if (server.settings.tls.port != 0) log_notice("Ready to accept connections tls");
+    if (settings.tls.port != 0) log_notice("Ready to accept connections tls");
     if (!network.unix_socket.empty()) log_notice("Ready to accept connections unix");
-    notify_supervisor(server.settings.process, "STATUS=Ready to accept connections\nREADY=1\n");
+    notify_supervisor(settings.process, "STATUS=Ready to accept connections\nREADY=1\n");
 }
 
 std::uint32_t raise_file_limit(std::uint32_t clients, int* refusal) {
@@ -338,31 +336,26 @@ Status apply_locale(const Process& process) {
     return {};
 }
 
-Status adopt_process_settings(Server& server) {
-    const Process& process = server.settings.process;
+Result<std::string> adopt_process_settings(Config& config, Background& background) {
+    const SettingsView& settings = config.settings();
+    const Process& process = settings.process;
     KEEL_TRY(apply_locale(process));
-    leave_process_id(server);
+    std::string pid_file = leave_process_id(process);
     disable_huge_pages(process);
     bind_thread("server-cpulist", process.server_cpus);
     // By itself: it was there before, and inherits nothing.
-    server.background.submit([list = process.background_cpus] { bind_thread("bio-cpulist", list); });
+    background.submit([list = process.background_cpus] { bind_thread("bio-cpulist", list); });
     (void)adjust_oom_score(process);
-    (void)set_process_title(server, process.title_template);
-    server.config.on_change({"oom-score-adj", "oom-score-adj-values"}, [&server] {
-        return apply_oom_score(server.settings.process, server.replicator.follows());
-    });
-    server.config.on_change({"locale-collate"}, [&server] { return set_collation(server.settings.process); });
-    server.config.on_change({"proc-title-template"},
-                            [&server] { return set_process_title(server, server.settings.process.title_template); });
-    server.config.on_change({"log-format", "log-timestamp-format"}, [&server]() -> Status {
-        set_log_style(server.settings.logging);
+    config.on_change({"locale-collate"}, [&process] { return set_collation(process); });
+    config.on_change({"log-format", "log-timestamp-format"}, [&logging = settings.logging]() -> Status {
+        set_log_style(logging);
         return {};
     });
-    server.config.on_change({"loglevel"}, [&server]() -> Status {
-        log_level(static_cast<LogLevel>(server.settings.logging.level));
+    config.on_change({"loglevel"}, [&logging = settings.logging]() -> Status {
+        log_level(static_cast<LogLevel>(logging.level));
         return {};
     });
-    return {};
+    return pid_file;
 }
 
 void remember_title_area(int argc, char** argv) {
@@ -381,22 +374,20 @@ void remember_title_area(int argc, char** argv) {
     g_title_end = end;
 }
 
-Status set_process_title(const Server& server, const std::string& title_template) {
-    if (!server.settings.process.set_title || g_title_begin == nullptr) return {};
-    const Network& network = server.settings.network;
-    const std::string first = server.listeners ? server.listeners->first_address() : "";
+void set_process_title(const Config& config, const std::string& listen_address, bool is_sentinel) {
+    const SettingsView& settings = config.settings();
+    if (!settings.process.set_title || g_title_begin == nullptr) return;
+    const Network& network = settings.network;
     const std::pair<Bytes, std::string> variables[] = {
         {"{title}", g_program},
-        {"{listen-addr}", first},
-        {"{server-mode}", server.sentinel                   ? "[sentinel]"
-                          : server.settings.cluster.enabled ? "[cluster]"
-                                                            : ""},
+        {"{listen-addr}", listen_address},
+        {"{server-mode}", is_sentinel ? "[sentinel]" : settings.cluster.enabled ? "[cluster]" : ""},
         {"{port}", std::to_string(network.port)},
-        {"{tls-port}", std::to_string(server.settings.tls.port)},
+        {"{tls-port}", std::to_string(settings.tls.port)},
         {"{unixsocket}", network.unix_socket},
-        {"{config-file}", server.config.file()},
+        {"{config-file}", config.file()},
     };
-    std::string title = title_template;
+    std::string title = settings.process.title_template;
     for (const auto& [name, value] : variables) {
         for (std::size_t at = 0; (at = title.find(name, at)) != std::string::npos; at += value.size()) {
             title.replace(at, name.size(), value);
@@ -406,7 +397,6 @@ Status set_process_title(const Server& server, const std::string& title_template
     const auto room = static_cast<std::size_t>(g_title_end - g_title_begin);
     std::memset(g_title_begin, 0, room);
     std::memcpy(g_title_begin, title.data(), std::min(title.size(), room - 1));
-    return {};
 }
 
 Status apply_oom_score(const Process& settings, bool is_replica) {

@@ -12,8 +12,7 @@
 
 namespace keel {
 
-struct Server;
-struct ProcessFacts;
+class Background;
 
 // Log, level and syslog as the settings say.
 Status open_log(const Logging& settings);
@@ -37,9 +36,9 @@ void daemonize();
 void daemon_ready();
 
 // The first lines of the log: what starts, with which configuration, and as which process.
-void announce_start(const Config& config, const ProcessFacts& facts);
+void announce_start(const Config& config, bool is_sentinel);
 // The last: where it listens; tells a supervisor.
-void announce_ready(Server& server);
+void announce_ready(const SettingsView& settings);
 
 // Raises the limit of open files to what so many clients need, where that is allowed. Returns how many clients fit,
 // at most as many as asked for; `refusal` (may be null) becomes the error number if the system would not.
@@ -47,9 +46,10 @@ std::uint32_t raise_file_limit(std::uint32_t clients, int* refusal = nullptr);
 // The same at the start: lowers maxclients to what fits, with lines in the log. An error if nobody fits.
 Status fit_clients_to_file_limit(Config& config);
 
-// Pid file, title, out-of-memory score, processors, transparent huge pages, collation; and from then on whenever CONFIG SET changes
-// them. An error, before anything else is done, if the machine does not know the locale.
-Status adopt_process_settings(Server& server);
+// Applies the pid file, out-of-memory score, processors, transparent huge pages and collation, and follows CONFIG SET of the
+// collation and the log. Returns the path of the pid file, if one was written.
+// An error, before anything else is done, if the machine does not know the locale.
+Result<std::string> adopt_process_settings(Config& config, Background& background);
 
 // Applies locale-collate.
 Status apply_locale(const Process& process);
@@ -64,7 +64,7 @@ void adjust_child(const Process& settings, ChildWork work = ChildWork::snapshot)
 // To be called first in main(): setting the title writes over the arguments' memory.
 void remember_title_area(int argc, char** argv);
 // Sets what ps shows, from proc-title-template.
-Status set_process_title(const Server& server, const std::string& title_template);
+void set_process_title(const Config& config, const std::string& listen_address, bool is_sentinel);
 
 // Absolute path of the running binary.
 std::string executable_path();

@@ -3,7 +3,7 @@
 // SIGTERM and SIGINT: the loop is told through a descriptor, and ends the process in order. A second SIGINT while that
 // is under way (or while the loop is held up by something long) ends it at once, from the handler.
 //
-//     signal -> handler -> pipe -> the loop: Server::on_signal
+//     signal -> handler -> pipe -> the loop: Shutdown::on_signal
 //                  `- SIGINT, and one came before -> exit(1)
 //
 // One object lives at a time. Not here: deadly signals (the crash report).

@@ -3,31 +3,28 @@
 // Clients that wait until replicas, or disks, have what they wrote (WAIT, WAITAOF).
 //
 //     wait() ─ enough have it, or nobody may wait here ─> the numbers
-//        `──> Parked::blocked ─ confirmations, the time is over, CLIENT UNBLOCK ─> the numbers at that moment
-//                     `─ this server gets another role ─> an error
+//        `──> Waiters ─ acknowledgements, timeout, CLIENT UNBLOCK ─> the numbers at that moment
 //
 // Invariants:
-//   1. A session that waits here has no waiter in Blocking.
-//   2. Replicas are asked for their position once a turn, however many clients wait.
-//   3. When nobody waits, a turn pays one branch.
+//   1. Replicas are asked for their offset once per event-loop iteration, however many clients wait.
+//   2. The conditions are checked only after a replica or the disk has made progress.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <vector>
-
-#include "protocol/base/result.h"
 
 namespace keel {
 
+class AppendLog;
 struct Context;
+class Reply;
+class Replicator;
 class Session;
-struct Server;
+class Waiters;
 
 class Confirmations {
   public:
-    explicit Confirmations(Server& server) : server_(server) {}
+    Confirmations(Waiters& waiters, Replicator& replicator, const AppendLog& append_log)
+        : waiters_(waiters), replicator_(replicator), append_log_(append_log) {}
 
     struct Wish {
         bool on_disk = false;          // WAITAOF
@@ -39,42 +36,26 @@ class Confirmations {
     // Answers, now or later. `timeout_ms`: 0 waits without end.
     void wait(Context& cx, const Wish& wish, std::int64_t timeout_ms);
 
-    [[nodiscard]] bool any() const { return !waiters_.empty(); }
     // A replica or the disk has more.
     void note_news() { has_news_ = true; }
-    // There is news for somebody.
-    [[nodiscard]] bool has_news() const { return has_news_ && any(); }
-    // Once a turn, before the stream is sent: answers whose wish holds or whose time is over.
+    // True if settle() has a condition to check.
+    [[nodiscard]] bool has_news() const;
+    // Once per iteration, before the stream is sent: replies to the clients whose condition holds.
     void settle();
-    // By the steady clock.
-    [[nodiscard]] std::optional<std::int64_t> next_timeout_us() const;
-
-    // CLIENT UNBLOCK. False: the session does not wait here.
-    bool unblock(Session& session, bool with_error);
-    void end_all(const ErrorText& why);
-    void forget(const Session& session);
-
-    [[nodiscard]] std::size_t count() const { return waiters_.size(); }
-    [[nodiscard]] std::size_t timeout_count() const;
 
   private:
-    struct Waiter {
-        std::uint64_t session;
-        Wish wish;
-        std::int64_t deadline_us;
-    };
-    struct Numbers {
-        bool here;
-        std::int64_t replicas;
-    };
-    [[nodiscard]] Numbers numbers(const Wish& wish) const;
+    [[nodiscard]] bool is_durable_here(const Wish& wish) const;
+    [[nodiscard]] std::int64_t replica_count(const Wish& wish) const;
     [[nodiscard]] bool holds(const Wish& wish) const;
-    void end(const Waiter& waiter, const ErrorText* error);
+    void write_numbers(Reply& out, const Wish& wish) const;
+    void check(const Session& session, const Wish& wish);
 
-    Server& server_;
-    std::vector<Waiter> waiters_;  // in the order in which they came
+    Waiters& waiters_;
+    Replicator& replicator_;
+    const AppendLog& append_log_;
     bool has_news_ = false;
-    bool asks_ = false;  // somebody came since replicas were asked last
+    bool needs_aof_ = false;  // a client may be waiting for the local AOF
+    bool asks_ = false;       // a client started to wait after the last REPLCONF GETACK
 };
 
 }  // namespace keel

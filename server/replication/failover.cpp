@@ -3,10 +3,15 @@
 
 #include <algorithm>
 
+#include "conf/config.h"
 #include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
-#include "server/server.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/replicator.h"
+#include "server/session/pause.h"
+#include "server/session/sessions.h"
+#include "server/storage/command_stream.h"
 
 namespace keel {
 
@@ -26,10 +31,10 @@ constexpr ErrorText kNotOnline{"ERR FAILOVER target replica is not online."};
 }  // namespace
 
 Status Failover::begin(const Wish& wish) {
-    const repl::Replicas& replicas = server_.replicator.node().replicas();
+    const repl::Replicas& replicas = deps_.replicator.node().replicas();
     if (active()) return kUnderWay;
-    if (server_.replicator.follows()) return kReplica;
-    if (server_.awaited_shutdown) return kEnds;
+    if (deps_.replicator.follows()) return kReplica;
+    if (deps_.pause.is_held_for(Pause::Reason::shutdown)) return kEnds;
     if (replicas.count() == 0) return kNoReplicas;
     if (wish.force && (wish.timeout_ms == 0 || !wish.to)) return kBareForce;
     if (wish.to) {
@@ -39,7 +44,7 @@ Status Failover::begin(const Wish& wish) {
         });
         if (found == all.end()) return kNotReplica;
         if (!(*found)->is_online()) return kNotOnline;
-        const repl::VoterGroup& voters = server_.replicator.node().voters();
+        const repl::VoterGroup& voters = deps_.replicator.node().voters();
         if (voters.has_list() && voters.record().voters.find((*found)->voter) == nullptr) return kNoVoter;
         log_notice("FAILOVER requested to {}:{}.", wish.to->host, wish.to->port);
     } else {
@@ -47,13 +52,13 @@ Status Failover::begin(const Wish& wish) {
     }
     wish_ = wish;
     state_ = State::waits;
-    server_.pause.hold(Pause::Reason::failover);
-    server_.stream.hand_over();
-    offset_ = server_.replicator.node().history().offset();
-    server_.replicator.ask_for_acks();
+    deps_.pause.hold(Pause::Reason::failover);
+    deps_.stream.hand_over();
+    offset_ = deps_.replicator.node().history().offset();
+    deps_.replicator.ask_for_acks();
     const std::int64_t patience_ms =
-        wish.timeout_ms != 0 ? wish.timeout_ms : std::int64_t{1000} * server_.settings.replication.timeout_s;
-    until_us_ = server_.clock.steady_us() + patience_ms * 1000;
+        wish.timeout_ms != 0 ? wish.timeout_ms : std::int64_t{1000} * deps_.settings.replication.timeout_s;
+    until_us_ = deps_.clock.steady_us() + patience_ms * 1000;
     return {};
 }
 
@@ -64,8 +69,8 @@ Status Failover::abort() {
 }
 
 std::optional<repl::Address> Failover::target() const {
-    const repl::VoterGroup& voters = server_.replicator.node().voters();
-    for (const auto& replica : server_.replicator.node().replicas().all()) {
+    const repl::VoterGroup& voters = deps_.replicator.node().voters();
+    for (const auto& replica : deps_.replicator.node().replicas().all()) {
         const repl::Address address{replica->host, replica->port};
         const bool wanted = !wish_.to || (address.host == wish_.to->host && address.port == wish_.to->port);
         if (voters.has_list() && voters.record().voters.find(replica->voter) == nullptr) continue;
@@ -75,7 +80,7 @@ std::optional<repl::Address> Failover::target() const {
 }
 
 void Failover::look() {
-    const bool late = server_.clock.steady_us() >= until_us_;
+    const bool late = deps_.clock.steady_us() >= until_us_;
     if (state_ == State::waits) {
         if (const auto to = target()) return hand_over(*to);
         if (!late) return;
@@ -83,14 +88,14 @@ void Failover::look() {
         log_warning("FAILOVER to {}:{} time out exceeded, failing over.", wish_.to->host, wish_.to->port);
         return hand_over(*wish_.to);
     }
-    if (server_.replicator.node().voters().has_list()) {  // it steps down when that replica asks
-        if (server_.replicator.follows())
+    if (deps_.replicator.node().voters().has_list()) {  // it steps down when that replica asks
+        if (deps_.replicator.follows())
             end();
         else if (late)
             give_up("the replica did not get the promises of a majority");
         return;
     }
-    const repl::ReplicaLink& link = server_.replicator.node().link();
+    const repl::ReplicaLink& link = deps_.replicator.node().link();
     if (!link.takeover_refusal().empty())
         give_up(link.takeover_refusal());
     else if (!link.asks_takeover())
@@ -101,38 +106,38 @@ void Failover::look() {
 
 void Failover::hand_over(const repl::Address& to) {
     state_ = State::hands_over;
-    until_us_ = server_.clock.steady_us() + kAnswerUs;
-    if (repl::Node& node = server_.replicator.node(); node.voters().has_list()) {
+    until_us_ = deps_.clock.steady_us() + kAnswerUs;
+    if (repl::Node& node = deps_.replicator.node(); node.voters().has_list()) {
         if (!node.voters().hand_over(to))
             return give_up("the replica has another address as a voter: set `replica-announce-ip`");
         log_notice("Failover target is {}:{}, which has all data", to.host, to.port);
         return;
     }
     log_notice("Failover target is {}:{}, which has all data. This server follows it from now on", to.host, to.port);
-    Replication& settings = server_.config.edit(server_.settings.replication);
+    Replication& settings = deps_.config.edit(deps_.settings.replication);
     settings.primary_host = to.host;
     settings.primary_port = to.port;
-    server_.replicator.node().send_replicas_to(to);
-    server_.replicator.follow(to.host, to.port, true);
+    deps_.replicator.node().send_replicas_to(to);
+    deps_.replicator.follow(to.host, to.port, true);
 }
 
 void Failover::give_up(Bytes why) {
     log_warning("FAILOVER aborted: {}", why);
-    server_.replicator.node().keep_replicas();
-    server_.replicator.node().voters().keep_role();
-    if (state_ == State::hands_over && server_.replicator.follows()) {
-        Replication& settings = server_.config.edit(server_.settings.replication);
+    deps_.replicator.node().keep_replicas();
+    deps_.replicator.node().voters().keep_role();
+    if (state_ == State::hands_over && deps_.replicator.follows()) {
+        Replication& settings = deps_.config.edit(deps_.settings.replication);
         settings.primary_host.clear();
         settings.primary_port = 0;
-        server_.replicator.lead();
+        deps_.replicator.lead();
     }
     end();
 }
 
 void Failover::end() {
     state_ = State::none;
-    server_.pause.release(Pause::Reason::failover);
-    server_.clients.wake_all(Parked::paused);
+    deps_.pause.release(Pause::Reason::failover);
+    deps_.clients.wake_all(Parked::paused);
 }
 
 }  // namespace keel

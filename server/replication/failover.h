@@ -20,7 +20,7 @@
 
 namespace keel {
 
-struct Server;
+struct ReplicationDependencies;
 
 class Failover {
   public:
@@ -31,7 +31,7 @@ class Failover {
         std::int64_t timeout_ms = 0;  // 0: `repl-timeout`
     };
 
-    explicit Failover(Server& server) : server_(server) {}
+    explicit Failover(const ReplicationDependencies& deps) : deps_(deps) {}
 
     [[nodiscard]] Status begin(const Wish& wish);
     // FAILOVER ABORT
@@ -47,7 +47,7 @@ class Failover {
     void give_up(Bytes why);
     void end();
 
-    Server& server_;
+    const ReplicationDependencies& deps_;
     State state_ = State::none;
     Wish wish_;
     std::uint64_t offset_ = 0;  // that the replica has to have

@@ -5,28 +5,46 @@
 #include <utility>
 #include <vector>
 
+#include "conf/config.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "persistence/aof/place_line.h"
+#include "persistence/snapshot_source.h"
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
 #include "sentinel/watched.h"
-#include "server/cluster/cluster_node.h"
+#include "server/core/executor.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/core/waiters.h"
+#include "server/net/poller.h"
 #include "server/net/tls_channel.h"
+#include "server/net/tls_context.h"
+#include "server/observers/blocking.h"
+#include "server/observers/tracking.h"
+#include "server/observers/watches.h"
 #include "server/process/process.h"
+#include "server/replication/confirmations.h"
+#include "server/replication/dependencies.h"
 #include "server/replication/replicator_parts.h"
 #include "server/script/scripting.h"
+#include "server/session/pause.h"
+#include "server/session/sessions.h"
+#include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/migrations.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
 namespace {
 
-constexpr ErrorText kRoleChanged{
-    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"};
 constexpr std::size_t kShareBytes = 256 * 1024;   // of the stream that a turn applies: some milliseconds at most
 constexpr std::size_t kMostUnwritten = 64 << 20;  // of an AOF whose disk fails
 constexpr std::size_t kLinkBytes = 1 << 20;       // received and not applied yet; the rest stays with the primary
@@ -35,7 +53,8 @@ constexpr std::size_t kStepBytes = 32 * 1024;     // between two looks at the cl
 
 }  // namespace
 
-Replicator::Replicator(Server& server) : parts_(std::make_unique<Parts>(*this, server)) {}
+Replicator::Replicator(const ReplicationDependencies& deps)
+    : role_(deps.role), parts_(std::make_unique<Parts>(*this, deps)) {}
 
 Replicator::~Replicator() = default;
 
@@ -68,24 +87,28 @@ void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
     parts_->loaded_place = repl::Place{std::move(*history), db >= 0 ? db : parts_->loaded_db};
 }
 
+void Replicator::set_primary_check(std::function<bool()> is_reachable) {
+    parts_->is_primary_reachable = std::move(is_reachable);
+}
+
 void Replicator::forget_loaded() { parts_->loaded_place.reset(); }
 
 Status Replicator::begin() {
     Parts& parts = *parts_;
-    const Replication& settings = parts.server.settings.replication;
+    const Replication& settings = parts.deps.settings.replication;
     // CONFIG REWRITE of earlier releases could write an IPv6 primary in brackets.
-    parts.server.config.edit(settings).primary_host = std::string{without_brackets(settings.primary_host)};
+    parts.deps.config.edit(settings).primary_host = std::string{without_brackets(settings.primary_host)};
     const bool leads = settings.primary_host.empty();
     KEEL_TRY(parts.join_voters(parts.loaded_place));
     if (const auto place = std::exchange(parts.loaded_place, std::nullopt)) {
         parts.node.restore(*place, leads);
-        parts.server.append_log.note_new_history();
+        parts.deps.append_log.note_new_history();
     }
     if (!leads) {
         follow(settings.primary_host, settings.primary_port);
         parts.node.link().set_familiar();
     } else if (parts.node.voters().has_list()) {
-        asks_again_ = follows_ = parts.server.keyspace.is_replica = true;
+        asks_again_ = role_.is_replica = parts.deps.keyspace.is_replica = true;
         parts.node.lead_again();
     } else if (!parts.has_data()) {
         parts.node.note_empty_start();
@@ -115,22 +138,22 @@ void Replicator::end() {
 // ---- The role
 
 void Replicator::follow(const std::string& host, std::int32_t port, bool takes_over) {
-    Server& server = parts_->server;
-    server.stream.hand_over();  // the last that this server did by itself
-    follows_ = true;
+    const ReplicationDependencies& deps = parts_->deps;
+    deps.stream.hand_over();  // the last that this server did by itself
+    role_.is_replica = true;
     asks_again_ = false;
     link_stats_ = {};
     log_role('S');
-    static_cast<void>(apply_oom_score(server.settings.process, true));
+    static_cast<void>(apply_oom_score(deps.settings.process, true));
     parts_->keep_old_data();
     parts_->node.follow({host, port}, takes_over);
-    reads_stream_ = false;
-    server.keyspace.is_replica = true;
-    server.stream.look_for_readers();
+    role_.feeds_replicas = false;
+    deps.keyspace.is_replica = true;
+    deps.stream.look_for_readers();
     look_at_settings();
-    server.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
-    server.blocking.end_all(kRoleChanged);
-    server.confirmations.end_all(kRoleChanged);
+    deps.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
+    deps.waiters.on_role_change();
+    deps.migrations.abort_all();  // only the primary may delete keys now
     parts_->logged.clear();
     parts_->disk_offset = 0;
 }
@@ -141,7 +164,7 @@ void Replicator::lead() {
     parts.keep_old_data();
     for (std::uint64_t before = 0; parts.link && parts.link->received_bytes() != before;) {
         before = parts.link->received_bytes();
-        parts.server.poller.poll_nested();
+        parts.deps.poller.poll_nested();
         while (parts.link && !parts.link->received().empty()) {
             const std::size_t taken = parts.node.take(parts.link->received(), kLinkBytes);
             if (taken == 0 || !parts.link) break;
@@ -152,37 +175,37 @@ void Replicator::lead() {
 }
 
 void Replicator::Parts::on_leads() {
-    owner.follows_ = owner.asks_again_ = server.keyspace.is_replica = false;
-    server.config.edit(server.settings.replication).primary_host.clear();  // nobody may have said so
+    owner.role_.is_replica = owner.asks_again_ = deps.keyspace.is_replica = false;
+    deps.config.edit(deps.settings.replication).primary_host.clear();  // nobody may have said so
     log_role('M');
-    static_cast<void>(apply_oom_score(server.settings.process, false));
+    static_cast<void>(apply_oom_score(deps.settings.process, false));
     own_deadlines.clear();  // from now on keys expire as on any primary
-    if (!std::exchange(owner.has_data_, true)) {
+    if (!std::exchange(owner.role_.has_data, true)) {
         log_warning("This server is primary without data: the last snapshot could not be loaded");
-        server.snapshots.set_unread();  // what lies there is kept under another name
-        server.append_log.note_unsaid();
+        deps.snapshots.set_unread();  // what lies there is kept under another name
+        deps.append_log.note_unsaid();
     }
-    owner.reads_stream_ = needs_stream;
-    server.stream.look_for_readers();
-    server.stream.reselect();
-    server.append_log.note_new_history();
+    owner.role_.feeds_replicas = needs_stream;
+    deps.stream.look_for_readers();
+    deps.stream.reselect();
+    deps.append_log.note_new_history();
     owner.look_at_settings();
 }
 
 void Replicator::look_at_activity() {
-    active_ = follows_ || parts_->needs_stream || !parts_->outputs.empty() || parts_->node.voters().active();
+    active_ = role_.is_replica || parts_->needs_stream || !parts_->outputs.empty() || parts_->node.voters().active();
 }
 
 void Replicator::look_at_settings() {
     look_at_activity();
-    const Replication& settings = parts_->server.settings.replication;
-    restricts_ = follows_ || settings.min_replicas_to_write > 0 || settings.min_sentinels_to_write > 0 ||
+    const Replication& settings = parts_->deps.settings.replication;
+    restricts_ = role_.is_replica || settings.min_replicas_to_write > 0 || settings.min_sentinels_to_write > 0 ||
                  parts_->node.voters().lacks_majority();
 }
 
 const ErrorText* Replicator::refusal_of_writes() const {
-    const Replication& settings = parts_->server.settings.replication;
-    if (follows_) return settings.read_only ? &errors::kReadOnly : nullptr;
+    const Replication& settings = parts_->deps.settings.replication;
+    if (role_.is_replica) return settings.read_only ? &errors::kReadOnly : nullptr;
     if (node().voters().lacks_majority()) return &errors::kNoReplicas;
     const auto least = static_cast<std::size_t>(settings.min_replicas_to_write);
     const bool enough = least == 0 || settings.min_replicas_max_lag_s == 0 || node().replicas().count_good() >= least;
@@ -194,23 +217,24 @@ const ErrorText* Replicator::refusal_of_writes() const {
 void Replicator::note_hello(const Session& from, Bytes message) {
     const repl::Address own = parts_->own_address();
     parts_->sentinels.note(message, from.local_address, own.host.empty() ? "" : sentinel::with_port(own),
-                           parts_->server.clock.steady_us());
+                           parts_->deps.clock.steady_us());
 }
 
 std::size_t Replicator::good_sentinels() const {
-    const std::int64_t lag_us = std::int64_t{parts_->server.settings.replication.min_sentinels_max_lag_s} * 1'000'000;
-    return parts_->sentinels.count(parts_->server.clock.steady_us() - lag_us);
+    const std::int64_t lag_us = std::int64_t{parts_->deps.settings.replication.min_sentinels_max_lag_s} * 1'000'000;
+    return parts_->sentinels.count(parts_->deps.clock.steady_us() - lag_us);
 }
 
 const ErrorText* Replicator::refusal_of_reads() const {
-    if (!has_data_) return &errors::kNothingLoaded;
+    if (!role_.has_data) return &errors::kNothingLoaded;
     if (asks_again_) return &errors::kLoading;
-    const bool is_stale = follows_ && !node().link().up();
-    return is_stale && !parts_->server.settings.replication.serve_stale_data ? &errors::kMasterDown : nullptr;
+    const bool is_stale = role_.is_replica && !node().link().up();
+    return is_stale && !parts_->deps.settings.replication.serve_stale_data ? &errors::kMasterDown : nullptr;
 }
 
 std::optional<Error> Replicator::redirect_for(const Session& session) const {
-    if (!session.understands_redirect || !follows_ || asks_again_ || parts_->server.cluster) return std::nullopt;
+    if (!session.understands_redirect || !role_.is_replica || asks_again_ || parts_->deps.settings.cluster_enabled)
+        return std::nullopt;
     const repl::Address& primary = node().link().primary();
     return Error{fmt::format("REDIRECT {}:{}", primary.host, primary.port)};
 }
@@ -218,7 +242,7 @@ std::optional<Error> Replicator::redirect_for(const Session& session) const {
 // ---- The stream
 
 void Replicator::stream_switched(bool on) {
-    if (follows_) return;
+    if (role_.is_replica) return;
     if (on)
         parts_->node.begin_history();
     else
@@ -229,7 +253,7 @@ void Replicator::append(Bytes bytes) { parts_->node.append(bytes); }
 
 void Replicator::break_history() {
     parts_->node.break_history();
-    parts_->server.append_log.note_new_history();
+    parts_->deps.append_log.note_new_history();
 }
 
 void Replicator::note_own_change(const Effects& effects) {
@@ -237,11 +261,11 @@ void Replicator::note_own_change(const Effects& effects) {
     const auto is_eviction = [](const Change& change) { return change.event.name == events::kEvicted.name; };
     const bool evicted = std::all_of(effects.changes().begin(), effects.changes().end(), is_eviction);
     // Else a command from before the role changed.
-    if (parts.server.settings.replication.read_only && !evicted) return break_history();
+    if (parts.deps.settings.replication.read_only && !evicted) return break_history();
     parts.node.note_own_write();
     for (const Change& change : effects.changes()) {
         const Key key{change.key};
-        const Entry* const entry = parts.server.keyspace.db(change.db).table().find(key.text, key.hash);
+        const Entry* const entry = parts.deps.keyspace.db(change.db).table().find(key.text, key.hash);
         if (entry == nullptr || !entry->has_deadline()) continue;
         parts.own_deadlines.emplace(entry->deadline(), KeptKeySpot{change.db, std::string{change.key}});
     }
@@ -249,29 +273,29 @@ void Replicator::note_own_change(const Effects& effects) {
 
 // The primary does not know these keys, and says nothing of their end.
 void Replicator::Parts::remove_own_due() {
-    const UnixMs now = server.clock.wall_ms();
+    const UnixMs now = deps.clock.wall_ms();
     while (!own_deadlines.empty() && own_deadlines.begin()->first <= now) {
         const KeptKeySpot spot = std::move(own_deadlines.extract(own_deadlines.begin()).mapped());
-        Database& db = server.keyspace.db(spot.db);
+        Database& db = deps.keyspace.db(spot.db);
         const Key key{spot.key};
         Entry* const entry = db.table().find(key.text, key.hash);
         if (entry == nullptr || !entry->due(now)) continue;
         db.erase(key, entry, true);
-        server.effects.changed(spot.db, key.text, events::kExpired);
-        server.effects.before(spot.db, {"DEL", key.text});
-        server.after_command.drain();
+        deps.effects.changed(spot.db, key.text, events::kExpired);
+        deps.effects.before(spot.db, {"DEL", key.text});
+        deps.executor.drain_effects();
     }
 }
 
 void Replicator::change_id() {
     parts_->node.change_id();
-    parts_->server.append_log.note_new_history();
+    parts_->deps.append_log.note_new_history();
 }
 
-std::optional<repl::Place> Replicator::place() const { return parts_->node.place(parts_->server.stream.selected()); }
+std::optional<repl::Place> Replicator::place() const { return parts_->node.place(parts_->deps.stream.selected()); }
 
 int Replicator::relayed_db() const {
-    const auto place = follows_ ? parts_->node.place(0) : std::nullopt;
+    const auto place = role_.is_replica ? parts_->node.place(0) : std::nullopt;
     return place ? place->db : -1;
 }
 
@@ -295,14 +319,14 @@ void Replicator::on_ack(Session& session, std::uint64_t offset, std::uint64_t on
     repl::Replica* const replica = parts_->node.replicas().find(session.id);
     if (replica == nullptr) return;
     parts_->node.replicas().on_ack(*replica, {offset, on_disk, epoch});
-    parts_->server.confirmations.note_news();
+    parts_->deps.confirmations.note_news();
 }
 
 void Replicator::sync(Session& session, const std::string& id, std::uint64_t offset, bool plain) {
     repl::Replica& replica = parts_->replica_of(session);
     replica.wants_no_reply = plain;
     if (replica.state != repl::Replica::State::greeting) return;  // it is one already
-    parts_->server.stream.hand_over();
+    parts_->deps.stream.hand_over();
     if (const auto refusal = parts_->node.sync(replica, {id, offset})) {
         session.output.append(*refusal);
         return;
@@ -318,10 +342,10 @@ void Replicator::forget(const Session& session) {
 }
 
 bool Replicator::Parts::begin_snapshot(const repl::SnapshotWish& wish) {
-    if (server.source.running() || server.append_log.child_running()) return false;
-    if (server.loading.active()) return false;
-    server.stream.hand_over();
-    if (!node.follows()) server.stream.reselect();  // the stream behind the snapshot begins with its database
+    if (deps.source.running() || deps.append_log.child_running()) return false;
+    if (deps.loading.active()) return false;
+    deps.stream.hand_over();
+    if (!node.follows()) deps.stream.reselect();  // the stream behind the snapshot begins with its database
     if (const Status started = sender.start(wish); !started) {
         log_warning("Can't make a snapshot for replicas: {}", started.error().text());
         return false;
@@ -330,9 +354,8 @@ bool Replicator::Parts::begin_snapshot(const repl::SnapshotWish& wish) {
 }
 
 std::optional<std::string> Replicator::Parts::key_with_field_deadlines() const {
-    for (int i = 0; i < server.keyspace.count(); ++i) {
-        if (const Entry* const entry = server.keyspace.db(i).one_with_member_deadline())
-            return std::string{entry->key()};
+    for (int i = 0; i < deps.keyspace.count(); ++i) {
+        if (const Entry* const entry = deps.keyspace.db(i).one_with_member_deadline()) return std::string{entry->key()};
     }
     return std::nullopt;
 }
@@ -342,13 +365,13 @@ std::optional<std::string> Replicator::Parts::key_with_field_deadlines() const {
 // Null: TLS is wanted, and there is none. Nothing is sent in plain text instead.
 std::unique_ptr<OutgoingLink> Replicator::Parts::new_link(const repl::Address& primary) {
     std::unique_ptr<TlsChannel> tls;
-    if (server.settings.tls.replication) {
-        tls = server.tls.connect();
+    if (deps.settings.tls.replication) {
+        tls = deps.tls.connect();
         if (!tls) return nullptr;
     }
     return std::make_unique<OutgoingLink>(
-        server.poller, primary.host, integer_text(primary.port), [] {}, kLinkBytes,
-        std::move(tls), server.settings.network.bind_source_address);
+        deps.poller, primary.host, integer_text(primary.port), [] {}, kLinkBytes, std::move(tls),
+        deps.settings.network.bind_source_address);
 }
 
 void Replicator::Parts::connect(const repl::Address& primary) {
@@ -403,10 +426,10 @@ bool Replicator::Parts::take_received() {
     }
     if (receiver.is_full()) node.link().heard();  // the disk is late, and not the primary
     // A disk that fails must not fill the memory: the stream waits with the primary.
-    if (server.append_log.refusal() != nullptr && server.append_log.memory_bytes() > kMostUnwritten) return false;
-    const std::int64_t until_ns = server.clock.steady_us() * 1000 + kShareNs;
+    if (deps.append_log.refusal() != nullptr && deps.append_log.memory_bytes() > kMostUnwritten) return false;
+    const std::int64_t until_ns = deps.clock.steady_us() * 1000 + kShareNs;
     for (std::size_t share = 0; link != nullptr && !link->received().empty() && !receiver.is_full();) {
-        if (share >= kShareBytes || server.clock.steady_us() * 1000 >= until_ns) return true;
+        if (share >= kShareBytes || deps.clock.steady_us() * 1000 >= until_ns) return true;
         const std::size_t taken = node.take(link->received(), kStepBytes);
         if (link == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there
@@ -424,18 +447,18 @@ bool Replicator::Parts::take_received() {
 }
 
 bool Replicator::Parts::may_connect() const {
-    if (!server.cluster) return true;
+    if (!is_primary_reachable) return true;
     const repl::Address& target = node.link().primary();
-    const Replication& settings = server.settings.replication;
+    const Replication& settings = deps.settings.replication;
     // Else it is a voter with newer data.
     const bool is_primary = target.host == settings.primary_host && target.port == settings.primary_port;
-    return !is_primary || server.cluster->rules().finds_primary();
+    return !is_primary || is_primary_reachable();
 }
 
 bool Replicator::Parts::has_data() const {
-    if (!server.scripting->libraries.all().empty()) return true;
-    for (int i = 0; i < server.keyspace.count(); ++i) {
-        if (server.keyspace.db(i).size() > 0) return true;
+    if (!deps.scripting.libraries.all().empty()) return true;
+    for (int i = 0; i < deps.keyspace.count(); ++i) {
+        if (deps.keyspace.db(i).size() > 0) return true;
     }
     return false;
 }
@@ -460,9 +483,9 @@ void Replicator::Parts::begin_loading(const Status& readable) {
         return node.link().on_loaded(readable, 0);
     }
     log_notice("MASTER <-> REPLICA sync: Flushing old data");
-    had_data = owner.has_data_ && has_data();
-    owner.has_data_ = false;
-    const Status begun = server.snapshots.begin_loading(receiver.path());
+    had_data = owner.role_.has_data && has_data();
+    owner.role_.has_data = false;
+    const Status begun = deps.snapshots.begin_loading(receiver.path());
     tell_of_new_data();
     if (!begun) return loaded(begun);
     log_notice("MASTER <-> REPLICA sync: Loading DB in memory");
@@ -473,15 +496,15 @@ void Replicator::Parts::begin_loading(const Status& readable) {
 void Replicator::Parts::tell_of_new_data() {
     Effects changes;
     changes.flushed(-1);
-    if (server.watches.any()) server.watches.note(changes);
-    server.tracking.note(changes);
-    if (server.blocking.any()) server.blocking.note(changes);
+    if (deps.watches.any()) deps.watches.note(changes);
+    deps.tracking.note(changes);
+    if (deps.blocking.any()) deps.blocking.note(changes);
 }
 
 bool Replicator::Parts::load_some() {
-    const std::int64_t until_us = server.clock.steady_us() + kShareNs / 1000;
-    while (loads && server.clock.steady_us() < until_us) {
-        const Result<bool> done = server.snapshots.load_some();
+    const std::int64_t until_us = deps.clock.steady_us() + kShareNs / 1000;
+    while (loads && deps.clock.steady_us() < until_us) {
+        const Result<bool> done = deps.snapshots.load_some();
         if (!done || *done) loaded(done ? Status{} : Status{done.error()});
     }
     return loads;
@@ -493,22 +516,22 @@ void Replicator::Parts::loaded(const Status& status) {
         log_warning("The snapshot of the primary can't be loaded: {}. What is on this server's disk stays as it was",
                     status.error().text());
         receiver.discard();
-        server.keyspace.clear(true);  // a part of the data is worse than none
-        static_cast<void>(server.scripting->libraries.flush());
-        owner.has_data_ = !had_data;  // who had nothing is where it was
+        deps.keyspace.clear(true);  // a part of the data is worse than none
+        static_cast<void>(deps.scripting.libraries.flush());
+        owner.role_.has_data = !had_data;  // who had nothing is where it was
         tell_of_new_data();
         return node.on_loaded(status, 0);
     }
     receiver.release();
-    owner.has_data_ = true;
+    owner.role_.has_data = true;
     own_deadlines.clear();  // of keys that went with the old data
     tell_of_new_data();
-    const Status kept = server.settings.aof.enabled ? server.append_log.begin_with_file(receiver.path())
-                                                    : server.snapshots.keep_received(receiver.path());
+    const Status kept = deps.settings.aof.enabled ? deps.append_log.begin_with_file(receiver.path())
+                                                  : deps.snapshots.keep_received(receiver.path());
     if (!kept) log_warning("The data of the primary is loaded, but can't be kept on the disk: {}", kept.error().text());
     const auto place = std::exchange(loaded_place, std::nullopt);
     node.on_loaded({}, loaded_db, place ? std::optional{place->history} : std::nullopt);
-    server.append_log.note_new_history();
+    deps.append_log.note_new_history();
 }
 
 // ---- Time
@@ -522,7 +545,7 @@ bool Replicator::work() {
         parts.voter_links.read_answers(parts.node.voters());
         parts.node.voters().look();
     }
-    if (!follows_) return more;
+    if (!role_.is_replica) return more;
     if (parts.stored) parts.look_at_received(*std::exchange(parts.stored, std::nullopt));
     if (const auto readable = parts.trial.poll()) parts.begin_loading(*readable);
     if (parts.loads) more = parts.load_some() || more;
@@ -536,24 +559,24 @@ bool Replicator::work() {
 void Replicator::update_link_stats() {
     const repl::ReplicaLink& link = node().link();
     link_stats_.peak_stored_bytes = std::max<std::uint64_t>(link_stats_.peak_stored_bytes, link.stored_bytes());
-    if (link.up() != link_stats_.is_up) link_stats_.set_up(link.up(), parts_->server.clock.steady_us());
+    if (link.up() != link_stats_.is_up) link_stats_.set_up(link.up(), parts_->deps.clock.steady_us());
 }
 
 void Replicator::send() {
     Parts& parts = *parts_;
     if (parts.outputs.empty() && !parts.node.backlog().active()) [[likely]]
         return;
-    if (follows_ && parts.server.append_log.on()) parts.note_logged();
+    if (role_.is_replica && parts.deps.append_log.on()) parts.note_logged();
     parts.node.send();
     for (const std::uint64_t id : std::exchange(parts.closing, {})) {
-        if (Session* const session = parts.server.clients.find(id)) parts.server.clients.close(*session);
+        if (Session* const session = parts.deps.clients.find(id)) parts.deps.clients.close(*session);
     }
 }
 
 // A sync confirms all before it, so a few places are enough.
 void Replicator::Parts::note_logged() {
     constexpr std::size_t kMost = 64;
-    const Logged now{server.append_log.said_offset(), node.history().offset()};
+    const Logged now{deps.append_log.said_offset(), node.history().offset()};
     if (!logged.empty() && logged.back().stream == now.stream) return;
     if (logged.empty() && disk_offset == now.stream) return;
     if (logged.size() == kMost)
@@ -564,6 +587,7 @@ void Replicator::Parts::note_logged() {
 
 void Replicator::note_durable(std::uint64_t log_offset) {
     Parts& parts = *parts_;
+    parts.deps.confirmations.note_news();
     if (parts.logged.empty() || parts.logged.front().log > log_offset) return;
     while (!parts.logged.empty() && parts.logged.front().log <= log_offset) {
         parts.disk_offset = parts.logged.front().stream;
@@ -577,7 +601,7 @@ void Replicator::cron() {
     if (!parts_->own_deadlines.empty()) parts_->remove_own_due();
     parts_->node.tick();
     if (!parts_->node.voters().active()) return;
-    parts_->voter_links.close_idle(parts_->server.clock.steady_us());
+    parts_->voter_links.close_idle(parts_->deps.clock.steady_us());
     look_at_settings();
 }
 
@@ -586,7 +610,7 @@ bool Replicator::has_more() const { return !parts_->outputs.empty() && parts_->n
 bool Replicator::replicas_lag() const {
     const auto& replicas = node().replicas().all();
     const std::uint64_t offset = node().history().offset();
-    return !follows_ && std::any_of(replicas.begin(), replicas.end(), [offset](const auto& replica) {
+    return !role_.is_replica && std::any_of(replicas.begin(), replicas.end(), [offset](const auto& replica) {
         return replica->is_online() && replica->acked < offset;
     });
 }
@@ -598,7 +622,7 @@ void Replicator::ask_for_acks() {
 }
 
 bool Replicator::is_offset_frozen() const {
-    return parts_->server.cluster && parts_->server.pause.is_held_for(Pause::Reason::failover);
+    return parts_->deps.settings.cluster_enabled && parts_->deps.pause.is_held_for(Pause::Reason::failover);
 }
 
 bool Replicator::child_running() const { return parts_->sender.running(); }

@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -21,35 +22,42 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
+#include "server/core/role.h"
 #include "server/replication/link_stats.h"
+#include "server/storage/replication_hooks.h"
 
 namespace keel {
 
 class Effects;
-struct Server;
+struct ReplicationDependencies;
 class Session;
-namespace aof {
-struct StreamPlace;
-}
 namespace repl {
 class Node;
-struct Place;
-}  // namespace repl
+}
 
-class Replicator {
+class Replicator final : public ReplicationHooks {
   public:
-    explicit Replicator(Server& server);
+    explicit Replicator(const ReplicationDependencies& deps);
     ~Replicator();
     Replicator(const Replicator&) = delete;
     Replicator& operator=(const Replicator&) = delete;
 
+    // ---- ReplicationHooks
+
+    void note_loaded(std::span<const std::pair<std::string, std::string>> facts) override;
+    void note_loaded(const aof::StreamPlace& place, int db) override;
+    void forget_loaded() override;
+    [[nodiscard]] std::optional<repl::Place> place() const override;
+    [[nodiscard]] int relayed_db() const override;
+    void stream_switched(bool on) override;
+    void append(Bytes bytes) override;
+    void break_history() override;
+    void note_durable(std::uint64_t log_offset) override;
+
     // ---- The start
 
-    // What a snapshot, or the AOF, says of its place in a replication stream.
-    void note_loaded(std::span<const std::pair<std::string, std::string>> facts);
-    void note_loaded(const aof::StreamPlace& place, int db);
-    // The AOF has commands of which it does not say where in the stream they are.
-    void forget_loaded();
+    // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
+    void set_primary_check(std::function<bool()> is_reachable);
     // The data is loaded: takes up the role that the settings say. An error: it can't tell what it promised as a voter.
     [[nodiscard]] Status begin();
 
@@ -64,11 +72,10 @@ class Replicator {
     // Before the data is discarded: disconnects from the primary and takes a new voter id that belongs to no group. Changes
     // nothing if the voter file cannot be written.
     [[nodiscard]] Status leave_group();
-    [[nodiscard]] bool follows() const { return follows_; }
+    [[nodiscard]] bool follows() const { return role_.is_replica; }
     // It was primary when it ended, and asks the other voters whether it still is.
     [[nodiscard]] bool asks_again() const { return asks_again_; }
-    // False after a snapshot of the primary could not be loaded: what is in memory must not replace what is on the disk.
-    [[nodiscard]] bool has_data() const { return has_data_; }
+    [[nodiscard]] bool has_data() const { return role_.has_data; }
     // Clients may not write here. False for a primary, too, as long as enough replicas are there.
     [[nodiscard]] const ErrorText* refusal_of_writes() const;
     // Somebody published it on the channel of Sentinels.
@@ -84,21 +91,10 @@ class Replicator {
 
     // ---- The stream (command_stream.h)
 
-    // Whether replicas want to hear of this server's own commands.
-    [[nodiscard]] bool reads_stream() const { return reads_stream_; }
-    // Own commands go to the stream from now on, or no longer.
-    void stream_switched(bool on);
-    void append(Bytes bytes);
-    // Data was changed by something else than commands.
-    void break_history();
     // Data of this replica was changed by its own clients.
     void note_own_change(const Effects& effects);
     // DEBUG CHANGE-REPL-ID
     void change_id();
-    // Where the data is in the stream; none: nobody else could know.
-    [[nodiscard]] std::optional<repl::Place> place() const;
-    // The database that the primary's stream has selected; -1: this server follows none.
-    [[nodiscard]] int relayed_db() const;
 
     // ---- Sessions of replicas
 
@@ -107,17 +103,11 @@ class Replicator {
     void on_ack(Session& session, std::uint64_t offset, std::uint64_t on_disk, std::uint64_t epoch);
     // REPLCONF keel-voter: the answer comes later.
     void on_question(Session& session, Bytes question);
-    // The AOF is on the disk up to there.
-    void note_durable(std::uint64_t log_offset);
     // PSYNC. `offset`: how much of the stream it has; an empty id asks for all data. `plain`: SYNC, as old tools say it.
     void sync(Session& session, const std::string& id, std::uint64_t offset, bool plain = false);
     void forget(const Session& session);
 
     // ---- Time
-
-    // For a command of the stream that runs just now.
-    void set_applying(bool on) { applies_ = on; }
-    [[nodiscard]] bool applies() const { return applies_; }
 
     // False: none of the next three has anything to do.
     [[nodiscard]] bool active() const { return active_; }
@@ -152,13 +142,10 @@ class Replicator {
     void look_at_activity();
     void update_link_stats();
 
+    Role& role_;
     std::unique_ptr<Parts> parts_;
     bool active_ = false;
-    bool follows_ = false;
-    bool reads_stream_ = false;
     bool restricts_ = false;
-    bool has_data_ = true;
-    bool applies_ = false;
     bool asks_again_ = false;
     LinkStats link_stats_;
 };

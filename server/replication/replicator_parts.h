@@ -16,8 +16,13 @@
 #include <vector>
 
 #include "conf/settings/process.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/background.h"
+#include "protocol/base/random.h"
 #include "replication/node.h"
+#include "server/metrics/stats.h"
 #include "server/net/outgoing_link.h"
+#include "server/replication/dependencies.h"
 #include "server/replication/heard_sentinels.h"
 #include "server/replication/replicator.h"
 #include "server/replication/snapshot_receiver.h"
@@ -26,8 +31,11 @@
 #include "server/replication/stream_applier.h"
 #include "server/replication/voter_file.h"
 #include "server/replication/voter_links.h"
-#include "server/server.h"
 #include "server/session/key_spot.h"
+#include "server/session/sessions.h"
+#include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -41,14 +49,14 @@ struct Replicator::Parts final : repl::Node::Host {
         Output(Parts& home, Session& session) : home_(home), session_(session) {}
         void write(Bytes bytes) override {
             session_.output.append(bytes);
-            home_.server.clients.wrote_to(session_);
+            home_.deps.clients.wrote_to(session_);
         }
         void lend(Block& block, std::size_t at, std::size_t size) override {
             session_.output.append_block(block, size, at);
-            home_.server.clients.wrote_to(session_);
+            home_.deps.clients.wrote_to(session_);
         }
         void close() override { home_.closing.push_back(session_.id); }
-        void close_when_sent() override { home_.server.clients.close(session_, true); }
+        void close_when_sent() override { home_.deps.clients.close(session_, true); }
         [[nodiscard]] std::size_t unsent() const override { return session_.output.bytes(); }
         [[nodiscard]] std::size_t on_the_way() const override {
             int bytes = 0;
@@ -62,18 +70,18 @@ struct Replicator::Parts final : repl::Node::Host {
         Session& session_;
     };
 
-    Parts(Replicator& replicator, Server& the_server)
+    Parts(Replicator& replicator, const ReplicationDependencies& the_deps)
         : owner(replicator),
-          server(the_server),
-          applier(the_server),
-          sender(the_server),
-          receiver(the_server.background, files),
-          trial(the_server),
-          voter_file(the_server.background, files),
+          deps(the_deps),
+          applier(the_deps),
+          sender(the_deps),
+          receiver(the_deps.background, files),
+          trial(the_deps),
+          voter_file(the_deps.background, files),
           voter_links([this](const repl::Address& address) { return new_link(address); },
-                      the_server.settings.replication),
-          node(*this, applier, {.node = the_server.facts.run_id, .version = kReadableVersion}, the_server.settings,
-               the_server.clock, the_server.random) {}
+                      the_deps.settings.replication),
+          node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,
+               the_deps.clock, the_deps.random) {}
 
     // ---- repl::Node::Host: the link to the primary
 
@@ -87,7 +95,7 @@ struct Replicator::Parts final : repl::Node::Host {
         if (second) second->send(std::string{bytes});
     }
     void disconnect_second() override { old_second = std::move(second); }
-    Status begin_storing() override { return receiver.begin(server.settings.process.directory); }
+    Status begin_storing() override { return receiver.begin(deps.settings.process.directory); }
     Status store(Bytes bytes) override { return receiver.store(bytes); }
     void stop_storing() override { receiver.discard(); }
     void load(const repl::Position&) override {
@@ -100,25 +108,25 @@ struct Replicator::Parts final : repl::Node::Host {
     bool begin_snapshot(const repl::SnapshotWish& wish) override;
     void stop_snapshot() override { sender.stop(); }
     void tell_replicas(Bytes command) override {
-        if (!owner.is_offset_frozen()) server.stream.tell_replicas(command);
+        if (!owner.is_offset_frozen()) deps.stream.tell_replicas(command);
     }
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
     [[nodiscard]] std::uint64_t field_deadline_changes() const override {
-        return server.keyspace.member_deadline_changes;
+        return deps.keyspace.member_deadline_changes;
     }
     [[nodiscard]] std::optional<std::string> key_with_field_deadlines() const override;
     void need_stream(bool needed) override {
         needs_stream = needed;
-        owner.reads_stream_ = needed && !node.follows();
+        owner.role_.feeds_replicas = needed && !node.follows();
         owner.look_at_activity();
-        server.stream.look_for_readers();
+        deps.stream.look_for_readers();
     }
     void on_leads() override;
-    void on_new_id() override { server.append_log.note_new_history(); }
-    void on_applied(const repl::AppliedPart& part) override { server.append_log.take_applied(part); }
+    void on_new_id() override { deps.append_log.note_new_history(); }
+    void on_applied(const repl::AppliedPart& part) override { deps.append_log.take_applied(part); }
     [[nodiscard]] std::string new_id() override { return secret_hex(40); }
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override {
-        return server.append_log.has_all() ? std::optional{disk_offset} : std::nullopt;
+        return deps.append_log.has_all() ? std::optional{disk_offset} : std::nullopt;
     }
     [[nodiscard]] std::string primary_ip() const override { return link ? link->address() : std::string{}; }
 
@@ -128,12 +136,12 @@ struct Replicator::Parts final : repl::Node::Host {
         voter_file.save(text, [this](const Status& saved) { node.voters().on_saved(saved); });
     }
     void ask_voter(const repl::Voter& voter, const std::string& question) override {
-        voter_links.ask(voter, question, server.clock.steady_us());
+        voter_links.ask(voter, question, deps.clock.steady_us());
     }
     void follow_by_itself(const repl::Address& primary) override;
     [[nodiscard]] repl::Address own_address() const override;
     [[nodiscard]] bool takes_writes() const override {
-        return server.append_log.refusal() == nullptr && !server.snapshots.refuses_writes();
+        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes();
     }
     [[nodiscard]] Status join_voters(const std::optional<repl::Place>& loaded);
 
@@ -155,12 +163,12 @@ struct Replicator::Parts final : repl::Node::Host {
     void remove_own_due();
     void note_logged();
     void count_received(std::uint64_t bytes) {
-        server.stats.bytes_in += bytes;
-        server.stats.bytes_from_primary += bytes;
+        deps.stats.bytes_in += bytes;
+        deps.stats.bytes_from_primary += bytes;
     }
 
     Replicator& owner;
-    Server& server;
+    const ReplicationDependencies& deps;
     PosixFileSystem files;
     StreamApplier applier;
     SnapshotSender sender;
@@ -168,6 +176,7 @@ struct Replicator::Parts final : repl::Node::Host {
     SnapshotTrial trial;
     VoterFile voter_file;
     HeardSentinels sentinels;
+    std::function<bool()> is_primary_reachable;  // empty outside cluster mode
     VoterLinks voter_links;
     std::unordered_map<std::uint64_t, std::unique_ptr<Output>> outputs;  // by session
     std::vector<std::uint64_t> closing;                                  // sessions that are to end

@@ -4,11 +4,14 @@
 #include <string>
 #include <utility>
 
+#include "conf/config.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
 #include "protocol/base/host.h"
+#include "server/replication/dependencies.h"
 #include "server/replication/replicator_parts.h"
+#include "server/session/sessions.h"
 
 namespace keel {
 
@@ -21,12 +24,12 @@ constexpr ErrorText kEvenVoters{
 
 // At the start, or as the setting changes.
 Status Replicator::Parts::join_voters(const std::optional<repl::Place>& loaded) {
-    voter_file.set_place(server.settings.process.directory, server.settings.snapshot.file + ".voter");
-    if (server.settings.replication.consistency_voters == 0) {
+    voter_file.set_place(deps.settings.process.directory, deps.settings.snapshot.file + ".voter");
+    if (deps.settings.replication.consistency_voters == 0) {
         voter_file.remove();
         return {};
     }
-    if (server.settings.replication.consistency_voters % 2 == 0) return kEvenVoters;
+    if (deps.settings.replication.consistency_voters % 2 == 0) return kEvenVoters;
     KEEL_TRY(const auto known, voter_file.load());
     repl::VoterRecord record = known.value_or(repl::VoterRecord{});
     if (record.id.empty()) record.id = secret_hex(40);
@@ -37,7 +40,7 @@ Status Replicator::Parts::join_voters(const std::optional<repl::Place>& loaded) 
 
 Status Replicator::look_at_voters() {
     repl::VoterGroup& voters = parts_->node.voters();
-    const std::int32_t count = parts_->server.settings.replication.consistency_voters;
+    const std::int32_t count = parts_->deps.settings.replication.consistency_voters;
     const bool wanted = count > 0;
     if (wanted && count % 2 == 0) return kEvenVoters;
     if (wanted == voters.active()) return {};
@@ -50,7 +53,7 @@ Status Replicator::look_at_voters() {
         if (asks_again_) parts_->node.lead();  // there is nobody left to ask
     }
     // The primary has to hear of it.
-    if (follows_ && !asks_again_) parts_->node.follow(repl::Address{parts_->node.link().primary()});
+    if (role_.is_replica && !asks_again_) parts_->node.follow(repl::Address{parts_->node.link().primary()});
     return {};
 }
 
@@ -70,17 +73,17 @@ Status Replicator::leave_group() {
 }
 
 void Replicator::Parts::follow_by_itself(const repl::Address& primary) {
-    Replication& settings = server.config.edit(server.settings.replication);
+    Replication& settings = deps.config.edit(deps.settings.replication);
     settings.primary_host = primary.host;
     settings.primary_port = primary.port;
     owner.follow(primary.host, primary.port);
 }
 
 repl::Address Replicator::Parts::own_address() const {
-    repl::Address own{server.settings.replication.announce_ip, node.link().own_port()};
+    repl::Address own{deps.settings.replication.announce_ip, node.link().own_port()};
     for (const auto& replica : node.replicas().all()) {
         if (!own.host.empty()) break;
-        const Session* const session = server.clients.find(replica->session);
+        const Session* const session = deps.clients.find(replica->session);
         if (session == nullptr || session->unix_socket) continue;
         own.host = host_part(session->local_address);
     }
@@ -88,13 +91,13 @@ repl::Address Replicator::Parts::own_address() const {
 }
 
 void Replicator::on_question(Session& session, Bytes question) {
-    Server& server = parts_->server;
+    const ReplicationDependencies& deps = parts_->deps;
     const Bytes from = host_part(session.peer_address);
-    parts_->node.voters().on_question(question, from, [&server, id = session.id](const std::string& line) {
-        Session* const asker = server.clients.find(id);
+    parts_->node.voters().on_question(question, from, [&deps, id = session.id](const std::string& line) {
+        Session* const asker = deps.clients.find(id);
         if (asker == nullptr || asker->closing) return;
         asker->output.append(line + "\r\n");
-        server.clients.wrote_to(*asker);
+        deps.clients.wrote_to(*asker);
     });
 }
 

@@ -14,10 +14,13 @@
 #include "conf/settings/snapshot.h"
 #include "persistence/file_system.h"
 #include "persistence/rdb/snapshot_writer.h"
+#include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
 #include "replication/replicas.h"
+#include "server/net/poller.h"
 #include "server/process/process.h"
-#include "server/server.h"
+#include "server/replication/dependencies.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -84,22 +87,22 @@ Status open_nameless(const std::string& folder, Pipe& out) {
 
 }  // namespace
 
-bool SnapshotSender::running() const { return server_.source.running(id_); }
+bool SnapshotSender::running() const { return deps_.source.running(id_); }
 
 Status SnapshotSender::start(const repl::SnapshotWish& wish) {
     Pipe data;
     Pipe last_word;
-    by_file_ = wish.sized || !server_.settings.replication.diskless_sync;
-    KEEL_TRY(by_file_ ? open_nameless(server_.settings.process.directory, data) : data.open());
+    by_file_ = wish.sized || !deps_.settings.replication.diskless_sync;
+    KEEL_TRY(by_file_ ? open_nameless(deps_.settings.process.directory, data) : data.open());
     if (Status opened = last_word.open(); !opened) {
         ::close(data.from), ::close(data.to);
         return opened;
     }
     if (!by_file_) ::fcntl(data.to, F_SETPIPE_SZ, kPipeBytes);  // fewer, longer reads; what the system gives will do
-    const Result<int> started = server_.source.start([&](int, SnapshotSource::Progress&) -> Status {
+    const Result<int> started = deps_.source.start([&](int, SnapshotSource::Progress&) -> Status {
         ::close(data.from), ::close(last_word.from);
-        adjust_child(server_.settings.process);
-        Status written = write_for_replicas(server_.snapshots.content(), data.to, last_word.to, wish);
+        adjust_child(deps_.settings.process);
+        Status written = write_for_replicas(deps_.snapshots.content(), data.to, last_word.to, wish);
         if (!written) log_warning("The snapshot for replicas could not be made: {}", written.error().text());
         return written;
     });
@@ -113,14 +116,14 @@ Status SnapshotSender::start(const repl::SnapshotWish& wish) {
     id_ = *started;
     bytes_ = written_ = 0;
     is_written_ = false;
-    server_.poller.add_wakeup(by_file_ ? last_word_ : pipe_);
+    deps_.poller.add_wakeup(by_file_ ? last_word_ : pipe_);
     log_notice("Background RDB transfer started by pid {}", id_);
     return {};
 }
 
 void SnapshotSender::close_pipes() {
     if (pipe_ == -1) return;
-    server_.poller.remove_wakeup(by_file_ ? last_word_ : pipe_);
+    deps_.poller.remove_wakeup(by_file_ ? last_word_ : pipe_);
     ::close(std::exchange(pipe_, -1));
     ::close(std::exchange(last_word_, -1));
 }
@@ -128,8 +131,8 @@ void SnapshotSender::close_pipes() {
 void SnapshotSender::stop() {
     close_pipes();
     if (!running()) return;
-    server_.source.stop(id_);
-    static_cast<void>(server_.source.wait(id_));
+    deps_.source.stop(id_);
+    static_cast<void>(deps_.source.wait(id_));
 }
 
 // The task says how much it wrote, or ends without a word: then that is 0. False: neither yet.
@@ -171,7 +174,7 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
 }
 
 void SnapshotSender::cron() {
-    if (server_.source.poll(id_)) log_notice("Background RDB transfer terminated");
+    if (deps_.source.poll(id_)) log_notice("Background RDB transfer terminated");
 }
 
 }  // namespace keel

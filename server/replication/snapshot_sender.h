@@ -15,7 +15,7 @@
 
 namespace keel {
 
-struct Server;
+struct ReplicationDependencies;
 namespace repl {
 class Replicas;
 struct SnapshotWish;
@@ -23,7 +23,7 @@ struct SnapshotWish;
 
 class SnapshotSender {
   public:
-    explicit SnapshotSender(Server& server) : server_(server) {}
+    explicit SnapshotSender(const ReplicationDependencies& deps) : deps_(deps) {}
     ~SnapshotSender() { stop(); }
     SnapshotSender(const SnapshotSender&) = delete;
     SnapshotSender& operator=(const SnapshotSender&) = delete;
@@ -43,7 +43,7 @@ class SnapshotSender {
     [[nodiscard]] bool hear_last_word();
     void end(repl::Replicas& replicas, bool whole);
 
-    Server& server_;
+    const ReplicationDependencies& deps_;
     int id_ = 0;  // of the last task
     int pipe_ = -1;
     int last_word_ = -1;

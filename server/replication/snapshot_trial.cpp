@@ -7,8 +7,10 @@
 #include <array>
 
 #include "protocol/base/log.h"
+#include "server/core/loading.h"
 #include "server/process/process.h"
-#include "server/server.h"
+#include "server/replication/dependencies.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -21,13 +23,13 @@ struct Report {
 
 }  // namespace
 
-SnapshotTrial::SnapshotTrial(Server& server) : server_(server), child_(server.clock) {}
+SnapshotTrial::SnapshotTrial(const ReplicationDependencies& deps) : deps_(deps), child_(deps.clock) {}
 
 bool SnapshotTrial::begin(const std::string& path) {
     const Status started = child_.start([this, &path](int pipe) {
-        adjust_child(server_.settings.process);
-        server_.loading.begin(0);  // as in the real load, FUNCTION LOAD has no time limit
-        const Status good = server_.snapshots.try_received(path);
+        adjust_child(deps_.settings.process);
+        deps_.loading.begin(0);  // as in the real load, FUNCTION LOAD has no time limit
+        const Status good = deps_.snapshots.try_received(path);
         if (good) return 0;
         Report report;
         const Bytes text = Bytes{good.error().text()}.substr(0, report.text.size() - 1);

@@ -13,11 +13,11 @@
 
 namespace keel {
 
-struct Server;
+struct ReplicationDependencies;
 
 class SnapshotTrial {
   public:
-    explicit SnapshotTrial(Server& server);
+    explicit SnapshotTrial(const ReplicationDependencies& deps);
 
     // False: the system gives no process for it.
     bool begin(const std::string& path);
@@ -26,7 +26,7 @@ class SnapshotTrial {
     void stop();
 
   private:
-    Server& server_;
+    const ReplicationDependencies& deps_;
     ChildProcess child_;
 };
 

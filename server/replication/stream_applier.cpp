@@ -5,37 +5,46 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
-#include "server/server.h"
+#include "server/core/executor.h"
+#include "server/core/role.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/replicator.h"
+#include "server/storage/append_log.h"
+#include "server/storage/dependencies.h"
 
 namespace keel {
 
+StreamApplier::StreamApplier(const ReplicationDependencies& deps) : CommandApplier(deps.replay), deps_(deps) {}
+
 Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Request> batch) {
     // The AOF and replicas of this server get the stream's own bytes.
-    const bool heard = server_.effects.heard();
-    server_.effects.set_heard(false);
-    server_.replicator.set_applying(true);
-    server_.keyspace.is_replica = false;
-    set_from_peer(server_.replicator.node().link().above().empty());
+    const bool heard = deps_.effects.heard();
+    deps_.effects.set_heard(false);
+    deps_.role.is_applying = true;
+    deps_.keyspace.is_replica = false;
+    set_from_peer(deps_.replicator.node().link().above().empty());
     Outcome outcome = CommandApplier::apply(words, batch);
-    server_.replicator.set_applying(false);
-    server_.keyspace.is_replica = true;
-    server_.effects.set_heard(heard);
-    if (!outcome.status && server_.settings.replication.propagation_error != Replication::PropagationError::ignore) {
+    deps_.role.is_applying = false;
+    deps_.keyspace.is_replica = true;
+    deps_.effects.set_heard(heard);
+    if (!outcome.status && deps_.settings.replication.propagation_error != Replication::PropagationError::ignore) {
         log_warning("A command from the primary failed: {}. Exiting, as propagation-error-behavior requires.",
                     outcome.status.error().text());
         std::_Exit(1);  // without saving: the data may have diverged
     }
     // The commands before the failed one have changed the data, but a failed batch is not appended to the AOF.
-    if (!outcome.status) server_.append_log.schedule_rewrite();
-    if (std::exchange(session_.used_peer_order, false)) server_.append_log.mark_peer_commands();
+    if (!outcome.status) deps_.append_log.schedule_rewrite();
+    if (std::exchange(session_.used_peer_order, false)) deps_.append_log.mark_peer_commands();
     return outcome;
 }
 
 Status StreamApplier::run(Call& call) {
     const std::uint64_t errors_before = session_.reply.errors_written();
-    server_.dispatcher.apply(session_, call);
+    deps_.executor.apply(session_, call);
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return {};

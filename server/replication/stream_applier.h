@@ -8,13 +8,17 @@
 
 namespace keel {
 
+struct ReplicationDependencies;
+
 class StreamApplier final : public CommandApplier {
   public:
-    explicit StreamApplier(Server& server) : CommandApplier(server) {}
+    explicit StreamApplier(const ReplicationDependencies& deps);
     [[nodiscard]] Outcome apply(ArgumentList& words, std::span<const Request> batch) override;
 
   private:
     Status run(Call& call) override;
+
+    const ReplicationDependencies& deps_;
 };
 
 }  // namespace keel

@@ -5,6 +5,7 @@
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
 #include "server/observers/blocking.h"
+#include "server/observers/key_events.h"
 #include "server/observers/tracking.h"
 #include "server/observers/watches.h"
 #include "server/replication/replicator.h"
@@ -24,8 +25,8 @@ namespace {
 bool AfterCommand::drain_all(const Call* call, int db) {
     Effects& effects = effects_;  // read once: the compiler cannot know that it stays
     stats_.dirty += effects.dirty();
-    if (replicator_ != nullptr && replicator_->follows()) [[unlikely]] {
-        if (!replicator_->applies() && effects.dirty() != 0) replicator_->note_own_change(effects);
+    if (role_.is_replica) [[unlikely]] {
+        if (!role_.is_applying && effects.dirty() != 0) replicator_->note_own_change(effects);
     }
     if (stream_ != nullptr && effects.heard()) stream_->note(effects, call, db);
     if (snapshots_ != nullptr && !effects.flushed_databases().empty()) [[unlikely]]

@@ -7,12 +7,14 @@
 
 #include "conf/settings_view.h"
 #include "datatypes/command/effects.h"
+#include "server/core/role.h"
 
 namespace keel {
 
 class Blocking;
 class CommandStream;
 struct Call;
+class KeyEventSink;
 class Migrations;
 class Replicator;
 class Snapshots;
@@ -20,18 +22,10 @@ class Tracking;
 class Watches;
 struct Stats;
 
-// Takes keyspace events (notify-keyspace-events); the pub/sub part is one. `members`: those that the event is about, if
-// clients listen to their events (Effects::tells_members).
-class KeyEventSink {
-  public:
-    virtual ~KeyEventSink() = default;
-    virtual void on_key_event(int db, Bytes key, Event event, std::span<const Bytes> members) = 0;
-};
-
 class AfterCommand {
   public:
-    AfterCommand(Effects& effects, Stats& stats, const SettingsView& settings)
-        : effects_(effects), stats_(stats), settings_(settings) {}
+    AfterCommand(Effects& effects, Stats& stats, const SettingsView& settings, const Role& role)
+        : effects_(effects), stats_(stats), settings_(settings), role_(role) {}
 
     void set_snapshots(Snapshots* snapshots) { snapshots_ = snapshots; }
     void set_replicator(Replicator* replicator) { replicator_ = replicator; }
@@ -53,6 +47,7 @@ class AfterCommand {
     Effects& effects_;
     Stats& stats_;
     const SettingsView settings_;
+    const Role& role_;
     Snapshots* snapshots_ = nullptr;
     Replicator* replicator_ = nullptr;
     CommandStream* stream_ = nullptr;

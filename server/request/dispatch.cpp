@@ -58,6 +58,11 @@ void Dispatcher::prefetch_keys() {
     keys_ahead_.fetch();
 }
 
+void Dispatcher::prefetch(std::span<const Call> calls, const Session& session) {
+    for (const Call& call : calls) want_key(call, session);
+    prefetch_keys();
+}
+
 namespace {
 // Of a value that is read whole, if it is packed: the processor follows lines by itself only after some misses.
 void prefetch_behind(const void* value) {
@@ -217,7 +222,7 @@ Status Dispatcher::look_up_rights(Session& session, const Call& call, acl::Where
             return {};
         if (acl::told_by_command(*call.command, refusal)) return {};
     }
-    return acl::refused(server_, session, call, refusal, where);
+    return acl::refused(server_.access, session, call, refusal, where);
 }
 
 // EXEC asks for what its commands ask for, a script for what it declares.
@@ -251,7 +256,7 @@ Dispatcher::Verdict Dispatcher::check_memory(Session& session, Call& call) {
     if (!server_.evictor.over_limit() && !server_.compaction.catching_up() && !call.is_oversized) return Verdict::pass;
     const Need need = need_of_memory(session, call);
     if (need == Need::no) return Verdict::pass;
-    const Room room = server_.make_room(&call);
+    const Room room = server_.reclaimer.make_room(&call);
     begin_laps();  // evicting others is not this command's
     if (room == Room::enough) return Verdict::pass;
     if (room == Room::none) return need == Need::must ? refuse(errors::kOom) : Verdict::pass;
@@ -304,7 +309,7 @@ Dispatcher::Verdict Dispatcher::gate_loading(Session&, Call& call) {
 Dispatcher::Verdict Dispatcher::check_loading(Call& call) {
     // A replica that loads can be told to follow another one, or none.
     const Bytes name = call.command->spec().name;
-    if (server_.replicator.follows() && (name == "replicaof" || name == "slaveof")) return Verdict::pass;
+    if (server_.role.is_replica && (name == "replicaof" || name == "slaveof")) return Verdict::pass;
     return refuse(errors::kLoading);
 }
 
@@ -375,7 +380,7 @@ Dispatcher::Verdict Dispatcher::gate_busy(Session&, Call& call) {
 // goes on with keys that are due, and other clients' reads leave them to it.
 DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command) const {
     if (replaying_) return DueKeys::show;
-    if (server_.pause.active() || server_.loading.active() || server_.replicator.follows()) return DueKeys::hide;
+    if (server_.pause.active() || server_.loading.active() || server_.role.is_replica) return DueKeys::hide;
     if (session.import_source) return DueKeys::show;
     return command.is(Flag::write) ? DueKeys::remove : DueKeys::hide;
 }
@@ -407,9 +412,8 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks);
     count(session, *call.command, took_ns, before.errors);
     const std::size_t replied = session.output.bytes() - before.output_bytes;
-    if (took_ns >= server_.slow_threshold_ns || call.request_bytes >= server_.large_request_bytes ||
-        replied >= server_.large_reply_bytes) [[unlikely]]
-        server_.note_call(session, call, took_ns, replied);
+    if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]]
+        server_.call_recorder.record(session, call, took_ns, replied);
     if (server_.tracking.any()) [[unlikely]]
         server_.tracking.after(*call.command, call.words);
     if (server_.after_command.drain(&call, db)) [[unlikely]]
@@ -432,7 +436,7 @@ template <Dispatcher::Time time>
         server_.stream.begin();
     }
     const bool stands_still = replaying_ || server_.pause.active() || server_.loading.active() ||
-                              server_.replicator.follows() || server_.settings.process.import_mode;
+                              server_.role.is_replica || server_.settings.process.import_mode;
     server_.keyspace.due_keys = stands_still ? due_keys_for(session, command) : DueKeys::remove;
     const Call* const outer = std::exchange(running_, &call);
     const Session* const outer_session = std::exchange(running_session_, &session);
@@ -600,6 +604,13 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
 }
 
 void Dispatcher::run_inside(Session& session, Call& call) { run_deeper<Time::inside>(session, call); }
+
+void Dispatcher::run_from_script(Session& session, Call& call) {
+    begin_laps();
+    run_deeper<Time::inside>(session, call);
+}
+
+void Dispatcher::drain_effects() { server_.after_command.drain(); }
 
 template <Dispatcher::Time time>
 void Dispatcher::run_deeper(Session& session, Call& call) {

@@ -23,7 +23,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/keyspace/keys_ahead.h"
-#include "server/acl/access_log.h"
+#include "server/core/executor.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
@@ -32,17 +32,31 @@ namespace keel {
 
 struct Server;
 
-class Dispatcher {
+class Dispatcher final : public Executor {
   public:
     explicit Dispatcher(Server& server);
 
     // The session's next request waits until there is memory for it.
     void wait_for_room(Session& session);
 
-    // Looks the command up and hashes its first key. Cheap, changes nothing: done for a whole batch ahead, on any thread.
-    void resolve(Call& call) const;
-    // The same when the command (a container, if there is one) is known already; null: there is none.
-    void resolve(Call& call, Command* command) const;
+    // ---- Executor
+
+    void resolve(Call& call) const override;
+    void resolve(Call& call, Command* command) const override;
+    void prefetch(std::span<const Call> calls, const Session& session) override;
+    Status permit(Session& session, const Call& call, acl::Where where) override;
+    void run_from_script(Session& session, Call& call) override;
+    void execute_again(Session& session, Call& call) override;
+    void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) override;
+    void begin_replay() override;
+    void replay(Session& session, Call& call) override;
+    void end_replay() override;
+    void apply(Session& session, Call& call) override;
+    void drain_effects() override;
+    [[nodiscard]] const Call* running() const override { return running_; }
+
+    // ---- Requests of clients
+
     // Asking ahead for the memory that the requests of a batch will touch: each step goes to what the step before it
     // asked for, so take each for the whole batch. The first keys are named, then their entries are fetched ...
     void want_key(const Call& call, const Session& session) {
@@ -63,12 +77,6 @@ class Dispatcher {
     void end_batch() {
         if (!borrowers_.empty()) keep_lent();
     }
-    // Whether the session's user may run this: NOPERM and a note in ACL LOG if not. EXEC and scripts ask for each
-    // command; a script with the session of the client that called it.
-    Status permit(Session& session, const Call& call, acl::Where where);
-    // Runs the command of a session that waited for keys once more. It passed the gates when it came, but its user's
-    // rights are asked for again: they may have changed meanwhile.
-    void execute_again(Session& session, Call& call);
     // Runs a command inside the one that runs: of a transaction, or of a script (then `session` is the script's own,
     // whose output is its to take). Asks no gate. Its effects are drained before the next one, those who wait for keys
     // are served when the outer one is over. To be called while a command runs, whose context stays as it is.
@@ -79,21 +87,7 @@ class Dispatcher {
     // A request of somebody else while a script runs for long: refused with BUSY, or run if it may be then. To be
     // called while a command runs, whose context stays as it is.
     void execute_while_busy(Session& session, Call& call);
-    // Ends the waiting of a session in its command's place, which counts as run.
-    void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write);
 
-    // Replay of a log: replay() runs a command that was looked up and has the right number of words, and tells
-    // nobody. Between two of them other sessions' requests may run, while data is loaded. In the middle of a command
-    // that runs, too.
-    void begin_replay();
-    void replay(Session& session, Call& call);
-    void end_replay();
-
-    // Runs a command of the stream that a primary sends. No gate asks, and the stream does not hear of it; all others do.
-    void apply(Session& session, Call& call);
-
-    // The command that is running, for crash reports; null between commands.
-    [[nodiscard]] const Call* running() const { return running_; }
     [[nodiscard]] const Session* running_session() const { return running_session_; }
     [[nodiscard]] Context& context() { return cx_; }
 

@@ -10,16 +10,25 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
+#include "datatypes/command/registry.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "server/acl/access.h"
 #include "server/acl/user.h"
-#include "server/cluster/cluster_node.h"
+#include "server/core/debug_switches.h"
+#include "server/core/executor.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/memory/reclaimer.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/metrics/stats.h"
+#include "server/observers/monitors.h"
 #include "server/script/convert.h"
+#include "server/script/dependencies.h"
+#include "server/script/host.h"
 #include "server/script/json_reader.h"
 #include "server/script/sandbox.h"
-#include "server/server.h"
+#include "server/session/sessions.h"
 
 namespace keel::script {
 
@@ -79,7 +88,7 @@ Bytes write_number(std::array<char, 32>& out, double number) {
 
 }  // namespace
 
-Runner::Runner(Server& server) : server_(server), session_(0) {
+Runner::Runner(const Dependencies& deps) : deps_(deps), session_(0) {
     session_.peer_address = "lua";
     session_.authenticated = true;
     session_.deny_blocking = true;
@@ -113,16 +122,16 @@ struct Runner::Frame {
     bool counted = false;  // that error was counted already
 };
 
-bool Runner::obeys() const { return server_.replicator.applies() || server_.loading.active(); }
+bool Runner::obeys() const { return deps_.role.is_applying || deps_.loading.active(); }
 
 Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     const bool declared = !has(program.flags, ScriptFlag::undeclared);
     const bool may_write = !has(program.flags, ScriptFlag::no_writes);
     if (read_only && declared && may_write) return kWriteFlag;
-    if (server_.cluster && has(program.flags, ScriptFlag::no_cluster)) return kNoCluster;
+    if (deps_.settings.cluster_enabled && has(program.flags, ScriptFlag::no_cluster)) return kNoCluster;
     slot_ = -1;
-    over_memory_ = server_.settings.memory.max_bytes != 0 && !obeys() &&
-                   server_.make_room(server_.dispatcher.running()) == Room::none;
+    over_memory_ = deps_.settings.memory.max_bytes != 0 && !obeys() &&
+                   deps_.reclaimer.make_room(deps_.executor.running()) == Room::none;
     if (over_memory_ && declared && may_write && !has(program.flags, ScriptFlag::allow_oom)) return errors::kOom;
     flags_ = program.flags;
     if (read_only) flags_ = flags_ | ScriptFlag::no_writes;
@@ -145,16 +154,16 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
 }
 
 void Runner::show(Context& cx) {
-    if (server_.monitors.any()) [[unlikely]]
-        server_.monitors.feed(session_of(cx), cx.args.words());
+    if (deps_.monitors.any()) [[unlikely]]
+        deps_.monitors.feed(session_of(cx), cx.args.words());
 }
 
 Status Runner::run(Context& cx, const Program& program, std::span<const Bytes> keys, std::span<const Bytes> arguments,
                    bool read_only) {
     Session& client = session_of(cx);
     KEEL_TRY(prepare(cx, program, read_only));
-    if (server_.cluster && !keys.empty()) slot_ = slot_of(keys.front());
-    Frame frame{program, keys, arguments, cx.reply(), ReplyErrors{server_.stats}};
+    if (deps_.settings.cluster_enabled && !keys.empty()) slot_ = slot_of(keys.front());
+    Frame frame{program, keys, arguments, cx.reply(), ReplyErrors{deps_.stats}};
     const bool whole = program.vm->protect([&](lua_State* inside) { enter(inside, frame); }, error_text_);
     program.vm->end();
     running_.reset();
@@ -163,7 +172,7 @@ Status Runner::run(Context& cx, const Program& program, std::span<const Bytes> k
     program.vm->collect_some();
     if (std::exchange(writing_, false)) {  // it ended in the middle of the reply: what was sent of it is no reply
         log_warning("The reply of a script could not be written, its client's connection ends: {}", user_data(error_text_));
-        server_.clients.close(client);
+        deps_.clients.close(client);
         return {};
     }
     if (!whole) error_text_.insert(0, "ERR ");
@@ -195,7 +204,7 @@ void Runner::enter(lua_State* lua, Frame& frame) {
     }
     if (lua_pcall(lua, program.is_function ? 2 : 0, 1, 1) != 0) return fail(lua, frame);
     writing_ = true;
-    const std::uint64_t limit = server_.settings.clients.normal_output.hard_bytes;
+    const std::uint64_t limit = deps_.settings.clients.normal_output.hard_bytes;
     write_reply(lua, frame.reply, session_.reply.protocol(), frame.errors,
                 limit == 0 ? kMostReplyBytes : std::min<std::uint64_t>(limit, kMostReplyBytes));
     writing_ = false;
@@ -254,12 +263,7 @@ Status Runner::check_write(const Call& call) const {
     const bool full = over_memory_ && !wrote_ && !has(flags_, ScriptFlag::allow_oom);
     if (full && command.is(Flag::denyoom)) return errors::kOom;
     if (!command.is(Flag::write) || wrote_ || obeys()) return {};
-    if (server_.replicator.restricts()) [[unlikely]] {
-        if (const ErrorText* const refusal = server_.replicator.refusal_of_writes()) return *refusal;
-    }
-    if (server_.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
-    if (const Error* refusal = server_.append_log.refusal()) return Error{*refusal};
-    return {};
+    return deps_.host.admit_write();
 }
 
 Status Runner::check(const Call& call) {
@@ -267,19 +271,19 @@ Status Runner::check(const Call& call) {
     const bool container = command != nullptr && !command->subcommands().empty() && command->parent() == nullptr;
     if (command == nullptr || (container && call.words.size() > 1)) return kUnknown;
     if (!command->spec().arity.accepts(call.words.size()) || !command->runs()) return kArity;
-    if (command->is(Flag::noscript) && !(server_.debug.scripts_may_call_all && command->is(Flag::admin)))
+    if (command->is(Flag::noscript) && !(deps_.debug.scripts_may_call_all && command->is(Flag::admin)))
         return kNoScriptCommand;
-    KEEL_TRY(server_.dispatcher.permit(*client_, call, acl::Where::lua));
-    if (server_.cluster && !obeys()) {
+    KEEL_TRY(deps_.executor.permit(*client_, call, acl::Where::lua));
+    if (deps_.settings.cluster_enabled && !obeys()) {
         int any = -1;
         const bool may_cross = has(flags_, ScriptFlag::undeclared) || has(flags_, ScriptFlag::allow_cross_slot_keys);
-        KEEL_TRY(server_.cluster->router().check_script(*client_, call, may_cross ? any : slot_));
+        KEEL_TRY(deps_.host.check_slot(*client_, call, may_cross ? any : slot_));
     }
     return check_write(call);
 }
 
 void Runner::refuse(lua_State* lua, const Call& call, const Error& error) {
-    server_.stats.count_error(error.text());
+    deps_.stats.count_error(error.text());
     if (call.command != nullptr) ++call.command->stats.rejected;
     push_error(lua, error.text(), true);
 }
@@ -288,18 +292,17 @@ Runner::Called Runner::call(lua_State* lua) {
     if (lua_gettop(lua) == 0) return push_error(lua, kNoArguments.text, false), Called::failed;
     if (!gather(lua)) return push_error(lua, kBadArguments.text, false), Called::failed;
     Call call{.words = words_};
-    server_.dispatcher.resolve(call);
+    deps_.executor.resolve(call);
     if (call.command == nullptr && obeys()) [[unlikely]] {  // a replayed script has the names from before rename-command
-        for (const auto& command : server_.registry.all()) {
+        for (const auto& command : deps_.registry.all()) {
             if (command->parent() == nullptr && equal_nocase(command->spec().name, words_[0]))
-                server_.dispatcher.resolve(call, command.get());
+                deps_.executor.resolve(call, command.get());
         }
     }
     if (const Status status = check(call); !status) return refuse(lua, call, status.error()), Called::failed;
     wrote_ = wrote_ || call.command->is(Flag::write);
     const std::uint64_t errors_before = session_.reply.errors_written();
-    server_.dispatcher.begin_laps();
-    server_.dispatcher.run_inside(session_, call);
+    deps_.executor.run_from_script(session_, call);
     const Bytes encoded = output();
     lua_settop(lua, 0);  // the words may have left no room for a reply
     if (encoded.empty())
@@ -336,7 +339,7 @@ bool Runner::may_call(lua_State* lua, bool& allowed) {
     if (lua_gettop(lua) == 0) return push_error(lua, kNoArguments.text, false), false;
     if (!gather(lua)) return push_error(lua, kBadArguments.text, false), false;
     Call call{.words = words_};
-    server_.dispatcher.resolve(call);
+    deps_.executor.resolve(call);
     const bool container = call.command != nullptr && !call.command->runs();
     if (call.command == nullptr || container)
         return push_error(lua, "ERR Invalid command passed to redis.acl_check_cmd()", false), false;
@@ -371,7 +374,7 @@ void Runner::pause(lua_State* lua) {
         return;
     }
     if (!running_) return;
-    const std::int64_t threshold_ms = server_.settings.scripting.busy_reply_ms;
+    const std::int64_t threshold_ms = deps_.settings.scripting.busy_reply_ms;
     if (!killed_ && threshold_ms > 0 && running_ms() >= threshold_ms) be_busy();
     if (!killed_) return;
     vm_->kill(lua);
@@ -389,7 +392,7 @@ void Runner::be_busy() {
     }
     if (CycleClock::ns(CycleClock::ticks() - served_at_) < kServeEveryNs) return;
     if (writing_ && client_->monitor) return;  // what others do would be told in the middle of its reply
-    server_.serve_while_busy();
+    deps_.host.serve_while_busy();
     served_at_ = CycleClock::ticks();
 }
 

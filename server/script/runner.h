@@ -24,20 +24,17 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
+#include "server/script/dependencies.h"
 #include "server/script/program.h"
 #include "server/script/vm.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
 
-namespace keel {
-struct Server;
-}
-
 namespace keel::script {
 
 class Runner {
   public:
-    explicit Runner(Server& server);
+    explicit Runner(const Dependencies& deps);
 
     // To be called once for each interpreter.
     void attach(Vm& vm);
@@ -103,7 +100,7 @@ class Runner {
     Bytes output();
     void be_busy();
 
-    Server& server_;
+    const Dependencies deps_;
     Session session_;
     // Of the run.
     Session* client_ = nullptr;

@@ -12,8 +12,8 @@
 namespace keel::script {
 
 struct Scripting {
-    Scripting(Server& server, bool unsafe_functions)
-        : runner(server), scripts(runner, unsafe_functions), libraries(runner, unsafe_functions) {}
+    Scripting(const Dependencies& deps, bool unsafe_functions)
+        : runner(deps), scripts(runner, unsafe_functions), libraries(runner, unsafe_functions) {}
 
     [[nodiscard]] std::uint64_t vm_bytes() const { return scripts.vm_bytes() + libraries.vm_bytes(); }
 

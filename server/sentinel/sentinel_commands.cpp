@@ -10,9 +10,9 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "sentinel/hello.h"
+#include "server/sentinel/dependencies.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/sentinel/sentinel_replies.h"
-#include "server/server.h"
 
 namespace keel {
 
@@ -34,7 +34,7 @@ std::optional<std::int32_t> port_in(Bytes word) {
 
 }  // namespace
 
-SentinelNode& SentinelCommands::node() const { return *server_.sentinel; }
+SentinelNode& SentinelCommands::node() const { return *deps_.sentinel; }
 
 Result<sentinel::Group*> SentinelCommands::group(Context& cx) const {
     sentinel::Group* const found = node().rules().find(std::string{cx.args.next<Bytes>()});
@@ -77,14 +77,14 @@ Status SentinelCommands::primaries(Context& cx) {
     const auto& groups = node().rules().groups();
     cx.reply().array(groups.size());
     for (const auto& [name, group] : groups)
-        describe(cx.reply(), node(), *group, group->primary(), server_.clock.steady_us());
+        describe(cx.reply(), node(), *group, group->primary(), deps_.clock.steady_us());
     return {};
 }
 
 // SENTINEL PRIMARY primary-name
 Status SentinelCommands::primary(Context& cx) {
     KEEL_TRY(const sentinel::Group* const found, group(cx));
-    describe(cx.reply(), node(), *found, found->primary(), server_.clock.steady_us());
+    describe(cx.reply(), node(), *found, found->primary(), deps_.clock.steady_us());
     return {};
 }
 
@@ -95,7 +95,7 @@ Status SentinelCommands::replicas(Context& cx) {
     std::size_t count = 0;
     for (const auto& replica : found->replicas()) {
         if (!replica->report.announced) continue;
-        describe(cx.reply(), node(), *found, *replica, server_.clock.steady_us());
+        describe(cx.reply(), node(), *found, *replica, deps_.clock.steady_us());
         ++count;
     }
     array.end(count);
@@ -106,8 +106,7 @@ Status SentinelCommands::replicas(Context& cx) {
 Status SentinelCommands::sentinels(Context& cx) {
     KEEL_TRY(const sentinel::Group* const found, group(cx));
     cx.reply().array(found->sentinels().size());
-    for (const auto& other : found->sentinels())
-        describe(cx.reply(), node(), *found, *other, server_.clock.steady_us());
+    for (const auto& other : found->sentinels()) describe(cx.reply(), node(), *found, *other, deps_.clock.steady_us());
     return {};
 }
 
@@ -174,7 +173,7 @@ Status SentinelCommands::info_cache(Context& cx) {
         const sentinel::Group* const found = node().rules().find(std::string{name});
         if (found != nullptr && std::find(groups.begin(), groups.end(), found) == groups.end()) groups.push_back(found);
     }
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     const auto write = [&](const Watched& server) {
         cx.reply().array(2);
         cx.reply().integer(server.info_us == 0 ? 0 : (now_us - server.info_us) / 1000);
@@ -201,7 +200,7 @@ Status SentinelCommands::my_id(Context& cx) {
 
 // SENTINEL PENDING-SCRIPTS
 Status SentinelCommands::pending_scripts(Context& cx) {
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     Reply& out = cx.reply();
     out.array(node().scripts().jobs().size());
     for (const EventScripts::Job& job : node().scripts().jobs()) {

@@ -9,7 +9,7 @@
 
 namespace keel {
 
-struct Server;
+struct SentinelDependencies;
 class SentinelNode;
 namespace sentinel {
 class Group;
@@ -18,7 +18,7 @@ struct GroupSetup;
 
 class SentinelCommands {
   public:
-    explicit SentinelCommands(Server& server) : server_(server) {}
+    explicit SentinelCommands(const SentinelDependencies& deps) : deps_(deps) {}
     static std::span<const CommandSpec> rows();
 
     Status publish(Context& cx);
@@ -58,7 +58,7 @@ class SentinelCommands {
     // OK once all is on the disk.
     void answer_saved(Context& cx);
 
-    Server& server_;
+    const SentinelDependencies& deps_;
 };
 
 }  // namespace keel

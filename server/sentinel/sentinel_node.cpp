@@ -9,37 +9,44 @@
 #include <cstring>
 #include <utility>
 
+#include "conf/config.h"
 #include "conf/settings/acl.h"
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
+#include "protocol/base/background.h"
 #include "protocol/base/log.h"
+#include "protocol/base/random.h"
+#include "server/core/waiters.h"
 #include "server/net/outgoing_link.h"
+#include "server/net/poller.h"
 #include "server/net/tls_channel.h"
-#include "server/server.h"
+#include "server/net/tls_context.h"
+#include "server/observers/pubsub.h"
+#include "server/sentinel/dependencies.h"
 
 namespace keel {
 
 using sentinel::GroupSetup;
 using sentinel::Watched;
 
-SentinelNode::SentinelNode(Server& server, sentinel::Setup setup)
-    : server_(server),
+SentinelNode::SentinelNode(const SentinelDependencies& deps, sentinel::Setup setup)
+    : deps_(deps),
       setup_(std::move(setup)),
-      names_(server.poller.context(), setup_,
+      names_(deps.poller.context(), setup_,
              [this](const repl::Address& from, const repl::Address& to) { rules_.move(from, to); }),
       links_(*this),
-      file_(server.config, server.background, server.clock, [this](Bytes old_text) { return rewritten(old_text); }),
-      rules_(setup_.id.empty() ? secret_hex(40) : setup_.id, *this, server.clock, server.random),
+      file_(deps.config, deps.background, deps.clock, [this](Bytes old_text) { return rewritten(old_text); }),
+      rules_(setup_.id.empty() ? secret_hex(40) : setup_.id, *this, deps.clock, deps.random),
       scripts_(rules_.times(),
                [this](const std::string& event, const std::string& text) { tell(Level::warning, {}, event, text); }) {
-    server.config.own_lines(
+    deps.config.own_lines(
         "sentinel", [this] { return setup_.lines(); }, true);
 }
 
 SentinelNode::~SentinelNode() = default;
 
 Status SentinelNode::begin() {
-    const std::string& path = server_.config.file();
+    const std::string& path = deps_.config.file();
     if (path.empty())
         return Error{
             "Sentinel needs config file on disk to save state: keel-sentinel /path/to/sentinel.conf. Exiting..."};
@@ -82,7 +89,7 @@ void SentinelNode::apply(const GroupSetup& setup) {
 // ---- Time
 
 void SentinelNode::work() {
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     links_.work(now_us);
     if (now_us >= next_tick_us()) {
         ticked_us_ = now_us;
@@ -90,37 +97,22 @@ void SentinelNode::work() {
         scripts_.work(now_us);
         file_.tick();
     }
-    if (!waiters_.empty()) answer_waiters();
+    deps_.waiters.check(WaitReason::state_file);
     crash_if_wanted();
 }
 
 // ---- Answers that wait for the disk
 
 void SentinelNode::answer_when_saved(Context& cx, Write write) {
-    Session& session = session_of(cx);
-    if (file_.done() == file_.wanted() || cx.caller->deny_blocking) return write(cx.reply(), file_.last());
-    session.parked = Parked::blocked;
-    session.waiting_bytes = sizeof(Waiter);
-    waiters_.push_back({session.id, file_.wanted(), std::move(write)});
-}
-
-void SentinelNode::answer_waiters() {
-    std::vector<Waiter> over;
-    std::erase_if(waiters_, [&](Waiter& waiter) {
-        if (!saved(waiter.save)) return false;
-        over.push_back(std::move(waiter));
-        return true;
-    });
-    for (const Waiter& waiter : over) {
-        Session* const session = server_.clients.find(waiter.session);
-        if (session == nullptr || session->closing) continue;
-        session->parked = Parked::no;
-        session->waiting_bytes = 0;
-        const Status outcome = file_.done() < waiter.save ? Status{Error{"the disk does not answer"}} : file_.last();
-        server_.dispatcher.answer_late(*session, [&](Reply& out) { waiter.write(out, outcome); });
-        server_.clients.wrote_to(*session);
-        server_.clients.wake(*session);
-    }
+    const std::uint64_t save = file_.wanted();
+    if (file_.done() == save || cx.caller->deny_blocking) return write(cx.reply(), file_.last());
+    const auto answer = [this, save, write = std::move(write)](Reply& out) {
+        write(out, file_.done() < save ? Status{Error{"the disk does not answer"}} : file_.last());
+    };
+    const auto check = [this, save, answer](Session& session) {
+        if (saved(save)) deps_.waiters.reply(session.id, answer);
+    };
+    deps_.waiters.suspend(session_of(cx), {.reason = WaitReason::state_file, .timeout_reply = answer, .check = check});
 }
 
 // ---- The file
@@ -152,13 +144,13 @@ std::string SentinelNode::rewritten(Bytes old_text) {
     for (const auto& setup : setup_.groups) {
         if (const sentinel::Group* const group = rules_.find(setup->name)) gather(*setup, *group);
     }
-    return setup_.with_histories(server_.config.rewritten(old_text));
+    return setup_.with_histories(deps_.config.rewritten(old_text));
 }
 
 // ---- Host
 
 void SentinelNode::watch(const std::string& group, const Watched& watched) {
-    names_.refresh(watched.address, server_.clock.steady_us());
+    names_.refresh(watched.address, deps_.clock.steady_us());
     links_.watch(group, watched);
 }
 
@@ -166,9 +158,9 @@ repl::Address SentinelNode::known_as(const repl::Address& address) const { retur
 
 repl::Address SentinelNode::own_address(const Watched& seen_from) const {
     const sentinel::Setup& setup = setup_;
-    const Tls& tls = server_.settings.tls;
+    const Tls& tls = deps_.settings.tls;
     std::int32_t port = setup.announce_port;
-    if (port == 0) port = tls.replication && tls.port != 0 ? tls.port : server_.settings.network.port;
+    if (port == 0) port = tls.replication && tls.port != 0 ? tls.port : deps_.settings.network.port;
     return {setup.announce_host.empty() ? links_.local_address(seen_from.number) : setup.announce_host, port};
 }
 
@@ -178,7 +170,7 @@ void SentinelNode::tell(Level level, const std::string& group, const std::string
         case Level::notice: log_notice("{} {}", event, text); break;
         case Level::warning: log_warning("{} {}", event, text); break;
     }
-    server_.pubsub.publish(event, text);
+    deps_.pubsub.publish(event, text);
     const GroupSetup* const setup = setup_.find(group);
     if (level == Level::warning && setup != nullptr && !setup->notification_script.empty())
         scripts_.add(group + " events", {setup->notification_script, event, text});
@@ -211,22 +203,22 @@ void SentinelNode::tell_clients(const std::string& group, bool is_leader, const 
 // ---- Connections
 
 std::unique_ptr<OutgoingLink> SentinelNode::open(const repl::Address& address, std::function<void()> news) {
-    names_.refresh(address, server_.clock.steady_us());
+    names_.refresh(address, deps_.clock.steady_us());
     if (!sentinel::is_ip(address.host)) return nullptr;  // the look-up is under way
     std::unique_ptr<TlsChannel> tls;
-    if (server_.settings.tls.replication) {
-        tls = server_.tls.connect();
+    if (deps_.settings.tls.replication) {
+        tls = deps_.tls.connect();
         if (tls == nullptr) return nullptr;
     }
-    return std::make_unique<OutgoingLink>(server_.poller, address.host,
-                                          std::to_string(address.port), std::move(news), OutgoingLink::kMostReceived,
-                                          std::move(tls), server_.settings.network.bind_source_address);
+    return std::make_unique<OutgoingLink>(deps_.poller, address.host, std::to_string(address.port), std::move(news),
+                                          OutgoingLink::kMostReceived, std::move(tls),
+                                          deps_.settings.network.bind_source_address);
 }
 
 WatchLinks::Credentials SentinelNode::credentials(const std::string& group, Watched::Kind kind) const {
     if (kind == Watched::Kind::sentinel) {
         if (!setup_.password.empty()) return {setup_.user, setup_.password};
-        return {{}, server_.settings.acl.require_pass};  // as long as all Sentinels share it
+        return {{}, deps_.settings.acl.require_pass};  // as long as all Sentinels share it
     }
     const auto found = std::find_if(setup_.groups.begin(), setup_.groups.end(),
                                     [&group](const auto& one) { return one->name == group; });

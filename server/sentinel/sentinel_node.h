@@ -27,12 +27,12 @@ namespace keel {
 
 struct Context;
 class Reply;
-struct Server;
+struct SentinelDependencies;
 class Session;
 
 class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
   public:
-    SentinelNode(Server& server, sentinel::Setup setup);
+    SentinelNode(const SentinelDependencies& deps, sentinel::Setup setup);
     ~SentinelNode() override;
 
     // Begins to watch. An error: there is no file in which it could remember anything.
@@ -98,25 +98,18 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     void on_message(const std::string& text) override { rules_.on_hello(text); }
 
   private:
-    struct Waiter {
-        std::uint64_t session;
-        std::uint64_t save;
-        Write write;
-    };
     // What is known now, in the form of the file.
     void gather(sentinel::GroupSetup& setup, const sentinel::Group& group) const;
     [[nodiscard]] std::string rewritten(Bytes old_text);
-    void answer_waiters();
     void crash_if_wanted();
 
-    Server& server_;
+    const SentinelDependencies& deps_;
     sentinel::Setup setup_;
     mutable HostNames names_;  // asking for an address notes the name
     WatchLinks links_;
     SentinelFile file_;
     sentinel::Sentinel rules_;
     EventScripts scripts_;
-    std::vector<Waiter> waiters_;
     std::int64_t ticked_us_ = 0;
     bool was_promoted_ = false;  // a replica, by this one: crashes.after_promotion
 };

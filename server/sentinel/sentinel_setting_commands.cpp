@@ -9,11 +9,12 @@
 #include <limits>
 #include <set>
 
+#include "conf/config.h"
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
+#include "server/sentinel/dependencies.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/sentinel/sentinel_node.h"
-#include "server/server.h"
 
 namespace keel {
 
@@ -142,7 +143,7 @@ namespace {
 constexpr std::array<Bytes, 7> kOptions = {"resolve-hostnames", "announce-hostnames", "announce-ip", "announce-port",
                                            "sentinel-user",     "sentinel-pass",      "loglevel"};
 
-std::string option_text(Server& server, const sentinel::Setup& setup, Bytes option) {
+std::string option_text(const SentinelDependencies& deps, const sentinel::Setup& setup, Bytes option) {
     const auto yes_no = [](bool value) { return std::string{value ? "yes" : "no"}; };
     if (option == "resolve-hostnames") return yes_no(setup.resolves_names);
     if (option == "announce-hostnames") return yes_no(setup.announces_names);
@@ -151,7 +152,7 @@ std::string option_text(Server& server, const sentinel::Setup& setup, Bytes opti
     if (option == "sentinel-user") return setup.user;
     if (option == "sentinel-pass") return setup.password;
     const Bytes names[] = {"loglevel"};
-    return server.config.get(names).front().second;
+    return deps.config.get(names).front().second;
 }
 
 bool is_good(Bytes option, const std::string& value) {
@@ -166,7 +167,7 @@ bool is_good(Bytes option, const std::string& value) {
     return std::any_of(kLevels.begin(), kLevels.end(), [&value](Bytes level) { return equal_nocase(level, value); });
 }
 
-void set_option(Server& server, sentinel::Setup& setup, Bytes option, const std::string& value) {
+void set_option(const SentinelDependencies& deps, sentinel::Setup& setup, Bytes option, const std::string& value) {
     if (option == "resolve-hostnames") setup.resolves_names = equal_nocase(value, "yes");
     if (option == "announce-hostnames") setup.announces_names = equal_nocase(value, "yes");
     if (option == "announce-ip") setup.announce_host = value;
@@ -175,7 +176,7 @@ void set_option(Server& server, sentinel::Setup& setup, Bytes option, const std:
     if (option == "sentinel-pass") setup.password = value;
     if (option != "loglevel") return;
     const std::pair<Bytes, Bytes> pair[] = {{option, value}};
-    static_cast<void>(server.config.set(pair, {}));  // is_good() said so
+    static_cast<void>(deps.config.set(pair, {}));  // is_good() said so
 }
 
 }  // namespace
@@ -198,7 +199,7 @@ void SentinelCommands::config_get(Context& cx) {
                                         [option](Bytes pattern) { return glob_match(pattern, option, true); });
         if (!wanted) continue;
         cx.reply().bulk(option);
-        cx.reply().bulk(option_text(server_, node().setup(), option));
+        cx.reply().bulk(option_text(deps_, node().setup(), option));
         ++count;
     }
     map.end(count);
@@ -221,7 +222,7 @@ Status SentinelCommands::config_set(Context& cx) {
     }
     bool has_new_login = false;
     for (const auto& [option, value] : pairs) {
-        set_option(server_, node().setup(), option, value);
+        set_option(deps_, node().setup(), option, value);
         has_new_login = has_new_login || option == "sentinel-user" || option == "sentinel-pass";
     }
     if (has_new_login) {

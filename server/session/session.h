@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Who is talking: the state that a client's commands see and change. It knows no socket; its connection
-// (net/connection.h) does.
+// (clients/connection.h) does.
 //
 // Always true:
 //   1. `id` is never used twice; whoever must remember a session across turns keeps the id, not a pointer.

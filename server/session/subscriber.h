@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 namespace keel {
@@ -12,7 +13,23 @@ namespace keel {
 enum class TopicKind : std::uint8_t { channel, pattern, shard };
 inline constexpr std::size_t kTopicKinds = 3;
 
+class Session;
 struct Subscription;
+
+struct Topic {
+    std::string name;
+    TopicKind kind;
+    std::uint32_t at_patterns = 0;  // place in the list of patterns, if it is one
+    std::vector<Subscription*> subscriptions;
+};
+
+struct Subscription {
+    // The key: these two, one behind the other.
+    Topic* topic;
+    Session* session;
+    std::uint32_t at_topic;
+    std::uint32_t at_session;
+};
 
 // Lists of PubSub's subscriptions, which PubSub alone changes.
 struct Subscriber {

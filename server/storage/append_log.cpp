@@ -9,13 +9,21 @@
 
 #include "conf/settings/aof.h"
 #include "conf/settings/snapshot.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/snapshot_file.h"
+#include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
+#include "server/core/executor.h"
 #include "server/script/scripting.h"
+#include "server/session/sessions.h"
 #include "server/storage/append_log_parts.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/replication_hooks.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -27,13 +35,13 @@ constexpr ErrorText kCannotRewrite{
 
 }  // namespace
 
-AppendLog::AppendLog(Server& server) : server_(server) {}
+AppendLog::AppendLog(const StorageDependencies& deps) : deps_(deps) {}
 
 AppendLog::~AppendLog() = default;
 
 // Not in the middle of a command (a script that runs for long): what comes of it may end connections.
 void AppendLog::run_completions() {
-    completions_wait_ = server_.dispatcher.running() != nullptr;
+    completions_wait_ = deps_.executor.running() != nullptr;
     if (parts_ == nullptr || completions_wait_) return;
     parts_->helper.run_completions();
 }
@@ -45,8 +53,8 @@ void AppendLog::set_on(bool on) {
     stop_wanted_ = false;
     place_due_ = on;
     skipped_ = 0;
-    server_.stream.look_for_readers();
-    server_.stream.reselect();
+    deps_.stream.look_for_readers();
+    deps_.stream.reselect();
 }
 
 Status AppendLog::start() {
@@ -60,7 +68,7 @@ Status AppendLog::start() {
         log_warning("{}", kept.error().text());
         return Error{"Unable to turn on AOF. Check server logs."};
     }
-    if (server_.source.running()) {
+    if (deps_.source.running()) {
         log_notice(
             "AOF was enabled but there is already another background operation. An AOF background was scheduled "
             "to start when possible.");
@@ -73,7 +81,7 @@ Status AppendLog::start() {
 
 void AppendLog::stop() {
     stop_wanted_ = on_;
-    if (on_ && server_.settings.snapshot.save.empty()) {
+    if (on_ && deps_.settings.snapshot.save.empty()) {
         log_warning(
             "The AOF is switched off, and there are no save points: changes from now on are lost when the server ends, "
             "unless you SAVE.");
@@ -83,10 +91,10 @@ void AppendLog::stop() {
 Status AppendLog::secure() {
     if (const Error* const why = refusal()) return Error{*why};
     if (!on_ || parts_->log.mode() != aof::Log::Mode::on) return {};
-    tells_later_ = server_.dispatcher.running() != nullptr;
+    tells_later_ = deps_.executor.running() != nullptr;
     end_rewrite();
-    server_.stream.hand_over();
-    Status secured = parts_->log.secure(server_.clock.wall_ms());
+    deps_.stream.hand_over();
+    Status secured = parts_->log.secure(deps_.clock.wall_ms());
     tells_later_ = false;
     return secured;
 }
@@ -99,8 +107,8 @@ Status AppendLog::close() {
         note_last_snapshot(false);
         return {};
     }
-    server_.stream.hand_over();
-    if (skipped_ > 0 || place_urgent_) annotate(server_.replicator.relayed_db());
+    deps_.stream.hand_over();
+    if (skipped_ > 0 || place_urgent_) annotate(deps_.replication.relayed_db());
     const bool had_all = has_all();
     const Status closed = parts_->log.close();
     parts_->rewrite.unschedule();
@@ -109,16 +117,16 @@ Status AppendLog::close() {
     set_on(false);
     if (!closed) {
         log_warning("The end of the AOF could not be written: {}", closed.error().text());
-        server_.clients.refuse_held(closed.error());
+        deps_.held_replies.refuse_held(closed.error());
     }
-    server_.clients.release_held();
+    deps_.held_replies.release_held();
     return closed;
 }
 
 // ---- Replies
 
 std::uint64_t AppendLog::said_offset() const {
-    return parts_ == nullptr ? 0 : parts_->log.appended_offset() + server_.stream.waiting_bytes();
+    return parts_ == nullptr ? 0 : parts_->log.appended_offset() + deps_.stream.waiting_bytes();
 }
 std::uint64_t AppendLog::durable_offset() const { return parts_ == nullptr ? 0 : parts_->log.durable_offset(); }
 
@@ -145,21 +153,20 @@ void AppendLog::write_turn() {
         run_completions();
     if (untold_) [[unlikely]]
         on_not_durable(*std::exchange(untold_, std::nullopt));
-    const std::int64_t now_ms = server_.clock.wall_ms();
+    const std::int64_t now_ms = deps_.clock.wall_ms();
     aof::Log& log = parts_->log;
     if (on_ && (skipped_ > 0 || place_urgent_)) [[unlikely]]
-        annotate(server_.replicator.relayed_db());
+        annotate(deps_.replication.relayed_db());
     if (log.mode() != aof::Log::Mode::off) log.write(now_ms);
     // Replies that no longer need the disk: another appendfsync, or no syncs while a child is at work.
-    if (server_.clients.holds_replies() && !log.reply_offset()) server_.clients.release_held();
+    if (deps_.held_replies.holds_replies() && !log.reply_offset()) deps_.held_replies.release_held();
     if (stop_wanted_) static_cast<void>(close());
     turn_writers_.clear();
 }
 
 void AppendLog::on_durable(std::uint64_t offset) {
-    server_.clients.set_durable(offset);
-    server_.confirmations.note_news();
-    server_.replicator.note_durable(offset);
+    deps_.held_replies.set_durable(offset);
+    deps_.replication.note_durable(offset);
 }
 
 void AppendLog::on_not_durable(const Error& refusal) {
@@ -173,7 +180,7 @@ void AppendLog::on_not_durable(const Error& refusal) {
         if (replied && session.reply_marks.empty())
             session.reply_marks.add(writer.reply_at, std::numeric_limits<std::uint64_t>::max(), true, 0);
     }
-    server_.clients.refuse_held(refusal);
+    deps_.held_replies.refuse_held(refusal);
 }
 
 const Error* AppendLog::refusal_of_log() const {
@@ -191,15 +198,15 @@ bool AppendLog::child_running() const {
 
 Status AppendLog::write_base_commands(AppendFile& file) const {
     aof::BaseWriter out{file};
-    if (server_.settings.aof.timestamps) out.timestamp(server_.clock.wall_ms() / 1000);
+    if (deps_.settings.aof.timestamps) out.timestamp(deps_.clock.wall_ms() / 1000);
     std::string text;
-    for (const auto& [name, library] : server_.scripting->libraries.all()) {
+    for (const auto& [name, library] : deps_.scripting.libraries.all()) {
         text.clear();
         append_request(text, {"FUNCTION", "LOAD", library->code});
         out.write(text);
     }
-    for (int i = 0; i < server_.keyspace.count(); ++i) {
-        const Database& db = std::as_const(server_.keyspace).db(i);
+    for (int i = 0; i < deps_.keyspace.count(); ++i) {
+        const Database& db = std::as_const(deps_.keyspace).db(i);
         if (db.size() == 0) continue;
         text.clear();
         append_request(text, {"SELECT", integer_text(i)});
@@ -207,7 +214,7 @@ Status AppendLog::write_base_commands(AppendFile& file) const {
         Status written;
         db.table().each([&](const Entry* entry) {
             if (!written) return;
-            Result<std::string> payload = rdb::dump_value(entry->value(), server_.settings);
+            Result<std::string> payload = rdb::dump_value(entry->value(), deps_.settings);
             if (!payload) {
                 written = Error{payload.error()};
                 return;
@@ -223,24 +230,24 @@ Status AppendLog::write_base_commands(AppendFile& file) const {
 }
 
 Status AppendLog::write_base(AppendFile& file) const {
-    if (!server_.settings.aof.rdb_preamble) return write_base_commands(file);
-    KEEL_TRY(rdb::write_snapshot_file(file, server_.snapshots.content(true),
-                                      server_.settings.aof.rewrite_incremental_fsync, [](std::uint64_t) {}));
+    if (!deps_.settings.aof.rdb_preamble) return write_base_commands(file);
+    KEEL_TRY(rdb::write_snapshot_file(file, deps_.snapshots.content(true),
+                                      deps_.settings.aof.rewrite_incremental_fsync, [](std::uint64_t) {}));
     return {};
 }
 
 // The log goes on in another file, from the next effect on.
 void AppendLog::before_switch() {
-    server_.stream.hand_over();
-    server_.stream.reselect();
+    deps_.stream.hand_over();
+    deps_.stream.reselect();
     place_due_ = true;
     // A base of commands does not say where in the stream it is.
-    place_urgent_ = !server_.settings.aof.rdb_preamble;
+    place_urgent_ = !deps_.settings.aof.rdb_preamble;
 }
 
 Status AppendLog::start_rewrite(bool asked) {
-    const std::int64_t now_ms = server_.clock.wall_ms();
-    server_.stream.hand_over();
+    const std::int64_t now_ms = deps_.clock.wall_ms();
+    deps_.stream.hand_over();
     const Status started = parts_->rewrite.start(now_ms, asked);
     if (parts_->log.mode() != aof::Log::Mode::off)
         set_on(true);  // a log that begins: the next effect selects its database
@@ -260,7 +267,7 @@ Result<AppendLog::Begun> AppendLog::rewrite(bool may_wait) {
     }
     if (parts_->rewrite.running()) return kRewriting;
     // One that was given up may have left a child that has still to end.
-    if (may_wait || server_.source.running() || parts_->log.busy() || server_.stream.in_unit()) {
+    if (may_wait || deps_.source.running() || parts_->log.busy() || deps_.stream.in_unit()) {
         parts_->rewrite.schedule();
         return Begun::scheduled;
     }
@@ -273,13 +280,13 @@ void AppendLog::end_rewrite() {
     aof::Rewrite& rewrite = parts_->rewrite;
     rewrite.cancel();
     if (const auto ended = parts_->child.wait()) {
-        rewrite.on_child_done(ended->pid, ended->how, server_.clock.wall_ms());
+        rewrite.on_child_done(ended->pid, ended->how, deps_.clock.wall_ms());
     }
     parts_->helper.drain();
 }
 
 void AppendLog::note_unsaid() {
-    server_.replicator.break_history();
+    deps_.replication.break_history();
     schedule_rewrite();
 }
 
@@ -289,24 +296,24 @@ void AppendLog::schedule_rewrite() {
 
 void AppendLog::cron() {
     if (parts_ == nullptr) return;
-    const std::int64_t now_ms = server_.clock.wall_ms();
+    const std::int64_t now_ms = deps_.clock.wall_ms();
     if (const auto ended = parts_->child.poll()) {
         parts_->rewrite.on_child_done(ended->pid, ended->how, now_ms);
     }
-    const bool other = server_.source.running() && !parts_->child.running();
-    parts_->log.set_child_active(server_.source.running());
+    const bool other = deps_.source.running() && !parts_->child.running();
+    parts_->log.set_child_active(deps_.source.running());
     const bool due = parts_->rewrite.due(now_ms);
     if (due && !other && !parts_->child.running() && !parts_->log.busy()) static_cast<void>(start_rewrite(false));
     note_snapshots();
     // A rewrite while the log is off has come to its end: the folder is another server's, if one wants it.
     const bool over = !parts_->rewrite.running() && !parts_->rewrite.scheduled() && !parts_->child.running();
-    if (over && !on_ && !server_.settings.aof.enabled) parts_->lock.release();
+    if (over && !on_ && !deps_.settings.aof.enabled) parts_->lock.release();
 }
 
 // ---- Figures
 
 std::uint64_t AppendLog::memory_bytes() const {
-    return parts_ == nullptr ? 0 : server_.stream.memory_bytes() + parts_->log.memory_bytes();
+    return parts_ == nullptr ? 0 : deps_.stream.memory_bytes() + parts_->log.memory_bytes();
 }
 
 AppendLog::Figures AppendLog::figures() const {
@@ -318,7 +325,7 @@ AppendLog::Figures AppendLog::figures() const {
     out.rewriting = rewrite.running();
     out.scheduled = rewrite.scheduled();
     if (rewrite.last_duration_ms() >= 0) out.last_rewrite_s = rewrite.last_duration_ms() / 1000;
-    if (rewrite.running()) out.current_rewrite_s = (server_.clock.wall_ms() - rewrite.started_ms()) / 1000;
+    if (rewrite.running()) out.current_rewrite_s = (deps_.clock.wall_ms() - rewrite.started_ms()) / 1000;
     out.last_rewrite_ok = rewrite.last_good();
     out.rewrites = rewrite.rewrites();
     out.failures = rewrite.consecutive_failures();

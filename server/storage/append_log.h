@@ -31,14 +31,14 @@
 
 namespace keel {
 
-struct Server;
+struct StorageDependencies;
 namespace repl {
 struct AppliedPart;
 }
 
 class AppendLog final : private DurabilityListener {
   public:
-    explicit AppendLog(Server& server);
+    explicit AppendLog(const StorageDependencies& deps);
     ~AppendLog() override;
 
     // ---- Life
@@ -188,7 +188,7 @@ class AppendLog final : private DurabilityListener {
     void write_turn();
     void run_completions();
 
-    Server& server_;
+    const StorageDependencies& deps_;
     PosixFileSystem files_;
     std::unique_ptr<Parts> parts_;
     bool unread_ = false;                        // the folder has a log that the data did not come from

@@ -18,7 +18,10 @@
 #include "conf/settings/process.h"
 #include "persistence/kept_files.h"
 #include "protocol/base/log.h"
+#include "server/metrics/stats.h"
 #include "server/storage/append_log_parts.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -26,12 +29,12 @@ using Has = aof::KnownSnapshot::Has;
 
 // As the settings are now: a log that is on may lie elsewhere.
 aof::Folder AppendLog::folder() {
-    return {files_, server_.settings.process.directory, server_.settings.aof.directory, server_.settings.aof.file};
+    return {files_, deps_.settings.process.directory, deps_.settings.aof.directory, deps_.settings.aof.file};
 }
 
 // The fingerprint of the snapshot under dir/dbfilename; none if it is not there, or can't be read.
 std::optional<std::uint64_t> AppendLog::snapshot_there() {
-    const std::string path = server_.snapshots.path();
+    const std::string path = deps_.snapshots.path();
     if (!files_.exists(path).value_or(false)) return std::nullopt;
     const auto fingerprint = rdb::fingerprint(files_, path);
     return fingerprint ? std::optional{*fingerprint} : std::nullopt;
@@ -42,7 +45,7 @@ std::optional<std::uint64_t> AppendLog::snapshot_there() {
 // False: the snapshot that lies there has more than the log.
 bool AppendLog::prefers_log(aof::Manifest& manifest) {
     const auto there = snapshot_there();
-    const std::string path = server_.snapshots.path();
+    const std::string path = deps_.snapshots.path();
     if (!there && !files_.exists(path).value_or(false)) return true;
     auto has = there ? manifest.snapshot_has(*there) : std::nullopt;
     if (!has && there && folder().covers_snapshot(*there)) has = Has::less;
@@ -56,7 +59,7 @@ bool AppendLog::prefers_log(aof::Manifest& manifest) {
             "The next save will keep it as {}.unread. To load it instead, start with `appendonly no`, then CONFIG SET "
             "appendonly yes.",
             path, path);
-        server_.snapshots.set_unread();
+        deps_.snapshots.set_unread();
     }
     if (has == Has::same) {  // until the first write: the next start may come after a crash
         last_saved_ = there;
@@ -69,7 +72,7 @@ bool AppendLog::prefers_log(aof::Manifest& manifest) {
 
 // `appendfilename` or `appenddirname` may have been changed.
 void AppendLog::name_other_logs() {
-    const std::string& dir = server_.settings.process.directory;
+    const std::string& dir = deps_.settings.process.directory;
     std::vector<std::string> found;
     for (const std::string& name : files_.list(dir).value_or({})) {
         const std::string path = join_path(dir, name);
@@ -180,7 +183,7 @@ void AppendLog::note_last_snapshot(bool had_all) {
     std::optional<aof::KnownSnapshot> last = std::exchange(to_note_, std::nullopt);
     if (had_all) {
         if (!last_saved_) return;
-        last = {.fingerprint = *last_saved_, .has = server_.stats.dirty == 0 ? Has::same : Has::less};
+        last = {.fingerprint = *last_saved_, .has = deps_.stats.dirty == 0 ? Has::same : Has::less};
     }
     last_saved_.reset();
     if (!last) return;

@@ -19,11 +19,19 @@
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "persistence/aof/replay.h"
 #include "protocol/base/log.h"
+#include "server/core/loading.h"
+#include "server/metrics/stats.h"
 #include "server/script/scripting.h"
+#include "server/session/sessions.h"
 #include "server/storage/append_log_parts.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/dependencies.h"
 #include "server/storage/log_applier.h"
+#include "server/storage/replication_hooks.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -40,13 +48,13 @@ constexpr std::uint64_t kMaxLoggedFailures = 100;
 // What the log is made of, in the folder that the settings say now; a log that is on stays where it is.
 Status AppendLog::prepare() {
     const bool idle = parts_ == nullptr || (!on_ && !parts_->rewrite.running() && !parts_->child.running());
-    if (idle && (parts_ == nullptr || parts_->directory != server_.settings.process.directory)) {
+    if (idle && (parts_ == nullptr || parts_->directory != deps_.settings.process.directory)) {
         parts_.reset();
-        auto parts = std::make_unique<Parts>(*this, server_);
+        auto parts = std::make_unique<Parts>(*this, deps_);
         KEEL_TRY(parts->helper.ready());
         parts_ = std::move(parts);
         // Offsets begin anew.
-        server_.clients.release_held();
+        deps_.held_replies.release_held();
     }
     if (idle) {
         KEEL_TRY(files_.make_folder(parts_->log.folder().path()));
@@ -61,8 +69,8 @@ Status AppendLog::prepare() {
 }
 
 Status AppendLog::load() {
-    const std::int64_t started_us = server_.clock.steady_us();
-    KEEL_TRY(server_.snapshots.claim());
+    const std::int64_t started_us = deps_.clock.steady_us();
+    KEEL_TRY(deps_.snapshots.claim());
     KEEL_TRY(prepare());
     aof::Log& log = parts_->log;
     log.folder().remove_temporaries();
@@ -72,26 +80,26 @@ Status AppendLog::load() {
     if (manifest.empty() || !prefers_log(manifest)) return begin_with_data(std::move(manifest));
     std::uint64_t bytes = 0;  // a file that is missing is the replay's to tell
     for (const aof::LogFile& file : manifest.files()) bytes += files_.size(log.folder().path_of(file.name)).value_or(0);
-    const LoadingScope loading{server_.loading, bytes};
+    const LoadingScope loading{deps_.loading, bytes};
     KEEL_TRY(const aof::Chain chain, replay(log.folder(), manifest));
     KEEL_TRY(go_on(std::move(manifest), chain));
     log_notice("DB loaded from append only file: {:.3f} seconds",
-               static_cast<double>(server_.clock.steady_us() - started_us) / 1e6);
+               static_cast<double>(deps_.clock.steady_us() - started_us) / 1e6);
     return {};
 }
 
 Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manifest& manifest) {
-    const auto preamble = [this](ReadFile& file) { return server_.snapshots.load_part(file); };
-    LogApplier applier{server_};
-    aof::Replay replay{folder, manifest, server_.settings.aof.load_truncated, applier, preamble, server_.clock};
+    const auto preamble = [this](ReadFile& file) { return deps_.snapshots.load_part(file); };
+    LogApplier applier{deps_.replay};
+    aof::Replay replay{folder, manifest, deps_.settings.aof.load_truncated, applier, preamble, deps_.clock};
     failed_commands_ = 0;
     replay.set_failure_handler([this](Bytes file, std::uint64_t offset, Bytes text) {
         if (++failed_commands_ <= kMaxLoggedFailures)
             log_warning("Skipped a command in the AOF {} at offset {}: {}", file, offset, text);
     });
     for (bool done = false; !done;) {
-        KEEL_TRY(done, replay.step(static_cast<std::uint64_t>(server_.settings.snapshot.load_events_interval_bytes)));
-        KEEL_TRY(server_.loading.go_on(replay.loaded_bytes()));
+        KEEL_TRY(done, replay.step(static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes)));
+        KEEL_TRY(deps_.loading.go_on(replay.loaded_bytes()));
     }
     if (failed_commands_ > 0) {
         log_warning(
@@ -99,17 +107,17 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
             "before a rewrite replaces it; keel-check-aof lists all failed commands",
             failed_commands_, std::min(failed_commands_, kMaxLoggedFailures), folder.path());
     }
-    server_.stats.dirty = 0;
+    deps_.stats.dirty = 0;
     if (const auto place = replay.place())
-        server_.replicator.note_loaded(*place, applier.database());
+        deps_.replication.note_loaded(*place, applier.database());
     else if (replay.commands() > 0)
-        server_.replicator.forget_loaded();
+        deps_.replication.forget_loaded();
     return replay.chain();
 }
 
 // All that the manifest lists was loaded: what comes is written behind it.
 Status AppendLog::go_on(aof::Manifest manifest, const aof::Chain& chain) {
-    KEEL_TRY(parts_->log.open(std::move(manifest), chain, server_.clock.wall_ms()));
+    KEEL_TRY(parts_->log.open(std::move(manifest), chain, deps_.clock.wall_ms()));
     on_durable(parts_->log.durable_offset());
     set_on(true);
     return {};
@@ -118,7 +126,7 @@ Status AppendLog::go_on(aof::Manifest manifest, const aof::Chain& chain) {
 // No log yet, or one that has less than the snapshot. Data that a snapshot holds becomes its base, now: from here on
 // only the log is read at a start.
 Status AppendLog::begin_with_data(aof::Manifest manifest) {
-    KEEL_TRY(server_.snapshots.load());
+    KEEL_TRY(deps_.snapshots.load());
     if (const auto loaded = snapshot_there())
         manifest.add_snapshot({.fingerprint = *loaded, .has = aof::KnownSnapshot::Has::same});
     const aof::Folder& folder = parts_->log.folder();
@@ -130,7 +138,7 @@ Status AppendLog::begin_with_data(aof::Manifest manifest) {
         return file->sync();
     };
     Status begun = write();
-    if (begun) begun = begin_with_base(std::move(manifest), temporary, server_.settings.aof.rdb_preamble);
+    if (begun) begun = begin_with_base(std::move(manifest), temporary, deps_.settings.aof.rdb_preamble);
     if (!begun) {
         static_cast<void>(files_.remove(temporary));
         return begun;
@@ -148,7 +156,7 @@ Status AppendLog::begin_with_base(aof::Manifest manifest, const std::string& tem
                      [&begun](Status installed) { begun = std::move(installed); });
     parts_->helper.drain();
     KEEL_TRY(std::move(begun));
-    KEEL_TRY(log.open(log.manifest(), aof::Chain{}, server_.clock.wall_ms()));
+    KEEL_TRY(log.open(log.manifest(), aof::Chain{}, deps_.clock.wall_ms()));
     on_durable(log.durable_offset());
     set_on(true);
     return {};
@@ -160,27 +168,27 @@ Status AppendLog::begin_with_file(const std::string& snapshot) {
     if (const Status closed = parts_->log.close(); !closed)
         log_verbose("The end of the old AOF was not written, nor is it needed: {}", closed.error().text());
     set_on(false);
-    server_.clients.release_held();  // offsets begin anew
+    deps_.held_replies.release_held();  // offsets begin anew
     const std::string temporary = parts_->log.folder().temporary_base(getpid());
     KEEL_TRY(files_.rename(snapshot, temporary));
     return begin_with_base(parts_->log.manifest(), temporary, true);
 }
 
 Status AppendLog::reload() {
-    if (!on_ && !server_.settings.aof.enabled) return reload_files();
+    if (!on_ && !deps_.settings.aof.enabled) return reload_files();
     if (!on_) return kBeginning;
     if (parts_->log.mode() != aof::Log::Mode::on) return kBeginning;
     if (refusal() != nullptr || parts_->log.needs_rewrite()) return kDiskFails;
     end_rewrite();
-    server_.stream.hand_over();
+    deps_.stream.hand_over();
     const Status closed = parts_->log.close();
     set_on(false);
     if (!closed) {  // closed it is all the same: cron() begins it anew
         log_warning("The end of the AOF could not be written, the AOF is begun anew: {}", closed.error().text());
-        server_.clients.refuse_held(closed.error());
+        deps_.held_replies.refuse_held(closed.error());
         return kDiskFails;
     }
-    server_.clients.release_held();  // offsets begin anew
+    deps_.held_replies.release_held();  // offsets begin anew
     load_anew(true);
     return {};
 }
@@ -200,8 +208,8 @@ Status AppendLog::reload_files() {
 
 // All data goes, and what the files hold comes; the log goes on behind it, or stays off.
 void AppendLog::load_anew(bool goes_on) {
-    server_.keyspace.clear(false);
-    static_cast<void>(server_.scripting->libraries.flush());
+    deps_.keyspace.clear(false);
+    static_cast<void>(deps_.scripting.libraries.flush());
     const auto load = [this, goes_on]() -> Status {
         const aof::Manifest manifest = parts_->log.manifest();
         KEEL_TRY(const aof::Chain chain, replay(parts_->log.folder(), manifest));

@@ -15,8 +15,9 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/history.h"
 #include "replication/stream_reader.h"
-#include "server/replication/replicator.h"
 #include "server/storage/append_log_parts.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/replication_hooks.h"
 
 namespace keel {
 
@@ -31,14 +32,14 @@ void AppendLog::annotate(int db) {
     if (db >= 0) {
         std::string select;
         append_request(select, {"SELECT", integer_text(db)});
-        parts_->log.append(Bytes{select}, db, server_.clock.wall_ms());
+        parts_->log.append(Bytes{select}, db, deps_.clock.wall_ms());
     }
-    if (const auto place = server_.replicator.place())
+    if (const auto place = deps_.replication.place())
         parts_->log.annotate(aof::place_line({place->history.text(), place->history.offset()}));
 }
 
 void AppendLog::take(std::string&& bytes, int selected) {
-    if (on_) parts_->log.append(std::move(bytes), selected, server_.clock.wall_ms());
+    if (on_) parts_->log.append(std::move(bytes), selected, deps_.clock.wall_ms());
 }
 
 void AppendLog::take_own(std::string&& bytes, int selected) {
@@ -54,7 +55,7 @@ void AppendLog::take_applied(const repl::AppliedPart& part) {
     if (!on_) return;
     if (!part.data) return skip(part.bytes.size());
     annotate(part.db_before);
-    parts_->log.append(part.bytes, part.db_after, server_.clock.wall_ms());
+    parts_->log.append(part.bytes, part.db_after, deps_.clock.wall_ms());
 }
 
 }  // namespace keel

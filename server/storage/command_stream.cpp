@@ -6,8 +6,10 @@
 
 #include "datatypes/command/effects.h"
 #include "protocol/resp/request_writer.h"
-#include "server/replication/replicator.h"
-#include "server/server.h"
+#include "server/core/role.h"
+#include "server/storage/append_log.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/replication_hooks.h"
 
 namespace keel {
 
@@ -28,12 +30,12 @@ std::uint64_t gone(const Effects& effects) {
 }  // namespace
 
 void CommandStream::look_for_readers() {
-    const bool on = server_.append_log.on() || server_.replicator.reads_stream();
+    const bool on = deps_.append_log.on() || deps_.role.feeds_replicas;
     if (on != std::exchange(on_, on)) {
-        server_.replicator.stream_switched(on);
+        deps_.replication.stream_switched(on);
         stream_.reselect();
     }
-    server_.effects.set_heard(on);
+    deps_.effects.set_heard(on);
 }
 
 void CommandStream::begin() {
@@ -50,12 +52,12 @@ void CommandStream::end(Session& session, std::uint64_t reply_at) {
     if (std::exchange(discard_, false)) return stream_.cut(unit_from_);
     if (!said_) return;
     session.written_to = position();
-    server_.append_log.bind(session, reply_at);
+    deps_.append_log.bind(session, reply_at);
 }
 
 void CommandStream::note(const Effects& effects, const Call* call, int db) {
     if (effects.for_replicas()) [[unlikely]] {
-        if (!server_.replicator.reads_stream() || call == nullptr) return;
+        if (!deps_.role.feeds_replicas || call == nullptr) return;
         if (in_unit()) return add(*call, db);
         std::string command;
         if (call->raw.empty())
@@ -83,7 +85,7 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
 // In the client's words.
 void CommandStream::add(const Call& call, int db) {
     stream_.begin();
-    if (!server_.facts.renames.empty()) {
+    if (deps_.has_renames) {
         const Command& named = call.command->parent() != nullptr ? *call.command->parent() : *call.command;
         words_.assign(call.words.begin(), call.words.end());
         words_[0] = named.spec().name;
@@ -99,13 +101,13 @@ void CommandStream::add(const Call& call, int db) {
 void CommandStream::hand_over_all() {
     stream_.split();  // in the middle of EXEC: DEBUG, which ends the AOF here
     handed_over_ += stream_.bytes().size();
-    if (server_.replicator.follows()) {
-        server_.append_log.take_own(stream_.storage(), stream_.selected());
+    if (deps_.role.is_replica) {
+        deps_.append_log.take_own(stream_.storage(), stream_.selected());
         stream_.reselect();
     } else {
-        server_.append_log.annotate();
-        server_.replicator.append(stream_.bytes());
-        server_.append_log.take(stream_.storage(), stream_.selected());
+        deps_.append_log.annotate();
+        deps_.replication.append(stream_.bytes());
+        deps_.append_log.take(stream_.storage(), stream_.selected());
     }
     stream_.clear();
     unit_from_ = 0;
@@ -113,9 +115,9 @@ void CommandStream::hand_over_all() {
 
 void CommandStream::tell_replicas(Bytes command) {
     hand_over();
-    server_.replicator.append(command);
+    deps_.replication.append(command);
     handed_over_ += command.size();
-    server_.append_log.skip(command.size());
+    deps_.append_log.skip(command.size());
 }
 
 }  // namespace keel

@@ -26,11 +26,11 @@ namespace keel {
 struct Call;
 class Effects;
 class Session;
-struct Server;
+struct StorageDependencies;
 
 class CommandStream {
   public:
-    explicit CommandStream(Server& server) : server_(server) {}
+    explicit CommandStream(const StorageDependencies& deps) : deps_(deps) {}
 
     // Whether somebody reads it.
     [[nodiscard]] bool on() const { return on_; }
@@ -74,7 +74,7 @@ class CommandStream {
     void hand_over_all();
     void add(const Call& call, int db);
 
-    Server& server_;
+    const StorageDependencies& deps_;
     EffectStream stream_;
     std::uint64_t handed_over_ = 0;
     bool on_ = false;

@@ -10,9 +10,15 @@
 
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/command/registry.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
-#include "server/server.h"
+#include "server/acl/users.h"
+#include "server/core/executor.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/dependencies.h"
 #include "server/storage/slot_deletion.h"
 
 namespace keel {
@@ -50,25 +56,25 @@ bool is_translated(const Call& call) { return means_flushall(call) || parse_slot
 
 }  // namespace
 
-CommandApplier::CommandApplier(Server& server) : server_(server), session_(0) {
+CommandApplier::CommandApplier(const ReplayDependencies& deps) : replay_(deps), session_(0) {
     session_.authenticated = true;
-    session_.rights = server.users.unrestricted();
+    session_.rights = deps.users.unrestricted();
     session_.deny_blocking = true;
     session_.is_obeyed = true;
     session_.reply.set_muted(true);
-    if (!server.facts.renames.empty()) {
-        for (const auto& command : server.registry.all()) renamed_.emplace(command->spec().name, command.get());
+    if (deps.has_renames) {
+        for (const auto& command : deps.registry.all()) renamed_.emplace(command->spec().name, command.get());
     }
 }
 
-LogApplier::LogApplier(Server& server) : CommandApplier(server) {
-    server_.effects.set_heard(false);
-    server_.dispatcher.begin_replay();
+LogApplier::LogApplier(const ReplayDependencies& deps) : CommandApplier(deps) {
+    replay_.effects.set_heard(false);
+    replay_.executor.begin_replay();
 }
 
 LogApplier::~LogApplier() {
-    server_.dispatcher.end_replay();
-    server_.effects.set_heard(server_.stream.on());
+    replay_.executor.end_replay();
+    replay_.effects.set_heard(replay_.stream.on());
 }
 
 void CommandApplier::reset() {
@@ -80,7 +86,7 @@ void CommandApplier::reset() {
 }
 
 Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Request> batch) {
-    server_.keyspace.set_now(server_.clock.wall_ms());
+    replay_.keyspace.set_now(replay_.clock.wall_ms());
     calls_.clear();
     for (const Request& request : batch) {
         Call& call = calls_.emplace_back();
@@ -89,8 +95,7 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
         call.first_word = request.first;
         resolve(call);
     }
-    for (const Call& call : calls_) server_.dispatcher.want_key(call, session_);
-    server_.dispatcher.prefetch_keys();
+    replay_.executor.prefetch(calls_, session_);
     Outcome outcome;
     for (Call& call : calls_) {
         running_number_ = next_number_++;
@@ -105,12 +110,12 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
 }
 
 void CommandApplier::resolve(Call& call) const {
-    server_.dispatcher.resolve(call);
+    replay_.executor.resolve(call);
     if (renamed_.empty()) [[likely]]
         return;
     const auto found = renamed_.find(lower(call.words[0]));
     if (found == renamed_.end()) return;
-    server_.dispatcher.resolve(call, found->second);
+    replay_.executor.resolve(call, found->second);
 }
 
 Status CommandApplier::accepts(std::span<const Bytes> words) const {
@@ -155,9 +160,9 @@ Status CommandApplier::execute(Call& call) {
     const auto slots = parse_slot_deletion(call.words);
     if (!slots) return run(call);
     const int selected = session_.db_index;
-    for (session_.db_index = 0; session_.db_index < server_.keyspace.count(); ++session_.db_index) {
-        Database& db = server_.keyspace.db(session_.db_index);
-        for (const std::string& key : keys_in_slots(db, *slots, server_.cluster != nullptr)) {
+    for (session_.db_index = 0; session_.db_index < replay_.keyspace.count(); ++session_.db_index) {
+        Database& db = replay_.keyspace.db(session_.db_index);
+        for (const std::string& key : keys_in_slots(db, *slots, replay_.settings.cluster_enabled)) {
             KEEL_TRY(run_translation({"unlink", key}));
         }
     }
@@ -195,22 +200,22 @@ Status CommandApplier::run_queue() {
 }
 
 Status LogApplier::run(Call& call) {
-    const std::int32_t delay_us = server_.settings.snapshot.key_load_delay_us;  // for tests
+    const std::int32_t delay_us = replay_.settings.snapshot.key_load_delay_us;  // for tests
     if (delay_us > 0) [[unlikely]]
         std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
     // Slot ownership comes from nodes.conf. Earlier versions of keel wrote this command to a replica's AOF.
     if (call.command->parent() != nullptr && is_named(call, "cluster|setslot")) [[unlikely]]
         return {};
     const std::uint64_t errors_before = session_.reply.errors_written();
-    server_.dispatcher.replay(session_, call);
+    replay_.executor.replay(session_, call);
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return {};
     // What follows would go to another database than it was meant for.
     if (call.command->spec().name == "select")
         return Error{fmt::format("Can't SELECT the database {} ({} are configured)", quoted(call.words[1]),
-                                 server_.keyspace.count())};
-    if (server_.settings.replication.propagation_error == Replication::PropagationError::panic)
+                                 replay_.keyspace.count())};
+    if (replay_.settings.replication.propagation_error == Replication::PropagationError::panic)
         return Error{describe_failure(call) + " ('propagation-error-behavior ignore' skips failing commands)"};
     report_failure(call);
     return {};

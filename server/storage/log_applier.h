@@ -23,11 +23,11 @@
 
 namespace keel {
 
-struct Server;
+struct ReplayDependencies;
 
 class CommandApplier : public repl::StreamTarget {
   public:
-    explicit CommandApplier(Server& server);
+    explicit CommandApplier(const ReplayDependencies& deps);
     CommandApplier(const CommandApplier&) = delete;
     CommandApplier& operator=(const CommandApplier&) = delete;
 
@@ -46,7 +46,7 @@ class CommandApplier : public repl::StreamTarget {
     [[nodiscard]] std::string describe_failure(const Call& call) const;
     void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
-    Server& server_;
+    const ReplayDependencies& replay_;
     Session session_;
 
   private:
@@ -71,7 +71,7 @@ class CommandApplier : public repl::StreamTarget {
 // Nobody is told what its commands did: no statistics, no events, no stream.
 class LogApplier final : public CommandApplier {
   public:
-    explicit LogApplier(Server& server);
+    explicit LogApplier(const ReplayDependencies& deps);
     ~LogApplier() override;
 
   private:

@@ -10,13 +10,21 @@
 #include <utility>
 
 #include "conf/settings/network.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "protocol/resp/reply_reader.h"
+#include "server/core/executor.h"
+#include "server/core/waiters.h"
 #include "server/net/outgoing_link.h"
+#include "server/net/poller.h"
 #include "server/net/tls_channel.h"
-#include "server/server.h"
+#include "server/session/pause.h"
+#include "server/session/sessions.h"
+#include "server/storage/append_log.h"
+#include "server/storage/dependencies.h"
 
 namespace keel {
 
@@ -36,7 +44,7 @@ class Migrations::Job final : public MigrationSource {
   public:
     // `inside`: of a command whose effects are its own.
     Job(Migrations& home, MigrateRequest request, std::uint64_t session_id, bool inside = false)
-        : session_id(session_id), inside_(inside), home_(home), server_(home.server_), migration_(std::move(request)) {
+        : session_id(session_id), inside_(inside), home_(home), deps_(home.deps_), migration_(std::move(request)) {
         link_ = home_.kept_link(target());
         reused_ = link_ != nullptr;
         if (!reused_) link_ = home_.new_link(request_());
@@ -66,7 +74,7 @@ class Migrations::Job final : public MigrationSource {
         return {r.host, r.port, r.user, r.password};
     }
     [[nodiscard]] Bytes name(std::size_t key) const { return request_().keys[key]; }
-    [[nodiscard]] Database& db() const { return server_.keyspace.db(request_().from_db); }
+    [[nodiscard]] Database& db() const { return deps_.keyspace.db(request_().from_db); }
     [[nodiscard]] Entry* entry(std::size_t key) const { return db().peek(Key{name(key)}); }
     [[nodiscard]] KeySpot spot(std::size_t key) const { return {request_().from_db, name(key)}; }
     [[nodiscard]] bool waits_for_target() const;
@@ -78,7 +86,7 @@ class Migrations::Job final : public MigrationSource {
 
     const bool inside_;
     Migrations& home_;
-    Server& server_;
+    const StorageDependencies& deps_;
     Migration migration_;
     std::unique_ptr<OutgoingLink> link_;
     ReplyReader reader_{kReplyLimits};
@@ -94,7 +102,7 @@ class Migrations::Job final : public MigrationSource {
 void Migrations::Job::greet() {
     link_->send(migration_.greeting());
     progress_ = link_->progress();
-    deadline_us_ = server_.clock.steady_us() + request_().timeout_ms * 1000;
+    deadline_us_ = deps_.clock.steady_us() + request_().timeout_ms * 1000;
 }
 
 bool Migrations::Job::look() {
@@ -108,7 +116,7 @@ bool Migrations::Job::look() {
         home_.keep(target(), std::move(link_));
         return true;
     }
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     const std::uint64_t progress = link_->progress();
     if (progress != progress_ || sent) deadline_us_ = now_us + request_().timeout_ms * 1000;
     progress_ = progress;
@@ -158,7 +166,7 @@ bool Migrations::Job::waits_for_target() const {
 }
 
 std::int64_t Migrations::Job::next_look_us() const {
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     const bool resolving = link_->state() == OutgoingLink::State::resolving;
     const std::int64_t until_us = waits_for_target() ? deadline_us_ : now_us + kKeepUs;
     return resolving ? std::min(until_us, now_us + kLookAgainUs) : until_us;
@@ -169,7 +177,7 @@ std::int64_t Migrations::Job::next_look_us() const {
 Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t key, bool watched) {
     const Entry* found = entry(key);
     if (found == nullptr) return std::optional<Dumped>{};
-    KEEL_TRY(std::string payload, rdb::dump_value(found->value(), server_.settings));
+    KEEL_TRY(std::string payload, rdb::dump_value(found->value(), deps_.settings));
     const UnixMs deadline = found->deadline();
     // Life is sent as what is left of it, as clocks differ; but not where the target's clock, somewhat ahead, would
     // lead over the largest number (redis-server 7.0 does not see that, and takes the key for one that is due).
@@ -177,7 +185,7 @@ Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t
     const bool absolute = deadline != kNoDeadline && deadline > std::numeric_limits<std::int64_t>::max() - kAheadMs;
     const std::int64_t ttl = deadline == kNoDeadline ? 0
                              : absolute              ? deadline
-                                                     : std::max<std::int64_t>(deadline - server_.keyspace.now(), 1);
+                                                     : std::max<std::int64_t>(deadline - deps_.keyspace.now(), 1);
     if (watched) home_.in_flight_.emplace(KeptKeySpot{spot(key).db, std::string{name(key)}}, InFlight{this, false});
     return std::optional{Dumped{std::move(payload), ttl, absolute}};
 }
@@ -203,26 +211,40 @@ void Migrations::Job::let_all_go() {
 
 // A large value is freed in the background whatever the settings say: nobody is to wait for a migration.
 void Migrations::Job::remove(std::size_t key) {
-    const Key found{server_.effects.keep(name(key))};
+    const Key found{deps_.effects.keep(name(key))};
     db().erase(found, db().peek(found), true);
-    server_.effects.changed(request_().from_db, found.text, events::kDel);
-    server_.effects.replicate_as(request_().from_db, {"DEL", found.text});
-    if (!inside_) server_.after_command.drain();
+    deps_.effects.changed(request_().from_db, found.text, events::kDel);
+    deps_.effects.replicate_as(request_().from_db, {"DEL", found.text});
+    if (!inside_) deps_.executor.drain_effects();
 }
 
 // ---- All of them ----
 
-Migrations::Migrations(Server& server) : server_(server) {}
+Migrations::Migrations(const StorageDependencies& deps) : deps_(deps) {}
 
 Migrations::~Migrations() { jobs_.clear(); }  // they look at the others while they end
 
 void Migrations::begin(Context& cx, MigrateRequest request) {
     Session& session = session_of(cx);
-    session.parked = Parked::blocked;
-    session.waiting_bytes = sizeof(Job);
-    for (const std::string& key : request.keys) session.waiting_bytes += sizeof(std::string) + key.size();
-    jobs_.push_back(std::make_unique<Job>(*this, std::move(request), session.id));
+    std::size_t bytes = sizeof(Job);
+    for (const std::string& key : request.keys) bytes += sizeof(std::string) + key.size();
+    Job& job = *jobs_.emplace_back(std::make_unique<Job>(*this, std::move(request), session.id));
+    // MIGRATE's timeout restarts with every sign of progress, so the job keeps it.
+    deps_.waiters.suspend(session, {.reason = WaitReason::migration,
+                                      .memory_bytes = bytes,
+                                      .timeout_reply = [](Reply& out) { out.error(Error{std::string{kNotRead}}); },
+                                      .on_cancel = [this, &job](bool disconnected) { on_cancel(job, disconnected); }});
     news_ = true;
+}
+
+void Migrations::on_cancel(Job& job, bool disconnected) {
+    job.session_id = 0;
+    if (!disconnected) std::erase_if(jobs_, [&job](const auto& one) { return one.get() == &job; });
+}
+
+void Migrations::abort_all() {
+    KEEL_CHECK(!deps_.waiters.any(WaitReason::migration));
+    jobs_.clear();
 }
 
 Status Migrations::run_inside(Context& cx, MigrateRequest request) {
@@ -233,7 +255,7 @@ Status Migrations::run_inside(Context& cx, MigrateRequest request) {
     Job job{*this, std::move(request), 0, true};
     while (!job.look()) {
         std::this_thread::sleep_for(kInsideEvery);
-        server_.poller.poll_nested();
+        deps_.poller.poll_nested();
     }
     if (job.error()) return Error{*job.error()};
     cx.reply().ok();
@@ -259,9 +281,8 @@ void Migrations::note(const Effects& effects) {
 }
 
 void Migrations::look_at_all() {
-    if (server_.pause.active()) return;
-    const auto due = next_look_us();
-    if (!news_ && due && server_.clock.steady_us() < *due) return;
+    if (deps_.pause.active()) return;
+    if (!news_ && deps_.clock.steady_us() < next_look_us()) return;
     news_ = false;
     for (std::size_t i = 0; i < jobs_.size();) {
         if (!jobs_[i]->look()) {
@@ -275,41 +296,31 @@ void Migrations::look_at_all() {
 }
 
 void Migrations::answer(const Job& job) {
-    Session* session = server_.clients.find(job.session_id);
-    if (session == nullptr || session->closing) return;
-    session->parked = Parked::no;
-    session->waiting_bytes = 0;
+    Session* const session = deps_.clients.find(job.session_id);
+    if (session == nullptr) return;
     const std::uint64_t reply_at = session->output_end();
-    server_.dispatcher.answer_late(*session, [&job](Reply& out) {
+    deps_.waiters.reply(session->id, [&job](Reply& out) {
         if (job.error())
             out.error(*job.error());
         else
             out.ok();
     });
-    server_.append_log.bind(*session, reply_at);  // that the keys are gone here is to hold, too
-    server_.clients.wrote_to(*session);
-    server_.clients.wake(*session);
+    deps_.append_log.bind(*session, reply_at);  // that the keys are gone here is to hold, too
 }
 
-std::optional<std::int64_t> Migrations::next_look_us() const {
-    if (jobs_.empty() || server_.pause.active()) return std::nullopt;
-    std::int64_t next = server_.clock.steady_us() + (news_ ? 0 : kKeepUs);
+std::int64_t Migrations::next_look_us() const {
+    if (jobs_.empty() || deps_.pause.active()) return kNeverUs;
+    std::int64_t next = deps_.clock.steady_us() + (news_ ? 0 : kKeepUs);
     for (const auto& job : jobs_) next = std::min(next, job->next_look_us());
     return next;
-}
-
-void Migrations::forget(const Session& session) {
-    for (const auto& job : jobs_) {
-        if (job->session_id == session.id) job->session_id = 0;
-    }
 }
 
 // ---- Connections ----
 
 std::unique_ptr<OutgoingLink> Migrations::new_link(const MigrateRequest& request) {
-    return std::make_unique<OutgoingLink>(server_.poller, request.host, request.port,
+    return std::make_unique<OutgoingLink>(deps_.poller, request.host, request.port,
                                           [this] { news_ = true; }, OutgoingLink::kMostReceived, nullptr,
-                                          server_.settings.network.bind_source_address);
+                                          deps_.settings.network.bind_source_address);
 }
 
 std::unique_ptr<OutgoingLink> Migrations::kept_link(const Target& target) {
@@ -325,11 +336,11 @@ std::unique_ptr<OutgoingLink> Migrations::kept_link(const Target& target) {
 
 void Migrations::keep(const Target& target, std::unique_ptr<OutgoingLink> link) {
     if (link->state() != OutgoingLink::State::open || !link->received().empty() || kept_.size() >= kMostKept) return;
-    kept_.push_back({target, std::move(link), server_.clock.steady_us()});
+    kept_.push_back({target, std::move(link), deps_.clock.steady_us()});
 }
 
 void Migrations::cron() {
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     std::erase_if(kept_, [now_us](const Kept& kept) {
         return kept.link->state() != OutgoingLink::State::open || now_us - kept.since_us >= kKeepUs;
     });

@@ -15,6 +15,7 @@
 //   same
 //      key on its way.
 //   3. A client that goes leaves its migration to come to its end: what the target has, is removed here.
+//      CLIENT UNBLOCK and a role change stop it like a timeout: no key is removed after the reply.
 //   4. A connection serves one migration at a time. It waits kKeepUs for the next one to the same target with the same
 //      login: who knows no password gets nobody else's connection.
 #pragma once
@@ -37,11 +38,11 @@ namespace keel {
 
 class OutgoingLink;
 class Session;
-struct Server;
+struct StorageDependencies;
 
 class Migrations {
   public:
-    explicit Migrations(Server& server);
+    explicit Migrations(const StorageDependencies& deps);
     ~Migrations();
 
     // Parks the caller of `cx` until it has its answer. The keys are there.
@@ -59,11 +60,11 @@ class Migrations {
             look_at_all();
     }
     // When settle() has something to do even without news, by the steady clock.
-    [[nodiscard]] std::optional<std::int64_t> next_look_us() const;
+    [[nodiscard]] std::int64_t next_look_us() const;
     // Ends connections that were not used for long; now and then.
     void cron();
-    // The session is about to go.
-    void forget(const Session& session);
+    // Stops the migrations whose client has disconnected. No client may be waiting. Keys that the target has not acknowledged stay here.
+    void abort_all();
 
     // For INFO: connections, in use or kept.
     [[nodiscard]] std::size_t link_count() const { return jobs_.size() + kept_.size(); }
@@ -85,11 +86,12 @@ class Migrations {
 
     void look_at_all();
     void answer(const Job& job);
+    void on_cancel(Job& job, bool disconnected);
     std::unique_ptr<OutgoingLink> kept_link(const Target& target);
     std::unique_ptr<OutgoingLink> new_link(const MigrateRequest& request);
     void keep(const Target& target, std::unique_ptr<OutgoingLink> link);
 
-    Server& server_;
+    const StorageDependencies& deps_;
     std::vector<std::unique_ptr<Job>> jobs_;  // a handful: looked at one by one
     std::unordered_map<KeptKeySpot, InFlight, KeySpotHash, KeySpotEqual> in_flight_;
     std::vector<Kept> kept_;

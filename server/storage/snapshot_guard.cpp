@@ -5,25 +5,27 @@
 
 #include <utility>
 
+#include "conf/config.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/snapshot.h"
 #include "persistence/kept_files.h"
 #include "protocol/base/log.h"
-#include "server/server.h"
+#include "server/storage/append_log.h"
+#include "server/storage/dependencies.h"
 
 namespace keel {
 
 Status SnapshotGuard::claim(const std::string& path) {
-    KEEL_TRY(server_.settings.snapshot.save.empty() ? Status{} : lock(path, Patience::a_second));
+    KEEL_TRY(deps_.settings.snapshot.save.empty() ? Status{} : lock(path, Patience::a_second));
     rdb::remove_left_over_snapshots(files_, path);
     return {};
 }
 
 Status SnapshotGuard::lock(const std::string& path, Patience patience) {
     const std::string name = path + ".lock";
-    const Sharing sharing = server_.settings.aof.enabled ? Sharing::shared : Sharing::alone;
+    const Sharing sharing = deps_.settings.aof.enabled ? Sharing::shared : Sharing::alone;
     if (lock_.held() && lock_.path() == name && lock_.sharing() == sharing) return {};
-    if (!server_.config.names_directory()) patience = Patience::none;
+    if (!deps_.config.names_directory()) patience = Patience::none;
     switch (lock_.take(name, patience, sharing)) {
         case LockOutcome::taken:
         case LockOutcome::no_file: return {};
@@ -40,19 +42,19 @@ Status SnapshotGuard::lock(const std::string& path, Patience patience) {
 
 Status SnapshotGuard::refuse(const std::string& path) {
     const std::string why = fmt::format("Another server saves its data to {}, and the last to save would win", path);
-    if (server_.config.names_directory())
+    if (deps_.config.names_directory())
         return Error{fmt::format("{}: give this server a `dir` or `dbfilename` of its own", why)};
     if (!std::exchange(warned_, true)) log_warning("{}. Give each a `dir` of its own, or set `save \"\"`.", why);
     return {};
 }
 
 Status SnapshotGuard::begin(const std::string& path) {
-    if (!server_.settings.snapshot.save.empty()) return lock(path, Patience::none);
+    if (!deps_.settings.snapshot.save.empty()) return lock(path, Patience::none);
     return FileLock::held_alone(path + ".lock") && !lock_.held() ? refuse(path) : Status{};
 }
 
 void SnapshotGuard::cron() {
-    if (server_.settings.snapshot.save.empty()) lock_.release();
+    if (deps_.settings.snapshot.save.empty()) lock_.release();
 }
 
 rdb::BeforeName SnapshotGuard::before_name(const std::string& path) const {
@@ -64,7 +66,7 @@ rdb::BeforeName SnapshotGuard::before_name(const std::string& path) const {
                         kept);
         }
         KEEL_TRY(const std::uint64_t fingerprint, rdb::fingerprint(files_, temporary));
-        server_.append_log.note_newer_snapshot(fingerprint);
+        deps_.append_log.note_newer_snapshot(fingerprint);
         return {};
     };
 }

@@ -23,11 +23,11 @@
 
 namespace keel {
 
-struct Server;
+struct StorageDependencies;
 
 class SnapshotGuard {
   public:
-    SnapshotGuard(Server& server, FileSystem& files) : server_(server), files_(files) {}
+    SnapshotGuard(const StorageDependencies& deps, FileSystem& files) : deps_(deps), files_(files) {}
 
     // At the start, before anything is loaded.
     Status claim(const std::string& path);
@@ -49,7 +49,7 @@ class SnapshotGuard {
     Status lock(const std::string& path, Patience patience);
     Status refuse(const std::string& path);
 
-    Server& server_;
+    const StorageDependencies& deps_;
     FileSystem& files_;
     FileLock lock_;
     std::string unread_;

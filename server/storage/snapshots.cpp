@@ -10,14 +10,23 @@
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/snapshot_file.h"
+#include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "replication/history.h"
+#include "server/core/debug_switches.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/metrics/stats.h"
 #include "server/process/process.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
-#include "server/server.h"
+#include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/replication_hooks.h"
 
 namespace keel {
 
@@ -41,68 +50,68 @@ std::uint64_t memory_told(const rdb::SnapshotLoader& loader) {
 
 }  // namespace
 
-Snapshots::Snapshots(Server& server)
-    : server_(server), guard_(server, files_), child_(files_, server.source, server.clock) {
-    figures_.last_save_s = server.clock.wall_ms() / 1000;
+Snapshots::Snapshots(const StorageDependencies& deps)
+    : deps_(deps), guard_(deps, files_), child_(files_, deps.source, deps.clock) {
+    figures_.last_save_s = deps.clock.wall_ms() / 1000;
 }
 
 Snapshots::~Snapshots() = default;
 
 std::string Snapshots::path() const {
-    return join_path(server_.settings.process.directory, server_.settings.snapshot.file);
+    return join_path(deps_.settings.process.directory, deps_.settings.snapshot.file);
 }
 
 rdb::SnapshotContent Snapshots::content(bool log_base) const {
-    rdb::SnapshotContent content{.keyspace = server_.keyspace, .settings = server_.settings};
+    rdb::SnapshotContent content{.keyspace = deps_.keyspace, .settings = deps_.settings};
     content.facts = {{"redis-ver", std::string{kRedisVersion}},
                      {"redis-bits", integer_text(8 * sizeof(void*))},
-                     {"ctime", integer_text(server_.clock.wall_ms() / 1000)},
+                     {"ctime", integer_text(deps_.clock.wall_ms() / 1000)},
                      {"used-mem", integer_text(static_cast<std::int64_t>(used_memory()))},
                      {"aof-base", log_base ? "1" : "0"},
                      {"keel-ver", std::string{kKeelVersion}}};
-    if (const auto place = server_.replicator.place()) {
+    if (const auto place = deps_.replication.place()) {
         content.facts.emplace_back("repl-stream-db", integer_text(std::max(place->db, 0)));
         content.facts.emplace_back("repl-id", place->history.id());
         content.facts.emplace_back("repl-offset", integer_text(static_cast<std::int64_t>(place->history.offset())));
         content.facts.emplace_back("keel-history", place->history.text());
     }
-    for (const auto& [name, library] : server_.scripting->libraries.all()) content.libraries.push_back(library->code);
+    for (const auto& [name, library] : deps_.scripting.libraries.all()) content.libraries.push_back(library->code);
     return content;
 }
 
 // ---- Loading ----
 
 Status Snapshots::add_library(Bytes code) {
-    const auto loaded = server_.scripting->libraries.load(code, replacing_libraries_);
+    const auto loaded = deps_.scripting.libraries.load(code, replacing_libraries_);
     if (loaded) return {};
     return Error{fmt::format("a library of functions cannot be loaded: {}", loaded.error().text())};
 }
 
 Status Snapshots::load() {
-    if (!server_.settings.aof.enabled) {
+    if (!deps_.settings.aof.enabled) {
         KEEL_TRY(claim());
-        server_.append_log.name_unread_log();
+        deps_.append_log.name_unread_log();
     }
     const std::string file = path();
     KEEL_TRY(const bool there, files_.exists(file));
     if (!there) return {};
     KEEL_TRY(const std::uint64_t bytes, files_.size(file));
-    const LoadingScope loading{server_.loading, bytes};
+    const LoadingScope loading{deps_.loading, bytes};
     return load_file(file, false);
 }
 
 Status Snapshots::load_file(const std::string& file, bool replace) {
-    const std::int64_t started_us = server_.clock.steady_us();
+    const std::int64_t started_us = deps_.clock.steady_us();
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, file));
     rdb::Reader reader{source, source.size()};
-    const auto& settings = server_.settings.snapshot;
+    const auto& settings = deps_.settings.snapshot;
     replacing_libraries_ = replace;
-    server_.keyspace.set_now(server_.clock.wall_ms());
+    deps_.keyspace.set_now(deps_.clock.wall_ms());
     rdb::SnapshotLoader loader{reader,
-                               server_.keyspace,
+                               deps_.keyspace,
                                *this,
-                               server_.settings,
-                               {.check_sum = settings.checksum && !server_.debug.skip_checksums,
+                               deps_.settings,
+                               {.check_sum = settings.checksum && !deps_.debug.skip_checksums,
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
                                 .replace = replace,
                                 .key_delay_us = settings.key_load_delay_us}};
@@ -110,15 +119,15 @@ Status Snapshots::load_file(const std::string& file, bool replace) {
         return Error{fmt::format("Can't load {}: {}", file, read.error().text())};
     note_loaded(loader);
     log_notice("DB loaded from disk: {:.3f} seconds",
-               static_cast<double>(server_.clock.steady_us() - started_us) / 1e6);
+               static_cast<double>(deps_.clock.steady_us() - started_us) / 1e6);
     return {};
 }
 
 Status Snapshots::read_all(rdb::SnapshotLoader& loader, const rdb::Reader& reader) {
     for (bool done = false; !done;) {
-        KEEL_TRY(done, loader.step(static_cast<std::uint64_t>(server_.settings.snapshot.load_events_interval_bytes)));
-        server_.loading.note_memory(memory_told(loader));
-        KEEL_TRY(server_.loading.go_on(reader.offset()));
+        KEEL_TRY(done, loader.step(static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes)));
+        deps_.loading.note_memory(memory_told(loader));
+        KEEL_TRY(deps_.loading.go_on(reader.offset()));
     }
     return {};
 }
@@ -127,7 +136,7 @@ void Snapshots::note_loaded(const rdb::SnapshotLoader& loader) {
     const auto& loaded = loader.figures();
     figures_.keys_loaded = loaded.loaded;
     figures_.keys_expired = loaded.expired;
-    server_.replicator.note_loaded(loader.facts());
+    deps_.replication.note_loaded(loader.facts());
     log_notice("Done loading RDB, keys loaded: {}, keys expired: {}, empty keys skipped: {}.", loaded.loaded,
                loaded.expired, loaded.empty);
     for (const auto& [module, bytes] : loader.skipped()) {
@@ -150,13 +159,13 @@ Result<std::uint64_t> Snapshots::load_part(ReadFile& file) {
     KEEL_TRY(const std::uint64_t bytes, file.size());
     rdb::Reader reader{source, bytes};
     replacing_libraries_ = false;
-    server_.keyspace.set_now(server_.clock.wall_ms());
-    const auto& settings = server_.settings.snapshot;
+    deps_.keyspace.set_now(deps_.clock.wall_ms());
+    const auto& settings = deps_.settings.snapshot;
     rdb::SnapshotLoader loader{reader,
-                               server_.keyspace,
+                               deps_.keyspace,
                                *this,
-                               server_.settings,
-                               {.check_sum = settings.checksum && !server_.debug.skip_checksums,
+                               deps_.settings,
+                               {.check_sum = settings.checksum && !deps_.debug.skip_checksums,
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
                                 .drop_due = false,
                                 .more_may_follow = true,
@@ -172,7 +181,7 @@ struct Snapshots::GradualLoad {
     GradualLoad(rdb::FileSource from, Snapshots& owner, const rdb::LoadOptions& options)
         : source(std::move(from)),
           reader(source, source.size()),
-          loader(reader, owner.server_.keyspace, owner, owner.server_.settings, options) {}
+          loader(reader, owner.deps_.keyspace, owner, owner.deps_.settings, options) {}
     rdb::FileSource source;
     rdb::Reader reader;
     rdb::SnapshotLoader loader;
@@ -188,18 +197,18 @@ Status Snapshots::begin_loading(const std::string& received) {
     cancel_child();  // of data that goes now
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
     const std::uint64_t bytes = source.size();
-    const auto& settings = server_.settings.snapshot;
-    server_.keyspace.clear(true);
-    static_cast<void>(server_.scripting->libraries.flush());
+    const auto& settings = deps_.settings.snapshot;
+    deps_.keyspace.clear(true);
+    static_cast<void>(deps_.scripting.libraries.flush());
     replacing_libraries_ = false;
     // Keys that are due stay until the primary removes them.
     load_ = std::make_unique<GradualLoad>(
         std::move(source), *this,
-        rdb::LoadOptions{.check_sum = settings.checksum && !server_.debug.skip_checksums,
+        rdb::LoadOptions{.check_sum = settings.checksum && !deps_.debug.skip_checksums,
                          .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
                          .drop_due = false,
                          .key_delay_us = settings.key_load_delay_us});
-    server_.loading.begin(bytes);
+    deps_.loading.begin(bytes);
     return {};
 }
 
@@ -212,16 +221,16 @@ Status Snapshots::try_received(const std::string& received) {
         }
         int there;
     };
-    Databases witness{server_.keyspace.count()};
+    Databases witness{deps_.keyspace.count()};
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
-    static_cast<void>(server_.scripting->libraries.flush());
+    static_cast<void>(deps_.scripting.libraries.flush());
     replacing_libraries_ = false;
     rdb::Reader reader{source, source.size()};
-    const auto& settings = server_.settings.snapshot;
+    const auto& settings = deps_.settings.snapshot;
     rdb::SnapshotLoader loader{reader,
-                               server_.keyspace,
+                               deps_.keyspace,
                                *this,
-                               server_.settings,
+                               deps_.settings,
                                {.check_sum = false,  // it was, when it was received
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
                                 .witness = &witness}};
@@ -233,19 +242,19 @@ Status Snapshots::try_received(const std::string& received) {
 
 Result<bool> Snapshots::load_some() {
     constexpr std::uint64_t kStepBytes = 128 * 1024;  // about a millisecond
-    server_.keyspace.set_now(server_.clock.wall_ms());
+    deps_.keyspace.set_now(deps_.clock.wall_ms());
     Result<bool> done = load_->loader.step(kStepBytes);
-    server_.loading.note_loaded(load_->reader.offset());
+    deps_.loading.note_loaded(load_->reader.offset());
     if (done && !*done) return done;
     if (done) note_loaded(load_->loader);
     load_.reset();
-    server_.loading.end();
+    deps_.loading.end();
     return done;
 }
 
 Status Snapshots::keep_received(const std::string& received) {
-    server_.stats.dirty = 0;
-    if (server_.settings.snapshot.save.empty()) return files_.remove(received);
+    deps_.stats.dirty = 0;
+    if (deps_.settings.snapshot.save.empty()) return files_.remove(received);
     saves_to_ = path();
     logged_at_fork_ = false;
     KEEL_TRY(guard_.begin(saves_to_));
@@ -261,8 +270,8 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
         KEEL_TRY(save_now());
     }
     if (flush) {
-        server_.keyspace.clear(false);
-        static_cast<void>(server_.scripting->libraries.flush());
+        deps_.keyspace.clear(false);
+        static_cast<void>(deps_.scripting.libraries.flush());
     }
     return load_file(path(), merge);
 }
@@ -271,9 +280,9 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
 
 Status Snapshots::save_now() {
     ++figures_.saves;
-    server_.stream.hand_over();  // the file says where in the stream it is
+    deps_.stream.hand_over();  // the file says where in the stream it is
     saves_to_ = path();
-    logged_at_fork_ = server_.append_log.has_all();
+    logged_at_fork_ = deps_.append_log.has_all();
     const auto save = [this]() -> Status {
         KEEL_TRY(guard_.begin(saves_to_));
         KEEL_TRY(rdb::save_snapshot(
@@ -286,39 +295,39 @@ Status Snapshots::save_now() {
         return saved;
     }
     log_notice("DB saved on disk");
-    server_.stats.dirty = 0;
+    deps_.stats.dirty = 0;
     on_saved();
     return {};
 }
 
 // The file has its name.
 void Snapshots::on_saved() {
-    figures_.last_save_s = server_.clock.wall_ms() / 1000;
+    figures_.last_save_s = deps_.clock.wall_ms() / 1000;
     figures_.last_ok = true;
     figures_.consecutive_failures = 0;
     guard_.saved();
     // Where the AOF was switched on during the save, the child could not note that the snapshot has more.
-    if (!logged_at_fork_ && !server_.settings.aof.enabled) return;
+    if (!logged_at_fork_ && !deps_.settings.aof.enabled) return;
     const auto fingerprint = rdb::fingerprint(files_, saves_to_);
     if (!fingerprint) return;
     if (logged_at_fork_)
-        server_.append_log.note_covered_snapshot(*fingerprint);
+        deps_.append_log.note_covered_snapshot(*fingerprint);
     else
-        server_.append_log.note_newer_snapshot(*fingerprint);
+        deps_.append_log.note_newer_snapshot(*fingerprint);
 }
 
 Status Snapshots::start_child() {
     scheduled_ = false;
     ++figures_.saves;
-    server_.stream.hand_over();
-    dirty_at_fork_ = server_.stats.dirty;
-    figures_.last_try_s = server_.clock.wall_ms() / 1000;
+    deps_.stream.hand_over();
+    dirty_at_fork_ = deps_.stats.dirty;
+    figures_.last_try_s = deps_.clock.wall_ms() / 1000;
     saves_to_ = path();
-    logged_at_fork_ = server_.append_log.has_all();
+    logged_at_fork_ = deps_.append_log.has_all();
     Status started = guard_.begin(saves_to_);
     if (started) {
         started = child_.start(
-            content(), saves_to_, [this] { adjust_child(server_.settings.process); }, guard_.before_name(saves_to_));
+            content(), saves_to_, [this] { adjust_child(deps_.settings.process); }, guard_.before_name(saves_to_));
     }
     if (!started) {
         figures_.last_ok = false;
@@ -332,7 +341,7 @@ Status Snapshots::start_child() {
 
 Result<Snapshots::Begun> Snapshots::begin(bool may_wait, bool inside_transaction) {
     if (child_.running()) return kAlready;
-    const bool other = server_.append_log.child_running() || server_.source.running();
+    const bool other = deps_.append_log.child_running() || deps_.source.running();
     if (other && !may_wait && !inside_transaction) return kOtherChild;
     if (other || inside_transaction) {
         scheduled_ = true;
@@ -360,15 +369,15 @@ void Snapshots::note(const Effects& effects) {
 void Snapshots::save_after_flush() {
     flushed_ = false;
     cancel_child();
-    if (server_.settings.snapshot.save.empty()) return;
+    if (deps_.settings.snapshot.save.empty()) return;
     static_cast<void>(save_now());  // which tells the log of a failure
 }
 
 void Snapshots::ended(SnapshotChild::Outcome outcome) {
-    const std::int64_t now_us = server_.clock.steady_us();
+    const std::int64_t now_us = deps_.clock.steady_us();
     figures_.last_took_s = (now_us - child_.started_us()) / 1'000'000;
     if (outcome == SnapshotChild::Outcome::saved) {
-        server_.stats.dirty -= std::min(dirty_at_fork_, server_.stats.dirty);
+        deps_.stats.dirty -= std::min(dirty_at_fork_, deps_.stats.dirty);
         return on_saved();
     }
     if (outcome == SnapshotChild::Outcome::failed) {
@@ -380,13 +389,13 @@ void Snapshots::ended(SnapshotChild::Outcome outcome) {
 // After a failure not at once: the disk may be full for a while.
 bool Snapshots::may_retry() const {
     constexpr std::int64_t kRetryAfterS = 5;
-    return figures_.last_ok || server_.clock.wall_ms() / 1000 - figures_.last_try_s > kRetryAfterS;
+    return figures_.last_ok || deps_.clock.wall_ms() / 1000 - figures_.last_try_s > kRetryAfterS;
 }
 
 bool Snapshots::save_point_reached() const {
-    const std::int64_t now_s = server_.clock.wall_ms() / 1000;
-    for (const SavePoint& point : server_.settings.snapshot.save) {
-        if (server_.stats.dirty < static_cast<std::uint64_t>(point.changes)) continue;
+    const std::int64_t now_s = deps_.clock.wall_ms() / 1000;
+    for (const SavePoint& point : deps_.settings.snapshot.save) {
+        if (deps_.stats.dirty < static_cast<std::uint64_t>(point.changes)) continue;
         if (now_s - figures_.last_save_s <= point.seconds) continue;
         log_notice("{} changes in {} seconds. Saving...", point.changes, point.seconds);
         return true;
@@ -400,8 +409,8 @@ void Snapshots::cron() {
         return;
     }
     guard_.cron();
-    if (!server_.replicator.has_data()) return;
-    if (server_.append_log.child_running() || server_.source.running()) return;  // one at a time
+    if (!deps_.role.has_data) return;
+    if (deps_.append_log.child_running() || deps_.source.running()) return;  // one at a time
     if (may_retry() && (scheduled_ || save_point_reached())) static_cast<void>(start_child());
 }
 
@@ -420,7 +429,7 @@ Status Snapshots::shut_down(bool save) {
 }
 
 bool Snapshots::guards_writes() const {
-    const auto& settings = server_.settings.snapshot;
+    const auto& settings = deps_.settings.snapshot;
     return settings.stop_writes_on_error && !settings.save.empty();
 }
 

@@ -23,11 +23,11 @@
 namespace keel {
 
 class Effects;
-struct Server;
+struct StorageDependencies;
 
 class Snapshots final : private rdb::LibrarySink {
   public:
-    explicit Snapshots(Server& server);
+    explicit Snapshots(const StorageDependencies& deps);
     ~Snapshots() override;
 
     // At the start, before anything is loaded. An error: another server saves to dir/dbfilename.
@@ -106,7 +106,7 @@ class Snapshots final : private rdb::LibrarySink {
     [[nodiscard]] bool save_point_reached() const;
     [[nodiscard]] bool may_retry() const;
 
-    Server& server_;
+    const StorageDependencies& deps_;
     PosixFileSystem files_;
     SnapshotGuard guard_;
     SnapshotChild child_;

@@ -34,7 +34,7 @@ int main(int count, char** words) {
     keel::RealMachine machine;
     keel::Config config{machine, "keel-check-aof"};
     keel::Server server{config, clock, {}};
-    const keel::LogApplier applier{server};
+    const keel::LogApplier applier{server.replay_deps};
     keel::check_aof::Checker checker{files, clock, *options, stdout, stderr, stdin};
     checker.set_check_rdb(keel::check_rdb::check_beginning);
     checker.set_judge([&applier](std::span<const keel::Bytes> command) { return applier.accepts(command); });

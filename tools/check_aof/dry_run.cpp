@@ -25,7 +25,7 @@ Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest, std::in
     config.edit().process.databases = static_cast<std::int32_t>(std::clamp(databases, kMinDatabases, kMaxDatabases));
     config.edit().scripting.busy_reply_ms = 0;  // there are no clients to serve during a slow script
     Server server{config, clock, {}};
-    LogApplier applier{server};
+    LogApplier applier{server.replay_deps};
     const auto load_base = [&server](ReadFile& file) { return server.snapshots.load_part(file); };
     aof::Replay replay{folder, manifest, /*load_truncated=*/false, applier, load_base, clock};
     replay.set_failure_handler(on_failure);

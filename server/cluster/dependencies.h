@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What cluster mode uses of the rest of the server.
+#pragma once
+
+#include <memory>
+
+#include "conf/settings_view.h"
+#include "protocol/base/clock.h"
+
+namespace keel {
+
+class Blocking;
+class ClusterNode;
+class CommandStream;
+class Config;
+class Effects;
+class Executor;
+class Keyspace;
+class Loading;
+class Pause;
+class Poller;
+class PubSub;
+class Random;
+class Replicator;
+class Sessions;
+class TlsContext;
+class Waiters;
+namespace script {
+struct Scripting;
+}
+
+// All references are borrowed, and outlive their users. `cluster` is null in the other modes.
+struct ClusterDependencies {
+    Config& config;
+    const SettingsView& settings;
+    const Clock& clock;
+    Random& random;
+    Poller& poller;
+    TlsContext& tls;
+    Keyspace& keyspace;
+    Effects& effects;
+    Sessions& clients;
+    Pause& pause;
+    Executor& executor;
+    Waiters& waiters;
+    Loading& loading;
+    Blocking& blocking;
+    PubSub& pubsub;
+    script::Scripting& scripting;
+    CommandStream& stream;
+    Replicator& replicator;
+    const std::unique_ptr<ClusterNode>& cluster;
+};
+
+}  // namespace keel

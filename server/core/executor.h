@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Command execution as features see it: for scripts, replay, and clients that were suspended. The Dispatcher
+// (server/request/dispatch.h) implements it; requests from clients do not go through this interface.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include "protocol/base/result.h"
+#include "server/acl/access_log.h"
+#include "server/session/call.h"
+#include "server/session/session.h"
+
+namespace keel {
+
+class Executor {
+  public:
+    // Looks the command up and hashes its first key. Changes nothing, and may run on any thread.
+    virtual void resolve(Call& call) const = 0;
+    // The same if the command (or its container) is already known; null: there is none.
+    virtual void resolve(Call& call, Command* command) const = 0;
+    // Prefetches the first keys of resolved calls that `session` is about to run.
+    virtual void prefetch(std::span<const Call> calls, const Session& session) = 0;
+    // Checks the ACL permissions of the session's user. A refusal is NOPERM, and is recorded in ACL LOG.
+    virtual Status permit(Session& session, const Call& call, acl::Where where) = 0;
+
+    // Runs a command of a script, without admission checks. The script's own context is preserved.
+    virtual void run_from_script(Session& session, Call& call) = 0;
+    // Runs the command of a suspended client again. Only its ACL permissions are checked again.
+    virtual void execute_again(Session& session, Call& call) = 0;
+    // Writes the reply of a suspended client, and counts its command as executed.
+    virtual void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) = 0;
+
+    // AOF replay. replay() runs a resolved command with a valid number of arguments, without statistics, events or
+    // propagation. Requests of clients may run between two calls.
+    virtual void begin_replay() = 0;
+    virtual void replay(Session& session, Call& call) = 0;
+    virtual void end_replay() = 0;
+    // Runs a command of the replication stream: no admission checks and no propagation, but all other effects.
+    virtual void apply(Session& session, Call& call) = 0;
+
+    // Propagates and notifies changes that were made outside a command, such as expiry.
+    virtual void drain_effects() = 0;
+    // The command that is running; null between commands.
+    [[nodiscard]] virtual const Call* running() const = 0;
+
+  protected:
+    ~Executor() = default;
+};
+
+}  // namespace keel

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/core/waiters.h"
+
+#include "protocol/base/check.h"
+#include "protocol/resp/errors.h"
+
+namespace keel {
+
+namespace {
+constexpr ErrorText kRoleChanged{
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"};
+}  // namespace
+
+void Waiters::suspend(Session& session, WaitOptions options) {
+    KEEL_CHECK(!session.deny_blocking && (options.timeout_ms == 0 || options.timeout_reply));
+    if (const WaitPtr previous = find(session.id)) remove(*previous);
+    const std::int64_t timeout_us = time_after_us(clock_.steady_us(), options.timeout_ms);
+    const auto wait = std::make_shared<Wait>(Wait{session, next_ticket_++, timeout_us, std::move(options)});
+    by_session_.emplace(session.id, wait);
+    queue_of(wait->options.reason).emplace(wait->ticket, wait);
+    if (timeout_us != kNeverUs) timeouts_.emplace(std::pair{timeout_us, wait->ticket}, wait);
+    session.parked = Parked::blocked;
+    session.waiting_bytes = sizeof(Wait) + wait->options.memory_bytes;
+}
+
+void Waiters::reply(std::uint64_t session_id, absl::FunctionRef<void(Reply&)> write) {
+    const WaitPtr wait = find(session_id);
+    if (!wait) return;
+    remove(*wait);
+    resume(wait->session, write);
+}
+
+bool Waiters::retry(std::uint64_t session_id, Call& call) {
+    const WaitPtr wait = find(session_id);
+    KEEL_CHECK(wait != nullptr);
+    Session& session = wait->session;
+    session.parked = Parked::no;
+    executor_.execute_again(session, call);
+    sessions_.wrote_to(session);
+    if (find(session_id) != wait) return false;  // the client was closed meanwhile
+    if (session.parked == Parked::blocked) return true;
+    remove(*wait);
+    sessions_.wake(session);
+    return false;
+}
+
+void Waiters::check_all(WaitReason reason) {
+    visit(reason, [](const Wait& wait) { wait.options.check(wait.session); });
+}
+
+void Waiters::cancel(std::uint64_t session_id, const Error& error) {
+    if (const WaitPtr wait = find(session_id)) cancel_with(*wait, [&error](Reply& out) { out.error(error); });
+}
+
+void Waiters::cancel_all(WaitReason reason, const Error& error) {
+    visit(reason, [&](const Wait& wait) { cancel(wait.session.id, error); });
+}
+
+void Waiters::expire_timeouts() {
+    while (!timeouts_.empty() && next_timeout_us() <= clock_.steady_us()) {
+        const WaitPtr wait = timeouts_.begin()->second;
+        cancel_with(*wait, wait->options.timeout_reply);
+    }
+}
+
+bool Waiters::unblock(std::uint64_t session_id, bool with_error) {
+    const WaitPtr wait = find(session_id);
+    if (!wait || !wait->options.timeout_reply) return false;
+    if (with_error)
+        cancel(session_id, errors::kUnblockedByClient);
+    else
+        cancel_with(*wait, wait->options.timeout_reply);
+    return true;
+}
+
+void Waiters::on_role_change() {
+    for (std::size_t reason = 0; reason < kReasonCount; ++reason) {
+        visit(static_cast<WaitReason>(reason), [this](const Wait& wait) {
+            if (wait.options.ends_on_role_change) cancel(wait.session.id, kRoleChanged);
+        });
+    }
+}
+
+void Waiters::on_disconnect(Session& session) {
+    const WaitPtr wait = find(session.id);
+    if (!wait) return;
+    remove(*wait);
+    if (wait->options.on_cancel) wait->options.on_cancel(true);
+}
+
+Waiters::WaitPtr Waiters::find(std::uint64_t session_id) const {
+    const auto found = by_session_.find(session_id);
+    return found == by_session_.end() ? nullptr : found->second;
+}
+
+// The visitor may end any wait. Waits that it adds are not visited.
+void Waiters::visit(WaitReason reason, absl::FunctionRef<void(const Wait&)> visitor) {
+    const Queue& queue = queue_of(reason);
+    const std::uint64_t end_ticket = next_ticket_;
+    for (auto at = queue.begin(); at != queue.end() && at->first < end_ticket;) {
+        const WaitPtr wait = at->second;
+        visitor(*wait);
+        at = queue.upper_bound(wait->ticket);
+    }
+}
+
+// The caller holds a WaitPtr, so `wait` stays valid.
+void Waiters::remove(const Wait& wait) {
+    wait.session.waiting_bytes = 0;
+    timeouts_.erase({wait.timeout_us, wait.ticket});
+    queue_of(wait.options.reason).erase(wait.ticket);
+    by_session_.erase(wait.session.id);
+}
+
+void Waiters::resume(Session& session, absl::FunctionRef<void(Reply&)> write) {
+    if (session.closing) return;
+    session.parked = Parked::no;
+    executor_.answer_late(session, write);
+    sessions_.wrote_to(session);
+    sessions_.wake(session);
+}
+
+void Waiters::cancel_with(const Wait& wait, absl::FunctionRef<void(Reply&)> write) {
+    remove(wait);
+    if (wait.options.on_cancel) wait.options.on_cancel(false);
+    resume(wait.session, write);
+}
+
+}  // namespace keel

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/memory/reclaimer.h"
+
+#include <algorithm>
+
+#include "conf/settings/observation.h"
+#include "conf/settings/process.h"
+#include "conf/settings/replication.h"
+#include "server/core/scheduler.h"
+#include "server/metrics/cycle_clock.h"
+
+namespace keel {
+
+bool Reclaimer::may_evict() const {
+    if (deps_.pause.active() || deps_.loading.active()) return false;
+    return !deps_.role.is_replica || !deps_.settings.replication.ignore_maxmemory;
+}
+
+Room Reclaimer::make_room(const Call* call) {
+    if (!may_evict()) return Room::enough;
+    if (call != nullptr && call->is_oversized) return Room::none;
+    const std::uint64_t started = CycleClock::ticks();
+    const Room room = deps_.memory_limit.ask();
+    finish_eviction(started);
+    return room;
+}
+
+bool Reclaimer::evict() {
+    MemoryLimit& limit = deps_.memory_limit;
+    is_evicting_ = false;
+    if (!may_evict() || !(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
+    const std::uint64_t started = CycleClock::ticks();
+    is_evicting_ = limit.work();
+    finish_eviction(started);
+    limit.wake([this](std::uint64_t id) {
+        Session* const session = deps_.clients.find(id);
+        if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
+    });
+    return true;
+}
+
+void Reclaimer::finish_eviction(std::uint64_t started) {
+    deps_.compaction.owe(deps_.evictor.take_freed_bytes());
+    deps_.executor.drain_effects();
+    deps_.latency.note("eviction-cycle", started, deps_.settings.latency.monitor_threshold_ms, deps_.clock);
+}
+
+std::int64_t Reclaimer::next_eviction_us(std::int64_t now_us) const {
+    if (is_evicting_) return now_us;
+    return deps_.memory_limit.anyone_waits() ? now_us + 1000 : kNeverUs;  // the background thread is freeing
+}
+
+bool Reclaimer::may_expire() const {
+    return deps_.keyspace.active_expire && !deps_.pause.active() && !deps_.loading.active() &&
+           !deps_.settings.process.import_mode && !deps_.role.is_replica;
+}
+
+bool Reclaimer::expire() {
+    constexpr std::int64_t kSliceUs = 250;
+    Keyspace& keyspace = deps_.keyspace;
+    const auto earliest = may_expire() ? keyspace.earliest_deadline() : std::nullopt;
+    if (!earliest || *earliest > keyspace.now()) return false;
+    const std::uint64_t started = CycleClock::ticks();
+    static_cast<void>(keyspace.remove_due(keyspace.now(), deps_.clock, kSliceUs));
+    deps_.executor.drain_effects();
+    deps_.stats.loop.expire_ns += CycleClock::ns(CycleClock::ticks() - started);
+    deps_.latency.note("expire-cycle", started, deps_.settings.latency.monitor_threshold_ms, deps_.clock);
+    return true;
+}
+
+std::int64_t Reclaimer::next_expiry_us(std::int64_t now_us) const {
+    const auto earliest = may_expire() ? deps_.keyspace.earliest_deadline() : std::nullopt;
+    if (!earliest) return kNeverUs;
+    const UnixMs now_ms = deps_.clock.wall_ms();
+    return *earliest <= now_ms ? now_us : time_after_us(now_us, *earliest - now_ms);
+}
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What replication uses of the rest of the server.
+#pragma once
+
+#include <string>
+
+#include "conf/settings_view.h"
+#include "protocol/base/clock.h"
+
+namespace keel {
+
+class AppendLog;
+class Background;
+class Blocking;
+class CommandStream;
+class Config;
+class Confirmations;
+class Effects;
+class Executor;
+class ForkedSource;
+class Keyspace;
+class Loading;
+class Migrations;
+class Pause;
+class Poller;
+class Random;
+struct ReplayDependencies;
+class Replicator;
+struct Role;
+class Sessions;
+class Snapshots;
+struct Stats;
+class TlsContext;
+class Tracking;
+class Waiters;
+class Watches;
+namespace script {
+struct Scripting;
+}
+
+// All references are borrowed, and outlive their users.
+struct ReplicationDependencies {
+    Config& config;
+    const SettingsView& settings;
+    const Clock& clock;
+    Random& random;
+    Stats& stats;
+    Background& background;
+    Poller& poller;
+    TlsContext& tls;
+    Keyspace& keyspace;
+    Effects& effects;
+    Sessions& clients;
+    Pause& pause;
+    Executor& executor;
+    Waiters& waiters;
+    Role& role;
+    Loading& loading;
+    Blocking& blocking;
+    Watches& watches;
+    Tracking& tracking;
+    script::Scripting& scripting;
+    ForkedSource& source;
+    const ReplayDependencies& replay;
+    Snapshots& snapshots;
+    CommandStream& stream;
+    AppendLog& append_log;
+    Migrations& migrations;
+    Replicator& replicator;
+    Confirmations& confirmations;
+    const std::string& run_id;
+};
+
+}  // namespace keel

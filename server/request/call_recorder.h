@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Records notable commands: SLOWLOG and COMMANDLOG, the latency monitor, HOTKEYS and per-slot statistics. The dispatcher
+// compares each command with three thresholds, so an ordinary command costs no call.
+#pragma once
+
+#include <cstdint>
+
+#include "server/session/call.h"
+#include "server/session/session.h"
+
+namespace keel {
+
+struct Server;
+
+class CallRecorder {
+  public:
+    explicit CallRecorder(Server& server) : server_(server) {}
+
+    // Call after a setting has changed, and when HOTKEYS starts or stops.
+    void update_thresholds();
+    [[nodiscard]] bool wants(const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes) const {
+        return took_ns >= slow_threshold_ns_ || call.request_bytes >= large_request_bytes_ ||
+               reply_bytes >= large_reply_bytes_;
+    }
+    void record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes);
+
+  private:
+    Server& server_;
+    std::uint64_t slow_threshold_ns_ = 0;
+    std::uint64_t large_request_bytes_ = 0;
+    std::uint64_t large_reply_bytes_ = 0;
+};
+
+}  // namespace keel

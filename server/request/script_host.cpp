@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/request/script_host.h"
+
+#include "server/cluster/cluster_node.h"
+#include "server/server.h"
+
+namespace keel {
+
+Status ScriptHost::admit_write() {
+    if (server_.replicator.restricts()) [[unlikely]] {
+        if (const ErrorText* const refusal = server_.replicator.refusal_of_writes()) return *refusal;
+    }
+    if (server_.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
+    if (const Error* const refusal = server_.append_log.refusal()) return Error{*refusal};
+    return {};
+}
+
+Status ScriptHost::check_slot(Session& client, const Call& call, int& slot) {
+    return server_.cluster->router().check_script(client, call, slot);
+}
+
+void ScriptHost::serve_while_busy() {
+    // Asio accepts connections and receives signals; its handlers do not touch the running batch.
+    if (server_.clients.serve_while_busy(server_.stream.recorded())) server_.poller.poll_nested();
+    if (server_.cluster) server_.cluster->serve_while_busy();
+    server_.shutdown.on_slow_script();
+    server_.clients.end_busy();
+}
+
+}  // namespace keel
