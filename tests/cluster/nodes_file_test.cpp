@@ -142,9 +142,27 @@ TEST_CASE("nodes.conf: a damaged line is refused with its number and the reason"
     CHECK(with_line(good.substr(0, good.find('\n'))).starts_with("line 4: "));  // the same node twice
 }
 
-TEST_CASE("nodes.conf: a file cut off anywhere is refused or read") {
-    for (std::size_t length = 0; length < kValkey9.size(); ++length)
-        static_cast<void>(read_nodes(kValkey9.substr(0, length), false));
+TEST_CASE("nodes.conf: a truncated file is refused, or yields a part of the complete file") {
+    const SavedNodes complete = nodes_of(kValkey9);
+    const std::size_t own_link_state = kValkey9.find("connected 5001");
+    const std::size_t own_line_end = kValkey9.find("\nvars");
+    for (std::size_t length = 0; length < kValkey9.size(); ++length) {
+        CAPTURE(length);
+        const auto read = read_nodes(kValkey9.substr(0, length), false);
+        if (length <= own_link_state) CHECK_FALSE(read);  // the line of this node is missing or lacks fields
+        if (length == own_line_end || length == own_line_end + 1) CHECK(read);
+        if (!read) continue;
+        REQUIRE(read->nodes.size() == complete.nodes.size());
+        for (std::size_t i = 0; i < complete.nodes.size(); ++i) {
+            CHECK(read->nodes[i].id == complete.nodes[i].id);
+            CHECK(read->nodes[i].at == complete.nodes[i].at);
+            CHECK(read->nodes[i].epoch == complete.nodes[i].epoch);
+            if (i == 0 || length >= own_line_end) CHECK(read->nodes[i].slots == complete.nodes[i].slots);
+        }
+        CHECK(read->current_epoch <= complete.current_epoch);
+        CHECK(read->vote_epoch <= complete.vote_epoch);
+        if (length >= own_line_end) CHECK(read->moves.size() == complete.moves.size());
+    }
 }
 
 TEST_CASE("nodes.conf: a line is written as it was read") {

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from clusters import (agreed, ask, at, cli, fill, id_of, know_each_other, missing, order, primary_of, ranges, slot_of,
+from clusters import (agreed, ask, at, cli, fill, id_of, key_in, know_each_other, missing, order, primary_of, ranges, slot_of,
                       start_node, view)
 from keel import wait_for
 from resp import Error
@@ -176,8 +176,12 @@ def test_fix_gives_slots_without_owner_to_nodes(nodes):
     first = primary_of(nodes, slot)
     for node in [first, *(node for node in nodes if node is not first)]:  # its owner would claim it anew
         reply = ask(node, "DELSLOTS", slot)
-        assert reply == "OK" or isinstance(reply, Error)  # a replica may have heard of it already
+        assert reply == "OK" or node is not first and reply == Error("ERR Slot %d is already unassigned" % slot)
     assert "[ERR] Not all 16384 slots are covered by nodes." in cli("check", at(nodes[0]), check=False)
+    assert primary_of(nodes, slot) is None
     cli("fix", at(nodes[0]))
     agreed(nodes)
-    assert primary_of(nodes, slot)
+    assert "[OK] All 16384 slots covered." in cli("check", at(nodes[0]))
+    with primary_of(nodes, slot).client() as c:
+        key = key_in((slot, slot))
+        assert c("SET", key, 1) == "OK" and c("DEL", key) == 1

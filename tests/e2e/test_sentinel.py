@@ -105,24 +105,23 @@ def test_kill_at_any_moment_leaves_a_file_that_can_be_read(start, nobody_there):
     sentinel = start_sentinel(start, "keel", nobody_there)
     saved(sentinel, "sentinel myid")
     one_id = ask(sentinel, "MYID")
-    confirmed = 0
+    stored = 1
+    assert ask(sentinel, "SET", "group", "parallel-syncs", stored) == "OK"
     for turn in range(15):
         with sentinel.client() as c:
             end = time.monotonic() + 0.005 * turn
-            number = confirmed
+            acknowledged = stored
             while time.monotonic() < end:
-                number += 1
-                c.send("SENTINEL", "SET", "group", "parallel-syncs", number)
-                if c.read() == "OK":
-                    confirmed = number
-            c.send("SENTINEL", "SET", "group", "parallel-syncs", number + 1)
+                acknowledged += 1
+                assert c("SENTINEL", "SET", "group", "parallel-syncs", acknowledged) == "OK"
+            c.send("SENTINEL", "SET", "group", "parallel-syncs", acknowledged + 1)
         sentinel.kill(signal.SIGKILL)
         sentinel.wait_exit()
         sentinel.expect_exit = False
         sentinel.start()
         assert ask(sentinel, "MYID") == one_id
-        confirmed = int(fields(ask(sentinel, "MASTER", "group"))["parallel-syncs"]) if confirmed else confirmed
-        assert confirmed >= number - 1 or number == 0
+        stored = int(fields(ask(sentinel, "MASTER", "group"))["parallel-syncs"])
+        assert stored in (acknowledged, acknowledged + 1), "an acknowledged change survives the crash"
 
 
 def test_a_copied_file_gets_an_id_of_its_own(start):

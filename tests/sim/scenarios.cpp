@@ -49,23 +49,30 @@ void Group::play_own_record() {
         std::fill(cut_.begin(), cut_.end(), 0);
         cut_[static_cast<std::size_t>(alone)] = 1;
     };
+    const auto reach = [this](const char* stage, const std::function<bool()>& is_reached) {
+        if (!run_until(is_reached)) fail(std::string{"the own-record scenario did not reach this stage: "} + stage);
+        return error_.empty();
+    };
     settings.replication.backlog_bytes = 1'000'000;  // a snapshot would have the record
     part(0);
     server(0).write_and_wait();
     for (int i = 0; i < 300; ++i) server(0).write();
     server(rival).lead();
-    if (!run_until([&] { return epoch_of(rival) > 1; })) return;
+    if (!reach("the rival is elected", [&] { return epoch_of(rival) > 1; })) return;
     part(rival);
     const std::uint64_t epoch = epoch_of(rival);
-    if (!run_until([&] { return server(0).node().voters().lacks_majority(); })) return;
+    if (!reach("0 has lost its majority", [&] { return server(0).node().voters().lacks_majority(); })) return;
     server(0).lead();
-    if (!run_until([&] { return epoch_of(0) > epoch; })) return;
+    if (!reach("0 is elected again", [&] { return epoch_of(0) > epoch; })) return;
     const std::size_t before = confirmed_.writes();
     const std::uint64_t begins = server(0).node().history().first();
-    run_until([&] { return confirmed_.writes() > before || server(third).node().history().offset() > begins; });
+    const auto is_replicated = [&] {
+        return confirmed_.writes() > before || server(third).node().history().offset() > begins;
+    };
+    if (!reach("the third voter has the write", is_replicated)) return;
     part(0);
     server(rival).lead();
-    run_until([&] { return epoch_of(rival) > epoch; }, 1000);
+    reach("the rival is elected again", [&] { return epoch_of(rival) > epoch; });
 }
 
 // A voter is away for so long that another server takes its place. Just before that the primary and that server are cut off

@@ -305,8 +305,8 @@ TEST_CASE("table: fill is at least 0.75 at every size from 300 to a million, and
     CHECK(table.memory_bytes() == 0);
 }
 
-// Hidden (some seconds): run with the tag. The smaller tests cross the first byte of levels only.
-TEST_CASE("table: six million items move their tags on at 65536 segments, and back", "[.][slow]") {
+// The smaller tests cross the first byte of levels only.
+TEST_CASE("table: six million items move their tags on at 65536 segments, and back") {
     auto items = numbers(6'000'000);
     Numbers table;
     fill_with(table, items);
