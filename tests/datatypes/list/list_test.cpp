@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "datatypes/list/families.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 using namespace keel::list;
@@ -139,7 +140,7 @@ void change(List& list, Model& model, std::mt19937& random) {
 }  // namespace
 
 TEST_CASE("list: does what a deque does, whatever the limits") {
-    const auto seed = std::random_device{}();
+    const auto seed = keel::test_seed();
     INFO("seed " << seed);
     std::mt19937 random{seed};
     for (const std::int32_t size : {-2, -1, -5, 1, 2, 7, 128}) {

@@ -2,7 +2,6 @@
 #include "datatypes/set/set.h"
 
 #include <catch2/catch.hpp>
-#include <chrono>
 #include <functional>
 #include <set>
 #include <string>
@@ -10,6 +9,7 @@
 #include "conf/settings/encodings.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/number.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 using namespace keel::set;
@@ -88,7 +88,7 @@ void check_same(Set& set, const Model& model) {
 }  // namespace
 
 TEST_CASE("set: does what std::set does, in every form") {
-    const auto seed = static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+    const auto seed = keel::test_seed();
     INFO("seed " << seed);
     Random random{seed};
     for (const Limits& limits : {limits_of(512, 128, 64), limits_of(8, 1000, 1000), limits_of(0, 0, 0)}) {

@@ -7,6 +7,7 @@
 #include <random>
 
 #include "tests/support/command_runner.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 using namespace keel::test;
@@ -93,7 +94,7 @@ TEST_CASE("xreadgroup claim: refusals", "[stream]") {
 
 // Whatever changes what is pending, what comes back is what a walk over all of it would find.
 TEST_CASE("xreadgroup claim: the ids by time follow every change", "[stream]") {
-    const auto seed = std::random_device{}();
+    const auto seed = keel::test_seed();
     INFO("seed " << seed);
     std::mt19937 random{seed};
     const auto pick = [&random](int below) { return static_cast<int>(random() % static_cast<unsigned>(below)); };

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/support/seed.h"
+
 using namespace keel;
 using namespace keel::stream;
 
@@ -122,7 +124,7 @@ struct Play {
 }  // namespace
 
 TEST_CASE("stream: beside a map, thousands of steps", "[stream]") {
-    const std::uint32_t seed = std::random_device{}();
+    const std::uint32_t seed = keel::test_seed();
     CAPTURE(seed);
     Play play{seed};
     for (int round = 0; round < 12; ++round) {

@@ -2,7 +2,7 @@
 #include "protocol/base/glob.h"
 
 #include <catch2/catch.hpp>
-#include <chrono>
+#include <ctime>
 
 #include "protocol/base/random.h"
 
@@ -119,7 +119,7 @@ TEST_CASE("glob: no pattern takes exponential time") {
     std::string classes;
     for (int i = 0; i < 500; ++i) classes += "*[a-b]?";
     const std::string text(4000, 'a');
-    const auto start = std::chrono::steady_clock::now();
+    const std::clock_t start = std::clock();
     CHECK_FALSE(glob_match(stars + "b", text));
     CHECK_FALSE(glob_match(classes + "*b", text));
     CHECK_FALSE(glob_match("*" + std::string(2000, '?') + "b", text));
@@ -127,19 +127,19 @@ TEST_CASE("glob: no pattern takes exponential time") {
     CHECK_FALSE(glob_match("*[" + std::string(4000, 'b'), text));
     CHECK(glob_match(stars, text));
     // The squares of these lengths: tens of milliseconds in a slow build. Exponential would not end at all.
-    CHECK(std::chrono::steady_clock::now() - start < std::chrono::seconds{20});
+    CHECK(std::clock() - start < 20 * CLOCKS_PER_SEC);
 }
 
 TEST_CASE("glob: plain bytes behind stars take time that is linear") {
     const std::string text(4'000'000, 'a');
     const std::string half(2'000'000, 'a');
-    const auto start = std::chrono::steady_clock::now();
+    const std::clock_t start = std::clock();
     CHECK_FALSE(glob_match("*" + half + "b", text));
     CHECK_FALSE(glob_match("*" + half + "b*", text));
     CHECK_FALSE(glob_match("*" + half + "b*" + half, text));
     CHECK(glob_match("*" + half + "*" + half, text));
     CHECK_FALSE(glob_match("*" + half + "*a" + half, text));
-    CHECK(std::chrono::steady_clock::now() - start < std::chrono::seconds{20});  // a square of them: an hour
+    CHECK(std::clock() - start < 20 * CLOCKS_PER_SEC);  // a square of them: an hour
 }
 
 TEST_CASE("glob: a literal pattern is recognised") {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/base/random.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 
@@ -257,7 +258,7 @@ void write_random(OutputBuffer& out, std::string& model, Random& random, int dep
 }  // namespace
 
 TEST_CASE("output buffer: random writing and consuming agree with a plain string") {
-    const std::uint64_t seed = std::random_device{}();
+    const std::uint64_t seed = keel::test_seed();
     INFO("seed " << seed);
     Random random{seed};
     for (int round = 0; round < 60; ++round) {

@@ -9,6 +9,7 @@
 
 #include "protocol/base/random.h"
 #include "protocol/resp/reply.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 
@@ -233,7 +234,7 @@ ReplyValue write_random(Reply& reply, Random& random, int depth) {
 }  // namespace
 
 TEST_CASE("reply reader: reads what Reply writes, at random, in both protocols") {
-    const std::uint64_t seed = std::random_device{}();
+    const std::uint64_t seed = keel::test_seed();
     INFO("seed " << seed);
     Random random{seed};
     for (int round = 0; round < 100; ++round) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/base/random.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 
@@ -396,7 +397,7 @@ TEST_CASE("request parser: a request with large arguments is put back without a 
 }
 
 TEST_CASE("request parser: random requests, cut at random, come out as they went in") {
-    const std::uint64_t seed = std::random_device{}();
+    const std::uint64_t seed = keel::test_seed();
     INFO("seed " << seed);
     Random random{seed};
     for (int round = 0; round < 80; ++round) {

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "tests/server/acl/acl_fixture.h"
+#include "tests/support/seed.h"
 
 using namespace keel;
 using namespace keel::test;
@@ -121,7 +122,7 @@ TEST_CASE("acl selector: commands go by their own names, whatever they are calle
 
 // Truth 2: whatever the rules, the text says it all.
 TEST_CASE_METHOD(Rules, "acl selector: the text makes the same selector again") {
-    const auto seed = std::random_device{}();
+    const auto seed = keel::test_seed();
     INFO("seed " << seed);
     std::mt19937 random{seed};
     const auto pick = [&](const auto& from) { return from[random() % from.size()]; };

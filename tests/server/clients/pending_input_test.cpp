@@ -7,6 +7,8 @@
 #include <random>
 #include <string>
 
+#include "tests/support/seed.h"
+
 using namespace keel;
 
 TEST_CASE("pending input: what was taken and is put back stands first again") {
@@ -50,7 +52,7 @@ TEST_CASE("pending input: taking all of it in small steps moves each byte at mos
 }
 
 TEST_CASE("pending input: agrees with a plain string through anything") {
-    const std::uint32_t seed = std::random_device{}();
+    const std::uint32_t seed = keel::test_seed();
     INFO("seed " << seed);
     std::mt19937 random{seed};
     const auto below = [&](std::size_t n) { return std::uniform_int_distribution<std::size_t>{0, n - 1}(random); };
