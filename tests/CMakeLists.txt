@@ -16,7 +16,10 @@ endif()
 target_compile_definitions(keel_unit_tests PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 set_target_properties(keel_unit_tests PROPERTIES INTERPROCEDURAL_OPTIMIZATION OFF)
 # What tests is not what is tested: the former needs no speed but that of being built.
-target_compile_options(keel_unit_tests PRIVATE -O1)
+# An option of the target itself would come before the -O3 of keel_options and have no effect.
+add_library(keel_test_options INTERFACE)
+target_compile_options(keel_test_options INTERFACE -O1)
+target_link_libraries(keel_unit_tests PRIVATE keel_test_options)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   target_compile_options(keel_unit_tests PRIVATE -Wno-stringop-overflow -Wno-maybe-uninitialized -Wno-array-bounds)  # GCC bug 105651, too
 endif()
@@ -63,7 +66,9 @@ file(GLOB cluster_sim_sources CONFIGURE_DEPENDS sim/cluster_*.cpp)
 list(REMOVE_ITEM sim_sources ${cluster_sim_sources})
 add_executable(keel_sim ${sim_sources})
 target_link_libraries(keel_sim PRIVATE keel_sentinel)
+keel_join_sources(keel_sim)
 
 # That of clusters: tests/sim/cluster_world.h.
 add_executable(keel_cluster_sim ${cluster_sim_sources})
 target_link_libraries(keel_cluster_sim PRIVATE keel_cluster)
+keel_join_sources(keel_cluster_sim)
