@@ -2,6 +2,8 @@
 """Fixtures. `server`: one server per test file, emptied and with its settings put back between tests; `c`: a fresh
 connection to it; `start`: a factory for servers of a test's own; `start_for_file`: for servers that a file's tests share."""
 import os
+import random
+import resource
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -10,6 +12,23 @@ sys.dont_write_bytecode = True
 import pytest  # noqa: E402
 
 import keel  # noqa: E402
+import peers  # noqa: E402
+import surroundings  # noqa: E402
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "newest_peers: needs a server that tools/newest_peers installs")
+    config.addinivalue_line("markers", "timing: has a wall-time limit, which `tools/bench timing` enforces")
+    # Some tests open more connections than the usual soft limit of 1024 allows.
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+
+def pytest_itemcollected(item):
+    if hasattr(item, "callspec") and peers.is_newest(list(item.callspec.params.values())):
+        item.add_marker("newest_peers")
+    if "time_limit" in item.fixturenames:
+        item.add_marker("timing")
 
 
 def pytest_report_header(config):
@@ -21,6 +40,34 @@ def pytest_report_header(config):
 def _needs_server():
     if not keel.BINARY:
         pytest.fail("no server to test: build keel-server, or name one in KEEL_SERVER")
+
+
+@pytest.fixture(autouse=True)
+def _seeded():
+    random.seed(keel.SEED)
+
+
+@pytest.fixture
+def time_limit(request):
+    """time_limit(seconds, limit, what): an upper bound on wall time. Only `tools/bench timing` reports and enforces it."""
+    def check(seconds, limit, what):
+        if keel.TIMING:
+            request.node.user_properties.append((what, (seconds, limit * keel.PATIENCE)))
+            assert seconds < limit * keel.PATIENCE, what
+    return check
+
+
+def pytest_terminal_summary(terminalreporter):
+    for report in terminalreporter.getreports("passed") + terminalreporter.getreports("failed"):
+        for what, (seconds, limit) in report.user_properties:
+            terminalreporter.write_line("%9.1f ms of %7.0f  %s: %s" % (seconds * 1000, limit * 1000, report.nodeid, what))
+
+
+@pytest.fixture
+def private_network():
+    """The test and the servers that it starts get a network namespace with only a loopback interface."""
+    with surroundings.private_network():
+        yield
 
 
 def _factory():

@@ -16,6 +16,7 @@ Always true:
 import atexit
 import contextlib
 import ctypes
+import fcntl
 import glob
 import os
 import re
@@ -70,6 +71,10 @@ def _sanitized():
 
 SANITIZED = _sanitized()
 PATIENCE = 4 if SANITIZED else 1  # what times are multiplied with where a slower build may take longer
+# `tools/bench timing` sets this on an idle machine. Only then does a slow result fail a test.
+TIMING = "KEEL_TEST_TIMING" in os.environ
+SEED = int(os.environ.get("KEEL_SEED", 1))
+NPM_VERSIONS = {"bullmq": "6.9.0", "ioredis": "6.2.0", "redis": "6.4.0"}
 
 # A test that closes one side of a connection, or lets a program connect that was not told of certificates.
 plain_only = pytest.mark.skipif("KEEL_TEST_TLS" in os.environ, reason="a fact about plain connections")
@@ -104,15 +109,21 @@ REPORTS = ("ERROR: AddressSanitizer", "runtime error:", "ERROR: LeakSanitizer", 
            "BUG REPORT START")
 
 
+def hang_timeout(seconds):
+    """How long to wait for an event that takes at most `seconds` on an idle machine. A loaded one gets at least 20 s."""
+    return (seconds if TIMING else max(seconds, 20)) * PATIENCE
+
+
 def wait_for(condition, seconds=5.0, pause=0.01, what="condition"):
     """The first true value of condition(); an AssertionError when none comes in time."""
-    end = time.monotonic() + seconds * PATIENCE
+    end = time.monotonic() + hang_timeout(seconds)
     while True:
+        is_last_try = time.monotonic() > end
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
-            raise AssertionError("waited %.1f s in vain for: %s" % (seconds * PATIENCE, what))
+        if is_last_try:
+            raise AssertionError("waited %.1f s in vain for: %s" % (hang_timeout(seconds), what))
         time.sleep(pause)
 
 
@@ -288,7 +299,7 @@ class Server:
         return wait_for(lambda: re.search(pattern, self.log()), seconds, what="log line %r" % pattern)
 
     # --- clients ---
-    def client(self, timeout=10.0 * PATIENCE, resp=2):
+    def client(self, timeout=30.0 * PATIENCE, resp=2):
         c = Client(path=self.path, timeout=timeout) if not self.port else Client(self.port, timeout=timeout, tls=self.tls)
         if resp == 3:
             c("HELLO", "3")
@@ -318,6 +329,23 @@ class Server:
         cpu = self.info("cpu")
         return float(cpu["used_cpu_user_main_thread"]) + float(cpu["used_cpu_sys_main_thread"])
 
+    def wait_until_idle(self):
+        """Waits, without connecting, until the main thread sleeps: it has then handled the requests and signals sent so far.
+        A thread that is waiting for a CPU is runnable, so load on the machine does not end this wait early."""
+        def sleeps():
+            time.sleep(0.005)
+            with open("/proc/%d/stat" % self.pid) as f:
+                return f.read().rsplit(")", 1)[1].split()[0] == "S"
+        wait_for(lambda: all(sleeps() for _ in range(5)), 30, what="an idle server")
+
+    def wait_until_busy(self):
+        """Waits until a script has run for longer than busy-reply-threshold."""
+        def is_busy():
+            # A connection that is still in the listen backlog when the script begins is accepted only with the next one.
+            with contextlib.suppress(TimeoutError), self.client(timeout=1) as c:
+                return getattr(c("PING"), "code", "") == "BUSY"
+        wait_for(is_busy, 30, what="a busy script")
+
     def alive(self):
         return self.process.poll() is None
 
@@ -330,9 +358,9 @@ class Server:
         """The exit status (negative: the signal that ended it)."""
         self.expect_exit = True
         try:
-            return self.process.wait(seconds * PATIENCE)
+            return self.process.wait(hang_timeout(seconds))
         except subprocess.TimeoutExpired:
-            raise AssertionError("the server still runs after %.0f s" % (seconds * PATIENCE)) from None
+            raise AssertionError("the server still runs after %.0f s" % hang_timeout(seconds)) from None
 
     def restart(self, **directives):
         self.kill()
@@ -356,11 +384,11 @@ class Server:
             os.kill(self.pid, signal.SIGCONT)
             os.kill(self.pid, signal.SIGTERM)
             try:
-                self.process.wait(10 * PATIENCE)
+                self.process.wait(30 * PATIENCE)
             except subprocess.TimeoutExpired:
                 os.kill(self.pid, signal.SIGKILL)
                 self.process.wait(10)
-                wrong = "the server did not end within 10 s of SIGTERM\n" + self.log()[-2000:]
+                wrong = "the server did not end within 30 s of SIGTERM\n" + self.log()[-2000:]
         elif not self.expect_exit:
             wrong = "the server died with %d:\n%s%s" % (self.process.returncode, self.log()[-6000:], self.stderr()[-4000:])
         text = self.log() + self.stderr()
@@ -388,11 +416,19 @@ def npm_package(package, *beside):
     """The folder the package is installed in, with what it needs beside itself, by name and below build/; skips where that cannot be."""
     if not shutil.which("npm") or not shutil.which("node"):
         pytest.skip("npm or node is not installed: %s is not tried" % package)
-    folder = os.path.join(ROOT, "build", "npm-" + package)
-    if not all(os.path.isdir(os.path.join(folder, "node_modules", name)) for name in (package, *beside)):
-        os.makedirs(folder, exist_ok=True)
-        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--no-save", "--prefix", folder, package, *beside],
-                              capture_output=True, text=True, timeout=200)
-        if done.returncode != 0:
-            pytest.skip("npm could not install %s here: %s" % (package, done.stderr.strip()[-200:]))
+    wanted = ["%s@%s" % (name, NPM_VERSIONS[name]) for name in (package, *beside)]
+    folder = os.path.join(ROOT, "build", "npm", "+".join(wanted))
+    installed = os.path.join(folder, "installed")
+    os.makedirs(folder, exist_ok=True)
+    with open(os.path.join(folder, "lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # test files that run in parallel share the directory
+        if not os.path.exists(installed):
+            try:
+                done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--no-save", "--prefix", folder, *wanted],
+                                      capture_output=True, text=True, timeout=300)
+            except subprocess.TimeoutExpired:
+                pytest.skip("npm could not install %s within 300 s" % package)
+            if done.returncode != 0:
+                pytest.skip("npm could not install %s here: %s" % (package, " ".join(done.stderr.split())[-200:]))
+            open(installed, "w").close()
     return folder

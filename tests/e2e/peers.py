@@ -13,6 +13,13 @@ _NEWEST = {"redis-8.0": "redis8-server", "redis-8.8": "redis88-server", "valkey-
 NAMES = ("redis-7.0", *_NEWEST)
 
 
+def is_newest(parameter):
+    """Whether a test parameter names one of the newest peers, as this module or clusters.py spells it."""
+    if isinstance(parameter, (list, tuple)):
+        return any(map(is_newest, parameter))
+    return isinstance(parameter, str) and parameter in (*_NEWEST, "redis8", "redis88", "valkey")
+
+
 def binary(name):
     """The path of a peer's server. Skips the test if the peer is not installed."""
     directory = os.environ.get("KEEL_NEWEST_PEERS")

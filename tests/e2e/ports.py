@@ -14,6 +14,7 @@ import socket
 BUS_DISTANCE = 10000  # from the client port of a cluster node to the port of its cluster bus
 
 _claims = []
+_random = random.SystemRandom()  # independent of the tests' seed, so that parallel tests try different ports
 
 
 def _claim(port):
@@ -34,7 +35,7 @@ def _first_free(*below):
     """A port from KEEL_TEST_PORTS (first-last) that is free together with those that lie so far below it."""
     first, last = (int(x) for x in os.environ.get("KEEL_TEST_PORTS", "21100-28999").split("-"))
     for _ in range(2000):
-        port = random.randint(first, last)
+        port = _random.randint(first, last)
         claims = [_claim(port - distance) for distance in (0, *below)]
         if all(claims):
             _claims.extend(claims)

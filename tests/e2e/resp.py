@@ -81,7 +81,7 @@ def encode(*words):
 class Client:
     """With `tls` (an ssl.SSLContext) it speaks TLS."""
 
-    def __init__(self, port=None, path=None, host="127.0.0.1", timeout=10.0, tls=None):
+    def __init__(self, port=None, path=None, host="127.0.0.1", timeout=30.0, tls=None):
         self.timeout = timeout
         self.attribute = None
         self.buffer = bytearray()
@@ -227,6 +227,10 @@ class Client:
             except TimeoutError:
                 return False
         return False
+
+    def is_closed_by_server(self):
+        """Waits for the server to close the connection, for as long as for a reply."""
+        return self.closed_within(self.timeout)
 
     def close(self):
         self.socket.close()

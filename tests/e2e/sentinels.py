@@ -34,7 +34,7 @@ def start_sentinel(start, kind, address, quorum=2, config=None, **more):
 
 
 def ask(sentinel, *words):
-    with sentinel.client(timeout=5) as c:
+    with sentinel.client() as c:
         return c("SENTINEL", *words)
 
 

@@ -24,6 +24,7 @@ Invariants:
   3. All that is mounted or created goes with the server. Mounts go even with a killed test run: they are in a mount
      namespace of the tests' own.
 """
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -215,7 +216,7 @@ class ReadOnlyRoot(Surrounding):
 
 
 class Hosts(Surrounding):
-    """Names of machines, as lines of /etc/hosts: "::1 localhost"."""
+    """Names of machines, as lines of /etc/hosts: "::1 localhost". No name server is asked."""
 
     rank = 15  # before ReadOnlyRoot
 
@@ -227,11 +228,16 @@ class Hosts(Surrounding):
         with open(self.file, "w") as f:
             f.write("\n".join(self.lines) + "\n")
         os.chmod(self.file, 0o644)
+        self.nsswitch = server.file("nsswitch.conf")
+        with open(self.nsswitch, "w") as f:
+            f.write("hosts: files\n")
+        os.chmod(self.nsswitch, 0o644)
         _skip_unless_allowed("an /etc/hosts of the server's own", self.in_child)
 
     def in_child(self):
         _enter_namespace(CLONE_NEWNS)
         _mount(self.file, "/etc/hosts", None, MS_BIND)
+        _mount(self.nsswitch, "/etc/nsswitch.conf", None, MS_BIND)
 
 
 class OwnNetwork(Surrounding):
@@ -250,8 +256,25 @@ class OwnNetwork(Surrounding):
 
     def in_child(self):
         _enter_namespace(CLONE_NEWNET)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
-            fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", IFF_UP))
+        _enable_loopback()
+
+
+def _enable_loopback():
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+        fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", IFF_UP))
+
+
+@contextlib.contextmanager
+def private_network():
+    """Moves the calling thread into a new network namespace, for tests that connect to a server with `bind *` over TCP."""
+    _skip_unless_allowed("a network namespace", lambda: _check(_libc.unshare(CLONE_NEWNET)))
+    with open("/proc/thread-self/ns/net") as original:
+        _check(_libc.unshare(CLONE_NEWNET))
+        try:
+            _enable_loopback()
+            yield
+        finally:
+            _check(_libc.setns(original.fileno(), CLONE_NEWNET))
 
 
 class MemoryLimit(Surrounding):
@@ -308,7 +331,8 @@ class MemoryLimit(Surrounding):
     def _remove_left_over(parent):
         for group in glob.glob(parent + "/keel-test-*"):
             if not os.path.exists("/proc/" + group.split("-")[-2]):
-                os.rmdir(group)
+                with contextlib.suppress(FileNotFoundError):  # a parallel test removed it first
+                    os.rmdir(group)
 
     def in_child(self):
         self._write("cgroup.procs", 0)  # 0: the process that writes

@@ -319,6 +319,13 @@ def test_client_commands_know_users(server, users):
         assert closed(c)
 
 
+def monitored_until(monitor, text):
+    shown = b""
+    while text not in shown:
+        shown += monitor.raw()
+    return shown
+
+
 @keel_only
 def test_monitor_and_the_logs_show_no_secrets(server, users):
     users("CONFIG", "SET", "slowlog-log-slower-than", "0")
@@ -332,7 +339,7 @@ def test_monitor_and_the_logs_show_no_secrets(server, users):
         c("HELLO", "3", "AUTH", "bob", "hidden-word")
         c("AUTH", "bob", "hidden-word2")
         c("ECHO", "seen")
-        shown = m.drain(0.3)
+        shown = monitored_until(m, b"seen")
         assert b"seen" in shown and b"hidden-word" not in shown
     log = repr(users("SLOWLOG", "GET", "100"))
     assert "(redacted)" in log and "hidden-word" not in log
@@ -552,5 +559,5 @@ def test_monitor_shows_logins_without_passwords(server, c):
     with server.client() as m:
         m("MONITOR")
         c("AUTH", "default", "hidden"), c("HELLO", "2")
-        shown = m.drain(0.3)
+        shown = monitored_until(m, b'"HELLO"')
         assert b'"AUTH" "(redacted)" "(redacted)"' in shown and b'"HELLO" "2"' in shown

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The append-only log: what comes back, what is promised under each appendfsync, and what a failing disk does."""
+import contextlib
 import os
 import random
 import re
 import resource
+import select
 import shutil
 import signal
 import subprocess
@@ -30,7 +32,19 @@ def needs_strace():
     strace = shutil.which("strace")
     if not strace or subprocess.run([strace, "-o", "/dev/null", "true"], capture_output=True).returncode != 0:
         pytest.skip("no strace, or it may not trace")
+    with contextlib.suppress(FileNotFoundError), open("/proc/sys/kernel/yama/ptrace_scope") as f:
+        if int(f.read()) > (2 if os.getuid() == 0 else 0):
+            pytest.skip("kernel.yama.ptrace_scope does not let strace attach to a server")
     return strace
+
+
+def wait_until_traced(server):
+    def is_traced(thread):
+        with open("/proc/%d/task/%s/status" % (server.pid, thread)) as f:
+            return re.search(r"TracerPid:\s*[1-9]", f.read())
+    wait_for(lambda: all(map(is_traced, os.listdir("/proc/%d/task" % server.pid))), what="strace on every thread")
+    time.sleep(0.3)  # strace interrupts a thread just after it has attached to it
+    server.wait_until_idle()
 
 
 def comes_back_the_same(server):
@@ -79,7 +93,7 @@ def test_keys_that_go_by_themselves(start):
         c("SET", "short", "1", "PX", "30"), c("SET", "long", "1", "PX", "100000000"), c("HSET", "h", "a", "1", "b", "2")
         c("HPEXPIRE", "h", "30", "FIELDS", "1", "a")
         wait_for(lambda: c("DBSIZE") == 2 and c("HLEN", "h") == 1)
-        c("SET", "due", "1", "PX", "100"), c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+        c("DEBUG", "SET-ACTIVE-EXPIRE", "0"), c("SET", "due", "1", "PX", "100")
         time.sleep(0.15)
         c("INCR", "due"), c("LPOP", "due")  # the first counts from nothing; the second fails on what it made
     text = open(incremental(server), "rb").read()
@@ -93,12 +107,12 @@ def test_a_key_that_fell_due_while_the_server_was_down(start):
     server = log_of(start)
     with server.client() as c:
         c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        c("SET", "k", "5", "PX", "300"), c("INCR", "k"), c("SET", "kept", "1")
-        c("SET", "source", "7", "PX", "400"), c("RENAME", "source", "other")
-        c("RESTORE", "restored", int((time.time() + 0.3) * 1000), c("DUMP", "k"), "ABSTTL"), c("INCR", "restored")
+        c("SET", "k", "5", "PX", "3000"), c("INCR", "k"), c("SET", "kept", "1")
+        c("SET", "source", "7", "PX", "3000"), c("RENAME", "source", "other")
+        c("RESTORE", "restored", int((time.time() + 3) * 1000), c("DUMP", "k"), "ABSTTL"), c("INCR", "restored")
     server.kill(signal.SIGKILL)
     server.wait_exit()
-    time.sleep(0.5)
+    time.sleep(3.1)
     again(server)
     with server.client() as c:
         # Not 1, as it would be had the key been gone before INCR came.
@@ -138,6 +152,11 @@ def field_steps(rng):
         yield one()
 
 
+def digest_after_expiry(server):
+    wait_for(lambda: not re.search(r"(expires|subexpiry)=[1-9]", server.info("keyspace").get("db0", "")), what="all TTLs to expire")
+    return digest(server)
+
+
 @pytest.mark.parametrize("seed", range(4))
 def test_fields_that_fell_due_since_are_as_they_were(start, seed):
     """What HSETEX KEEPTTL keeps, NX and GT compare and HINCRBY adds to is what was there when they ran, however late they
@@ -162,12 +181,10 @@ def test_fields_that_fell_due_since_are_as_they_were(start, seed):
         copied(server, late)  # before the last ones went
         time.sleep(0.5)
         c("DEBUG", "SET-ACTIVE-EXPIRE", "1")
-        time.sleep(0.2)
-        memory = c("DEBUG", "DIGEST")
+        memory = digest_after_expiry(server)
     again(late)
-    time.sleep(0.2)
-    assert digest(late) == memory
-    assert digest(crash(late)) == memory
+    assert digest_after_expiry(late) == memory
+    assert digest_after_expiry(crash(late)) == memory
 
 
 def test_evicted_keys_stay_gone(start):
@@ -438,8 +455,7 @@ def test_killed_while_a_log_begins(start, nth):
         before = c("DEBUG", "DIGEST")
         killing = subprocess.Popen([strace, "-f", "-e", "trace=/^rename", "-e", "inject=/^rename:signal=KILL:when=%d" % nth, "-o", "/dev/null",
                                     "-p", str(server.pid)], stderr=subprocess.DEVNULL)
-        wait_for(lambda: re.search(r"TracerPid:\s*[1-9]", open("/proc/%d/status" % server.pid).read()))
-        time.sleep(0.3)  # the other threads, too
+        wait_until_traced(server)
         assert c("CONFIG", "SET", "appendonly", "yes") == "OK"
     assert server.wait_exit() == -signal.SIGKILL
     killing.wait(10)
@@ -1001,8 +1017,7 @@ def test_the_first_write_of_a_log_waits_for_the_disk_too(start, live):
         slow = subprocess.Popen([strace, "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=400000", "-o", "/dev/null", "-p",
                                  str(server.pid)], stderr=subprocess.DEVNULL)
         try:
-            wait_for(lambda: re.search(r"TracerPid:\s*[1-9]", open("/proc/%d/status" % server.pid).read()))
-            time.sleep(0.3)  # the other threads, too
+            wait_until_traced(server)
             began = time.monotonic()
             assert c("SET", "k", "1") == "OK"
             assert time.monotonic() - began > 0.35
@@ -1011,7 +1026,7 @@ def test_the_first_write_of_a_log_waits_for_the_disk_too(start, live):
             slow.wait(10)
 
 
-def test_messages_about_a_write_wait_for_the_disk_too(start):
+def test_messages_about_a_write_wait_for_the_disk_too(start, time_limit):
     """Under always a keyspace event, an invalidation and a published message leave no sooner than the reply."""
     strace = needs_strace()
     server = log_of(start, {"appendfsync": "always", "notify-keyspace-events": "KEA"})
@@ -1021,24 +1036,25 @@ def test_messages_about_a_write_wait_for_the_disk_too(start):
         events("SUBSCRIBE", "__keyevent@0__:set", "news"), events.read()
         cache("CLIENT", "TRACKING", "ON"), cache("GET", "k")
         prefix("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "k")
-        slow = subprocess.Popen([strace, "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=400000", "-o", "/dev/null", "-p",
+        wait_for(lambda: c("EXISTS", "soon") == 0)
+        slow = subprocess.Popen([strace, "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=3000000", "-o", "/dev/null", "-p",
                                  str(server.pid)], stderr=subprocess.DEVNULL)
         try:
-            wait_for(lambda: re.search(r"TracerPid:\s*[1-9]", open("/proc/%d/status" % server.pid).read()))
-            time.sleep(0.3)  # the other threads, too
+            wait_until_traced(server)
             began = time.monotonic()
             c.send_raw(encode("SET", "k", "1") + encode("PUBLISH", "news", "k is 1"))
-            assert reader("GET", "k") in (b"0", b"1") and time.monotonic() - began < 0.3, "who has heard nothing is served"
+            assert reader("GET", "k") in (b"0", b"1")
+            assert not select.select([c.socket], [], [], 0)[0], "the reader is served before the fsync ends"
             assert events.read() == [b"message", b"__keyevent@0__:set", b"k"]
-            assert time.monotonic() - began > 0.35
+            assert time.monotonic() - began > 2.9
             assert events.read() == [b"message", b"news", b"k is 1"]
             assert cache.read() == prefix.read() == [b"invalidate", [b"k"]]
-            assert time.monotonic() - began > 0.35
+            assert time.monotonic() - began > 2.9
             assert c.read() == "OK" and c.read() == 1
             # Where all is on the disk nothing waits.
             began = time.monotonic()
             assert reader("PUBLISH", "news", "more") == 1 and events.read() == [b"message", b"news", b"more"]
-            assert time.monotonic() - began < 0.3
+            time_limit(time.monotonic() - began, 0.3, "PUBLISH while no write is pending")
         finally:
             slow.terminate()
             slow.wait(10)
@@ -1088,17 +1104,19 @@ def test_a_client_that_never_pauses_gets_its_replies(start):
                 return c("SET", "probe", "1") == "OK" and time.monotonic() - began > 0.02
             wait_for(is_slow)
             heard = []
-            reader = threading.Thread(target=lambda: [heard.append(c.read()) for _ in range(600)])
+            reader = threading.Thread(target=lambda: [heard.append(reply) for reply in iter(c.read, "PONG")])
             reader.start()
-            for i in range(500):
-                c.send("SET", "k", str(i))
+            sent = 0
+            while len(heard) <= 250:
+                assert sent < 10_000, "only %d replies while the client kept writing" % len(heard)
+                sent += 1
+                c.send("SET", "k", sent)
                 time.sleep(0.002)
-            answered = len(heard)
             for i in range(100):
                 c.send("GET", "k")
-            reader.join(30)
-            assert heard == ["OK"] * 500 + [b"499"] * 100
-            assert answered > 250, answered  # a second of thirty waits for the disk: all but the last few
+            c.send("PING")
+            reader.join(60)
+            assert heard == ["OK"] * sent + [b"%d" % sent] * 100
     finally:
         slow.terminate()
         slow.wait(10)
@@ -1188,8 +1206,8 @@ def test_reads_go_on_where_keys_fall_due_on_a_full_disk(start):
     server = start(limited({"appendfsync": "always"}))
     with server.client() as c, server.client() as reader:
         c("SET", "fill", "v" * 100_000)
-        c("SET", "due", "1", "PX", "300")
         c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+        c("SET", "due", "1", "PX", "300")
         set_limit(server, os.path.getsize(incremental(server)))
         with server.client() as writer:
             assert isinstance(writer("SET", "x", "1"), Error)
@@ -1320,8 +1338,7 @@ def test_shutdown_is_refused_if_its_last_sync_fails(start, how):
         failing = subprocess.Popen([strace, "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO", "-o", "/dev/null", "-p",
                                     str(server.pid)], stderr=subprocess.DEVNULL)
         try:
-            wait_for(lambda: re.search(r"TracerPid:\s*[1-9]", open("/proc/%d/status" % server.pid).read()))
-            time.sleep(0.3)  # the other threads, too
+            wait_until_traced(server)
             if how == "SIGTERM":
                 server.kill()
                 wait_for(lambda: CANNOT_EXIT in server.log())

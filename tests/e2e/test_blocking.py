@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from keel import IS_PEER, PATIENCE, info_of, keel_only, wait_for
+from keel import IS_PEER, info_of, keel_only, wait_for
 from resp import Error
 
 
@@ -196,19 +196,20 @@ def test_client_reply_skip_skips_the_late_answer(server, c):
 # --- time ---
 
 @pytest.mark.parametrize("seconds", [0.001, 0.03, 0.11, 0.25])
-def test_timeouts_are_kept(c, seconds):
+def test_timeouts_are_kept(c, seconds, time_limit):
     for words, empty in ((("BLPOP", "q", seconds), b"*-1\r\n"), (("BLMOVE", "q", "d", "LEFT", "LEFT", seconds), b"*-1\r\n"),
                          (("BRPOPLPUSH", "q", "d", seconds), b"*-1\r\n"), (("BLMPOP", seconds, "1", "q", "LEFT"), b"*-1\r\n")):
         began = time.monotonic()
         c.send(*words)
         assert c.raw() == empty
         took = time.monotonic() - began
-        assert seconds - 0.0005 <= took < seconds + (0.12 if IS_PEER else 0.1) * PATIENCE, words
+        assert seconds - 0.0005 <= took, words
+        time_limit(took - seconds, 0.12 if IS_PEER else 0.1, "delay of the timeout of " + words[0])
 
 
 def test_timeouts_end_in_their_own_order(server, c):
-    late = waiting(server, c, "BLPOP", "q", "0.3")
-    early = waiting(server, c, "BLPOP", "q", "0.1")
+    late = waiting(server, c, "BLPOP", "q", "6")
+    early = waiting(server, c, "BLPOP", "q", "3")
     never = waiting(server, c, "BLPOP", "q", "0")
     assert int(info_of(c, "clients")["clients_in_timeout_table"]) == 2
     assert early.read() is None
@@ -256,7 +257,7 @@ def test_kill(server, c):
     b = waiting(server, c, "BLPOP", "q", "0")
     number = int(c("CLIENT", "LIST").split(b" flags=b ")[0].rsplit(b"id=", 1)[1].split()[0])
     assert c("CLIENT", "KILL", "ID", number) == 1
-    assert b.closed_within(2)
+    assert b.is_closed_by_server()
     c("RPUSH", "q", "x")
     assert c("LLEN", "q") == 1 and int(info_of(c, "clients")["blocked_clients"]) == 0
 
@@ -274,15 +275,15 @@ def test_a_client_that_goes_is_forgotten(server, c):
     blocked(c, 0)
 
 
-def test_pause_holds_back_whom_it_concerns(server, c):
+def test_pause_holds_back_whom_it_concerns(server, c, time_limit):
     served = waiting(server, c, "BLPOP", "q", "0")
-    timed = waiting(server, c, "BLPOP", "other", "0.15")
+    timed = waiting(server, c, "BLPOP", "other", "3")
     c("CLIENT", "PAUSE", "100000", "WRITE")
     pusher = server.client()
     pusher.send("RPUSH", "q", "x")
     began = time.monotonic()
     assert timed.read() is None  # its time ends all the same
-    assert time.monotonic() - began < 1 * PATIENCE
+    time_limit(time.monotonic() - began - 3, 0.85, "delay of a timeout during a pause")
     silent(served)
     c("CLIENT", "UNPAUSE")
     assert pusher.read() == 1 and served.read() == [b"q", b"x"]
@@ -293,7 +294,7 @@ def test_shutdown_ends_waiting(start):
     with s.client() as c:
         b = waiting(s, c, "BLPOP", "q", "0")
         c.send("SHUTDOWN", "NOSAVE")
-        assert s.wait_exit() == 0 and b.closed_within(2)
+        assert s.wait_exit() == 0 and b.is_closed_by_server()
 
 
 # --- what others see ---

@@ -24,11 +24,6 @@ def reset(client):
     client.socket.close()
 
 
-def run(client):
-    client.send(*FOREVER)
-    time.sleep(0.3)
-
-
 def kill(server):
     with server.client() as c:
         assert c("SCRIPT", "KILL") == "OK"
@@ -55,7 +50,7 @@ def resident_mb(server):
 def test_the_client_of_the_script_goes_away(impatient):
     runner = impatient.client()
     runner.send_raw(b"PING\r\nPING\r\n" + encode(*FOREVER))  # its replies have not left when the script begins
-    time.sleep(0.3)
+    impatient.wait_until_busy()
     reset(runner)
     for _ in range(5):  # each is accepted in the middle of the script
         with impatient.client() as other:
@@ -77,14 +72,14 @@ def test_others_go_away_in_the_middle(start):
     for other in others[20:]:
         other.send("PING")
         reset(other)
-    time.sleep(1.5)
+    impatient.wait_until_busy()
     for _ in range(10):
         with impatient.client() as late:
             late.send_raw(b"PING\r\nQUIT\r\n")
-    closed = [other for other in others[:20] if ends(other, 5)]
+    closed = [other for other in others[:20] if ends(other, 30)]
     assert len(closed) == 20, "QUIT ends all at once"
     kill(impatient)
-    assert all(ends(other, 10) for other in others[:20])
+    assert all(ends(other, 30) for other in others[:20])
     assert isinstance(runner.read(), Error)
 
 
@@ -107,7 +102,8 @@ def test_who_was_being_read_when_the_script_began_is_answered(start):
 def test_output_is_bounded_while_a_script_runs(impatient):
     before = resident_mb(impatient)
     runner = impatient.client(timeout=60)
-    run(runner)
+    runner.send(*FOREVER)
+    impatient.wait_until_busy()
     flood = impatient.client()
     flood.socket.settimeout(0.5)
     with pytest.raises(OSError):
@@ -177,15 +173,17 @@ LONG_CALLS = {
 
 
 @pytest.mark.parametrize("what", LONG_CALLS)
-def test_a_long_call_into_a_library_is_interrupted(impatient, what):
+def test_a_long_call_into_a_library_is_interrupted(impatient, what, time_limit):
     runner = impatient.client(timeout=60 * PATIENCE)
     runner.send("EVAL", LONG_CALLS[what], "0")
-    with impatient.client(timeout=2 * PATIENCE) as c:
-        wait_for(lambda: getattr(c("PING"), "code", "") == "BUSY", what="the script to be busy")
+    began = time.monotonic()
+    impatient.wait_until_busy()
+    time_limit(time.monotonic() - began, 2, "the first BUSY reply")
+    with impatient.client() as c:
         began = time.monotonic()
         assert c("SCRIPT", "KILL") == "OK"
         wait_for(lambda: c("PING") == "PONG", what="the script to end")
-        assert time.monotonic() - began < 1 * PATIENCE
+        time_limit(time.monotonic() - began, 1, "SCRIPT KILL")
     if what == "reply of a graph":
         with pytest.raises(Closed):
             while True:
@@ -194,14 +192,16 @@ def test_a_long_call_into_a_library_is_interrupted(impatient, what):
         assert "Script killed by user" in runner.read()
 
 
-def test_slow_instructions_have_pauses_soon(impatient):
+def test_slow_instructions_have_pauses_soon(impatient, time_limit):
     """Two texts of many megabytes are compared by one instruction."""
     runner = impatient.client(timeout=60 * PATIENCE)
     runner.send("EVAL", "local a, b = ('x'):rep(1e7) .. 1, ('x'):rep(1e7) .. 2 while a < b do end", "0")
     time.sleep(3)
-    with impatient.client(timeout=2 * PATIENCE) as c:
+    began = time.monotonic()
+    with impatient.client() as c:
         assert c("PING").code == "BUSY"
         assert c("SCRIPT", "KILL") == "OK"
+    time_limit(time.monotonic() - began, 4, "PING and SCRIPT KILL")
     assert "Script killed by user" in runner.read()
 
 

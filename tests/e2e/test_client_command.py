@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from keel import IS_PEER, PATIENCE, keel_only, wait_for
+from keel import IS_PEER, keel_only, wait_for
 from resp import Error, encode
 
 FIELDS_7_0 = ("id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll omem "
@@ -100,23 +100,23 @@ def test_kill_by_address(server, c):
     with server.client() as d:
         addr = "127.0.0.1:%d" % d.socket.getsockname()[1]
         assert c("CLIENT", "KILL", addr) == "OK"
-        assert d.closed_within(2)
+        assert d.is_closed_by_server()
     assert c("CLIENT", "KILL", "1.2.3.4:5") == Error("ERR No such client")
 
 
 def test_kill_by_filters(server, c):
     with server.client() as d, server.client() as e:
         assert c("CLIENT", "KILL", "ID", d("CLIENT", "ID")) == 1
-        assert d.closed_within(2)
+        assert d.is_closed_by_server()
         assert c("CLIENT", "KILL", "ID", "99999") == 0
         assert c("CLIENT", "KILL", "ADDR", "127.0.0.1:%d" % e.socket.getsockname()[1]) == 1
-        assert e.closed_within(2)
+        assert e.is_closed_by_server()
     with server.client() as d, server.client() as e:
         assert c("CLIENT", "KILL", "LADDR", "127.0.0.1:%d" % server.port) == 2  # not the caller: SKIPME yes
-        assert d.closed_within(2) and e.closed_within(2)
+        assert d.is_closed_by_server() and e.is_closed_by_server()
     with server.client() as d, server.client() as e:
         assert c("CLIENT", "KILL", "USER", "default", "TYPE", "normal", "SKIPME", "yes") == 2
-        assert d.closed_within(2) and e.closed_within(2)
+        assert d.is_closed_by_server() and e.is_closed_by_server()
     assert c("CLIENT", "KILL", "TYPE", "replica") == 0
     for wrong in (("ID", "x"), ("ID", "0")):
         assert c("CLIENT", "KILL", *wrong) == Error("ERR client-id should be greater than 0")
@@ -131,7 +131,7 @@ def test_kill_by_filters(server, c):
 def test_killing_oneself_is_answered_first(server):
     with server.client() as d:
         assert d("CLIENT", "KILL", "ID", d("CLIENT", "ID"), "SKIPME", "no") == 1
-        assert d.closed_within(2)
+        assert d.is_closed_by_server()
 
 
 @keel_only
@@ -140,7 +140,7 @@ def test_kill_by_age(server, c):
         assert c("CLIENT", "KILL", "MAXAGE", "100") == 0
         wait_for(lambda: int(fields(d("CLIENT", "INFO"))["age"]) >= 1, 5)
         assert c("CLIENT", "KILL", "MAXAGE", "1") == 1
-        assert d.closed_within(2)
+        assert d.is_closed_by_server()
 
 
 def test_reply_off_on_skip(c):
@@ -169,17 +169,17 @@ def test_no_touch(server, c):
     assert "T" in fields(c("CLIENT", "INFO"))["flags"]
     assert c("GET", "k") == b"v"
     assert c("OBJECT", "IDLETIME", "k") >= 1
-    assert c("TOUCH", "k") == 1
-    assert c("OBJECT", "IDLETIME", "k") == 0
+    assert c.pipeline([["MULTI"], ["TOUCH", "k"], ["OBJECT", "IDLETIME", "k"], ["EXEC"]])[-1] == [1, 0]
     assert c("CLIENT", "NO-TOUCH", "off") == "OK"
 
 
-def test_pause_all_holds_everything_until_its_end(server, c):
+def test_pause_all_holds_everything_until_its_end(server, c, time_limit):
     with server.client() as d:
-        assert c("CLIENT", "PAUSE", "300") == "OK"
         began = time.monotonic()
+        assert c("CLIENT", "PAUSE", "300") == "OK"
         assert d("GET", "x") is None
-        assert 0.2 < time.monotonic() - began < 2 * PATIENCE
+        assert 0.2 < time.monotonic() - began
+        time_limit(time.monotonic() - began, 2, "a pause of 300 ms")
 
 
 def test_pause_write_holds_only_writes(server, c):
@@ -253,9 +253,9 @@ def test_pause_keeps_later_commands_in_order(server, c):
 
 def test_pause_may_be_made_longer_not_shorter(server, c):
     with server.client() as d:
+        began = time.monotonic()
         c("CLIENT", "PAUSE", "400", "WRITE")
         c("CLIENT", "PAUSE", "10", "WRITE")
-        began = time.monotonic()
         d("SET", "x", "1")
         assert time.monotonic() - began > 0.2
 
@@ -271,8 +271,10 @@ def test_while_paused_keys_do_not_expire(server, c):
     with server.client() as d:
         d("CLIENT", "ID")
     c("CLIENT", "UNPAUSE")
+    c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
     c("SET", "k", "v", "PX", "100")
     c("CLIENT", "PAUSE", "60000", "WRITE")
+    c("DEBUG", "SET-ACTIVE-EXPIRE", "1")
     time.sleep(0.3)
     assert c("GET", "k") is None  # nobody sees it any more, but it is still there
     assert c("DBSIZE") == 1

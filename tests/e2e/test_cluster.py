@@ -201,7 +201,7 @@ def test_scripts_stay_in_a_slot(nodes, c):
 
 def test_replicas_answer_reads_after_readonly(nodes, c):
     c("SET", "b", 1)
-    assert c("WAIT", 1, 5000) == 1
+    assert c("WAIT", 1, 25000) == 1
     with nodes[3].client() as r:
         assert r("GET", "b") == moved(B, nodes[0])
         assert r("READONLY") == "OK" and r("GET", "b") == b"1"
@@ -381,7 +381,7 @@ def test_several_databases(start):
     with nodes[0].client() as c, nodes[3].client() as replica:
         assert c.pipeline([["SET", "b", 0], ["SELECT", 3], ["SET", "b", 3], ["GET", "foo"]])[1:] == ["OK", "OK", moved(FOO, nodes[2])]
         assert c("SELECT", 4) == Error("ERR DB index is out of range")
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
         assert replica.pipeline([["READONLY"], ["SELECT", 3], ["GET", "b"], ["SELECT", 0], ["GET", "b"]])[2::2] == [b"3", b"0"]
         assert c("CLUSTER", "COUNTKEYSINSLOT", B) == 1
         assert c("COPY", "b", "{b}copy", "DB", 2) == 1 and c("MOVE", "b", 1) == 1

@@ -14,7 +14,7 @@ import pytest
 from clusters import (TIMEOUT_MS, Router, address_of, agreed, ask, at, cli, cluster, cluster_info, fill, form, id_of, join,
                       key_in, missing, order, primary_of, ranges, slot_of, start_node, view)
 from faults import hurt
-from group import replication, syncs
+from group import replication, syncs, together
 from keel import PATIENCE, keel_only, wait_for
 from network import Network
 from resp import Error
@@ -141,6 +141,7 @@ def test_a_failover_without_the_primary(start, how):
     """FORCE needs the votes of the other primaries, TAKEOVER needs nothing."""
     nodes = cluster(start, 3, 1)
     data = fill(nodes)
+    together(nodes[0], nodes[3])
     os.kill(nodes[0].pid, signal.SIGSTOP)
     if how == "TAKEOVER":
         os.kill(nodes[1].pid, signal.SIGSTOP), os.kill(nodes[2].pid, signal.SIGSTOP)
@@ -168,7 +169,7 @@ def test_a_primary_that_comes_back_without_its_data_is_replaced(start):
     nodes = cluster(start, 3, 3)
     data = fill(nodes, 10000)
     with nodes[0].client() as c:
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
     nodes[0].kill(signal.SIGKILL)
     nodes[0].wait_exit()
     time.sleep(0.3)
@@ -199,6 +200,7 @@ def test_a_replica_that_never_had_the_data_does_not_take_over(start):
 def test_the_other_replica_goes_on_without_a_snapshot(start):
     nodes = cluster(start, 3, 4)  # the first primary has the replicas 3 and 6
     data = fill(nodes)
+    together(nodes[0], nodes[3], nodes[6])
     nodes[0].kill(signal.SIGKILL)
     new = new_owner(nodes, nodes[0], 100)
     other = nodes[6] if new is nodes[3] else nodes[3]
@@ -222,7 +224,7 @@ def test_a_slot_that_has_arrived_stays_when_its_new_owner_dies(start):
         with source.client() as c:
             assert c("MIGRATE", "127.0.0.1", target.port, key, 0, 5000) == "OK"
     with target.client() as c:
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
         for slot in moved:
             assert c("CLUSTER", "SETSLOT", slot, "NODE", id_of(target)) == "OK"
         target.kill(signal.SIGKILL)
@@ -276,11 +278,11 @@ def test_a_forgotten_node_does_not_come_back(start):
 
 @keel_only
 def test_forget_on_one_node_is_enough_and_lasts(start):
-    nodes = cluster(start, 3, 1, config={"cluster-blacklist-ttl": 2})
+    nodes = cluster(start, 3, 1, config={"cluster-blacklist-ttl": 8})
     forgotten = id_of(nodes[3])
     order(nodes[0], "FORGET", forgotten)
     wait_for(lambda: all(forgotten not in view(node) for node in nodes[:3]), 10, 0.05, "a node that all have forgotten")
-    time.sleep(4)
+    time.sleep(10)  # until the ban has expired
     assert all(len(view(node)) == 3 for node in nodes[:3])
 
 
@@ -358,7 +360,7 @@ def test_voters_of_a_shard_keep_what_wait_confirmed(start):
     os.kill(shard[1].pid, signal.SIGSTOP)
     with shard[0].client() as c:
         assert c("SET", key, "newest") == "OK"
-        assert c("WAIT", 1, 10000) == 1
+        assert c("WAIT", 1, 25000) == 1
     shard[0].kill(signal.SIGKILL)
     os.kill(shard[1].pid, signal.SIGCONT)
     shard[0].wait_exit()

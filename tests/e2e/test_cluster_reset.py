@@ -24,7 +24,7 @@ def test_del_node_of_a_voter_keeps_the_data_of_the_shard(start):
     agreed([primary, kept])
     assert missing([primary, kept], data) == []
     with primary.client() as c:
-        assert c.pipeline([["SET", "later", 1], ["WAIT", 1, 10000]]) == ["OK", 1]
+        assert c.pipeline([["SET", "later", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
 
 
 def test_a_reset_replica_restarts_from_its_aof(start):

@@ -20,7 +20,7 @@ def crash(server, *words):
     server.expect_report = server.expect_exit = True
     with server.client() as c:
         c.send(*words)
-        assert c.closed_within(20)
+        assert c.is_closed_by_server()
     return server.wait_exit(20)
 
 
@@ -106,14 +106,14 @@ def test_alarm_shows_where_it_stands_and_the_server_goes_on(start):
 def test_watchdog_barks_when_the_loop_stalls(start):
     server = start()
     with server.client() as c:
-        assert c("CONFIG", "SET", "watchdog-period", "200") == "OK"
-        time.sleep(0.6)
+        assert c("CONFIG", "SET", "watchdog-period", "2000") == "OK"
+        time.sleep(3)
         assert "WATCHDOG TIMER EXPIRED" not in server.log()
-        assert c("DEBUG", "SLEEP", "1") == "OK"
+        assert c("DEBUG", "SLEEP", "4.5") == "OK"
         server.wait_log("--- WATCHDOG TIMER EXPIRED ---")
         assert c("CONFIG", "SET", "watchdog-period", "0") == "OK"
         barks = server.log().count("WATCHDOG")
-        assert c("DEBUG", "SLEEP", "0.6") == "OK"
+        assert c("DEBUG", "SLEEP", "4.5") == "OK"
         assert server.log().count("WATCHDOG") == barks
 
 
@@ -124,7 +124,7 @@ def test_crash_and_recover(start):
     with server.client() as c:
         c("SET", "k", "v")
         c.send("DEBUG", "CRASH-AND-RECOVER", "100")
-        assert c.closed_within(10)
+        assert c.is_closed_by_server()
     wait_for(server._answers, 10)
     assert server.pid == pid and server.alive()
     with server.client() as c:

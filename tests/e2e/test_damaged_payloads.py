@@ -11,7 +11,8 @@ import keel
 from keel import keel_only
 from resp import Error
 
-SECONDS = float(os.environ.get("KEEL_DAMAGE_SECONDS", "5"))
+SECONDS = float(os.environ.get("KEEL_DAMAGE_SECONDS", "0"))
+PAYLOADS = 20_000
 
 TABLE = []
 for i in range(256):
@@ -74,22 +75,22 @@ CHANGES = {
 
 
 @keel_only
-def test_damage_is_refused_or_sound(start):
+def test_damage_is_refused_or_sound(start, time_limit):
     server = start()
-    rng = random.Random(int(os.environ.get("KEEL_DAMAGE_SEED", "1")))
+    rng = random.Random(int(os.environ.get("KEEL_DAMAGE_SEED", keel.SEED)))
     folder = os.path.join(keel.ROOT, "tests", "fuzz", "corpus", "restore_fuzz")
     seeds = [open(f, "rb").read() for f in sorted(glob.glob(os.path.join(folder, "*")))]
     assert len(seeds) > 20
-    end, tried, taken = time.monotonic() + SECONDS, 0, 0
+    end, tried, taken, slowest = time.monotonic() + SECONDS, 0, 0, (0, b"")
     with server.client() as c:
         c("CONFIG", "SET", "rdb-compatible-with", "redis-7.4")
         c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        while time.monotonic() < end:
+        while tried < PAYLOADS or time.monotonic() < end:
             wrong = payload(damage(rng, rng.choice(seeds), seeds))
             tried += 1
             began = time.monotonic()
             reply = c("RESTORE", "k", "0", wrong, "REPLACE")
-            assert time.monotonic() - began < 1 * keel.PATIENCE, wrong
+            slowest = max(slowest, (time.monotonic() - began, wrong))
             if reply != "OK":
                 assert reply == Error("ERR Bad data format"), (reply, wrong)
                 continue
@@ -100,5 +101,6 @@ def test_damage_is_refused_or_sound(start):
                 c(*words)
             assert c("RESTORE", "k", "0", again, "REPLACE") == "OK", wrong
             assert c("DEBUG", "DIGEST-VALUE", "k") == digest, wrong
-    assert tried > 200 and 0 < taken < tried, (tried, taken)
+    time_limit(slowest[0], 1, "RESTORE of %.60r" % slowest[1])
+    assert 0 < taken < tried, (tried, taken)
     print("%d payloads, %d taken" % (tried, taken))

@@ -65,11 +65,12 @@ def test_active_expiry_may_be_switched_off(c):
 
 def test_sleep_stops_everybody(server, c):
     with server.client() as d:
-        d.send("DEBUG", "SLEEP", "0.3")
-        time.sleep(0.05)
+        assert d("PING") == "PONG"
         began = time.monotonic()
+        d.send("DEBUG", "SLEEP", "0.3")
+        server.wait_until_idle()
         assert c("PING") == "PONG"
-        assert time.monotonic() - began > 0.15
+        assert time.monotonic() - began > 0.29
         assert d.read() == "OK"
 
 
@@ -121,7 +122,7 @@ def test_restart_keeps_the_process(start):
     pid = server.pid
     with server.client() as c:
         c.send("DEBUG", "RESTART", "0")
-        assert c.closed_within(5)
+        assert c.is_closed_by_server()
     wait_for(server._answers, 10)
     assert server.pid == pid and server.alive()
     wait_for(lambda: server.log().count("Ready to accept") == 2)

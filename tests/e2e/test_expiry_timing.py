@@ -2,15 +2,17 @@
 """Expiry as clients see it in time. keel promises more than its peers: see the tests marked keel_only."""
 import time
 
-from keel import PATIENCE, SANITIZED, info_of, keel_only, wait_for
-from resp import encode
+from expiry import watch_mass_expiry
+from keel import info_of, keel_only, wait_for
 
 
 def test_a_key_is_there_until_its_time_and_not_after(c):
     began = time.monotonic()
     c("SET", "k", "v", "PX", "150")
+    asked = acknowledged = time.monotonic()
     while c("GET", "k") is not None:
-        assert time.monotonic() - began < 1
+        assert asked - acknowledged < 1, "a GET sent long after the expiry time found the key"
+        asked = time.monotonic()
     assert time.monotonic() - began >= 0.145  # the turn's moment, in whole milliseconds, lies a little before the command
     assert c("TTL", "k") == -2 and c("EXISTS", "k") == 0 and c("TYPE", "k") == "none"
 
@@ -22,8 +24,9 @@ def test_every_way_to_set_a_time(c):
     for way in ways:
         assert c(*way) == "OK"
     for key in "abcdef":
-        assert 98 <= c("TTL", key) <= 100
-        assert abs(c("EXPIRETIME", key) - (now + 100)) <= 1
+        ttl, at = c("TTL", key), c("EXPIRETIME", key)
+        assert now + 99 - time.time() <= ttl <= 100
+        assert now + 99 <= at <= time.time() + 101
 
 
 def test_a_past_time_deletes(c):
@@ -38,16 +41,17 @@ def test_a_past_time_deletes(c):
 
 
 def test_ttl_counts_down(c):
-    c("SET", "k", "v", "PX", "5000")
+    c("SET", "k", "v", "PX", "500000")
+    began = time.monotonic()
     first = c("PTTL", "k")
     time.sleep(0.1)
-    assert 50 <= first - c("PTTL", "k") <= 400 * PATIENCE
+    assert 50 <= first - c("PTTL", "k") <= (time.monotonic() - began) * 1000 + 300
     assert c("PERSIST", "k") == 1 and c("TTL", "k") == -1
 
 
 def test_time_goes_on_during_slow_commands(server, c):
     """What is sent with a slow command, or waits for it, sees the time it took; what is inside of it does not."""
-    replies = c.pipeline([("SET", "k", "v", "PX", "500"), ("EXISTS", "k"), ("DEBUG", "SLEEP", "0.6"), ("EXISTS", "k")])
+    replies = c.pipeline([("SET", "k", "v", "PX", "2000"), ("EXISTS", "k"), ("DEBUG", "SLEEP", "2.1"), ("EXISTS", "k")])
     assert replies == ["OK", 1, "OK", 0]
     with server.client() as waits:
         waits.send("BLPOP", "list", "3")
@@ -81,13 +85,13 @@ def test_due_keys_are_invisible_to_every_command(c):
 
 
 @keel_only
-def test_expiry_is_on_time_beside_many_other_keys(c):
+def test_expiry_is_on_time_beside_many_other_keys(c, time_limit):
     """No sampling: 1,000 keys due one after the other go within milliseconds, beside 100,000 keys that are not due."""
     for start in range(0, 100_000, 5000):
         c.pipeline(("SET", "other:%d" % i, "x", "EX", 100_000 + i % 5000) for i in range(start, start + 5000))
-    base = int(time.time() * 1000) + 500
-    c.pipeline(("SET", "probe:%d" % i, "x", "PXAT", base + i) for i in range(1000))
+    base = int(time.time() * 1000) + 3000
     c("CONFIG", "RESETSTAT")
+    c.pipeline(("SET", "probe:%d" % i, "x", "PXAT", base + i) for i in range(1000))
     late = 0
     while True:
         # The due time of the k-th expired key is base + k: what is still there beyond that is late.
@@ -96,50 +100,45 @@ def test_expiry_is_on_time_beside_many_other_keys(c):
         if gone >= 1000:
             break
         late = max(late, now - (base + gone))
-        assert now < base + 5000
+        assert now < base + 20_000
         time.sleep(0.0005)
-    assert late < (200 if SANITIZED else 30), "a key was still there %.0f ms after its time" % late
+    time_limit(late / 1000, 0.03, "delay of a key's expiry")
     assert int(info_of(c)["expired_keys"]) == 1000
 
 
 @keel_only
-def test_very_many_keys_due_at_once_do_not_stop_the_server(server, c):
-    at = int(time.time() * 1000) + (20000 if SANITIZED else 6000)
+def test_very_many_keys_due_at_once_do_not_stop_the_server(server, c, time_limit):
+    c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
     for start in range(0, 200_000, 5000):
-        c.pipeline(("SET", "due:%d" % i, "x", "PXAT", at) for i in range(start, start + 5000))
-    assert time.time() * 1000 < at, "the machine is too slow for this test"
-    worst = 0
-    while time.time() * 1000 < at + 3000 * PATIENCE:
-        began = time.monotonic()
-        assert c("PING") == "PONG"
-        worst = max(worst, time.monotonic() - began)
-        if time.time() * 1000 > at and c("DBSIZE") == 0:
-            break
-        if time.time() * 1000 < at - 50:
-            time.sleep(0.01)
-    assert c("DBSIZE") == 0
-    assert worst < 0.05 * PATIENCE, "a PING took %.1f ms" % (worst * 1000)
+        c.pipeline(("SET", "due:%d" % i, "x", "PX", 1) for i in range(start, start + 5000))
+    began = time.monotonic()
+    sizes, slowest = watch_mass_expiry(c, "DBSIZE")
+    assert any(0 < size < 200_000 for size in sizes), "clients are served while the keys expire"
+    time_limit(slowest, 0.05, "a request while the keys expire")
+    time_limit(time.monotonic() - began, 3, "expiry of 200,000 keys")
 
 
 @keel_only
-def test_an_idle_server_wakes_up_for_a_deadline(server, c):
-    c("CONFIG", "SET", "hz", "1")
-    base = int(time.time() * 1000)
-    c.send_raw(b"".join(encode("SET", "k%d" % i, "v", "PXAT", base + 300 + i * 50) for i in range(5)))
-    assert [c.read() for _ in range(5)] == ["OK"] * 5
-    time.sleep(0.3 + 0.5)
-    info = info_of(c)
-    lags = [float(v) for k, v in info.items() if "lag" in k and "expir" in k and k.endswith("max_ms")]
-    assert c("DBSIZE") == 0
-    assert all(lag < 100 * PATIENCE for lag in lags)
+def test_an_idle_server_wakes_up_for_a_deadline(start, time_limit):
+    server = start({"hz": 1, "notify-keyspace-events": "Ex"})
+    with server.client() as c, server.client() as listener:
+        listener("SUBSCRIBE", "__keyevent@0__:expired")
+        c("DEBUG", "PAUSE-CRON", "1")
+        c.pipeline(("SET", "k%d" % i, "v", "PX", 300 + i * 30) for i in range(5))
+        assert {listener.read()[2] for _ in range(5)} == {b"k%d" % i for i in range(5)}
+        c("DEBUG", "PAUSE-CRON", "0")
+        c.pipeline(("SET", "k%d" % i, "v", "PX", 300 + i * 50) for i in range(5))
+        assert len([listener.read() for _ in range(5)]) == 5 and c("DBSIZE") == 0
+        lag_ms = float(info_of(c)["expire_lag_ms_max"])
+    time_limit(lag_ms / 1000, 0.1, "delay of expiry on an idle server")
 
 
 @keel_only
-def test_fields_go_on_time(c):
+def test_fields_go_on_time(c, time_limit):
     """No sampling: 500 fields due one after the other go within milliseconds, beside 20,000 that are not due."""
     for start in range(0, 20_000, 1000):
         c("HSETEX", "other", "EX", "100000", "FIELDS", "1000", *[w for i in range(1000) for w in ("f%d" % (start + i), "x")])
-    base = int(time.time() * 1000) + 300
+    base = int(time.time() * 1000) + 3000
     c.pipeline(("HSETEX", "probe", "PXAT", base + i, "FIELDS", "1", "p%d" % i, "x") for i in range(500))
     c("HSET", "probe", "stays", "x")
     worst = 0
@@ -150,7 +149,8 @@ def test_fields_go_on_time(c):
         worst = max(worst, late if 0 < left < 500 else 0)
         if left == 0:
             break
+        assert asked < base + 20_000
         time.sleep(0.005)
-    assert worst < 50 * PATIENCE
+    time_limit(worst / 1000, 0.05, "delay of a field's expiry")
     assert c("HLEN", "other") == 20_000
     assert info_of(c, "stats")["expired_subkeys"] == "500"

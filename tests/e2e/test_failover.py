@@ -92,7 +92,7 @@ def test_a_replica_that_never_has_all(start):
     with first.client() as c, first.client() as d:
         os.kill(second.pid, signal.SIGSTOP)
         c("SET", "k", 1)
-        assert c("FAILOVER", "TIMEOUT", 300) == "OK"
+        assert c("FAILOVER", "TIMEOUT", 4000) == "OK"
         assert replication(first)["master_failover_state"] == "waiting-for-sync"
         assert first.info("clients")["paused_reason"] == "failover_in_progress"
         assert c("FAILOVER") == Error("ERR FAILOVER already in progress.")

@@ -3,8 +3,9 @@
 import threading
 import time
 
-from keel import PATIENCE, info_of, keel_only
+from keel import info_of, keel_only, wait_for
 from resp import encode
+from test_many_at_once import stopped
 
 
 class Pinger:
@@ -39,20 +40,25 @@ def connect(server):
 
 
 @keel_only
-def test_many_clients_that_ask_for_much(server, c):
+def test_many_clients_that_ask_for_much(server, c, time_limit):
     """50 clients with 12 MB of replies each, sent whole before any is read: 4 s of work in one turn, if it had no bound."""
     c("SET", "v", b"x" * 60_000)
     pipeline = encode("GET", "v") * 200
     greedy = [connect(server) for _ in range(50)]
+    wait_for(lambda: int(info_of(c, "clients")["connected_clients"]) > len(greedy))
     c("CONFIG", "RESETSTAT")
-    for s in greedy:
-        s.sendall(pipeline)
+    with stopped(server):
+        for s in greedy:
+            s.sendall(pipeline)
+        c.send("INFO", "stats")
+    hits = int(c.read().split(b"keyspace_hits:")[1].split()[0])
+    assert hits < 50 * 200, "the last client is served before all pipelines have finished"
     with Pinger(server) as pinger:
         time.sleep(1)
     for s in greedy:
         s.close()
-    assert pinger.worst < 1 * PATIENCE
-    assert int(info_of(c, "debug")["eventloop_duration_max"]) < 1_000_000 * PATIENCE
+    time_limit(pinger.worst, 1, "a PING")
+    time_limit(int(info_of(c, "debug")["eventloop_duration_max"]) / 1e6, 1, "an event-loop iteration")
 
 
 def test_every_reply_comes_in_order_to_all_who_ask_for_much(server, c):
@@ -98,7 +104,7 @@ def test_a_huge_value_on_its_way_out(server, c):
 
 
 @keel_only
-def test_many_small_requests_that_waited(server, c):
+def test_many_small_requests_that_waited(server, c, time_limit):
     """32 MB of them held back by CLIENT PAUSE run share by share, in order; others are served between."""
     count = 1_000_000
     step = encode("INCR", "n")
@@ -108,11 +114,12 @@ def test_many_small_requests_that_waited(server, c):
         sender.start()
         time.sleep(0.5)
         with Pinger(server) as pinger:
-            admin("CLIENT", "UNPAUSE")
+            admin("CONFIG", "RESETSTAT"), admin("CLIENT", "UNPAUSE")
             with s.makefile("rb", buffering=1 << 20) as replies:
                 for i in range(1, count + 1):
                     if replies.readline() != b":%d\r\n" % i:
                         raise AssertionError("reply %d is wrong" % i)
         sender.join()
-        assert pinger.worst < 1 * PATIENCE
+        assert int(info_of(c, "debug")["eventloop_cmd_per_cycle_max"]) < count // 10
+        time_limit(pinger.worst, 1, "a PING")
     assert c("GET", "n") == b"%d" % count

@@ -19,7 +19,9 @@ def heard(server, c):
         c("CONFIG", "SET", "notify-keyspace-events", letters)
         for words in commands:
             c(*words)
-        time.sleep(pause)
+        if pause:
+            time.sleep(pause)
+            server.wait_until_idle()
         c("PUBLISH", "__end", "")
         out = []
         while True:

@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from keel import PATIENCE, SANITIZED, info_of, keel_only, wait_for
+from expiry import watch_mass_expiry
+from keel import SANITIZED, info_of, keel_only, wait_for
 
 pytestmark = keel_only
 
@@ -65,9 +66,12 @@ def test_scan_without_values(h):
 
 def test_fields_go_by_themselves_and_the_key_with_the_last(h):
     h("HSET", "h", "a", "1", "b", "2", "stays", "3")
+    h("DEBUG", "SET-ACTIVE-EXPIRE", "0")
     h("HPEXPIRE", "h", "60", "FIELDS", "2", "a", "b")
     h("HSETEX", "gone", "PX", "60", "FIELDS", "1", "a", "1")
-    assert subexpiry(h) == 2
+    with_ttl = subexpiry(h)
+    h("DEBUG", "SET-ACTIVE-EXPIRE", "1")
+    assert with_ttl == 2
     wait_for(lambda: h("HLEN", "h") == 1 and h("EXISTS", "gone") == 0, 5)
     assert h("HGETALL", "h") == [b"stays", b"3"] and h("DBSIZE") == 1
     assert subexpiry(h) == 0
@@ -126,7 +130,7 @@ def test_copies_and_moves_keep_deadlines(h):
     assert h("HGETALL", "copy") == [b"b", b"2"]
 
 
-def test_a_million_fields(c):
+def test_a_million_fields(c, time_limit):
     count = 100_000 if SANITIZED else 1_000_000
     for start in range(0, count, 1000):
         c.send("HSET", "big", *[w for i in range(start, start + 1000) for w in ("field:%07d" % i, "value:%05d" % (i % 99999))])
@@ -143,16 +147,12 @@ def test_a_million_fields(c):
     assert len(seen) == count
     assert len(set(c("HRANDFIELD", "big", "1000"))) == 1000
     assert c("HMGET", "big", "field:0000000", "nosuch", "field:%07d" % (count - 1))[1] is None
-    base = int(time.time() * 1000) + 200
+    c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
     for start in range(0, count, 1000):
-        c.send("HPEXPIREAT", "big", base, "FIELDS", "1000", *["field:%07d" % i for i in range(start, start + 1000)])
-    for _ in range(count // 1000):
-        assert set(c.read()) <= {1, 2, -2}
-    began = time.monotonic()
-    pings = []
-    while c("EXISTS", "big"):
-        at = time.monotonic()
-        c("PING")
-        pings.append(time.monotonic() - at)
-        assert time.monotonic() - began < 60
-    assert not pings or max(pings) < 0.1 * PATIENCE  # never stalled, however many are due at once
+        c.send("HPEXPIRE", "big", "1", "FIELDS", "1000", *["field:%07d" % i for i in range(start, start + 1000)])
+    replies = [c.read() for _ in range(count // 1000)]
+    lengths, slowest = watch_mass_expiry(c, "HLEN", "big")
+    assert replies == [[1] * 1000] * (count // 1000)
+    assert any(0 < length < count for length in lengths), "clients are served while the fields expire"
+    assert c("EXISTS", "big") == 0
+    time_limit(slowest, 0.1, "a request while the fields expire")

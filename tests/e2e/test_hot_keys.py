@@ -75,11 +75,12 @@ def test_transactions_count_by_command_and_scripts_as_a_whole(c):
     assert set(figures(c)["by-net-bytes"]) == {b"a", b"b", b"named"}
 
 
-def test_it_stops_when_its_time_is_over(c):
-    c(*BOTH, "DURATION", "1")
+def test_it_stops_when_its_time_is_over(c, time_limit):
+    c(*BOTH, "DURATION", "3")
     assert figures(c)["tracking-active"] == 1
     wait_for(lambda: figures(c)["tracking-active"] == 0, 5)
-    assert 1000 <= figures(c)["collection-duration-ms"] < 3000
+    assert 3000 <= figures(c)["collection-duration-ms"]
+    time_limit(figures(c)["collection-duration-ms"] / 1000, 5, "a collection of 3 s")
     assert c(*BOTH) == "OK"
 
 

@@ -17,6 +17,7 @@ def node(request, start):
     return group.primary(start, binary=None if request.param == "keel" else peers.binary(request.param))
 
 
+@pytest.mark.newest_peers
 def test_every_field_of_redis_exists(start):
     def fields(binary):
         primary = group.primary(start, {"appendonly": "yes"}, binary=binary)

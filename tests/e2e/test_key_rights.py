@@ -4,11 +4,10 @@
 Requests are made from the grammar that COMMAND DOCS tells, with more options than it allows, in any order, and with names
 that look like options. Whatever the server lets through must leave the keys of others alone and show nothing of them."""
 import random
-import time
 
 import pytest
 
-from keel import keel_only
+from keel import SEED, keel_only
 from resp import Error
 
 SECRET = "a secret"
@@ -137,7 +136,7 @@ def others(c):
 
 @keel_only
 def test_no_request_reaches_the_keys_of_others(server, c):
-    seed = int(time.time())
+    seed = SEED
     print("seed", seed)
     rng = random.Random(seed)
     c("ACL", "SETUSER", "few", "reset", "on", "nopass", "+@all", "~mine:*")

@@ -55,8 +55,8 @@ def test_a_large_data_set_is_counted_meanwhile(server, c):
     started = time.monotonic()
     c("INFO", "keysizes")
     wait_for(lambda: section(c, "keysizes") == {"db0_distrib_strings_sizes": "32=%d" % keys}, 5)
-    took = time.monotonic() - started
-    assert int(server.info("keysizes")["keysizes_age_seconds"]) <= took + 3 * PATIENCE
+    age = int(server.info("keysizes")["keysizes_age_seconds"])
+    assert age <= time.monotonic() - started + 3 * PATIENCE
     # Nothing asks: nothing is counted.
     c("FLUSHALL")
     wait_for(lambda: section(c, "keysizes") == {}, 5)

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from keel import IS_PEER, PATIENCE, info_of, keel_only, plain_only, wait_for
+from keel import IS_PEER, PATIENCE, SEED, info_of, keel_only, plain_only, wait_for
 from resp import Client, Closed, Error, encode
 
 
@@ -17,7 +17,7 @@ def test_query_buffer_limit(server, c):
             d.send_raw(b"*2\r\n$4\r\nECHO\r\n$9000000\r\n" + b"x" * 8_000_000)
         except OSError:
             pass
-        assert d.closed_within(5 * PATIENCE)
+        assert d.is_closed_by_server()
     assert c("PING") == "PONG"
     server.wait_log("Closing client that reached max query buffer length")
     if not IS_PEER:  # a field of 7.2
@@ -35,7 +35,7 @@ def test_output_buffer_hard_limit(server, c):
         me = d("CLIENT", "ID")
         d.send_raw(encode("GET", "big") * 100)
         wait_for(lambda: c("CLIENT", "LIST", "ID", me) == b"", 10)
-        got = d.drain(5)
+        got = d.drain(d.timeout)
         assert len(got) < 100_000_000
     server.wait_log("scheduled to be closed ASAP for overcoming of output buffer limits")
     if not IS_PEER:
@@ -69,7 +69,7 @@ def test_maxclients(server, c):
     assert all(k("PING") == "PONG" for k in kept)
     with server.client() as d:
         assert d.read() == Error("ERR max number of clients reached")
-        assert d.closed_within(2)
+        assert d.is_closed_by_server()
     assert int(info_of(c)["rejected_connections"]) >= 1
     assert c("PING") == "PONG"
     kept.pop().close()
@@ -100,7 +100,7 @@ def test_maxmemory_clients_evicts_the_largest(server, c):
             big.send_raw(b"*2\r\n$4\r\nECHO\r\n$60000000\r\n" + b"x" * 50_000_000)
         except OSError:
             pass
-        assert big.closed_within(5 * PATIENCE)
+        assert big.is_closed_by_server()
     assert small("PING") == "PONG"
     assert int(info_of(c)["evicted_clients"]) >= 1
     small.close()
@@ -118,13 +118,13 @@ def test_no_evict_protects(server, c):
 
 
 def test_idle_timeout(server, c):
-    assert c("CONFIG", "SET", "timeout", "1") == "OK"
+    assert c("CONFIG", "SET", "timeout", "3") == "OK"
     with server.client() as d:
         assert d("PING") == "PONG"
-        assert wait_for(lambda: c("PING") and d.closed_within(0.1), 5)
+        assert wait_for(lambda: c("PING") and d.closed_within(0.1), 10)
 
 
-def test_protected_mode_lets_loopback_in(start):
+def test_protected_mode_lets_loopback_in(private_network, start):
     server = start({"protected-mode": "yes", "bind": "*"})
     with server.client() as c:
         assert c("PING") == "PONG"
@@ -132,7 +132,7 @@ def test_protected_mode_lets_loopback_in(start):
 
 def test_thousand_connections(server, c):
     if int(info_of(c)["maxclients"]) < 1100:
-        return
+        pytest.skip("the limit on open files is too low for 1000 clients")
     many = [server.client() for _ in range(1000)]
     for m in many:
         m.send("INCR", "n")
@@ -143,13 +143,13 @@ def test_thousand_connections(server, c):
     wait_for(lambda: info_of(c)["connected_clients"] == "1")
 
 
-def test_one_slow_request_writer_does_not_hold_up_others(server, c):
+def test_one_slow_request_writer_does_not_hold_up_others(server, c, time_limit):
     with server.client() as d:
         d.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000\r\n" + b"x" * 1000)
         began = time.monotonic()
         for _ in range(200):
             assert c("PING") == "PONG"
-        assert time.monotonic() - began < 2 * PATIENCE
+        time_limit(time.monotonic() - began, 2, "200 PINGs")
         d.send_raw(b"x" * 499_000 + b"\r\n")
         assert d.read() == "OK"
 
@@ -162,13 +162,13 @@ def test_string_length_limit(c):
 
 
 def test_the_server_survives_random_bytes(server, c):
-    seed = int(time.time())
+    seed = SEED
     print("seed", seed)
     rng = random.Random(seed)
     pieces = [b"*3\r\n", b"$3\r\n", b"SET\r\n", b"$-1\r\n", b"*-1\r\n", b"\r\n", b"GET a\r\n", b"$5\r\nhello\r\n", b"*1\r\n",
               b"\"", b"'", b"\\x", b"\0", b"+OK\r\n", b"%2\r\n", b"CONFIG GET *\r\n", b"COMMAND\r\n"]
     for _ in range(150):
-        with server.client(timeout=1) as d:
+        with server.client() as d:
             data = b"".join(rng.choice(pieces) if rng.random() < 0.8 else rng.randbytes(rng.randint(1, 50)) for _ in range(30))
             try:
                 d.send_raw(data)
@@ -191,7 +191,7 @@ def test_who_closes_the_sending_side_gets_all_replies(server, c):
         for _ in range(40):
             assert len(d.read()) == 1_000_000
         assert d.read() == "PONG"
-        assert d.closed_within(3)
+        assert d.is_closed_by_server()
 
 
 @plain_only
@@ -200,7 +200,7 @@ def test_half_a_request_and_the_end_of_input(server, c):
         d.send_raw(encode("PING") + b"*2\r\n$3\r\nGET\r\n$5\r\nab")
         d.socket.shutdown(socket.SHUT_WR)
         assert d.read() == "PONG"
-        assert d.closed_within(3)
+        assert d.is_closed_by_server()
 
 
 @keel_only
@@ -210,7 +210,7 @@ def test_who_does_not_read_is_served_no_further(server, c):
     with server.client() as d:
         me = str(d("CLIENT", "ID"))
         d.send_raw(encode("GET", "big") * 300)
-        time.sleep(0.5)
+        server.wait_until_idle()
         line = c("CLIENT", "LIST", "ID", me).decode()
         assert int(line.split("omem=")[1].split()[0]) < 80_000_000
         assert c("PING") == "PONG"
@@ -224,7 +224,7 @@ def test_killed_in_the_middle_of_a_pipeline(server, c):
         me = d("CLIENT", "ID")
         d.send_raw(encode("SET", "k", "before") + encode("CLIENT", "KILL", "ID", me, "SKIPME", "no") + encode("SET", "k", "after"))
         assert d.read() == "OK" and d.read() == 1
-        assert d.closed_within(3)
+        assert d.is_closed_by_server()
     assert c("GET", "k") == b"before"
 
 
@@ -247,8 +247,7 @@ def test_memory_of_clients_is_counted_and_given_back(server, c):
     before = of_clients()
     with server.client() as d:
         d.send_raw(b"*2\r\n$4\r\nPING\r\n$3000000\r\n" + b"x" * 2_900_000)
-        time.sleep(0.1)
-        assert of_clients() - before > 2_900_000
+        wait_for(lambda: of_clients() - before > 2_900_000)
         d.send_raw(b"x" * 100_000 + b"\r\n")
         assert len(d.read()) == 3_000_000
         wait_for(lambda: of_clients() - before < 100_000)
@@ -259,13 +258,13 @@ def test_a_few_words_do_not_ask_for_a_reply_of_any_size(server, c):
     c("SADD", "set", *range(10))
     c("HSET", "hash", *range(10))
     c("ZADD", "zset", *range(10))
-    began = time.monotonic()
+    before = server.cpu_seconds()
     for count in ("-9223372036854775807", "-4611686018427387903", "-2147483648", "-30000000"):
         for words in (("SRANDMEMBER", "set", count), ("HRANDFIELD", "hash", count), ("ZRANDMEMBER", "zset", count)):
             assert c(*words).startswith("ERR the reply would be larger than 134217728 bytes"), words
     for words in (("HRANDFIELD", "hash", "-2147483648", "WITHVALUES"), ("ZRANDMEMBER", "zset", "-2147483648", "WITHSCORES")):
         assert c(*words).startswith("ERR the reply would be larger"), words
-    assert time.monotonic() - began < 1 * PATIENCE
+    assert server.cpu_seconds() - before < 1 * PATIENCE
     # Few draws of something large; and a limit of the client's.
     c("SADD", "large", "x" * 10_000_000)
     assert c("SRANDMEMBER", "large", "-200").startswith("ERR the reply would be larger")
@@ -341,5 +340,5 @@ def test_a_client_beyond_the_query_buffer_limit_counts_once(server, c):
             d.send_raw(b"*2\r\n$4\r\nECHO\r\n$9000000\r\n" + b"x" * 8_000_000)
         except OSError:
             pass
-        assert d.closed_within(5)
+        assert d.is_closed_by_server()
     assert info_of(c)["client_query_buffer_limit_disconnections"] == "1"

@@ -143,13 +143,13 @@ def test_limits_and_deadlines_wait_for_the_end_of_the_load(start):
     """Nothing is evicted or expires meanwhile: the log still has to say what becomes of a key."""
     server = start(dict(SLOWLY, **{"appendonly": "yes", "aof-use-rdb-preamble": "no"}))
     with server.client() as c:
-        c("SET", "due", "1", "PX", "200"), c("INCR", "due"), c("PERSIST", "due")
+        c("SET", "due", "1", "PX", "3000"), c("INCR", "due"), c("PERSIST", "due")
         for i in range(0, KEYS, 500):
             c.pipeline([["SET", "key:%d" % n, "value:%d" % n] for n in range(i, i + 500)])
-        c("SET", "later", "1", "PX", "300"), c("INCR", "later"), c("PERSIST", "later")
+        c("SET", "later", "1", "PX", "3000"), c("INCR", "later"), c("PERSIST", "later")
     server.kill(signal.SIGKILL)
     server.wait_exit()
-    time.sleep(0.4)
+    time.sleep(3.1)
     server.start("loading")
     with server.client() as c:
         c("CONFIG", "SET", "maxmemory-policy", "allkeys-random"), c("CONFIG", "SET", "maxmemory", "1")

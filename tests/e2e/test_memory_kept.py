@@ -90,7 +90,7 @@ def test_small_keys_push_large_pages_out(start):
 
 @keel_only
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-random", "volatile-ttl"])
-def test_a_lowered_limit_is_reached_without_any_client(start, policy):
+def test_a_lowered_limit_is_reached_without_any_client(start, policy, time_limit):
     server = start(CACHE)
     with server.client() as c:
         fill(c, 200_000)
@@ -99,7 +99,9 @@ def test_a_lowered_limit_is_reached_without_any_client(start, policy):
         used = used_memory(c)
         c("CONFIG", "SET", "maxmemory-policy", policy)
         c("CONFIG", "SET", "maxmemory", used // 5)
-    time.sleep(2 * keel.PATIENCE)  # two seconds are what the documentation promises
+    began = time.monotonic()
+    server.wait_until_idle()
+    time_limit(time.monotonic() - began, 2, "eviction down to the new limit")  # as the documentation guarantees
     with server.client() as c:
         info = info_of(c)
         assert int(info["used_memory"]) <= int(info["maxmemory"]) + 50_000  # the new client's
@@ -127,10 +129,13 @@ def test_writes_wait_for_room_and_others_do_not(start):
     fill(reader, 400_000)
     reader("CONFIG", "SET", "maxmemory", used_memory(reader) // 4)
     writer.send("SET", "new", "value")
-    wait_for(lambda: int(info_of(reader)["blocked_clients"]) == 1, what="a writer that waits")
-    info = info_of(reader)
+
+    def observe():
+        value, text = reader.pipeline([["GET", "new"], ["INFO"]])
+        return b"\nblocked_clients:1\r" in text and (dict(re.findall(r"(\w+):(.*)\r", text.decode())), value)
+    info, value = wait_for(observe, pause=0, what="a writer that waits")
     assert int(info["used_memory"]) > int(info["maxmemory"]) and int(info["current_eviction_exceeded_time"]) >= 0
-    assert reader("GET", "new") is None
+    assert value is None
     assert writer.read() == "OK"
     assert int(info_of(reader)["current_eviction_exceeded_time"]) == 0
     assert int(info_of(reader)["total_eviction_exceeded_time"]) > 0

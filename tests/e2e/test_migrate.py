@@ -11,6 +11,7 @@ import data
 import keel
 from keel import PATIENCE, free_port, keel_only, plain_only, wait_for
 from resp import Error, encode
+from surroundings import Hosts
 
 # Targets are reached without TLS.
 pytestmark = plain_only
@@ -21,7 +22,7 @@ WRITING = Error("IOERR error or timeout writing to target instance")
 CONNECTING = Error("IOERR error or timeout connecting to the client")
 
 
-def migrate(c, target, key, *options, db=0, timeout=5000):
+def migrate(c, target, key, *options, db=0, timeout=25000):
     return c("MIGRATE", "127.0.0.1", getattr(target, "port", target), key, db, timeout * PATIENCE, *options)
 
 
@@ -292,8 +293,14 @@ def test_nobody_there(c):
     c("SET", "k", "v")
     assert migrate(c, free_port(), "k") == WRITING
     assert migrate(c, "nonsense", "k") in (WRITING, CONNECTING)
-    assert c("MIGRATE", "no-such-host.invalid", "1", "k", "0", "5000") == CONNECTING
     assert c("GET", "k") == b"v"
+
+
+def test_a_host_name_that_does_not_resolve(start):
+    with start(surroundings=[Hosts("127.0.0.1 localhost")]).client() as c:
+        c("SET", "k", "v")
+        assert c("MIGRATE", "no-such-host.invalid", "1", "k", "0", "5000") == CONNECTING
+        assert c("GET", "k") == b"v"
 
 
 def test_by_name(c, t, target):
@@ -305,16 +312,17 @@ def test_by_name(c, t, target):
 # --- a target that is slow, or gone ---
 
 @keel_only
-def test_others_are_served_while_the_target_is_silent(server, c, listener):
+def test_others_are_served_while_the_target_is_silent(server, c, listener, time_limit):
     c("MSET", "k", "v", "x", "y")
-    with migrating(server, listener, "k", timeout=400 * PATIENCE) as client:
+    begun = time.monotonic()
+    with migrating(server, listener, "k", timeout=3000) as client:
         client.send("GET", "x")
-        begun = time.monotonic()
         listener.accept().expect("SELECT")
         assert c("GET", "k") == b"v"  # not gone before it is there
-        assert time.monotonic() - begun < 0.3 * PATIENCE
+        time_limit(time.monotonic() - begun, 0.3, "GET during MIGRATE")
+        assert client.drain(0.01) == b"", "GET was answered before MIGRATE"
         assert client.read() == READING
-        assert 0.3 < time.monotonic() - begun
+        assert 2.9 < time.monotonic() - begun
         assert client.read() == b"y"  # and its next command ran behind it
     assert c("GET", "k") == b"v"
 
@@ -322,11 +330,11 @@ def test_others_are_served_while_the_target_is_silent(server, c, listener):
 @keel_only
 def test_the_timeout_is_one_of_silence(server, c, listener):
     c("MSET", *[w for i in range(4) for w in ("k%d" % i, "v")])
-    with migrating(server, listener, "", "KEYS", "k0", "k1", "k2", "k3", timeout=600 * PATIENCE) as client:
+    with migrating(server, listener, "", "KEYS", "k0", "k1", "k2", "k3", timeout=3000) as client:
         listener.accept().expect("SELECT")
         listener.say(b"+OK\r\n")
         for _ in range(3):
-            time.sleep(0.4 * PATIENCE)
+            time.sleep(1.1)
             listener.say(b"+OK\r\n")
         assert client.read() == READING  # of the fourth
     assert c("MGET", "k0", "k1", "k2", "k3") == [None, None, None, b"v"]
@@ -335,7 +343,7 @@ def test_the_timeout_is_one_of_silence(server, c, listener):
 @keel_only
 def test_a_large_value_to_one_who_does_not_read(server, c, listener):
     c("SET", "k", "x" * 30_000_000), c("CONFIG", "SET", "rdbcompression", "no")
-    with migrating(server, listener, "k", timeout=300 * PATIENCE) as client:
+    with migrating(server, listener, "k", timeout=3000) as client:
         listener.accept().expect("SELECT")
         listener.say(b"+OK\r\n")
         begun = time.monotonic()
@@ -485,10 +493,10 @@ def test_a_key_that_is_removed_meanwhile_is_removed_there(server, c, listener, c
 
 @keel_only
 def test_a_key_that_comes_to_its_end_meanwhile(server, c, listener):
-    c("SET", "k", "v", "PX", "300")
+    c("SET", "k", "v", "PX", "3000")
     context, client, sent = in_flight(server, listener, "k")
     with contextlib.closing(client.socket):
-        assert 0 < int(sent[2]) <= 300
+        assert 0 < int(sent[2]) <= 3000
         wait_for(lambda: c("EXISTS", "k") == 0)
         listener.say(b"+OK\r\n")
         assert client.read() == "OK"

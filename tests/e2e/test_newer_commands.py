@@ -100,11 +100,11 @@ def test_delifeq(c):
 def test_msetex(c):
     assert c("MSETEX", "2", "a", "1", "b", "2") == 1
     assert c("MGET", "a", "b") == [b"1", b"2"] and c("TTL", "a") == -1
-    assert c("MSETEX", "2", "a", "3", "c", "4", "EX", "100") == 1
-    assert [c("TTL", k) for k in "ac"] == [100, 100] and c("TTL", "b") == -1
+    assert c.pipeline([["MULTI"], ["MSETEX", "2", "a", "3", "c", "4", "EX", "100"], ["TTL", "a"], ["TTL", "c"], ["TTL", "b"],
+                       ["EXEC"]])[-1] == [1, 100, 100, -1]
     at = int(time.time()) + 50
     assert c("MSETEX", "1", "a", "5", "EXAT", at) == 1 and c("EXPIRETIME", "a") == at
-    assert c("MSETEX", "1", "a", "5", "PX", "70000") == 1 and 69_000 < c("PTTL", "a") <= 70_000
+    assert c.pipeline([["MULTI"], ["MSETEX", "1", "a", "5", "PX", "70000"], ["PTTL", "a"], ["EXEC"]])[-1] == [1, 70_000]
     assert c("MSETEX", "1", "a", "6", "KEEPTTL") == 1 and c("PTTL", "a") > 60_000 and c("GET", "a") == b"6"
 
 

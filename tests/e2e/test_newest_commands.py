@@ -101,17 +101,18 @@ def pending_stream(c, *entries):
     c("XREADGROUP", "GROUP", "g", "a", "STREAMS", "s", ">")
 
 
-def test_a_waiting_consumer_gets_what_another_left_pending(server, c):
-    pending_stream(c, "1-0", "2-0")
+def test_a_waiting_consumer_gets_what_another_left_pending(server, c, time_limit):
     began = time.monotonic()
-    b = waiting(server, c, "XREADGROUP", "GROUP", "g", "b", "BLOCK", "0", "CLAIM", "300", "STREAMS", "s", ">")
-    later = waiting(server, c, "XREADGROUP", "GROUP", "g", "later", "BLOCK", "0", "CLAIM", "600", "STREAMS", "s", ">")
+    pending_stream(c, "1-0", "2-0")
+    b = waiting(server, c, "XREADGROUP", "GROUP", "g", "b", "BLOCK", "0", "CLAIM", "3000", "STREAMS", "s", ">")
+    later = waiting(server, c, "XREADGROUP", "GROUP", "g", "later", "BLOCK", "0", "CLAIM", "3300", "STREAMS", "s", ">")
     (name, entries), = b.read()
     assert name == b"s" and [(e[0], e[3]) for e in entries] == [(b"1-0", 1), (b"2-0", 1)]
-    assert all(300 <= e[2] < 400 * PATIENCE for e in entries)
-    assert 0.25 < time.monotonic() - began < 0.5 * PATIENCE
+    assert all(3000 <= e[2] for e in entries) and 2.95 < time.monotonic() - began
+    time_limit(max(e[2] for e in entries) / 1000 - 3, 0.1, "delay of the claim")
+    time_limit(time.monotonic() - began - 3, 0.2, "delay of the reply")
     (_, entries), = later.read()
-    assert [(e[0], e[3]) for e in entries] == [(b"1-0", 2), (b"2-0", 2)] and all(e[2] >= 600 for e in entries)
+    assert [(e[0], e[3]) for e in entries] == [(b"1-0", 2), (b"2-0", 2)] and all(e[2] >= 3300 for e in entries)
     blocked(c, 0)
 
 
@@ -124,11 +125,11 @@ def test_a_waiting_consumer_gets_new_entries_before_that(server, c):
 
 def test_what_is_pending_for_long_waits_for_the_end_of_a_pause(server, c):
     pending_stream(c, "1-0")
-    b = waiting(server, c, "XREADGROUP", "GROUP", "g", "b", "BLOCK", "0", "CLAIM", "100", "STREAMS", "s", ">")
+    b = waiting(server, c, "XREADGROUP", "GROUP", "g", "b", "BLOCK", "0", "CLAIM", "2500", "STREAMS", "s", ">")
     before = server.cpu_seconds()
-    c("CLIENT", "PAUSE", "600", "ALL")
-    silent(b, 0.4)
-    assert server.cpu_seconds() - before < 0.2, "it does not look all the time"
+    c("CLIENT", "PAUSE", "5500", "ALL")
+    silent(b, 3)
+    assert server.cpu_seconds() - before < 0.2 * PATIENCE, "it does not look all the time"
     assert b.read()[0][1][0][0] == b"1-0"
 
 

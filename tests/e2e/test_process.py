@@ -121,7 +121,7 @@ def test_port_0_closes_it_while_the_unix_socket_stays(start, tmp_path):
         assert listens(server.port)
 
 
-def test_bind_changes_while_running(start):
+def test_bind_changes_while_running(private_network, start):
     server = start()
     with server.client() as c:
         assert c("CONFIG", "SET", "bind", "127.0.0.1 127.0.0.2") == "OK"
@@ -144,7 +144,7 @@ def test_a_bind_that_fails_changes_nothing(start):
 
 @keel_only
 @pytest.mark.parametrize("addresses, reply", [("* 192.0.2.1", "ERR CONFIG SET failed"), ("127.0.0.1 127.0.0.2 192.0.2.1", "ERR CONFIG SET failed"), ("*", "OK")])
-def test_who_waits_to_be_let_in_stays_when_addresses_change(start, addresses, reply):
+def test_who_waits_to_be_let_in_stays_when_addresses_change(private_network, start, addresses, reply):
     """The old sockets go only when the new ones are open, even where their addresses overlap, and with nobody at them."""
     server = start()
     with server.client() as c:
@@ -227,7 +227,7 @@ def test_systemd_hears_of_start_and_end(start, tmp_path):
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
         s.bind(path)
-        s.settimeout(5 * PATIENCE)
+        s.settimeout(30 * PATIENCE)
         server = start({"supervised": "auto", "daemonize": "yes"}, environment={"NOTIFY_SOCKET": path})
         said = []
         while not said or b"READY=1" not in said[-1]:
@@ -273,10 +273,10 @@ def test_a_second_sigint_ends_a_held_up_server_at_once(start):
     with server.client() as c:
         if isinstance(c("DEBUG", "SLEEP", "0"), Error):
             pytest.skip("no DEBUG SLEEP")
-        c.send("DEBUG", "SLEEP", "20")
-        time.sleep(0.2)
+        c.send("DEBUG", "SLEEP", "600")
+        server.wait_until_idle()
         server.kill(signal.SIGINT)
-        time.sleep(0.2)
+        server.wait_until_idle()
         server.kill(signal.SIGINT)
         assert server.wait_exit(5) == 1
 

@@ -15,9 +15,9 @@ def closes_with(server, request, reply):
     """Sends the request on a new connection; the server answers with exactly this and closes; others notice nothing."""
     with server.client() as c:
         c.send_raw(request)
-        got = c.drain(3)
+        got = c.drain(c.timeout)
         assert got == reply
-        assert c.closed_within(1)
+        assert c.is_closed_by_server()
     with server.client() as c:
         assert c("PING") == "PONG"
 
@@ -136,7 +136,7 @@ def test_too_big_inline_request(server):
 def test_a_length_line_without_end(server, request_bytes, text):
     with server.client() as c:
         c.send_raw(request_bytes)
-        assert c.drain(3) == b"-ERR Protocol error: " + text.encode() + b"\r\n"
+        assert c.drain(c.timeout) == b"-ERR Protocol error: " + text.encode() + b"\r\n"
 
 
 def test_bulk_length_limit_is_a_setting(server, c):
@@ -154,7 +154,7 @@ def test_before_authentication_requests_are_small(start):
     for request, text in closes:
         with server.client() as c:
             c.send_raw(request)
-            assert c.drain(3) == b"-ERR Protocol error: " + text.encode() + b"\r\n"
+            assert c.drain(c.timeout) == b"-ERR Protocol error: " + text.encode() + b"\r\n"
     with server.client() as c:
         assert c("MGET", *"123456789") == Error("NOAUTH Authentication required.")
         c.send_raw(b"*2\r\n$4\r\nPING\r\n$16384\r\n" + b"x" * 16384 + b"\r\n")
@@ -202,8 +202,8 @@ def test_a_reader_that_reads_late_gets_everything(server, c):
 def test_quit_answers_and_closes(server):
     with server.client() as c:
         c.send_raw(encode("QUIT") + encode("PING"))
-        assert c.drain(2) == b"+OK\r\n"
-        assert c.closed_within(1)
+        assert c.drain(c.timeout) == b"+OK\r\n"
+        assert c.is_closed_by_server()
 
 
 def test_unknown_commands(c):
@@ -264,10 +264,10 @@ def test_reset(server):
 def test_http_requests_are_refused_by_closing(server):
     with server.client() as c:
         c.send_raw(b"POST / HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert c.closed_within(3)
+        assert c.is_closed_by_server()
     with server.client() as c:
         c.send_raw(b"Host: x\r\nPING\r\n")
-        assert c.closed_within(3)
+        assert c.is_closed_by_server()
     server.wait_log("(?i)security attack")
 
 
@@ -276,7 +276,7 @@ def test_http_requests_are_refused_by_closing(server):
 def test_requests_behind_a_short_read_are_answered(start, tmp_path, what):
     server = start({"unixsocket": tmp_path / "s"})
     urgent, local = "urgent" in what, what != "an urgent byte"
-    with Client(None if local else server.port, path=str(tmp_path / "s") if local else None, timeout=2) as c:
+    with Client(None if local else server.port, path=str(tmp_path / "s") if local else None) as c:
         assert c("SET", "k", "v") == "OK"
         os.kill(server.pid, signal.SIGSTOP)  # so that all of it has arrived when the server reads
         time.sleep(0.01)

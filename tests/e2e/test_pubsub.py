@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from keel import PATIENCE, SANITIZED, keel_only, wait_for
+from keel import SANITIZED, keel_only, wait_for
 from resp import Error, Push
 
 
@@ -264,7 +264,7 @@ def test_key_events(two):
     assert c.read() == [b"message", b"__keyevent@0__:set", b"other"]
 
 
-def test_expiry_is_told_when_it_is_due(two):
+def test_expiry_is_told_when_it_is_due(two, time_limit):
     c, writer = two
     confirmations(c, "SUBSCRIBE", "__keyevent@0__:expired")
     for ms in (20, 60, 110):
@@ -272,7 +272,8 @@ def test_expiry_is_told_when_it_is_due(two):
         writer("SET", "brief", "1", "PX", ms)
         assert c.read() == [b"message", b"__keyevent@0__:expired", b"brief"]
         took_ms = (time.monotonic() - began) * 1000
-        assert ms - 5 <= took_ms < ms + 150 * PATIENCE
+        assert ms - 5 <= took_ms
+        time_limit((took_ms - ms) / 1000, 0.15, "delay of the expired event")
 
 
 def test_a_deadline_in_the_past_is_told_as_a_deletion(two):

@@ -40,7 +40,7 @@ def test_count_any_of_a_redis_primary_survives_a_restart_of_the_replica(start):
     replica = group.replica_of(start, primary, {"appendonly": "yes"})
     group.linked(replica)
     with primary.client() as c, replica.client() as r:
-        assert c.pipeline([GRID, ["GEOSEARCHSTORE", "stored", *SEARCH], ["WAIT", 1, 8000]]) == [400, 5, 1]
+        assert c.pipeline([GRID, ["GEOSEARCHSTORE", "stored", *SEARCH], ["WAIT", 1, 25000]]) == [400, 5, 1]
         assert sorted(r("GEOSEARCH", *SEARCH)) != stored(primary)
     assert stored(replica.restart()) == stored(primary)
     assert group.syncs(primary)[0] == 1

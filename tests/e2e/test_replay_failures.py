@@ -193,7 +193,7 @@ def test_an_atomic_slot_migration_between_peers_replays(start, kind):
     assert syncs(first)[0] == 1 and failed_on_load(replica) == 0, replica.log()
 
 
-@pytest.mark.parametrize("cause", ["database", pytest.param("vector", marks=keel.plain_only)])
+@pytest.mark.parametrize("cause", ["database", pytest.param("vector", marks=[keel.plain_only, pytest.mark.newest_peers])])
 def test_a_replica_backs_off_when_it_rejects_the_data_of_its_primary(start, cause):
     source = primary(start, binary=peers.binary("redis-8.8") if cause == "vector" else None)
     replica = replica_of(start, source, {"databases": 2})

@@ -85,7 +85,7 @@ def test_after_a_kill_of_its_primary_a_replica_goes_on_partially(start, kind):
     second = replica_of(start, first, PERSISTENCE[kind])
     linked(second)
     with first.client() as c:
-        assert c("INCR", "x") == 1 and c("WAIT", 1, 5000) == 1
+        assert c("INCR", "x") == 1 and c("WAIT", 1, 25000) == 1
     restarted(first, signal.SIGKILL)
     with first.client() as c:
         assert c("INCR", "x") == 2
@@ -165,8 +165,8 @@ def test_messages_and_events_on_a_replica(start):
         assert d.read() == [b"message", b"__keyevent@0__:set", b"k"]
         assert e.read() == [b"invalidate", [b"k"]]
         assert f("EXEC") is None
-        f.send("XREAD", "BLOCK", 5000, "STREAMS", "s", "$")
-        time.sleep(0.1)
+        f.send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        wait_for(lambda: second.info("clients")["blocked_clients"] == "1")
         c("XADD", "s", "1-1", "a", "b")
         assert f.read() == [[b"s", [[b"1-1", [b"a", b"b"]]]]]
     together(first, second)

@@ -13,7 +13,7 @@ import keel
 import peers
 from certificates import Authority, directives
 from group import Counters, digest, linked, primary, replica_of, replication, syncs, together
-from keel import PATIENCE, free_port, keel_only, wait_for
+from keel import free_port, keel_only, wait_for
 from resp import Error
 
 pytestmark = [keel_only, keel.plain_only, pytest.mark.skipif(not keel.PEER, reason="no redis-server to replicate with")]
@@ -245,7 +245,7 @@ def test_a_primary_with_a_strange_certificate_is_not_followed(start, authority):
 # ---- The move of docs/migrate.md
 
 @all_pairs
-def test_a_move_under_load(start, first, second):
+def test_a_move_under_load(start, first, second, time_limit):
     old = primary(start, binary=program(first))
     fill(old)
     clients = Counters(old)
@@ -254,7 +254,7 @@ def test_a_move_under_load(start, first, second):
     time.sleep(0.5)
     with old.client() as c, new.client() as d:
         clients.longest_wait = 0.0
-        assert c("CLIENT", "PAUSE", 10000, "WRITE") == "OK"
+        assert c("CLIENT", "PAUSE", 60000, "WRITE") == "OK"
         wait_for(lambda: replication(old)["master_repl_offset"] == replication(new)["master_repl_offset"], 10, 0.005)
         assert digest(old) == digest(new)
         assert d("REPLICAOF", "NO", "ONE") == "OK"
@@ -264,7 +264,7 @@ def test_a_move_under_load(start, first, second):
         before = sum(clients.acknowledged)
         wait_for(lambda: sum(clients.acknowledged) > before + 100, 10)
     clients.stop()
-    assert clients.longest_wait < 1.0 * PATIENCE
+    time_limit(clients.longest_wait, 1, "the longest write during the move")
     with new.client() as d:
         assert d("MGET", *["counter:%d" % i for i in range(4)]) == [b"%d" % n for n in clients.acknowledged]
     together(new, old)

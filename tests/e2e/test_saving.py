@@ -156,7 +156,7 @@ def test_a_connection_that_ends_while_a_child_saves_is_closed(start):
         wait_for(lambda: children(server))
         time.sleep(0.2)
         assert c("CLIENT", "KILL", "ID", str(other("CLIENT", "ID"))) == 1
-        assert other.closed_within(2)
+        assert other.is_closed_by_server()
         assert persistence(server)["rdb_bgsave_in_progress"] == "1"
 
 

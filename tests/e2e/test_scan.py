@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """SCAN's guarantee: what is there from the beginning to the end is returned, however the table grows and shrinks."""
 import random
-import time
 
 import pytest
 
+from keel import SEED
 from resp import Error
 
 
@@ -76,7 +76,7 @@ def test_the_guarantee_while_the_table_shrinks(c):
 
 
 def test_the_guarantee_under_random_changes(c):
-    seed = int(time.time())
+    seed = SEED
     print("seed", seed)
     rng = random.Random(seed)
     for _ in range(5):

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Scripts beside the other parts: users' rights, transactions, client-side caching, waiting clients."""
-import time
-
 import pytest
 
 from keel import IS_PEER, info_of, keel_only, wait_for
@@ -130,7 +128,7 @@ def test_transactions_while_a_script_runs_for_long(start):
     a("MULTI")
     assert a("SET", "k", "1") == "QUEUED"
     runner.send("EVAL", "while true do end", "0")
-    time.sleep(0.4)
+    server.wait_until_busy()
     assert b("MULTI") == "OK"
     assert b("PING").code == "BUSY"
     assert b("EXEC").code == "EXECABORT"

@@ -212,7 +212,9 @@ def test_deep_recursion_ends_in_an_error(c, script):
 def test_a_reply_in_itself(server):
     with server.client() as c:
         c.send("EVAL", "local t = {} t[1] = t return t", 0)
-        assert c.drain(1).endswith(b"*1\r\n-ERR reached lua stack limit\r\n")
+        while (line := c.line()) == b"*1":
+            pass
+        assert line == b"-ERR reached lua stack limit" and c("PING") == "PONG"
 
 
 # Memory has a bound, and what passes it is the script's error.
@@ -307,7 +309,7 @@ def impatient(start):
 def run_in_background(server, *words):
     c = server.client(timeout=60)
     c.send(*words)
-    time.sleep(0.4)
+    server.wait_until_busy()
     return c
 
 
@@ -368,7 +370,7 @@ def test_what_was_sent_behind_the_script_waits(impatient):
     runner.send("EVAL", FOREVER, "0")
     for i in range(100):
         runner.send("INCR", "k")
-    time.sleep(0.4)
+    impatient.wait_until_busy()
     with impatient.client() as c:
         assert c("PING").code == "BUSY"
         runner.send("INCR", "k")
@@ -409,10 +411,10 @@ def test_a_short_script_is_not_busy(impatient):
         assert c("SCRIPT", "KILL").code == "NOTBUSY"
 
 
-def test_loading_a_library_takes_half_a_second_at_most(c):
+def test_loading_a_library_takes_half_a_second_at_most(c, time_limit):
     began = time.time()
     assert "FUNCTION LOAD timeout" in c("FUNCTION", "LOAD", "#!lua name=l\nwhile true do end")
-    assert time.time() - began < 10
+    time_limit(time.time() - began, 10, "FUNCTION LOAD")
     assert c("FUNCTION", "LIST") == []
 
 

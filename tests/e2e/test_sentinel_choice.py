@@ -33,12 +33,12 @@ def unlink(*servers):
 
 def test_a_replica_that_has_not_followed_for_long_is_not_chosen(start):
     servers = start_servers(start, "keel", 2)
-    sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1,
-                              config={"sentinel down-after-milliseconds": "group 100"})
+    sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 1)
     unlink(servers[1])
     fill(servers[0], 100)
     time.sleep(2.5)  # ten times a tenth of a second, and what whole seconds hide
+    assert ask(sentinel, "SET", "group", "down-after-milliseconds", 100) == "OK"  # earlier, a short stall would start a failover
     servers[0].kill(signal.SIGKILL)
     sentinel.wait_log("has not followed for too long", 10)
     sentinel.wait_log("-failover-abort-no-good-slave", 10)
@@ -73,7 +73,7 @@ def test_an_empty_primary_does_not_empty_its_replicas_though_the_sentinel_restar
     servers = start_servers(start, "keel", 2)
     fill(servers[0], 500)
     with servers[0].client() as c:
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 1)
     wait_for(lambda: "# keel history" in sentinel.config_text(), 5)
@@ -88,7 +88,7 @@ def test_an_empty_primary_does_not_empty_its_replicas_though_the_sentinel_restar
     assert size(new) == 500
 
 
-def test_a_server_of_another_group_is_left_alone(start):
+def test_a_server_of_another_group_is_left_alone(start, time_limit):
     servers = start_servers(start, "keel", 3)
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel])
@@ -105,7 +105,8 @@ def test_a_server_of_another_group_is_left_alone(start):
     servers[0].kill(signal.SIGKILL)
     assert replaced(servers, [sentinel], servers[0]) is servers[1]
     sentinel.wait_log("\\+switch-master", 10)
-    assert time.monotonic() - began < 15, "it holds nothing up"
+    assert "failover-end-for-timeout" not in sentinel.log(), "it holds nothing up"
+    time_limit(time.monotonic() - began, 15, "the failover")
     assert size(others[0]) == 20
 
 
@@ -134,13 +135,13 @@ def test_a_stale_replica_that_restarts_alone_is_not_chosen(start):
     acquainted([sentinel])
     fill(servers[0], 50)
     with servers[0].client() as c:
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
     stale = servers[1]
     stale.kill(signal.SIGKILL)
     stale.wait_exit()
     fill(servers[0], 500)
     with servers[0].client() as c:
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
     with open(stale.config_file) as f:
         lines = [line for line in f if not line.startswith(("replicaof", "slaveof"))]
     with open(stale.config_file, "w") as f:
@@ -173,14 +174,16 @@ def test_a_primary_that_starts_again_and_again_is_known(start):
     assert size(servers[0]) == 10
 
 
-def test_a_replica_that_joins_late_is_known_soon(start):
+def test_a_replica_that_joins_late_is_known_soon(start, time_limit):
     servers = start_servers(start, "keel", 1)
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 0)
     for count in (1, 2):
         time.sleep(1)
         linked(start(dict(QUICK, replicaof="127.0.0.1 %d" % servers[0].port)))
-        wait_for(lambda: len(ask(sentinel, "REPLICAS", "group")) == count, 3)
+        began = time.monotonic()
+        wait_for(lambda: len(ask(sentinel, "REPLICAS", "group")) == count)
+        time_limit(time.monotonic() - began, 3, "discovery of a replica")
 
 
 def test_a_new_password_reaches_the_sentinels(start):

@@ -85,8 +85,8 @@ def test_a_planned_failover_loses_no_write(start):
                 break
             counted = reply
             if turn == 50:
-                assert ask(sentinels[0], "FAILOVER", "group") == "OK"
-                assert ask(sentinels[0], "FAILOVER", "group") == Error("INPROG Failover already in progress")
+                with sentinels[0].client() as s:
+                    assert s.pipeline([["SENTINEL", "FAILOVER", "group"]] * 2) == ["OK", Error("INPROG Failover already in progress")]
             time.sleep(0.002)
     new = replaced(servers, sentinels, old)
     with new.client() as c:
@@ -106,7 +106,7 @@ def test_priority_zero_is_never_chosen_and_the_newest_data_wins(start):
         c("REPLICAOF", "127.0.0.1", free_port())
     with servers[0].client() as c:
         c("SET", "last", 1)
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
     servers[0].kill(signal.SIGKILL)
     assert replaced(servers, [sentinel], servers[0]) is servers[3]
 
@@ -115,7 +115,7 @@ def test_a_primary_that_comes_back_without_its_data_is_replaced(start):
     servers = start_servers(start, "keel", 2)
     with servers[0].client() as c:
         c("SET", "k", 1)
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 1)
     with servers[1].client() as c:  # it would copy what is left of the data

@@ -25,7 +25,7 @@ def test_sigterm_waits_for_a_script_that_has_written(start):
     with server.client(timeout=30 * PATIENCE) as c:
         c.send("EVAL", "redis.call('set', 'a', 1) local t = os.clock() while os.clock() - t < 1.5 do end "
                "redis.call('set', 'b', 1) return redis.call('mget', 'a', 'b')", "0")
-        time.sleep(0.3)
+        server.wait_until_busy()
         server.kill()
         assert c.read() == [b"1", b"1"], "it ran to its end"
     assert server.wait_exit() == 0
@@ -37,7 +37,7 @@ def test_shutdown_nosave_ends_a_script_that_has_written(start):
     server = start({"busy-reply-threshold": 20})
     runner, c = server.client(), server.client()
     runner.send("EVAL", "redis.call('set', 'a', 1) while true do end", "0")
-    time.sleep(0.3)
+    server.wait_until_busy()
     server.kill()
     time.sleep(0.2)
     assert c("PING").code == "BUSY"
@@ -52,7 +52,7 @@ def test_sigterm_ends_a_script_that_has_not_written(start):
     server = start({"busy-reply-threshold": 20})
     with server.client() as c:
         c.send("EVAL", "while true do redis.call('get', 'a') end", "0")
-        time.sleep(0.3)
+        server.wait_until_busy()
         server.kill()
         assert server.wait_exit() == 0
 
@@ -62,7 +62,7 @@ def test_clients_see_the_connection_close(start):
     with server.client() as c:
         assert c("PING") == "PONG"
         server.kill()
-        assert c.closed_within(5)
+        assert c.is_closed_by_server()
     server.wait_exit()
 
 
@@ -128,7 +128,7 @@ def test_a_crash_in_a_command_names_it(start):
     server.expect_report = True
     with server.client() as c:
         c.send("DEBUG", "SEGFAULT")
-        assert c.closed_within(10)
+        assert c.is_closed_by_server()
     assert server.wait_exit() == -signal.SIGSEGV
     report = report_of(server)
     assert "CURRENT CLIENT INFO" in report
@@ -143,7 +143,7 @@ def test_a_failed_check_and_a_panic_leave_a_report(start):
         server.expect_report = True
         with server.client() as c:
             c.send(*words)
-            assert c.closed_within(10)
+            assert c.is_closed_by_server()
         assert server.wait_exit() != 0
         report_of(server)
 

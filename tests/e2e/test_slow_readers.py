@@ -42,21 +42,21 @@ def test_the_error_of_a_bad_request_waits_behind_what_was_asked_before(server, c
         d.send_raw(b"PING\r\n*abc\r\n")
         assert d.read() == "PONG"
         assert d.read().startswith("ERR Protocol error: invalid multibulk length")
-        assert d.closed_within(5)
+        assert d.is_closed_by_server()
 
 
 def test_a_slow_reader_is_not_idle(start):
     server = start()
     with server.client() as c:
         c("SET", "big", b"x" * 30_000_000)
-        c("CONFIG", "SET", "timeout", PATIENCE)
+        c("CONFIG", "SET", "timeout", 3)
     with server.connect() as s:
         s.sendall(encode("GET", "big"))
-        end = time.monotonic() + 3 * PATIENCE
+        end = time.monotonic() + 9
         got = 0
-        while time.monotonic() < end:  # some 6 MB a second, or so much less that it is not all before the end
+        while time.monotonic() < end:  # at most 2 MB a second, so that it is not all before the end
             got += read_exactly(s, 1 << 18)
-            time.sleep(0.04 * PATIENCE)
+            time.sleep(0.125)
         read_exactly(s, 30_000_013 - got)
 
 

@@ -284,7 +284,7 @@ def test_names_with_blanks_and_quotes_in_a_relative_folder(start):
 def test_a_folder_is_no_configuration_file(tmp_path):
     out = subprocess.Popen([BINARY, str(tmp_path), "--port", "0"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     try:
-        out.wait(3 * PATIENCE)
+        out.wait(20 * PATIENCE)
     except subprocess.TimeoutExpired:
         pass
     finally:
@@ -521,10 +521,10 @@ def test_supervised_systemd(start, tmp_path):
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
         s.bind(path)
-        s.settimeout(5 * PATIENCE)
+        s.settimeout(30 * PATIENCE)
         start({"supervised": "systemd"}, environment={"NOTIFY_SOCKET": path})
         said = b""
-        end = time.time() + 5 * PATIENCE
+        end = time.time() + 30 * PATIENCE
         while b"READY=1" not in said and time.time() < end:
             said += s.recv(1000)
         assert b"READY=1" in said
@@ -535,7 +535,7 @@ def test_systemd_hears_why_a_start_fails(start, tmp_path):
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
         s.bind(path)
-        s.settimeout(5 * PATIENCE)
+        s.settimeout(30 * PATIENCE)
         server = start({"maxmemroy": "1gb"}, environment={"NOTIFY_SOCKET": path}, ready=False)
         assert server.wait_exit() == 1
         said = s.recv(10_000)

@@ -87,6 +87,7 @@ def test_rdb_version_14_is_written_only_while_an_entry_is_released(start):
 
 @pytest.mark.parametrize("rdb_channel", ["no", "yes"])
 @pytest.mark.parametrize("keel_is_primary", [True, False])
+@pytest.mark.newest_peers
 def test_xnack_and_idmp_replicate_with_redis_8_8(start, keel_is_primary, rdb_channel):
     redis, config = peers.binary("redis-8.8"), {"repl-rdb-channel": rdb_channel}
     source = primary(start, config, binary=None if keel_is_primary else redis)
@@ -103,6 +104,7 @@ def test_xnack_and_idmp_replicate_with_redis_8_8(start, keel_is_primary, rdb_cha
     assert [run(replica, f"XADD sent IDMP p {i} * f v") for i in (1, 2)] == [first, trimmed]
 
 
+@pytest.mark.newest_peers
 def test_a_snapshot_for_redis_8_8_has_the_idmp_records(start):
     source = primary(start)
     first = run(source, "XADD sent IDMP p 1 * f v")
@@ -144,6 +146,7 @@ def test_acked_and_delref_have_the_same_result_on_a_replica(start, peer):
             assert run(server, "XINFO STREAM s")[b"max-deleted-entry-id"] == b"0-0"
 
 
+@pytest.mark.newest_peers
 def test_redis_8_8_loads_a_stream_with_a_node_of_only_deleted_entries(start):
     source = start({"stream-node-max-entries": 2})
     deliver(source)
@@ -194,6 +197,7 @@ def test_acked_trims_and_xnack_replay_with_renamed_commands(start):
     check_released(server)
 
 
+@pytest.mark.newest_peers
 def test_redis_loads_an_acked_trim_although_its_default_user_may_not_trim(start):
     source = start({"appendonly": "yes"})
     deliver(source)

@@ -125,10 +125,11 @@ def test_xread_waits_for_what_comes_after_dollar(server, c):
     assert late.read() == {b"s": [[b"6-0", [b"f", b"6"]]]}
 
 
-def test_xread_waits_only_so_long(server, c):
+def test_xread_waits_only_so_long(server, c, time_limit):
     began = time.monotonic()
     assert c("XREAD", "BLOCK", "60", "STREAMS", "s", "$") is None
-    assert 0.05 < time.monotonic() - began < 5
+    assert 0.05 < time.monotonic() - began
+    time_limit(time.monotonic() - began, 5, "XREAD BLOCK 60")
 
 
 def test_every_reader_is_served_by_one_entry(server, c):

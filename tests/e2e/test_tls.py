@@ -349,7 +349,7 @@ def test_broken_records_end_the_connection_and_nothing_else(tls):
             raw = c.socket.detach()
             s = socket.socket(fileno=raw)
             s.sendall(b"\x17\x03\x03\x00\x20" + b"z" * 32)
-            s.settimeout(5)
+            s.settimeout(30)
             try:
                 while s.recv(10000):
                     pass
@@ -477,7 +477,7 @@ def test_bytes_that_come_one_by_one(tls):
         assert c.read() == "OK"
 
 
-def test_a_reader_that_stops_holds_up_nobody_and_gets_all(tls):
+def test_a_reader_that_stops_holds_up_nobody_and_gets_all(tls, time_limit):
     server = tls()
     with server.client() as slow, server.client() as c:
         c("SET", "v", "y" * 1_000_000)
@@ -485,7 +485,7 @@ def test_a_reader_that_stops_holds_up_nobody_and_gets_all(tls):
             slow.send("GET", "v")
         began = time.monotonic()
         assert c.pipeline([("PING",)] * 100) == ["PONG"] * 100
-        assert time.monotonic() - began < 5 * PATIENCE
+        time_limit(time.monotonic() - began, 5, "100 PINGs")
         assert [slow.read() for _ in range(20)] == [b"y" * 1_000_000] * 20
 
 

@@ -115,8 +115,8 @@ def test_what_is_read_inside_a_transaction_counts(t, c):
 
 
 def test_expiry(t, c):
-    c("SET", "k", "1", "PX", "50")
-    t("GET", "k")
+    c("SET", "k", "1", "PX", "3000")
+    assert t("GET", "k") == b"1"
     assert t.read() == push("k")
     assert c("EXISTS", "k") == 0
 

@@ -328,9 +328,9 @@ def test_watches_are_of_one_database(server, c):
 
 
 def test_a_watched_key_that_expires_breaks_it(c):
-    c("SET", "k", "1", "PX", "30")
+    c("SET", "k", "1", "PX", "3000")
     c("WATCH", "k")
-    time.sleep(0.1)
+    time.sleep(3.1)
     assert transact(c, ("PING",)) is NULL
 
 

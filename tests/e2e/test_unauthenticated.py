@@ -47,7 +47,7 @@ def resident_kb(server):
         return int(next(line for line in f if line.startswith("VmRSS:")).split()[1])
 
 
-def send_until_closed(s, request, patience=2.0):
+def send_until_closed(s, request, patience=30.0):
     """Sends the request over and over, and reads nothing: "closed" when the server hung up, "stuck" when it takes no
     more, "taken" when it took MOST bytes."""
     block = request * (1 + 65536 // len(request))

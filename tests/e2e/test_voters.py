@@ -119,7 +119,7 @@ def test_a_restarted_primary_gets_back_what_its_disk_had_not(start):
     with servers[0].client() as c:
         for i in range(100):
             c("SET", "k%d" % i, i)
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
     hurt(servers[0], "kill")()
     ready(servers)
     assert together(*servers)
@@ -179,7 +179,7 @@ def test_another_replica_takes_the_place_of_a_voter_that_is_away(start):
     promote(fourth)
     with fourth.client() as c:
         c("SET", "k", 1)
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
 
 
 def test_the_group_ends_with_the_setting(start):
@@ -189,7 +189,7 @@ def test_the_group_ends_with_the_setting(start):
         assert "consistency_state" not in replication(servers[0])
         wait_for(lambda: not [name for name in servers[0].files() if name.endswith(".voter")])
         c("SET", "k", 1)
-        assert c("WAIT", 2, 5000) == 2, "as with Redis"
+        assert c("WAIT", 2, 25000) == 2, "as with Redis"
     with servers[1].client() as c:
         assert c("REPLICAOF", "NO", "ONE") == "OK"
         assert c("SET", "k", 2) == "OK", "nobody is asked"
@@ -198,7 +198,7 @@ def test_the_group_ends_with_the_setting(start):
 def test_a_voter_does_not_follow_strangers(start):
     servers = group(start)
     with servers[0].client() as c:
-        c("SET", "k", 1), c("WAIT", 2, 5000)
+        c("SET", "k", 1), c("WAIT", 2, 25000)
     stranger = start(QUICK)
     with servers[1].client() as c:
         c("REPLICAOF", "127.0.0.1", stranger.port)
@@ -227,7 +227,7 @@ def test_one_voter(start):
     wait_for(lambda: state(server) == "ready")
     with server.client() as c:
         assert c("SET", "k", 1) == "OK"
-        assert c("WAITAOF", 1, 0, 5000) == [1, 0]
+        assert c("WAITAOF", 1, 0, 25000) == [1, 0]
     hurt(server, "kill")()
     with server.client() as c:
         wait_for(lambda: c("GET", "k") == b"1", 10)
@@ -286,7 +286,7 @@ def test_a_voter_that_lost_its_folder(start):
              and replication(servers[0])["consistency_voter2"] != before, 20, 0.05, "a new voter in its place")
     with servers[0].client() as c:
         c("SET", "k", 1)
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
 
 
 def test_a_primary_that_was_alone_for_long_keeps_its_data(start):
@@ -295,7 +295,7 @@ def test_a_primary_that_was_alone_for_long_keeps_its_data(start):
     servers[1].kill(), servers[1].wait_exit()
     with servers[0].client() as c:
         c("SET", "k", 1)
-        assert c("WAIT", 1, 5000) == 1
+        assert c("WAIT", 1, 25000) == 1
         os.kill(servers[2].pid, signal.SIGSTOP)
         time.sleep(2.5)
         servers[1].expect_exit = False
@@ -329,7 +329,7 @@ def test_off_and_on_again(start):
         c("CONFIG", "SET", "consistency-voters", 3)
         ready(servers)
         c("SET", "k", 1)
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
         assert "has to be 0 or odd" in c("CONFIG", "SET", "consistency-voters", 2)
         assert c("CONFIG", "GET", "consistency-voters") == [b"consistency-voters", b"3"]
 
@@ -356,7 +356,7 @@ def test_all_are_killed(start, back):
     servers = group(start, config={"appendonly": "yes"})
     with servers[0].client() as c:
         c("SET", "k", 1)
-        assert c("WAITAOF", 1, 1, 5000)[1] >= 1
+        assert c("WAITAOF", 1, 1, 25000)[1] >= 1
     heals = [hurt(server, "kill") for server in servers]
     for heal in heals[:back]:
         heal()
@@ -383,7 +383,7 @@ def last_copy(start):
     fourth = start(dict(VOTERS, replicaof="127.0.0.1 %d" % servers[0].port))
     with servers[0].client() as c:
         c("SET", "k", 1)
-        assert c("WAIT", 2, 5000) == 2
+        assert c("WAIT", 2, 25000) == 2
     together(servers[0], fourth)
     return fourth, servers, [hurt(server, "kill") for server in servers]
 
@@ -438,6 +438,7 @@ def test_a_copied_folder(start):
     servers[0].wait_log("use the same voter file, and do not count", 20)
     with servers[0].client() as c:
         c("SET", "k", 1)
+        assert c("WAIT", 1, 25000) == 1
         assert c("WAIT", 2, 300) == 1
     fourth.kill(), fourth.wait_exit()
     with servers[0].client() as c:

@@ -29,14 +29,16 @@ def test_replicas_that_have_the_write_are_counted(start):
     linked(*followers)
     with first.client() as c, first.client() as idle:
         c("SET", "k", 1)
-        assert c("WAIT", 2, 10000) == 2
+        assert c("WAIT", 2, 25000) == 2
         assert c("WAIT", 0, 0) in (1, 2)
         c("INCR", "k")
+        assert c("WAIT", 2, 0) == 2
         began = time.monotonic()
         assert c("WAIT", 3, 300) == 2
         assert time.monotonic() - began >= 0.29
         stopped(followers[0])
         c("INCR", "k")
+        assert c("WAIT", 1, 0) == 1
         assert c("WAIT", 2, 200) == 1
         assert idle("WAIT", 2, 0) == 2, "who wrote nothing waits for nothing"
         c.send("WAIT", 2, 0), c.send("INCR", "k")
@@ -96,14 +98,14 @@ def test_disks_that_have_the_write_are_counted(start, fsync):
     linked(without)
     with first.client() as c:
         c("SET", "k", 1)
-        assert c("WAITAOF", 1, 0, 10000) == [1, 0]
+        assert c("WAITAOF", 1, 0, 25000) == [1, 0]
         c("SET", "k", 2)
         assert c("WAITAOF", 0, 1, 200)[1] == 0, "this replica has no AOF"
         second = replica_of(start, first, dict(LOGGED, appendfsync=fsync))
         linked(second)
         c("SET", "k", 3)
-        assert c("WAITAOF", 1, 1, 10000) == [1, 1]
-        assert c("WAIT", 2, 10000) == 2
+        assert c("WAITAOF", 1, 1, 25000) == [1, 1]
+        assert c("WAIT", 2, 25000) == 2
         second.kill(signal.SIGKILL)
         second.wait_exit()
         second.expect_exit = False
@@ -130,4 +132,4 @@ def test_a_redis_replica_counts(start):
     with first.client() as c:
         for i in range(20):
             c("SET", "k", i)
-            assert c("WAIT", 1, 10000) == 1
+            assert c("WAIT", 1, 25000) == 1
