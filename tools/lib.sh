@@ -50,21 +50,24 @@ TEST_NEEDS=(
     "python3-pytest            | has_python pytest                      | python3-pytest"
     "openssl (certificates of tests) | has_program openssl              | openssl"
 )
-# Without these the rest still runs; ctest's list then lacks the tests that need them, and tools/test says so.
+# Without these the rest still runs. The tests that need them are skipped, and tools/test lists them.
 WISHED_NEEDS=(
     "ccache (quicker rebuilds) | has_program ccache                     | ccache"
-    "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
     "strace (delays of the disk) | has_program strace                    | strace"
     "Node.js and npm (ioredis) | has_npm                                | nodejs&npm"
     "iproute2 (network namespaces, health check) | has_program ss       | iproute2"
     "logrotate                 | has_program /usr/sbin/logrotate        | logrotate"
     "valgrind (instructions a request) | has_program valgrind           | valgrind"
+    "python3-seccomp (refused system calls) | has_python seccomp        | python3-seccomp"
+)
+# The same for tools/test --extended.
+EXTENDED_NEEDS=(
+    "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
     "clang-format (checks of new code) | has_program clang-format       | clang-format"
     "clang-tidy                | has_program clang-tidy                 | clang-tidy"
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"
-    "python3-seccomp (refused system calls) | has_python seccomp        | python3-seccomp"
 )
 
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.
@@ -140,6 +143,9 @@ need_test() { trim "$(cut -d'|' -f2 <<<"$1")"; }
 need_packages() { trim "$(cut -d'|' -f3 <<<"$1")"; }
 is_met() { local -a test; read -ra test <<<"$(need_test "$1")"; "${test[@]}"; }
 
+# Optional packages are not worth a password prompt.
+can_install() { [ "$(id -u)" -eq 0 ] || { has_program sudo && sudo -n true 2>/dev/null; }; }
+
 as_root() {
     if [ "$(id -u)" -eq 0 ]; then "$@"
     elif has_program sudo; then sudo "$@"
@@ -193,6 +199,7 @@ ensure() {
     for need in "$@"; do is_met "$need" || missing+=("$need"); done
     [ ${#missing[@]} -gt 0 ] || return 0
     if ! system_is_known; then explain_unknown "$kind" "${missing[@]}"; return 0; fi
+    if [ "$kind" = wished ] && ! can_install; then explain_unknown wished "${missing[@]}"; return 0; fi
     APT_LOG=$(mktemp)
     for need in "${missing[@]}"; do first_known "$need" >/dev/null || apt_update_once; done
     for need in "${missing[@]}"; do group=$(first_known "$need") && wanted+=(${group//&/ }); done
