@@ -20,8 +20,8 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "newest_peers: needs a server that tools/newest_peers installs")
     config.addinivalue_line("markers", "timing: has a wall-time limit, which `tools/bench timing` enforces")
     # Some tests open more connections than the usual soft limit of 1024 allows.
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 4096)), hard))
 
 
 def pytest_itemcollected(item):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What tests of replication have in common: a primary, its replicas, and when they have the same data."""
+import contextlib
 import signal
 import threading
 import time
@@ -21,10 +22,10 @@ def replica_of(start, server, config=None, **more):
 
 
 def replication(server):
-    try:
-        return server.info("replication")
-    except Closed:  # a sentinel ends the connections of a server when it changes its role
-        return server.info("replication")
+    for _ in range(3):  # each Sentinel may disconnect the clients of a server when it changes its role
+        with contextlib.suppress(Closed):
+            return server.info("replication")
+    return server.info("replication")
 
 
 def is_up(server):

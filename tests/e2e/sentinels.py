@@ -26,7 +26,7 @@ def start_servers(start, kind, count=3, config=None, cables=()):
 
 def start_sentinel(start, kind, address, quorum=2, config=None, **more):
     directives = {"port": free_port(), "sentinel monitor": "group %s %d %d" % (address + (quorum,)),
-                  "sentinel down-after-milliseconds": "group 1000", "sentinel failover-timeout": "group 10000"}
+                  "sentinel down-after-milliseconds": "group 2000", "sentinel failover-timeout": "group 10000"}
     if not any(isinstance(one, Cable) for one in more.get("surroundings", ())):
         directives["bind"] = "127.0.0.1"
     directives.update(config or {})

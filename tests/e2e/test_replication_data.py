@@ -117,6 +117,7 @@ def test_promoted_while_it_loads(start):
         for _ in range(300):
             c("INCR", "n")
         time.sleep(0.3)
+    first.wait_until_idle()
     first.kill(signal.SIGKILL)
     assert alone(second) == "OK"
     wait_for(lambda: replication(second)["role"] == "master", 20)

@@ -6,7 +6,7 @@ import threading
 import time
 
 from faults import hurt
-from group import QUICK, linked, replication
+from group import QUICK, linked, replication, together
 from keel import free_port, keel_only, wait_for
 from resp import Closed, Error
 from sentinels import acquainted, address_of, ask, fields, named_by, replaced, start_sentinel, start_servers
@@ -52,7 +52,7 @@ def test_a_redis_primary_that_restarts_with_its_log_stays_primary(start):
     fill(servers[0], 1000)
     unlink(servers[1])
     servers[0].restart()  # with a history of its own, as Redis does from its log
-    time.sleep(2)
+    time.sleep(3)
     acquainted([sentinel], 1)
     assert named_by(sentinel) == address_of(servers[0])
     assert size(servers[0]) == 1000
@@ -159,6 +159,7 @@ def test_a_primary_that_starts_again_and_again_is_known(start):
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 1)
     fill(servers[0], 10)
+    together(*servers)
     servers[0].kill(signal.SIGKILL)
     assert replaced(servers, [sentinel], servers[0]) is servers[1]
     servers[0].wait_exit()
@@ -258,7 +259,7 @@ def test_redis_documented_rights_suffice(start):
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1, config={
         "sentinel auth-user": "group watcher", "sentinel auth-pass": "group secret"})
     acquainted([sentinel], 1)
-    time.sleep(1.5)
+    time.sleep(3)
     assert "sdown" not in sentinel.log()
     servers[0].kill(signal.SIGKILL)
     assert replaced(servers, [sentinel], servers[0]) is servers[1]

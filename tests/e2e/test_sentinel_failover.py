@@ -80,7 +80,10 @@ def test_a_planned_failover_loses_no_write(start):
     counted = 0
     with old.client() as c:
         for turn in range(200):
-            reply = c("INCR", "n")
+            try:
+                reply = c("INCR", "n")
+            except (Closed, ConnectionError):  # the Sentinel disconnects the clients of the old primary
+                break
             if isinstance(reply, Error):
                 break
             counted = reply
