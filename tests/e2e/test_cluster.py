@@ -268,7 +268,10 @@ def test_keys_that_are_still_here_are_served(nodes, c):
 
 
 def hand_over(slot, source, target, others=()):
-    """An empty slot changes its owner."""
+    """An empty slot changes its owner. The target has to know the current epochs, or its claim may lose to an older one."""
+    def epochs(node):
+        return {name: line.epoch for name, line in view(node).items() if line.slots}
+    wait_for(lambda: all(epochs(node) == epochs(target) for node in (source, *others)), what="equal configuration epochs")
     order(target, "SETSLOT", slot, "IMPORTING", id_of(source))
     order(source, "SETSLOT", slot, "MIGRATING", id_of(target))
     for node in (target, source, *others):
@@ -279,7 +282,7 @@ def test_waiting_clients_of_a_slot_that_leaves_are_told(nodes):
     source, target, third = nodes[:3]
     with source.client() as pops, source.client(resp=3) as hears, source.client() as stays:
         pops.send("BLPOP", "b", 0)
-        stays.send("BLPOP", "{hello}", 1)  # slot 866, of the same node
+        stays.send("BLPOP", "{hello}", 4)  # slot 866, of the same node
         hears.send("SSUBSCRIBE", "b")
         assert hears.read() == Push([b"ssubscribe", b"b", 1])
         wait_for(lambda: source.info("clients")["blocked_clients"] == "2")
