@@ -74,3 +74,22 @@ def test_shutdown_nosave_ends_a_busy_script_while_a_replica_lags(pair):
         wait_for(lambda: admin("PING") != "PONG")
         admin.send("SHUTDOWN", "NOSAVE")
         assert primary.wait_exit() == 0
+
+
+@pytest.mark.parametrize("already_waiting", [False, True])
+def test_sigterm_during_a_slow_read_only_script_waits_for_the_replica(pair, already_waiting):
+    primary, replica = pair
+    with primary.client() as c, primary.client() as admin:
+        assert c("SET", "key", 1) == "OK"
+        if already_waiting:
+            primary.kill()
+            primary.wait_log("Waiting for replicas")
+        c.send("EVAL_RO", "while true do end", 0)
+        wait_for(lambda: admin("PING") != "PONG")
+        primary.kill()
+        assert "Script killed" in str(c.read())
+        wait_for(lambda: "shutdown_in_milliseconds" in primary.info("server"))
+    os.kill(replica.pid, signal.SIGCONT)
+    assert primary.wait_exit() == 0
+    with replica.client() as c:
+        assert c("GET", "key") == b"1"
