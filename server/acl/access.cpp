@@ -53,7 +53,7 @@ void warn_of_disabled(const Users& users) {
         log_notice(
             "The user '{}' is disabled (there is no 'on' modifier in the user description). Make sure this is not "
             "a configuration error.",
-            user.name());
+            user_data(user.name()));
     });
 }
 

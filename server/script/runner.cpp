@@ -388,7 +388,7 @@ void Runner::be_busy() {
         log_warning(
             "Slow script detected: still in execution after {} milliseconds. You can try killing the script using "
             "the {} command. Script name is: {}.",
-            running_ms(), running_->is_function ? "FUNCTION KILL" : "SCRIPT KILL", running_->name);
+            running_ms(), running_->is_function ? "FUNCTION KILL" : "SCRIPT KILL", user_data(running_->name));
     }
     if (CycleClock::ns(CycleClock::ticks() - served_at_) < kServeEveryNs) return;
     if (writing_ && client_->monitor) return;  // what others do would be told in the middle of its reply

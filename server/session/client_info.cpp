@@ -85,8 +85,8 @@ std::string client_line(const Session& session, std::int64_t now_ms, bool for_lo
         " events={}{} cmd={} user={} redir={} resp={}", session.reads ? "r" : "", session.writes ? "w" : "",
         session.last_command == nullptr ? Bytes{"NULL"} : session.last_command->name(), shown(session.user_name()),
         session.tracker ? static_cast<std::int64_t>(session.tracker->redirect) : -1, session.reply.protocol());
-    line += fmt::format(" lib-name={} lib-ver={} tot-net-in={} tot-net-out={} tot-cmds={}", session.lib_name,
-                        session.lib_ver, session.bytes_in, session.bytes_out, session.commands);
+    line += fmt::format(" lib-name={} lib-ver={} tot-net-in={} tot-net-out={} tot-cmds={}", shown(session.lib_name),
+                        shown(session.lib_ver), session.bytes_in, session.bytes_out, session.commands);
     return line;
 }
 

@@ -51,11 +51,26 @@ def truncated_snapshot(server, c):
     assert server.start(ready=False).wait_exit() == 1
 
 
+def slow_function(server, c):
+    c("CONFIG", "SET", "busy-reply-threshold", 10)
+    c("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('private_function', function() while true do end end)")
+    c.send("FCALL", "private_function", 0)
+    server.wait_log("Slow script detected")
+    with server.client() as admin:
+        assert admin("FUNCTION", "KILL") == "OK"
+
+
+def test_a_disabled_user_is_not_named_in_the_log(start):
+    server = start({"hide-user-data-from-log": "yes", "user": "private-user off"})
+    assert "is disabled" in server.log() and "private" not in server.log()
+
+
 @pytest.mark.parametrize("hide", ["no", "yes"])
-@pytest.mark.parametrize("event", [protocol_error, output_limit, refused_restore, crash, truncated_snapshot])
+@pytest.mark.parametrize("event", [protocol_error, output_limit, refused_restore, crash, truncated_snapshot, slow_function])
 def test_hide_user_data_from_log(start, event, hide):
     server = start({"hide-user-data-from-log": hide, "user": "private-user on nopass ~* +@all"})
     with server.client() as c:
         c("HELLO", 2, "AUTH", "private-user", "any", "SETNAME", "private-client")
+        c("CLIENT", "SETINFO", "lib-name", "private-library")
         event(server, c)
-    assert ("private-" in server.log() + server.stderr()) == (hide == "no")
+    assert ("private" in server.log() + server.stderr()) == (hide == "no")
