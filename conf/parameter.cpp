@@ -296,6 +296,8 @@ Parameter&& Parameter::ignoring(Bytes value, Bytes reason) && {
 
 std::vector<std::string> Parameter::warnings(std::span<const std::string> arguments) const {
     if (is(ParameterFlag::ignored)) return {fmt::format("The setting '{}' is ignored. {}", name_, help_)};
+    if (const Status valid = is(ParameterFlag::lenient) ? check_(arguments) : Status{}; !valid)
+        return {fmt::format("The value of '{}' is ignored. {}.", name_, valid.error().text())};
     std::vector<std::string> out;
     for (const auto& [value, reason] : ignored_values_) {
         for (const std::string& argument : arguments) {
@@ -317,9 +319,8 @@ Status Parameter::set(Settings& settings, std::span<const std::string> words, Or
 }
 
 Status Parameter::store(Settings& settings, std::span<const std::string> words, Origin origin) const {
-    if (check_ != nullptr) {
-        KEEL_TRY(check_(words));
-    }
+    if (const Status valid = check_ != nullptr ? check_(words) : Status{}; !valid)
+        return origin == Origin::file && is(ParameterFlag::lenient) ? Status{} : valid;
     KEEL_TRY(kind_->set(settings, words, origin));
     if (adjust_ != nullptr) adjust_(settings);
     return {};

@@ -62,6 +62,7 @@ enum class ParameterFlag : std::uint16_t {
     not_loading = 32,  // CONFIG SET answers LOADING while data is loaded
     ignored = 64,      // has no effect and warns when set; the help text gives the reason
     reread = 128,      // names a file: setting it to the same name reads the file again
+    lenient = 256,     // in a file, a value that fails the check is skipped with a warning
 };
 
 class ParameterFlags {

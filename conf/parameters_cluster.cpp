@@ -73,7 +73,8 @@ void add_failover(Rows& rows) {
 }
 
 void add_announcement(Rows& rows) {
-    rows.push_back(string("cluster-announce-ip", clu<&Cluster::announce_ip>, {}, "Address that others are told.")
+    rows.push_back(string("cluster-announce-ip", clu<&Cluster::announce_ip>, ParameterFlag::lenient,
+                          "Address that others are told.")
                        .checked(checks::announced_address));
     rows.push_back(integer("cluster-announce-port", clu<&Cluster::announce_port>, kPort, {},
                            "Port that others are told; 0 our own."));

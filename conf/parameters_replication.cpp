@@ -53,7 +53,8 @@ void add_replica(Rows& rows) {
                            "Rank in a failover, the lowest first; 0 never.")
                        .also("slave-priority"));
     rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {}, "Sentinels show this replica."));
-    rows.push_back(string("replica-announce-ip", repl<&Replication::announce_ip>, {}, "Address that others are told.")
+    rows.push_back(string("replica-announce-ip", repl<&Replication::announce_ip>, ParameterFlag::lenient,
+                          "Address that others are told.")
                        .checked(checks::announced_address)
                        .also("slave-announce-ip"));
     rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {},

@@ -90,3 +90,12 @@ def test_an_announced_address_contains_no_separator(c, name):
         assert "An address must be" in str(c("CONFIG", "SET", name, value))
     for value in ("127.0.0.1", "fe80::1%eth0", "db_1.example", ""):
         assert c("CONFIG", "SET", name, value) == "OK"
+
+
+@pytest.mark.parametrize("name", ["replica-announce-ip", "cluster-announce-ip"])
+def test_an_invalid_announced_address_in_a_file_does_not_prevent_startup(start, name):
+    """CONFIG REWRITE of earlier releases could save one."""
+    server = start({name: '"10.0.0.1, 10.0.0.2"'})
+    assert "The value of '%s' is ignored. An address must be" % name in server.log()
+    with server.client() as c:
+        assert c("CONFIG", "GET", name)[1] == b""
