@@ -229,6 +229,24 @@ Bytes validity_problem(const X509* certificate) {
     return {};
 }
 
+// Only a warning: a chain may carry an expired cross-signed certificate that peers do not need, and refusing it would block
+// the renewal of the server's own certificate.
+void warn_of_invalid_issuers(SSL_CTX* context) {
+    const auto warn = [](const X509* certificate, Bytes where) {
+        const Bytes problem = certificate == nullptr ? Bytes{} : validity_problem(certificate);
+        if (problem.empty()) return;
+        char subject[256];
+        X509_NAME_oneline(X509_get_subject_name(certificate), subject, sizeof(subject));
+        log_warning("The {} certificate {} {}: connections that depend on it will fail. Replace it.", where, subject, problem);
+    };
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    for (int i = 0; i < sk_X509_num(chain); ++i) warn(sk_X509_value(chain, i), "intermediate");
+    const STACK_OF(X509_OBJECT)* const authorities = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_OBJECT_num(authorities); ++i)
+        warn(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(authorities, i)), "CA");
+}
+
 // Invariant 3. If there is no valid certificate to keep, as at startup, an invalid one is used with a warning.
 Status check_validity(const SSL_CTX* loaded, const SSL_CTX* in_use, const std::string& file) {
     const X509* const certificate = loaded == nullptr ? nullptr : SSL_CTX_get0_certificate(loaded);
@@ -299,6 +317,7 @@ Status TlsContext::configure(const Tls& settings) {
     const std::string& link_file = settings.client_cert_file.empty() ? settings.cert_file : settings.client_cert_file;
     KEEL_TRY(check_validity(clients ? clients.get() : bus.get(), bus_ ? bus_.get() : context_.get(), settings.cert_file));
     KEEL_TRY(check_validity(links.get(), links_.get(), link_file));
+    if (SSL_CTX* const loaded = clients ? clients.get() : links.get()) warn_of_invalid_issuers(loaded);  // not shared yet
     marks_ = std::move(marks);
     reload_error_.clear();
     if (clients) context_ = std::move(clients);  // kept should the port go

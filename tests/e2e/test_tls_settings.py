@@ -81,6 +81,14 @@ def test_an_invalid_certificate_does_not_replace_a_valid_one(start, authority, y
     server.restart().wait_log(problem + ": clients that verify it cannot connect")
 
 
+@pytest.mark.parametrize("kind, file", [("intermediate", "server.crt"), ("CA", "ca.crt")])
+def test_an_expired_issuer_certificate_is_reported(start, authority, kind, file):
+    expired = reissue(authority, 2000, 2001)
+    with open(expired) as source, open(authority.path(file), "a") as bundle:
+        bundle.write(source.read())
+    start_tls(start, authority).wait_log("The %s certificate /CN=localhost has expired" % kind)
+
+
 def test_tls_groups_restricts_the_key_exchange(start, authority):
     server = start_tls(start, authority, tls_groups="X25519")
     context = tls_client(authority, "server")
