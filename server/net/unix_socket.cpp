@@ -107,8 +107,8 @@ Result<UnixSocket> open_unix_socket(const Network& network) {
     if (network.unix_socket_mode != 0) ::chmod(path.c_str(), network.unix_socket_mode);
     if (!network.unix_socket_group.empty()) {
         const group* owner = getgrnam(network.unix_socket_group.c_str());
-        if (owner == nullptr || ::chown(path.c_str(), static_cast<uid_t>(-1), owner->gr_gid) != 0)
-            return failed("chown", path);
+        if (owner == nullptr) return Error{fmt::format("unixsocketgroup: no group '{}'", network.unix_socket_group)};
+        if (::chown(path.c_str(), static_cast<uid_t>(-1), owner->gr_gid) != 0) return failed("chown", path);
     }
     if (::listen(socket.fd, network.tcp_backlog) != 0) return failed("listen", path);
     return UnixSocket{std::exchange(socket.fd, -1), std::move(name)};

@@ -93,3 +93,10 @@ def test_a_pid_file_that_holds_something_else_is_left_alone(start, tmp_path):
     old.write_text("12345\n")
     server = start({"pidfile": str(old)})
     wait_for(lambda: old.read_text() == "%d\n" % server.pid)
+
+
+@keel_only
+def test_an_unknown_group_is_named(start):
+    server = start({"unixsocket": "socket", "unixsocketgroup": "no-such-group"}, ready=False)
+    assert server.wait_exit() == 1
+    assert "unixsocketgroup: no group 'no-such-group'" in server.log()
