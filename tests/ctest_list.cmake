@@ -113,7 +113,8 @@ set(e2e_asan test_addresses test_blocking test_client_command test_io_threads te
              test_busy_scripts test_script_rights test_scripts
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files
-             test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links test_wait)
+             test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
+             test_shutdown_wait test_wait test_wait_reasons)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
