@@ -82,7 +82,6 @@ void Replicas::remove(std::uint64_t session) {
     const bool is_done = (*found)->settling && (*found)->wants_only_snapshot;
     if ((*found)->state != Replica::State::greeting && !is_done)
         log_notice("Connection with replica {} lost.", (*found)->name());
-    if ((*found)->state != Replica::State::greeting && (*found)->tries_new_format) fall_back_to_old_format(**found);
     replicas_.erase(found);
     const bool anyone_receives = std::any_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
         return replica->state == Replica::State::receiving && !replica->settling;
@@ -123,38 +122,30 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
 
 // ---- What a replica can read
 
-// Redis says no version. From 8.0 on it is known by what it can do; a server that can't may be Redis 7.0.
+// Redis does not report its version. A replica that announces the RDB channel is Redis 8.0 or later, and any other may
+// be Redis 7.0. Newer formats need the explicit setting: Redis deletes its data before it finds that it cannot load one.
 Snapshot::CompatibleWith Replicas::form_for(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
+    const Form configured = settings_.snapshot.compatible_with;
     if (replica.takes_frames) return Form::oldest;  // it reads them all
-    if (replica.is_redis8 || replica.first_session != 0) return form_for_redis8(replica);
+    if (configured == Form::redis88 && replica.version.empty()) return configured;
+    if (replica.is_redis8 || replica.first_session != 0) return Form::redis74;
     if (is_valkey9(replica)) return Form::valkey9;
     const bool is_tool = replica.wants_only_snapshot || replica.wants_no_reply;
-    return is_tool ? settings_.snapshot.compatible_with : Form::redis70;
+    return is_tool ? configured : Form::redis70;
 }
 
-// Redis 8.0 and 8.8 send the same handshake. If the data needs a newer format than that of 8.0, a replica is sent that
-// format first, and the older one after it has disconnected without loading it.
-Snapshot::CompatibleWith Replicas::form_for_redis8(const Replica& replica) const {
+void Replicas::warn_of_omitted_state(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
-    const Form configured = settings_.snapshot.compatible_with;
-    if (configured == Form::redis88) return configured;
-    if (configured != Form::oldest || !(Redis86Part::any() || Redis88Part::any())) return Form::redis74;
-    const auto first = std::ranges::find(replicas_, replica.first_session, &Replica::session);
-    const std::string name = first != replicas_.end() ? (*first)->name() : replica.name();
-    return std::ranges::count(need_old_format_, name) != 0 ? Form::redis74 : Form::oldest;
-}
-
-void Replicas::fall_back_to_old_format(const Replica& replica) {
-    constexpr std::size_t kMaxNames = 256;
-    if (need_old_format_.size() == kMaxNames) need_old_format_.erase(need_old_format_.begin());
-    need_old_format_.push_back(replica.name());
-    log_warning(
-        "Replica {} did not load a snapshot that needs Redis 8.6 or 8.8. Its next snapshot has the format of Redis "
-        "7.4, "
-        "without the IDMP records and XNACK state of streams. To choose the format, set rdb-compatible-with to "
-        "redis-7.4 or redis-8.8.",
-        replica.name());
+    const bool may_be_redis88 = replica.version.empty() && form_for(replica) != Form::oldest;
+    if (may_be_redis88 && settings_.snapshot.compatible_with == Form::oldest &&
+        (Redis86Part::any() || Redis88Part::any())) {
+        log_warning(
+            "The snapshot for replica {} omits the IDMP records, XCFGSET limits and XNACK state of streams, because "
+            "the replica does not report its version. If all Redis replicas run 8.8 or later, set "
+            "'rdb-compatible-with redis-8.8' and repeat the full resynchronization",
+            replica.name());
+    }
 }
 
 bool Replicas::knows_field_deadlines(const Replica& replica) const {
@@ -324,8 +315,6 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
         replica.confirmed_us = replica.acked_us;
     }
     replica.stores_stream = false;
-    replica.tries_new_format = false;
-    if (!need_old_format_.empty()) std::erase(need_old_format_, replica.name());
     if (!replica.settling || replica.wants_only_snapshot) return;
     replica.settling = false;
     replica.state = Replica::State::online;
@@ -356,9 +345,7 @@ void Replicas::begin_snapshot() {
 }
 
 void Replicas::greet_with_snapshot(Replica& replica) {
-    Replica* const first = replica.first_session != 0 ? find(replica.first_session) : &replica;
-    if (first != nullptr && first->is_redis8 && !first->takes_frames)
-        first->tries_new_format = form_for(replica) == Snapshot::CompatibleWith::oldest;
+    warn_of_omitted_state(replica);
     if (!replica.wants_no_reply)
         replica.output->write(fmt::format("+FULLRESYNC {} {}\r\n", history_.id(), history_.offset()));
     else if (replica.is_second)

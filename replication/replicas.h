@@ -106,7 +106,6 @@ struct Replica {
     bool settling = false;          // it has the snapshot's end still to confirm, before the stream may follow
     bool stores_stream = false;     // until it has loaded the snapshot of its second connection: then it says so
     bool is_only_snapshot = false;  // nobody, or another connection, reads the stream behind it
-    bool tries_new_format = false;  // was sent an RDB version that needs Redis 8.6 or 8.8, and has not acknowledged it
 
     // Has the data, and follows.
     [[nodiscard]] bool is_online() const { return state == State::online && !stores_stream; }
@@ -208,8 +207,7 @@ class Replicas {
     void begin_stream_beside(Replica& second);
     [[nodiscard]] bool has_second(const Replica& first) const;
     [[nodiscard]] Snapshot::CompatibleWith form_for(const Replica& replica) const;
-    [[nodiscard]] Snapshot::CompatibleWith form_for_redis8(const Replica& replica) const;
-    void fall_back_to_old_format(const Replica& replica);
+    void warn_of_omitted_state(const Replica& replica) const;
     [[nodiscard]] bool knows_field_deadlines(const Replica& replica) const;
     void look_for_field_deadlines();
     Error refuse(const Replica& replica);
@@ -243,8 +241,7 @@ class Replicas {
     std::int64_t waved_us_ = 0;  // replicas that wait for a snapshot were last sent a sign of life
     Figures figures_;
     std::uint64_t field_deadline_changes_ = 0;
-    std::uint64_t field_deadlines_end_ = 0;     // behind the last command of the stream that changed one
-    std::vector<std::string> need_old_format_;  // names of replicas, until their next full sync succeeds
+    std::uint64_t field_deadlines_end_ = 0;  // behind the last command of the stream that changed one
     std::string last_refusal_;
     std::int64_t refused_us_ = 0;
 };

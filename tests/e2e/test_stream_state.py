@@ -90,6 +90,8 @@ def test_rdb_version_14_is_written_only_while_an_entry_is_released(start):
 @pytest.mark.newest_peers
 def test_xnack_and_idmp_replicate_with_redis_8_8(start, keel_is_primary, rdb_channel):
     redis, config = peers.binary("redis-8.8"), {"repl-rdb-channel": rdb_channel}
+    if keel_is_primary:
+        config["rdb-compatible-with"] = "redis-8.8"
     source = primary(start, config, binary=None if keel_is_primary else redis)
     release(source, "in-snapshot")
     first = run(source, "XADD sent IDMP p 1 * f v")
@@ -105,26 +107,29 @@ def test_xnack_and_idmp_replicate_with_redis_8_8(start, keel_is_primary, rdb_cha
 
 
 @pytest.mark.newest_peers
-def test_a_snapshot_for_redis_8_8_has_the_idmp_records(start):
-    source = primary(start)
+@pytest.mark.parametrize("rdb_channel", ["no", "yes"])
+def test_a_snapshot_for_redis_8_8_has_the_idmp_records(start, rdb_channel):
+    source = primary(start, {"rdb-compatible-with": "redis-8.8"})
     first = run(source, "XADD sent IDMP p 1 * f v")
-    replica = replica_of(start, source, binary=peers.binary("redis-8.8"))
+    replica = replica_of(start, source, {"repl-rdb-channel": rdb_channel}, binary=peers.binary("redis-8.8"))
     promote(replica, source)
     assert run(replica, "XADD sent IDMP p 1 * f v") == first
+    assert "omits" not in source.log()
 
 
-@pytest.mark.parametrize("peer, config, full_syncs", [
-    ("redis-7.0", {}, 1), ("valkey-9.1", {}, 1), ("redis-8.0", {}, 2), ("redis-8.0", {"repl-rdb-channel": "yes"}, 2),
-    ("redis-8.0", {"rdb-compatible-with": "redis-7.4"}, 1)])
-def test_released_entries_are_claimable_on_replicas_without_xnack(start, peer, config, full_syncs):
+@pytest.mark.parametrize("peer, config, warns", [
+    ("redis-7.0", {}, True), ("redis-8.0", {}, True), ("redis-8.0", {"repl-rdb-channel": "yes"}, True), ("redis-8.8", {}, True),
+    ("redis-7.0", {"rdb-compatible-with": "redis-7.4"}, False), ("redis-8.0", {"rdb-compatible-with": "redis-7.4"}, False),
+    ("valkey-9.1", {}, False), ("valkey-9.1", {"rdb-compatible-with": "redis-8.8"}, False)])
+def test_released_entries_are_claimable_after_one_sync_in_an_older_format(start, peer, config, warns):
     source = primary(start, config)
     release(source, "in-snapshot")
     replica = replica_of(start, source, binary=peers.binary(peer))
     linked(replica)
     release(source, "in-stream")
     promote(replica, source)
-    assert syncs(source)[0] == full_syncs
-    assert ("did not load a snapshot" in source.log()) == (full_syncs == 2)
+    assert syncs(source)[0] == 1
+    assert ("set 'rdb-compatible-with redis-8.8'" in source.log()) == warns
     for key in ("in-snapshot", "in-stream"):
         assert [(row[0], row[3]) for row in run(replica, f"XPENDING {key} g IDLE {HOUR_MS} - + 9")] == sorted(RELEASED)
 

@@ -54,6 +54,8 @@ class Run:
         config = {"appendonly": "yes", "stream-node-max-entries": 2}
         if self.target_name in FILE_FORMATS:
             config["rdb-compatible-with"] = FILE_FORMATS[self.target_name]
+        elif (self.source_name, self.target_name) == ("keel", "redis-8.8"):
+            config["rdb-compatible-with"] = "redis-8.8"
         self.source = self.start(self.source_name, config)
         self.replica = self.start_replica(self.target_name, appendonly="yes")
         self.workload = Workload(self.source, self.seed, field_ttls="redis-7.0" not in (self.source_name, self.target_name))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A Redis or Valkey server moves to keel and back under write load, by the steps of docs/migrate.md.
 
-All servers use their default settings, except for the address, the directory and the password.
+All servers use their default settings, except for the address, the directory and those of step 1.
 """
 import concurrent.futures
 import threading
@@ -113,7 +113,8 @@ def test_migration_to_keel_and_back_under_write_load(start, name, switch):
             assert peer("XNACK", "stream", "readers", "FAIL", "IDS", 1, "1002-0") == 1
             assert not isinstance(peer("XADD", "stream", "IDMP", "producer", "message", "*", "f", "v"), Error)
         with Writer(peer_server) as writer:
-            keel_server = start_with_defaults(start, replicaof="127.0.0.1 %d" % peer_server.port, masterauth=PASSWORD)
+            config = {"rdb-compatible-with": name} if name == "redis-8.8" else {}
+            keel_server = start_with_defaults(start, replicaof="127.0.0.1 %d" % peer_server.port, masterauth=PASSWORD, **config)
             keel = connect(keel_server)
             wait_for_link(keel)
             for old, new, new_server in ((peer, keel, keel_server), (keel, peer, peer_server)):
