@@ -294,7 +294,8 @@ void ReplicaLink::introduce() {
     };
     configure({"REPLCONF", "listening-port", integer_text(own_port())});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
-    configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + identity_.node});
+    configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "keel-rdb14", "capa",
+               "node:" + identity_.node});
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});

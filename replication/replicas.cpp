@@ -127,7 +127,7 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
 Snapshot::CompatibleWith Replicas::form_for(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
     const Form configured = settings_.snapshot.compatible_with;
-    if (replica.takes_frames) return Form::oldest;  // it reads them all
+    if (replica.takes_frames) return replica.loads_rdb14 ? Form::oldest : Form::oldest_up_to_redis86;
     if (configured == Form::redis88 && replica.version.empty()) return configured;
     if (replica.is_redis8 || replica.first_session != 0) return Form::redis74;
     if (is_valkey9(replica)) return Form::valkey9;
@@ -137,7 +137,14 @@ Snapshot::CompatibleWith Replicas::form_for(const Replica& replica) const {
 
 void Replicas::warn_of_omitted_state(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
-    const bool may_be_redis88 = replica.version.empty() && form_for(replica) != Form::oldest;
+    const Form form = form_for(replica);
+    if (form == Form::oldest_up_to_redis86 && Redis88Part::any()) {
+        log_warning(
+            "Replica {} runs a keel release without XNACK: its snapshot assigns released stream entries to a consumer "
+            "with an empty name. Upgrade the replica",
+            replica.name());
+    }
+    const bool may_be_redis88 = replica.version.empty() && !replica.takes_frames && form != Form::oldest;
     if (may_be_redis88 && settings_.snapshot.compatible_with == Form::oldest &&
         (Redis86Part::any() || Redis88Part::any())) {
         log_warning(
@@ -274,6 +281,7 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.takes_marks = replica.takes_marks || equal_nocase(value, "eof");
         replica.takes_id = replica.takes_id || equal_nocase(value, "psync2");
         replica.takes_frames = replica.takes_frames || equal_nocase(value, "keel1");
+        replica.loads_rdb14 = replica.loads_rdb14 || equal_nocase(value, "keel-rdb14");
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");

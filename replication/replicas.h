@@ -82,6 +82,7 @@ struct Replica {
     std::int64_t offered_us = 0;        // since then a second connection is expected; 0: it is not
     bool takes_marks = false;           // capa eof
     bool takes_frames = false;          // capa keel1
+    bool loads_rdb14 = false;           // capa keel-rdb14
     bool takes_id = false;              // capa psync2: +CONTINUE may name a new id
     bool wants_no_reply = false;        // SYNC: the snapshot is all the answer
     bool wants_only_snapshot = false;   // rdb-only: a backup tool

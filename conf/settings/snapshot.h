@@ -31,7 +31,8 @@ struct Snapshot {
         redis72,
         redis74,
         redis88,
-        valkey9
+        valkey9,
+        oldest_up_to_redis86  // not a value of the setting: for keel replicas without XNACK
     } compatible_with = CompatibleWith::oldest;
     std::int32_t key_save_delay_us = 0;  // tests: a pause after each key; below 0: one in -n keys
     std::int32_t key_load_delay_us = 0;

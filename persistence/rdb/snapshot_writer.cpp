@@ -146,7 +146,8 @@ const RdbDialect* chosen(Snapshot::CompatibleWith form) {
         case Snapshot::CompatibleWith::redis74: return &kRedis74;
         case Snapshot::CompatibleWith::redis88: return &kRedis88;
         case Snapshot::CompatibleWith::valkey9: return &kValkey9;
-        case Snapshot::CompatibleWith::oldest: break;
+        case Snapshot::CompatibleWith::oldest:
+        case Snapshot::CompatibleWith::oldest_up_to_redis86: break;
     }
     return nullptr;
 }
@@ -155,7 +156,7 @@ const RdbDialect* chosen(Snapshot::CompatibleWith form) {
 
 RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) {
     if (const RdbDialect* dialect = chosen(form)) return *dialect;
-    if (Redis88Part::any()) return kRedis88;
+    if (Redis88Part::any() && form == Snapshot::CompatibleWith::oldest) return kRedis88;
     if (Redis86Part::any()) return kRedis86;
     for (int i = 0; i < keyspace.count(); ++i) {
         if (keyspace.db(i).member_deadline_count() != 0) return kRedis74;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Stream state beyond the entries (XNACK, IDMP, active times, ACKED trims) in snapshots, the AOF and replication."""
 import shutil
+import socket
 import time
 
 import pytest
@@ -9,7 +10,7 @@ import peers
 from aof import again, crash, rewritten
 from group import linked, position, primary, replica_of, syncs
 from keel import keel_only, wait_for
-from resp import Error
+from resp import Error, encode
 from test_blocking import waiting
 
 pytestmark = keel_only
@@ -132,6 +133,23 @@ def test_released_entries_are_claimable_after_one_sync_in_an_older_format(start,
     assert ("set 'rdb-compatible-with redis-8.8'" in source.log()) == warns
     for key in ("in-snapshot", "in-stream"):
         assert [(row[0], row[3]) for row in run(replica, f"XPENDING {key} g IDLE {HOUR_MS} - + 9")] == sorted(RELEASED)
+
+
+@pytest.mark.parametrize("idmp, header", [(False, b"REDIS0010"), (True, b"REDIS0013")])
+def test_a_keel_replica_without_xnack_gets_an_older_format(start, idmp, header):
+    source = primary(start)
+    release(source)
+    if idmp:
+        run(source, "XADD sent IDMP p 1 * f v")
+    with socket.create_connection(("127.0.0.1", source.port), timeout=60) as link, link.makefile("rb") as received:
+        link.sendall(encode("REPLCONF", "capa", "eof", "capa", "keel1") + encode("PSYNC", "?", -1))
+        while not received.readline().startswith(b"$KEEL:1"):
+            assert received.peek(1), "the primary closed the link"
+        assert header in received.read(32)
+    replica = replica_of(start, source)
+    promote(replica, source)
+    check_released(replica)
+    assert source.log().count("release without XNACK") == 1
 
 
 @pytest.mark.parametrize("peer", [None, "redis-7.0", "redis-8.8"])
