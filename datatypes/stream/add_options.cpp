@@ -132,7 +132,7 @@ std::vector<std::string> exact_words(Context& cx, const AddOptions& options, con
 void replicate_trim_with_gaps(Context& cx, Bytes key, std::span<const StreamId> removed) {
     const IdText bound{removed.back().next().value_or(kMaxId)};
     const Bytes arguments[] = {"MINID", bound, "ACKED"};
-    replicate_if_known(cx, "XTRIM", key, arguments);
+    replicate_ignoring_errors(cx, "XTRIM", key, arguments);
     replicate_deleted(cx, key, removed);
 }
 

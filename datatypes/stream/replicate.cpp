@@ -45,12 +45,25 @@ void replicate_forgotten(Context& cx, Bytes key, const Stream& stream, std::span
     for (const auto& [name, group] : stream.groups()) replicate_ids(cx, {"XACK", std::string{key}, name}, ids);
 }
 
-void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const Bytes> words) {
+namespace {
+void replicate_in_script(Context& cx, Bytes script, Bytes command, Bytes key, std::span<const Bytes> arguments) {
     if (!cx.effects.heard()) return;
-    constexpr Bytes kScript = "redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))";
-    std::vector<std::string> out{"EVAL", Blob{kScript}, "1", Blob{key}, Blob{command}};
-    out.insert(out.end(), words.begin(), words.end());
+    std::vector<std::string> out{"EVAL", Blob{script}, "1", Blob{key}, Blob{command}};
+    out.insert(out.end(), arguments.begin(), arguments.end());
     cx.effects.replicate_as(cx.db().index(), std::move(out));
+}
+}  // namespace
+
+void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const Bytes> words) {
+    // The error is "Unknown Redis command called from script" in Redis and keel, and lacks "Redis" in Valkey.
+    constexpr Bytes kScript =
+        "local r=redis.pcall(ARGV[1],KEYS[1],unpack(ARGV,2)) "
+        "if type(r)=='table' and r.err and not r.err:find('Unknown .*command') then return r end";
+    replicate_in_script(cx, kScript, command, key, words);
+}
+
+void replicate_ignoring_errors(Context& cx, Bytes command, Bytes key, std::span<const Bytes> arguments) {
+    replicate_in_script(cx, "redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))", command, key, arguments);
 }
 
 void replicate_idmp_limits(Context& cx, Bytes key, IdmpLimits limits) {

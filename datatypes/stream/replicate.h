@@ -29,6 +29,8 @@ void replicate_forgotten(Context& cx, Bytes key, const Stream& stream, std::span
 // A command that many servers do not know: they go on without. On its own it would be an error there, and the
 // transaction around it would not be applied.
 void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const Bytes> words);
+// Also ignores errors other than an unknown command. The caller must propagate a fallback after it.
+void replicate_ignoring_errors(Context& cx, Bytes command, Bytes key, std::span<const Bytes> arguments);
 
 void replicate_idmp_limits(Context& cx, Bytes key, IdmpLimits limits);
 // Adds an IDMP record and propagates it. The first one also propagates the limits: a replica may have other defaults.

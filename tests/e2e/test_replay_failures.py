@@ -97,6 +97,17 @@ def test_the_checker_replays_commands_on_top_of_the_base(start):
     assert status == 0 and "Not all commands were replayed" in output
 
 
+def test_a_failure_in_a_propagated_idmp_script_is_reported(start, tmp_path):
+    source = aof.log_of(start, {"appendfsync": "always"})
+    with source.client() as c:
+        assert not isinstance(c("XADD", "s", "IDMP", "p", "m", "*", "f", "v"), Error)
+    script = re.findall(rb"EVAL\r\n\$\d+\r\n(.*)\r\n", pathlib.Path(aof.incremental(source)).read_bytes())[-1]
+    commands = [["SET", "s", "x"], *(["EVAL", script, 1, "s", name, "p", "m", "1-1"] for name in ("XIDMPRECORD", "XUNKNOWN"))]
+    assert failed_on_load(start(write_aof(tmp_path, commands))) == 1
+    status, output = check_aof(tmp_path)
+    assert status == 1 and "WRONGTYPE" in output
+
+
 @pytest.mark.parametrize("command, keys", [("PING", 2), ("REPLCONF GETACK *", 2), ("CLUSTER SETSLOT 1 STABLE", 2), ("PUBLISH a b", 2),
                                            ("CLUSTER RESET SOFT", 1), ("CLUSTER SYNCSLOTS FINISH STATE SUCCESS", 2),
                                            ("TRIMSLOTS RANGES 2 0 1 {0} {0}".format(clusters.slot_of("before")), 1),

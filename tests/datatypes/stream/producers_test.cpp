@@ -24,7 +24,10 @@ std::string text_of(const std::string& reply) {
 }
 
 std::string if_known(const std::string& command, const std::string& words) {
-    return "EVAL redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2)) 1 s " + command + " " + words;
+    const std::string script =
+        "local r=redis.pcall(ARGV[1],KEYS[1],unpack(ARGV,2)) "
+        "if type(r)=='table' and r.err and not r.err:find('Unknown .*command') then return r end";
+    return "EVAL " + script + " 1 s " + command + " " + words;
 }
 
 // The number behind a name of XINFO STREAM; -1: it isn't told.
