@@ -97,6 +97,21 @@ def test_the_checker_replays_commands_on_top_of_the_base(start):
     assert status == 0 and "Not all commands were replayed" in output
 
 
+@pytest.mark.parametrize("database, complete", [(1500, True), (100000, False)])
+@pytest.mark.parametrize("in_base", [False, True])
+def test_the_checker_accepts_a_high_database_number_and_says_if_it_cannot_replay(start, database, complete, in_base):
+    server = aof.log_of(start, {"databases": database + 1, "appendfsync": "always"})
+    with server.client() as c:
+        assert c.pipeline([["RPUSH", "list", 1], ["MOVE", "list", database], ["SADD", "list", 1]]) == [1, 1, 1]
+        if in_base:
+            c("BGREWRITEAOF")
+            aof.rewritten(server)
+    status, output = check_aof(server.dir)
+    assert status == 0
+    assert ("All AOF files and manifest are valid" in output) == complete
+    assert ("Not all commands were replayed" in output) != complete
+
+
 def test_a_failure_in_a_propagated_idmp_script_is_reported(start, tmp_path):
     source = aof.log_of(start, {"appendfsync": "always"})
     with source.client() as c:
@@ -161,8 +176,13 @@ def test_function_load_has_no_time_limit_on_replay(start, tmp_path):
         libraries = ("#!lua name=slow\nfor i = 1, %d do end redis.register_function('f', function() return 1 end)" % 2**n
                      for n in range(24, 34))
         slow = next(code for code in libraries if isinstance(c("FUNCTION", "LOAD", "REPLACE", code), Error))
-    with start(write_aof(tmp_path, [["FUNCTION", "LOAD", slow]])).client() as c:
+    server = start(write_aof(tmp_path, [["FUNCTION", "LOAD", slow]]))
+    with server.client(timeout=60) as c:
         assert c("FCALL", "f", 0) == 1
+        assert check_aof(tmp_path)[0] == 0
+        c("BGREWRITEAOF")
+    aof.rewritten(server)
+    assert "All AOF files and manifest are valid" in check_aof(tmp_path)[1]
 
 
 # ---- Replicas

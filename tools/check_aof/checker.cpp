@@ -175,6 +175,7 @@ bool Checker::check_log() {
     }
     if (!replay(*manifest)) return false;
     const bool all =
+        replay_incomplete_.empty() &&
         std::none_of(reports_.begin(), reports_.end(), [](const Report& r) { return r.status == "unchecked"; });
     say("{}", all ? "All AOF files and manifest are valid" : "The manifest and all that was checked are valid");
     return true;
@@ -210,8 +211,6 @@ void Checker::print_verdicts() {
 // Returns false if a command fails.
 bool Checker::replay(const aof::Manifest& manifest) {
     if (!replays()) return true;
-    std::int64_t databases = 1;
-    for (const Report& report : reports_) databases = std::max(databases, report.databases);
     std::uint64_t failures = 0;
     const auto on_failure = [&](Bytes file, std::uint64_t offset, Bytes text) {
         ++failures;
@@ -225,7 +224,7 @@ bool Checker::replay(const aof::Manifest& manifest) {
     const aof::Folder folder{files_, "", folder_of(options_.path), manifest_prefix(options_.path)};
     if (options_.path.ends_with(".incr.aof"))
         replay_incomplete_ = "an incremental file depends on the files before it. Check the manifest instead";
-    else if (const Status replayed = dry_run_(folder, manifest, databases, on_failure); !replayed)
+    else if (const Status replayed = dry_run_(folder, manifest, on_failure); !replayed)
         replay_incomplete_ = replayed.error().text();
     print_verdicts();
     if (!replay_incomplete_.empty()) say("Not all commands were replayed: {}", replay_incomplete_);

@@ -66,8 +66,7 @@ class Checker {
     void set_check_rdb(CheckRdb check) { check_rdb_ = std::move(check); }
     void set_judge(JudgeCommand judge) { judge_ = std::move(judge); }
     // See dry_run.h. If it is not set, commands are not replayed.
-    using DryRun = std::function<Status(const aof::Folder&, const aof::Manifest&, std::int64_t databases,
-                                        const aof::Replay::FailureHandler&)>;
+    using DryRun = std::function<Status(const aof::Folder&, const aof::Manifest&, const aof::Replay::FailureHandler&)>;
     void set_dry_run(DryRun dry_run) { dry_run_ = std::move(dry_run); }
     // An error if a server writes to the log in that folder. Where something is changed no server may begin to, until the
     // check is over.

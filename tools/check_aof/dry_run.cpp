@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/check_aof/dry_run.h"
 
-#include <algorithm>
+#include <fmt/core.h>
 
 #include "conf/config.h"
 #include "conf/settings.h"
@@ -11,28 +11,35 @@
 
 namespace keel::check_aof {
 
-Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest, std::int64_t databases,
+Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest,
                const aof::Replay::FailureHandler& on_failure) {
-    // The RDB base, MOVE, COPY and SWAPDB can use databases that no SELECT names.
-    constexpr std::int64_t kMinDatabases = 1024;
-    constexpr std::int64_t kMaxDatabases = 100'000;
+    // The AOF does not record the `databases` setting. This many empty databases take about 30 MB.
+    constexpr std::int32_t kDatabases = 100'000;
     constexpr std::uint64_t kStepBytes = 1 << 20;
 
     log_level(LogLevel::nothing);
     const SystemClock clock;
     RealMachine machine;
     Config config{machine, "keel-check-aof"};
-    config.edit().process.databases = static_cast<std::int32_t>(std::clamp(databases, kMinDatabases, kMaxDatabases));
+    config.edit().process.databases = kDatabases;
     config.edit().scripting.busy_reply_ms = 0;  // there are no clients to serve during a slow script
     Server server{config, clock, {}};
+    const LoadingScope loading{server.loading, 0};  // as at startup, FUNCTION LOAD has no time limit
     LogApplier applier{server.replay_deps};
     const auto load_base = [&server](ReadFile& file) { return server.snapshots.load_part(file); };
     aof::Replay replay{folder, manifest, /*load_truncated=*/false, applier, load_base, clock};
-    replay.set_failure_handler(on_failure);
-    for (bool done = false; !done;) {
+    // A server with more databases may accept the command, and the commands after it may depend on its result.
+    Status stopped;
+    replay.set_failure_handler([&](Bytes file, std::uint64_t offset, Bytes text) {
+        if (!stopped) return;
+        if (!text.ends_with("ERR DB index is out of range")) return on_failure(file, offset, text);
+        stopped =
+            Error{fmt::format("AOF {} at offset {}: {} (the replay has {} databases)", file, offset, text, kDatabases)};
+    });
+    for (bool done = false; !done && stopped;) {
         KEEL_TRY(done, replay.step(kStepBytes));
     }
-    return {};
+    return stopped;
 }
 
 }  // namespace keel::check_aof
