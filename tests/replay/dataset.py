@@ -10,7 +10,9 @@ from resp import Error
 
 BATCH = 500
 READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "hash": ["HGETALL"]}
-STREAM_PROPERTIES = [b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added", b"idmp-duration", b"idmp-maxsize"]
+STREAM_PROPERTIES = [b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added"]
+# keel omits these while they have their default values, and servers without XCFGSET always do.
+IDMP_DEFAULTS = {b"idmp-duration": 100, b"idmp-maxsize": 100}
 
 
 def read(client):
@@ -30,14 +32,14 @@ def of(server):
 
 
 def differences(expected, actual):
-    """{(database, key, property): (expected, actual)}. Properties that only one server reports are not compared."""
+    """{(database, key, property): (expected, actual)}. A missing property is None."""
     found = {}
     for key in expected.keys() | actual.keys():
         a, b = expected.get(key), actual.get(key)
         if a is None or b is None:
             found[(*key, "key")] = (a, b)
         elif a != b:
-            found.update(((*key, name), (a[name], b[name])) for name in a.keys() & b.keys() if a[name] != b[name])
+            found.update(((*key, name), (a.get(name), b.get(name))) for name in a.keys() | b.keys() if a.get(name) != b.get(name))
     return found
 
 
@@ -70,7 +72,8 @@ def _stream_properties(info):
     # XNACK releases an entry: it stays pending with an empty consumer name.
     pending = [[entry for entry in group[b"pending"] if entry[1] or entry[0] in ids] for group in groups]
     return {
-        **{name.decode(): info[name] for name in STREAM_PROPERTIES if name in info},
+        **{name.decode(): info[name] for name in STREAM_PROPERTIES},
+        **{name.decode(): info.get(name, default) for name, default in IDMP_DEFAULTS.items()},
         "IDMP records": (info.get(b"pids-tracked", 0), info.get(b"iids-tracked", 0)),
         "groups": [(group[b"name"], group[b"last-delivered-id"]) for group in groups],
         "entries-read": [group[b"entries-read"] for group in groups],

@@ -30,7 +30,8 @@ CONFIG = {"loglevel": "notice", "always-show-logo": "no", "hz": 200, "repl-diskl
 FILE_FORMATS = {"redis-7.0": "redis-7.0", "redis-8.0": "redis-7.4", "valkey-9.1": "valkey-9"}
 # These peers lack some stream commands, and get an approximation (docs/migrate.md). By argument: what may then differ.
 APPROXIMATED = {"XNACK": ["unnamed consumer", "released and deleted"], "ACKED": ["max-deleted-entry-id"],
-                "IDMP": ["IDMP records"], "IDMPAUTO": ["IDMP records"], "XIDMPRECORD": ["IDMP records"]}
+                "IDMP": ["IDMP records"], "IDMPAUTO": ["IDMP records"], "XIDMPRECORD": ["IDMP records"],
+                "XCFGSET": ["idmp-duration", "idmp-maxsize"]}
 
 
 class Run:
