@@ -13,6 +13,10 @@
 
 namespace keel::repl {
 
+namespace {
+constexpr Bytes kDivergedPrefix = "diverged-from:";
+}  // namespace
+
 Node::Node(Host& host, StreamTarget& data, const Identity& identity, const SettingsView& settings, const Clock& clock,
            Random& random)
     : host_(host),
@@ -58,6 +62,7 @@ void Node::stand_or_lead() {
 void Node::become_primary(std::uint64_t epoch) {
     leaving_.clear();  // replicas that come late stay here
     follows_ = leads_when_idle_ = false;
+    diverged_from_.clear();
     reader_.begin(reader_.database());  // half a transaction of the old primary is given up
     if (known_ && !std::exchange(has_own_writes_, false))
         history_.branch(host_.new_id(), epoch);
@@ -159,6 +164,16 @@ void Node::restore(const Place& place, bool leads) {
     begin_backlog();
 }
 
+std::string Node::divergence_text() const {
+    if (!follows_ || diverged_from_.empty()) return {};
+    return fmt::format("{}{}", kDivergedPrefix, diverged_from_);
+}
+
+void Node::restore_divergence(Bytes text) {
+    diverged_from_ = text.starts_with(kDivergedPrefix) ? text.substr(kDivergedPrefix.size()) : Bytes{};
+    if (!is_id(diverged_from_)) diverged_from_.clear();
+}
+
 // ---- Replicas of this server
 
 std::string Node::greeting(const Replica& replica) {
@@ -219,6 +234,7 @@ std::optional<Position> Node::position() const {
 }
 
 void Node::on_diverged() {
+    if (known_ && diverged_from_.empty()) diverged_from_ = history_.id();
     known_ = false;
     voters_.note_loss();
 }
@@ -233,6 +249,7 @@ void Node::go_on(const std::string& id) {
 
 void Node::on_loaded(const Status& loaded, int db, const std::optional<History>& history) {
     known_ = loaded.has_value();
+    diverged_from_.clear();
     if (!loaded) voters_.note_loss();
     began_empty_ = false;
     if (loaded) {
@@ -262,6 +279,7 @@ void Node::tick() {
     if (leads_when_idle_ && link_.state() == ReplicaLink::State::idle) stand_or_lead();
     voters_.tick();
     replicas_.tick(!follows_);
+    if (!follows_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
     const std::int64_t now_us = clock_.steady_us();
     if (replicas_.count() > 0) alone_since_us_ = now_us;
     const std::int64_t ttl_us = settings_.replication.backlog_ttl_s * 1'000'000;

@@ -89,6 +89,11 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void join_voters(VoterRecord record, const std::optional<Place>& loaded);
     // At the start: the data was loaded, and this is its place.
     void restore(const Place& place, bool leads);
+    // A replica whose data has diverged has no position. It saves this text instead of History::text(), so that it
+    // recognizes its primary after a restart. No release parses the text as a history. Empty if it has not diverged.
+    [[nodiscard]] std::string divergence_text() const;
+    // Takes the history text of a loaded file, which may be a divergence_text().
+    void restore_divergence(Bytes text);
 
     // ---- Replicas of this server
 
@@ -138,6 +143,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] std::optional<Position> position() const override;
     void go_on(const std::string& id) override;
     void on_diverged() override;
+    [[nodiscard]] Bytes diverged_from() const override { return diverged_from_; }
     void on_applied(const AppliedPart& part) override;
     void on_ack_wanted() override { link_.answer_ack(); }
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override { return host_.on_disk(); }
@@ -191,6 +197,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     bool known_ = false;                // the history names the data
     bool began_empty_ = false;          // ... from the first command on
     bool has_own_writes_ = false;
+    std::string diverged_from_;        // a replication ID, until a full sync or a promotion
     std::int64_t alone_since_us_ = 0;  // no replica is connected
 };
 

@@ -331,7 +331,8 @@ void ReplicaLink::read_beginning(Bytes line) {
 // Invariant 3. True: the link is idle, and tries again.
 bool ReplicaLink::keeps_old_data() {
     const std::optional<Position> position = owner_.position();
-    const bool is_same = (position && position->id == began_empty_) || followed_id_ == began_empty_;
+    const bool is_same = (position && position->id == began_empty_) || followed_id_ == began_empty_ ||
+                         owner_.diverged_from() == began_empty_;
     if (!is_familiar_ || began_empty_.empty() || is_same || !owner_.has_data()) return false;
     const std::int64_t now_us = clock_.steady_us();
     const std::int64_t time_us = settings_.replication.keep_data_s * kSecond;

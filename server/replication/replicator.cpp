@@ -69,6 +69,7 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
         return found == facts.end() ? Bytes{} : Bytes{found->second};
     };
     parts_->loaded_place.reset();
+    parts_->node.restore_divergence(fact("keel-history"));
     parts_->loaded_db = static_cast<int>(parse_integer(fact("repl-stream-db")).value_or(0));
     const auto offset = parse_integer(fact("repl-offset"));
     const std::string id{fact("repl-id")};
@@ -82,6 +83,7 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
 }
 
 void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
+    parts_->node.restore_divergence(place.history);
     auto history = repl::History::parse(place.history, place.offset);
     if (!history) return forget_loaded();
     parts_->loaded_place = repl::Place{std::move(*history), db >= 0 ? db : parts_->loaded_db};
@@ -293,6 +295,8 @@ void Replicator::change_id() {
 }
 
 std::optional<repl::Place> Replicator::place() const { return parts_->node.place(parts_->deps.stream.selected()); }
+
+std::string Replicator::divergence_text() const { return parts_->node.divergence_text(); }
 
 int Replicator::relayed_db() const {
     const auto place = role_.is_replica ? parts_->node.place(0) : std::nullopt;

@@ -48,6 +48,7 @@ class Replicator final : public ReplicationHooks {
     void note_loaded(const aof::StreamPlace& place, int db) override;
     void forget_loaded() override;
     [[nodiscard]] std::optional<repl::Place> place() const override;
+    [[nodiscard]] std::string divergence_text() const override;
     [[nodiscard]] int relayed_db() const override;
     void stream_switched(bool on) override;
     void append(Bytes bytes) override;

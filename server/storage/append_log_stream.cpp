@@ -36,6 +36,8 @@ void AppendLog::annotate(int db) {
     }
     if (const auto place = deps_.replication.place())
         parts_->log.annotate(aof::place_line({place->history.text(), place->history.offset()}));
+    else if (const std::string text = deps_.replication.divergence_text(); !text.empty())
+        parts_->log.annotate(aof::place_line({text, 0}));
 }
 
 void AppendLog::take(std::string&& bytes, int selected) {

@@ -31,6 +31,8 @@ class ReplicationHooks {
 
     // The position of the data; none if no other server could continue from it.
     [[nodiscard]] virtual std::optional<repl::Place> place() const = 0;
+    // Saved instead of place() by a replica whose data has diverged; otherwise empty.
+    [[nodiscard]] virtual std::string divergence_text() const = 0;
     // The database that the primary's stream has selected; -1 on a primary.
     [[nodiscard]] virtual int relayed_db() const = 0;
 

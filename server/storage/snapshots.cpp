@@ -74,6 +74,8 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
         content.facts.emplace_back("repl-id", place->history.id());
         content.facts.emplace_back("repl-offset", integer_text(static_cast<std::int64_t>(place->history.offset())));
         content.facts.emplace_back("keel-history", place->history.text());
+    } else if (const std::string text = deps_.replication.divergence_text(); !text.empty()) {
+        content.facts.emplace_back("keel-history", text);
     }
     for (const auto& [name, library] : deps_.scripting.libraries.all()) content.libraries.push_back(library->code);
     return content;

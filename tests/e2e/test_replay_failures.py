@@ -260,6 +260,44 @@ def test_the_aof_of_a_replica_keeps_the_commands_before_a_failed_one(start):
         assert c("GET", "applied") == b"2"
 
 
+def diverged_replica(start, config):
+    """A primary, and a replica that has applied half of a transaction."""
+    source = primary(start)
+    replica = replica_of(start, source, {"databases": 2, "replica-keep-data-time": 3600, **config})
+    linked(replica)
+    with source.client() as c:
+        c.pipeline([["SET", "k", 1], ["MULTI"], ["INCR", "n"], ["MOVE", "k", 5], ["INCR", "n"], ["EXEC"]])
+    wait_for(lambda: replication(replica)["master_commands_failed"] == "1")
+    aof.rewritten(replica, 0)
+    return source, replica
+
+
+PERSISTENCE = [{"save": "3600 1"}, {"appendonly": "yes"}, {"appendonly": "yes", "aof-use-rdb-preamble": "no"}]
+
+
+@pytest.mark.parametrize("config", PERSISTENCE, ids=["rdb", "aof", "aof-commands"])
+def test_a_diverged_replica_resynchronizes_fully_after_a_restart(start, config):
+    source, replica = diverged_replica(start, config)
+    restarted(replica)
+    with replica.client() as c:  # the files of the second process must record the divergence too
+        assert c("GET", "n") == b"1"
+        c("BGREWRITEAOF" if "appendonly" in config else "SAVE")
+    aof.rewritten(replica, 0)
+    replica.restart(databases=16)
+    together(source, replica)
+    assert syncs(source)[1] == 0 and "restarted without data" not in replica.log()
+
+
+@pytest.mark.parametrize("config", PERSISTENCE, ids=["rdb", "aof", "aof-commands"])
+def test_a_diverged_replica_keeps_its_data_if_the_primary_restarted_empty(start, config):
+    source, replica = diverged_replica(start, config)
+    restarted(source, signal.SIGKILL)
+    replica.restart(databases=16)
+    wait_for(lambda: "restarted without data" in replication(replica).get("master_link_error", ""), 20, 0.05)
+    with replica.client() as c:
+        assert c("GET", "n") == b"1"
+
+
 @keel.plain_only
 @pytest.mark.parametrize("source_name, replica_name, name_on_replica", [("keel", "keel", "other"), ("keel", "keel", '""'),
                                                                         ("keel", "redis-7.0", None), ("redis-7.0", "keel", "wipe")])
