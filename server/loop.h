@@ -25,7 +25,7 @@ class Loop {
     explicit Loop(Server& server);
     ~Loop();
 
-    // Signals are heard from now on. Before run() and serve_meanwhile(), once; the server must be complete.
+    // Signals are heard from now on. Before run(), once; the server must be complete.
     void begin();
     // Runs until stop().
     void run();

@@ -283,7 +283,8 @@ if(extended)
   set_tests_properties(dead_code PROPERTIES LABELS "check;extended" TIMEOUT 3600 COST 500)
   if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
     add_test(NAME gate COMMAND ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
-    set_tests_properties(gate PROPERTIES LABELS "bench;extended" TIMEOUT 1800 SKIP_RETURN_CODE 77 PROCESSORS ${core_slots}
+    # Alone: with replicas the count includes periodic work, which grows with the wall time.
+    set_tests_properties(gate PROPERTIES LABELS "bench;extended" TIMEOUT 1800 SKIP_RETURN_CODE 77 RUN_SERIAL ON
                          ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
   endif()
 endif()

@@ -20,6 +20,7 @@ import keel
 from aof import FOLDER, again, crash, digest, files, incremental, log_of, persistence, rewritten
 from keel import PATIENCE, config_get, keel_only, plain_only, wait_for
 from resp import Closed, Error, encode
+from tracing import needs_strace, wait_until_traced
 
 sys.path.append(os.path.join(keel.ROOT, "tests", "differential"))
 
@@ -27,22 +28,6 @@ pytestmark = keel_only
 needs_peer = pytest.mark.skipif(not keel.PEER, reason="no redis-server to exchange files with")
 
 
-def needs_strace():
-    """The program, on a machine that lets it trace."""
-    strace = shutil.which("strace")
-    if not strace or subprocess.run([strace, "-o", "/dev/null", "true"], capture_output=True).returncode != 0:
-        pytest.skip("no strace, or it may not trace")
-    with contextlib.suppress(FileNotFoundError), open("/proc/sys/kernel/yama/ptrace_scope") as f:
-        if int(f.read()) > (2 if os.getuid() == 0 else 0):
-            pytest.skip("kernel.yama.ptrace_scope does not let strace attach to a server")
-    return strace
-
-
-def wait_until_traced(server):
-    def is_traced(thread):
-        with open("/proc/%d/task/%s/status" % (server.pid, thread)) as f:
-            return re.search(r"TracerPid:\s*[1-9]", f.read())
-    wait_for(lambda: all(map(is_traced, os.listdir("/proc/%d/task" % server.pid))), what="strace on every thread")
     time.sleep(0.3)  # strace interrupts a thread just after it has attached to it
     server.wait_until_idle()
 

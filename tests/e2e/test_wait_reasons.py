@@ -3,8 +3,6 @@
 import contextlib
 import dataclasses
 import os
-import pathlib
-import shutil
 import signal
 import socket
 import subprocess
@@ -15,6 +13,7 @@ import clusters
 import group
 from keel import Server, free_port, keel_only, plain_only, wait_for
 from resp import Error
+from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
 
@@ -42,18 +41,11 @@ def stop(process, cleanup):
 
 def stall_renames(server, cleanup):
     """State files are replaced by a rename, which does not return until the test ends."""
-    if not shutil.which("strace"):
-        pytest.skip("no strace, or it may not trace")
-    tracer = subprocess.Popen(["strace", "-f", "-e", "trace=/^rename", "-e", "inject=/^rename:delay_enter=600s", "-o", "/dev/null",
-                               "-p", str(server.pid)], stderr=subprocess.DEVNULL)
+    tracer = subprocess.Popen([needs_strace(), "-f", "-e", "trace=/^rename", "-e", "inject=/^rename:delay_enter=600s",
+                               "-o", "/dev/null", "-p", str(server.pid)], stderr=subprocess.DEVNULL)
     cleanup.callback(tracer.wait)
     cleanup.callback(tracer.kill)
-
-    def is_attached():
-        if tracer.poll() is not None:
-            pytest.skip("no strace, or it may not trace")
-        return all("TracerPid:\t0\n" not in path.read_text() for path in pathlib.Path("/proc/%d/task" % server.pid).glob("*/status"))
-    wait_for(is_attached, 30)
+    wait_until_traced(server)
 
 
 def keys(start, cleanup):
