@@ -194,7 +194,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .keyspace = keyspace,
                    .effects = effects,
                    .clients = clients,
-                   .held_replies = clients,
+                   .held_replies = clients.held_replies(),
                    .pause = pause,
                    .executor = dispatcher,
                    .waiters = waiters,

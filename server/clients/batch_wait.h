@@ -11,7 +11,7 @@
 //      after request is therefore hardly slowed down.
 //   2. There is no wait unless two arrivals are to be expected in it, nor after a turn that was large anyway.
 //
-// Not here: the sleep itself (ClientSet::wait_for_batch).
+// Not here: the sleep itself (ClientSockets::wait_for_batch).
 #pragma once
 
 #include <algorithm>

@@ -17,6 +17,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+#include <map>
 #include <memory>
 #include <span>
 
@@ -64,7 +65,7 @@ struct Connection final : Session {
     bool large_unknown = false;  // in the list of those who have not authenticated and hold a large request
     bool held = false;           // in the list of those whose output waits for the disk
     bool buried = false;         // in the list of those to be freed
-    // With I/O threads (client_set_threads.cpp):
+    // With I/O threads (io_offload.h):
     bool reading = false;    // a thread receives for it, or what it received was not looked at yet
     bool sending = false;    // a thread sends its output
     bool news = false;       // meanwhile there was more to read,
@@ -74,10 +75,27 @@ struct Connection final : Session {
     BatchWait::Arrivals arrivals;
     Bytes refusal;  // it is told this, and closed, as soon as its TLS stands
     std::size_t accounted = 0;   // memory of this one in the sum of all
-    std::int64_t began_ms = 0;   // see ClientSet::is_overdue(); 0: it holds nothing unfinished
+    std::int64_t began_ms = 0;   // see ClientLimits::is_overdue(); 0: it holds nothing unfinished
     std::size_t large_bytes = 0;  // of large arguments that are not complete, or whose command waits
     std::size_t oversized_bytes = 0;  // see oversized_requests.h
 };
+
+// By client id.
+using ConnectionMap = std::map<std::uint64_t, std::unique_ptr<Connection>>;
+
+[[nodiscard]] inline Connection& connection_of(Session& session) { return static_cast<Connection&>(session); }
+
+// Whether its next read can go to a shared buffer: it is not parked, and has no pending input or large argument.
+[[nodiscard]] inline bool reads_shared(Connection& connection) {
+    return connection.input.empty() && connection.parked == Parked::no && !connection.resumed &&
+           connection.parser.wanted().empty();
+}
+
+// Nothing to run and nothing to send.
+[[nodiscard]] inline bool has_nothing_left(const Connection& connection) {
+    return !connection.buried && !connection.resumed && connection.parked == Parked::no && connection.input.empty() &&
+           !connection.has_output();
+}
 
 // What each request touches has left the nearest caches since the connection's last turn. It stands at the beginning of the
 // session, and from `sent_ahead` to the parser's stage.

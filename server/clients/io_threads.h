@@ -16,7 +16,7 @@
 //   4. Jobs that are `large` let others go first, so that a short reply seldom waits for a long one. They do not starve:
 //      each fourth job of a thread is a large one, if one waits.
 //
-// Not here: which operations are worth a thread, and what becomes of their results (client_set_threads.cpp).
+// Not here: which operations are worth a thread, and what becomes of their results (io_offload.h, io_completions.h).
 #pragma once
 
 #include <sys/epoll.h>

@@ -12,7 +12,7 @@
 //   2. Where the kernel has no io_uring, or whoever runs us forbids it (many containers do), open() is false, and so it
 //      is from then on if a run fails as a whole. Whoever batches can do as well with plain calls.
 //
-// Not here: what is worth batching (ClientSet).
+// Not here: what is worth batching (clients/client_sockets.h).
 #pragma once
 
 #include <sys/socket.h>

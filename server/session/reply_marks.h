@@ -9,7 +9,7 @@
 //   1. From one mark to the next neither `begin` nor `offset` gets smaller.
 //   2. Output behind a mark waits for that mark, too: replies leave in their order.
 //
-// Not here: which client waits (clients/client_set_output.cpp), which replies have to (storage/append_log.cpp).
+// Not here: which client waits (clients/held_output.h), which replies have to (storage/append_log.cpp).
 #pragma once
 
 #include <algorithm>

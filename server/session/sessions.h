@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The connected clients, as features see them: sessions without sockets. ClientSet implements both interfaces.
+// The connected clients, as features see them: sessions without sockets. server/clients implements both interfaces.
 #pragma once
 
 #include <absl/functional/function_ref.h>

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/clients/client_limits.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "conf/settings/memory.h"
+#include "datatypes/encodings/used_memory.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/log.h"
+#include "server/metrics/stats.h"
+#include "server/net/tls_channel.h"
+#include "server/session/client_info.h"
+#include "server/session/sessions.h"
+
+namespace keel {
+
+// ---- Memory of all clients ----
+
+void ClientLimits::account(Connection& connection) {
+    if (connection.buried) return;
+    if (connection.tls != nullptr && !connection.reading && !connection.sending) [[unlikely]]
+        connection.transport_bytes = connection.tls->memory_bytes();
+    const std::size_t now = connection.memory_bytes();
+    memory_bytes_ += now - connection.accounted;
+    connection.accounted = now;
+}
+
+void ClientLimits::release(Connection& connection) {
+    memory_bytes_ -= connection.accounted;
+    set_large_argument_bytes(connection, 0);
+    uploads_.leave(connection.id, deps_.clock.steady_us() / 1000);
+}
+
+void ClientLimits::evict_clients() {
+    const std::uint64_t limit = deps_.settings.clients.max_memory.of(deps_.settings.memory.max_bytes);
+    if (limit != 0 && memory_bytes_ > limit) [[unlikely]]
+        evict_down_to(limit);
+}
+
+void ClientLimits::evict_down_to(std::uint64_t limit) {
+    std::vector<Connection*> largest;
+    for (const auto& [id, connection] : deps_.connections) {
+        account(*connection);
+        const bool exempt = connection->closing || connection->no_evict ||
+                            connection->client_class == ClientClass::replica ||
+                            connection->client_class == ClientClass::primary;
+        if (!exempt) largest.push_back(connection.get());
+    }
+    std::sort(largest.begin(), largest.end(),
+              [](const Connection* a, const Connection* b) { return a->accounted > b->accounted; });
+    std::size_t total = memory_bytes_;
+    for (Connection* connection : largest) {
+        if (total <= limit) return;
+        log_notice("Evicting client: {}", client_log_line(*connection, deps_.clock.wall_ms()));
+        ++deps_.stats.evicted_clients;
+        total -= connection->accounted;
+        deps_.sessions.close(*connection);
+    }
+}
+
+// ---- Input ----
+
+void ClientLimits::note_input(Connection& connection) {
+    if (connection.closing) return;
+    Session& session = connection;
+    session.input_bytes = connection.input.size();
+    session.input_capacity = connection.input.capacity();
+    session.argument_bytes = connection.parser.memory_bytes();
+    account(connection);
+    const std::size_t held = session.input_bytes + session.argument_bytes;
+    recent_max_input_ = std::max(recent_max_input_, held);
+    if (held != 0) check_input(session, held);
+}
+
+void ClientLimits::check_input(Session& session, std::size_t unparsed_bytes) {
+    if (session.closing) return;
+    const std::size_t held = unparsed_bytes + (session.transaction ? session.transaction->queue.argument_bytes() : 0);
+    if (held <= deps_.settings.clients.query_buffer_limit_bytes || session.client_class == ClientClass::primary) return;
+    ++deps_.stats.query_limit_disconnections;
+    log_warning("Closing client that reached max query buffer length: {} ({} bytes)",
+                client_log_line(session, deps_.clock.wall_ms()), held);
+    deps_.sessions.close(session);
+}
+
+void ClientLimits::limit_large_unauthenticated(Connection& connection) {
+    const auto counts = [](const Connection& one) {
+        return !one.known && one.parked == Parked::no && one.input.size() >= kLargeUnauthenticatedBytes;
+    };
+    if (!counts(connection) || std::exchange(connection.large_unknown, true)) return;
+    large_unauthenticated_.push_back(connection.id);
+    if (large_unauthenticated_.size() <= kMaxLargeUnauthenticated) return;
+    Session* const oldest = deps_.sessions.find(large_unauthenticated_.front());
+    large_unauthenticated_.pop_front();
+    if (oldest == nullptr) return;
+    connection_of(*oldest).large_unknown = false;
+    if (!counts(connection_of(*oldest))) return;
+    log_verbose("Closing a client that has not authenticated, as many hold large requests that are unfinished: {}",
+                client_log_line(*oldest, deps_.clock.wall_ms()));
+    deps_.sessions.close(*oldest);
+}
+
+// A request that already has one large argument does not wait for another.
+bool ClientLimits::must_delay_large_argument(Connection& connection, std::size_t bytes) {
+    const std::uint64_t limit = deps_.settings.memory.max_bytes;
+    const std::int64_t now_ms = deps_.clock.steady_us() / 1000;
+    if (limit != 0 && connection.large_bytes == 0 && used_memory() + bytes > limit - limit / 16)
+        return !uploads_.may_begin(connection.id, bytes, limit / 32, now_ms);
+    uploads_.leave(connection.id, now_ms);
+    return false;
+}
+
+void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t bytes) {
+    uploads_.changed(std::exchange(connection.large_bytes, bytes), bytes);
+    oversized_.set_held(connection.oversized_bytes, bytes, deps_.settings.memory.max_bytes);
+}
+
+// ---- Output ----
+
+const OutputLimit& ClientLimits::output_limit(const Session& session) const {
+    static constexpr OutputLimit kNoLimit;
+    switch (session.client_class) {
+        case ClientClass::replica: return kNoLimit;  // replicas share one limit (replication/replicas.h)
+        case ClientClass::pubsub: return deps_.settings.clients.pubsub_output;
+        default: return deps_.settings.clients.normal_output;
+    }
+}
+
+void ClientLimits::check_large_output(Session& session, std::size_t held) {
+    recent_max_output_ = std::max(recent_max_output_, held);
+    const OutputLimit& limit = output_limit(session);
+    bool over = limit.hard_bytes != 0 && held >= limit.hard_bytes;
+    if (limit.soft_bytes != 0 && held >= limit.soft_bytes) {
+        const std::int64_t now = deps_.clock.wall_ms();
+        if (session.soft_limit_since_ms == 0) session.soft_limit_since_ms = now;
+        over = over || now - session.soft_limit_since_ms > limit.soft_s * 1000;
+    } else {
+        session.soft_limit_since_ms = 0;
+    }
+    if (over && !session.closing) close_for_output(session);
+}
+
+void ClientLimits::close_for_output(Session& session) {
+    ++deps_.stats.output_limit_disconnections;
+    log_warning("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.",
+                client_log_line(session, deps_.clock.wall_ms()));
+    deps_.sessions.close(session);
+}
+
+// ---- Time ----
+
+void ClientLimits::cron(std::int64_t now_ms) {
+    // At ten calls per second, every client is checked once per second.
+    const std::size_t share = std::max<std::size_t>(deps_.connections.size() / 10, 5);
+    const std::int64_t idle_limit_ms = std::int64_t{deps_.settings.clients.idle_timeout_s} * 1000;
+    auto at = deps_.connections.lower_bound(cron_at_);
+    for (std::size_t i = 0; i < share && !deps_.connections.empty(); ++i) {
+        if (at == deps_.connections.end()) at = deps_.connections.begin();
+        Connection& connection = *at->second;
+        Session& session = connection;
+        ++at;
+        if (session.closing) continue;
+        check_output(connection);
+        if (is_overdue(connection, now_ms)) {
+            log_verbose("Closing a client that has not authenticated, nor finished what it began: {}",
+                        client_log_line(session, deps_.clock.wall_ms()));
+            deps_.sessions.close(session);
+            continue;
+        }
+        const bool waits_for_us = session.parked != Parked::no && session.parked != Parked::output;
+        const bool may_idle =
+            session.client_class == ClientClass::normal && !waits_for_us && !session.subscribed() && !session.monitor;
+        if (idle_limit_ms > 0 && may_idle && now_ms - session.last_used_ms > idle_limit_ms) {
+            log_verbose("Closing idle client");
+            deps_.sessions.close(session);
+        }
+    }
+    cron_at_ = at == deps_.connections.end() ? 0 : at->first;
+    recent_max_input_ = recent_max_input_ * 7 / 8;
+    recent_max_output_ = recent_max_output_ * 7 / 8;
+}
+
+// Whether a client has held memory for too long with an unfinished TLS handshake or, before it has authenticated, with
+// a partial request or unread replies. Time during which the server has paused it does not count.
+bool ClientLimits::is_overdue(Connection& connection, std::int64_t now_ms) {
+    if (connection.reading || connection.sending) return false;
+    const bool shakes_hands = connection.tls != nullptr && !connection.tls->established();
+    if (connection.known && !shakes_hands) return false;
+    const bool began = shakes_hands || !connection.input.empty() || connection.has_output();
+    if (!began || connection.parked == Parked::paused) {
+        connection.began_ms = 0;
+        return false;
+    }
+    if (connection.began_ms == 0) connection.began_ms = now_ms;
+    return now_ms - connection.began_ms > kUnauthenticatedTimeoutMs;
+}
+
+}  // namespace keel

@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/clients/request_batch.h"
+
+#include <absl/cleanup/cleanup.h>
+
+#include <string>
+#include <utility>
+
+#include "conf/settings/clients.h"
+#include "datatypes/encodings/prefetch.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/log.h"
+#include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
+#include "server/clients/client_limits.h"
+#include "server/clients/run_queue.h"
+#include "server/clients/turn_budget.h"
+#include "server/clients/write_queue.h"
+#include "server/metrics/stats.h"
+#include "server/request/dispatch.h"
+#include "server/session/client_info.h"
+#include "server/session/sessions.h"
+
+namespace keel {
+
+namespace {
+
+// Encodes a request as multibulk, so that it can return to the pending input.
+void encode(std::span<const Bytes> words, std::string& out) {
+    out += '*' + std::to_string(words.size()) + "\r\n";
+    for (const Bytes word : words) {
+        out += '$' + std::to_string(word.size()) + "\r\n";
+        out += word;
+        out += "\r\n";
+    }
+}
+
+std::size_t encoded_bytes(std::span<const Bytes> words) {
+    const auto digits = [](std::size_t n) { return integer_text(static_cast<std::int64_t>(n)).size(); };
+    std::size_t bytes = 3 + digits(words.size());
+    for (const Bytes word : words) bytes += 5 + digits(word.size()) + word.size();
+    return bytes;
+}
+
+}  // namespace
+
+// ---- Parsing ----
+
+void RequestBatch::add_input(Connection& connection, Bytes input) {
+    parsing_ = &connection;
+    const std::size_t taken = parse(connection, input);
+    parsing_ = nullptr;
+    keep_rest(connection, input.substr(taken));
+}
+
+void RequestBatch::add_parsed(Connection& connection, std::span<const Call> calls, Bytes input) {
+    const Session& session = connection;
+    std::size_t taken = 0;
+    parsing_ = &connection;
+    deps_.stats.count_parse_pass(calls.size());
+    for (const Call& call : calls) {
+        if (session.parked != Parked::no || session.closing || session.close_after_reply || stopped_) break;
+        prefetch(call.words.data());
+        items_.push_back(Item{&connection, call.first_word, call.words.size(), call});
+        taken = static_cast<std::size_t>(call.raw.data() - input.data()) + call.raw.size();
+        if (items_.size() < kMaxRequests) continue;
+        if (run_before(input.substr(taken))) continue;
+        taken = input.size();
+        break;
+    }
+    parsing_ = nullptr;
+    if (taken < input.size()) add_input(connection, input.substr(taken));
+}
+
+void RequestBatch::run_pending_input(Connection& connection) {
+    // The batch refers to these bytes until it has run, and may return requests to `input` in the meantime.
+    PendingInput own = std::exchange(connection.input, {});
+    parsing_ = &connection;
+    std::size_t taken = parse(connection, own.bytes());
+    if (!run_before(own.bytes().substr(taken))) taken = own.size();
+    parsing_ = nullptr;
+    own.take(taken);
+    own.put_back(connection.input.bytes());
+    connection.input = std::move(own);
+    if (taken >= TurnBudget::kReadBytes && !connection.input.empty() && connection.parked == Parked::no)
+        deps_.run_queue.wake(connection);
+    deps_.limits.limit_large_unauthenticated(connection);
+    keep_rest(connection, {});
+}
+
+// Adds the requests in `input` to the batch, and returns how many bytes they took. Stops early if the session cannot
+// continue, and after about TurnBudget::kReadBytes: the rest waits for the next iteration.
+std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
+    Session& session = connection;
+    RequestParser& parser = connection.parser;
+    std::size_t taken = 0;
+    std::uint64_t requests = 0;
+    const absl::Cleanup count = [&] { deps_.stats.count_parse_pass(requests); };
+    while (session.parked == Parked::no && !session.closing && !session.close_after_reply && !stopped_) {
+        const std::size_t start = taken;
+        parser.limits().authenticated = session.authenticated;
+        parser.limits().max_bulk_bytes = deps_.settings.clients.max_bulk_bytes;
+        const auto outcome = parser.next(input.substr(taken), words_);
+        taken += parser.consumed();
+        if (outcome == RequestParser::Outcome::complete) {
+            ++requests;
+            const Request& request = parser.request();
+            Item& item = items_.emplace_back(Item{&connection, request.first, request.count, {}});
+            item.call.request_bytes = request.raw.size();
+            item.call.raw = request.raw;
+            if (request.raw.empty()) [[unlikely]] {
+                item.call.request_bytes = encoded_bytes(words_.view(request.first, request.count));
+                item.call.is_oversized = connection.oversized_bytes != 0;
+                deps_.limits.oversized().keep_for_batch(connection.oversized_bytes);
+                deps_.limits.set_large_argument_bytes(connection, 0);
+            }
+            // AUTH lifts the limits for what follows it, so the requests of an unauthenticated client run one by one.
+            if (items_.size() == kMaxRequests || !session.authenticated) {
+                if (!run_before(input.substr(taken))) return input.size();
+                if (!session.known && session.parked == Parked::no &&
+                    session.output.bytes() >= ClientLimits::kUnauthenticatedBytes)
+                    session.parked = Parked::output;  // the writer closes it, unless its socket accepts output
+            }
+            if (taken >= TurnBudget::kReadBytes) break;
+            continue;
+        }
+        if (outcome == RequestParser::Outcome::error) {
+            run();
+            if (session.parked != Parked::no) {  // the error is reported after the requests before it have run
+                if (parser.failed()) parser.reset();
+                return start;
+            }
+            reply_protocol_error(connection);
+            return input.size();
+        }
+        const auto large = parser.large_argument();
+        if (!large || *large > deps_.settings.clients.query_buffer_limit_bytes) break;
+        run();  // a session that parks now keeps its input as bytes
+        if (session.parked != Parked::no || session.closing) break;
+        if (deps_.limits.must_delay_large_argument(connection, *large)) {
+            deps_.dispatcher.wait_for_room(session);
+            break;
+        }
+        LargeBlock block{*large, sizeof(Block)};
+        deps_.limits.set_large_argument_bytes(connection, connection.large_bytes + block.allocated_bytes());
+        parser.adopt(std::move(block), input.substr(taken));
+        return input.size();
+    }
+    return taken;
+}
+
+void RequestBatch::keep_rest(Connection& connection, Bytes rest) {
+    if (connection.closing || connection.close_after_reply) {
+        rest = {};
+        connection.input.clear();
+    }
+    if (!rest.empty()) {
+        connection.input.append(rest);
+        deps_.limits.limit_large_unauthenticated(connection);
+    }
+    deps_.limits.note_input(connection);
+}
+
+void RequestBatch::reply_protocol_error(Connection& connection) {
+    Session& session = connection;
+    const Error& error = connection.parser.error();
+    log_verbose("Protocol error ({}) from client: {}", user_data(error.text()),
+                client_log_line(session, deps_.clock.wall_ms()));
+    session.reply.error(error);
+    deps_.stats.count_error(error.text());
+    session.close_after_reply = true;
+    deps_.write_queue.add(connection);
+}
+
+// ---- Executing ----
+
+void RequestBatch::prefetch_data() {
+    ++deps_.stats.prefetch_batches;
+    deps_.stats.prefetch_entries += items_.size();
+    for (const Item& item : items_) deps_.dispatcher.want_key(item.call, *item.connection);
+    deps_.dispatcher.prefetch_keys();
+    bool members = false;
+    for (Item& item : items_) members = deps_.dispatcher.prefetch_value(item.call, *item.connection) || members;
+    if (!members) return;
+    for (const int stage : {1, 2}) {
+        for (const Item& item : items_) deps_.dispatcher.prefetch_member(item.call, stage);
+    }
+}
+
+void RequestBatch::run() {
+    // Drop the requests of clients that were closed after they were read.
+    std::erase_if(items_, [](const Item& item) { return item.connection == nullptr; });
+    if (items_.empty()) return;
+    for (Item& item : items_) {
+        if (item.call.list != nullptr) continue;  // an I/O thread has done this
+        item.call.words = words_.view(item.first_word, item.word_count);
+        item.call.list = &words_;
+        item.call.first_word = item.first_word;
+        item.call.stays = true;
+        deps_.dispatcher.resolve(item.call);
+    }
+    if (items_.size() > 1) prefetch_data();
+    deps_.dispatcher.begin_laps();
+    for (std::size_t i = 0; i < items_.size(); ++i) {
+        Connection* connection = items_[i].connection;
+        if (connection == nullptr || stopped_) continue;
+        Session& session = *connection;
+        if (session.closing || session.close_after_reply) continue;
+        running_at_ = i;
+        running_ = connection;
+        const Ran ran = deps_.dispatcher.execute(session, items_[i].call);
+        running_ = nullptr;
+        deps_.write_queue.add(*connection);
+        if (ran == Ran::parked) {
+            take_back(*connection, i);
+            continue;
+        }
+        if (session.parked == Parked::no) deps_.limits.check_output(*connection);
+        if (session.parked == Parked::no && session.output.bytes() >= connection->output_mark) [[unlikely]]
+            session.parked = Parked::output;
+        if (session.parked != Parked::no) [[unlikely]] {
+            take_back(*connection, i + 1);
+            if (session.parked == Parked::output && deps_.budget.spent()) postpone(i + 1);
+        }
+        // The client shut down its sending side before the command ran, so no event will report its disconnection.
+        if (session.parked == Parked::blocked && connection->ended) deps_.sessions.close(session);
+    }
+    deps_.dispatcher.end_batch();
+    items_.clear();
+    words_.clear();
+    deps_.limits.oversized().end_batch();
+}
+
+// Runs the batch in the middle of parsing; `rest` is the unparsed input. False: a slow script has moved `rest` to the
+// pending input (take_interrupted_input), so the caller must not parse it.
+bool RequestBatch::run_before(Bytes rest) {
+    rest_ = rest;
+    run();
+    return std::exchange(rest_, std::nullopt).has_value();
+}
+
+// Returns the connection's requests, from index `from` on, to the front of its pending input.
+void RequestBatch::take_back(Connection& connection, std::size_t from) {
+    std::string waiting;
+    bool found = false;
+    bool first_is_large = false;
+    for (std::size_t i = from; i < items_.size(); ++i) {
+        if (items_[i].connection != &connection) continue;
+        items_[i].connection = nullptr;
+        if (!std::exchange(found, true)) {  // a large argument is not copied
+            first_is_large =
+                connection.parser.put_back(*items_[i].call.list, items_[i].first_word, items_[i].word_count);
+            if (first_is_large) {
+                deps_.limits.set_large_argument_bytes(connection, connection.parser.large_argument_bytes());
+                continue;
+            }
+        }
+        encode(items_[i].call.words, waiting);
+    }
+    if (!found) return;
+    if (!waiting.empty()) connection.input.put_back(waiting);
+    if (!first_is_large) connection.parser.reset();
+    deps_.limits.note_input(connection);
+}
+
+// Large replies have used up the budget: the rest of the batch waits for the next iteration.
+void RequestBatch::postpone(std::size_t from) {
+    for (std::size_t i = from; i < items_.size(); ++i) {
+        Connection* connection = items_[i].connection;
+        if (connection == nullptr) continue;
+        if (connection->parked == Parked::no) connection->parked = Parked::output;
+        take_back(*connection, i);
+        deps_.write_queue.add(*connection);  // the writer resumes it
+    }
+}
+
+void RequestBatch::remove(const Connection& connection) {
+    for (Item& item : items_) {
+        if (item.connection == &connection) item.connection = nullptr;
+    }
+}
+
+// ---- During a slow script ----
+
+void RequestBatch::take_other_requests(absl::FunctionRef<void(Connection&, Call&)> answer) {
+    for (std::size_t i = running_at_ + 1; i < items_.size(); ++i) {
+        Connection* connection = items_[i].connection;
+        if (connection == nullptr || connection == running_ || stopped_) continue;
+        items_[i].connection = nullptr;
+        if (connection->closing || connection->close_after_reply) continue;
+        answer(*connection, items_[i].call);
+    }
+}
+
+Connection* RequestBatch::take_interrupted_input() {
+    if (!rest_ || parsing_ == running_) return nullptr;
+    parsing_->input.append(*rest_);
+    rest_.reset();
+    return std::exchange(parsing_, nullptr);
+}
+
+}  // namespace keel
