@@ -46,7 +46,7 @@ void add_listening(Rows& rows) {
     rows.push_back(octal("unixsocketperm", net<&Network::unix_socket_mode>, {0, 0777}, ParameterFlag::immutable,
                          "Permissions of the unix socket, in octal; 0 leaves them to the umask."));
     rows.push_back(integer("tcp-keepalive", net<&Network::tcp_keepalive_s>, {0, kMaxInt}, {},
-                           "Seconds of silence before the kernel probes a client; 0 never."));
+                           "Seconds of silence before the kernel probes a client or another server; 0 never."));
     rows.push_back(yes_no("protected-mode", net<&Network::protected_mode>, {},
                           "Answer only the local machine while no password is set."));
     rows.push_back(integer("max-new-connections-per-cycle", net<&Network::new_connections_per_cycle>, {1, 1000}, {},
@@ -101,7 +101,7 @@ void add_tls(Rows& rows) {
     rows.push_back(choice("tls-auth-clients-user", tls<&Tls::auth_clients_user>, kAuthUser, {},
                           "Part of a client's certificate that names its ACL user."));
     rows.push_back(yes_no("tls-replication", tls<&Tls::replication>, {}, "Use TLS on the link to a primary."));
-    rows.push_back(yes_no("tls-cluster", tls<&Tls::cluster>, {}, "Use TLS on the cluster bus."));
+    rows.push_back(yes_no("tls-cluster", tls<&Tls::cluster>, {}, "Use TLS on the cluster bus and for MIGRATE."));
     rows.push_back(string("tls-expected-peer-name", tls<&Tls::expected_peer_name>, {},
                           "DNS names, of which another server's certificate must have one."));
     rows.push_back(

@@ -72,6 +72,7 @@ std::size_t Group::usable_sentinels() const {
 
 void Group::on_connected(Watched& watched) {
     watched.is_connected = true;
+    watched.connected_us = clock_.steady_us();
     if (watched.kind == Watched::Kind::sentinel && failures_ > 0) failures_ = 0;  // it has a vote
     watched.pinged_us = watched.info_asked_us = watched.greeted_us = 0;
     ask(watched);
@@ -127,7 +128,10 @@ void Group::end_tie(const Hello& hello) {
 }
 
 void Group::tick(bool acts) {
-    each([this](Watched& watched) { ask(watched); });
+    each([this](Watched& watched) {
+        ask(watched);
+        reconnect_if_silent(watched);
+    });
     if (!acts) return;
     each([this](Watched& watched) { judge(watched); });
     judge_primary();

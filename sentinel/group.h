@@ -136,6 +136,7 @@ class Group {
 
     // group_watch.cpp: which servers and Sentinels are alive
     void ask(Watched& watched);
+    void reconnect_if_silent(Watched& watched);
     void greet(Watched& watched);
     void greet_all();
     void ask_for_rights(Watched& watched);

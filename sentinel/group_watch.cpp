@@ -49,6 +49,15 @@ void Group::ask(Watched& watched) {
     host_.send(watched, Question::info, {"INFO"});
 }
 
+// The peer may have lost the connection without a FIN or RST, and be reachable over a new one.
+void Group::reconnect_if_silent(Watched& watched) {
+    if (!watched.is_connected || watched.unanswered_us == 0) return;
+    const std::int64_t now_us = clock_.steady_us();
+    if (now_us - watched.connected_us < common_.times.min_link_reconnect_ms * kMsUs) return;
+    const std::int64_t silent_us = now_us - std::max({watched.unanswered_us, watched.replied_us, watched.connected_us});
+    if (silent_us > settings_.down_after_ms * kMsUs / 2) host_.reconnect(watched);
+}
+
 void Group::greet(Watched& watched) {
     watched.greeted_us = clock_.steady_us();
     const Hello hello{host_.own_address(watched), common_.id,   common_.epoch, name_,

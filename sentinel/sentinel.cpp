@@ -33,8 +33,13 @@ void Sentinel::with(const std::string& name, std::uint64_t watched, const Act& a
     if (Watched* const found = group->find(watched)) act(*group, *found);
 }
 
-void Sentinel::move(const repl::Address& from, const repl::Address& to) {
-    for (const auto& [name, group] : groups_) group->move(from, to);
+bool Sentinel::move(const repl::Address& from, const repl::Address& to) {
+    bool is_primary = false;
+    for (const auto& [name, group] : groups_) {
+        is_primary = is_primary || group->primary().address == from;
+        group->move(from, to);
+    }
+    return is_primary;
 }
 
 void Sentinel::on_connected(const std::string& name, std::uint64_t watched) {

@@ -31,7 +31,8 @@ class Sentinel {
     [[nodiscard]] Times& times() { return common_.times; }
 
     // A server or a Sentinel has another address now.
-    void move(const repl::Address& from, const repl::Address& to);
+    // Returns true if it is the primary of a group.
+    bool move(const repl::Address& from, const repl::Address& to);
 
     // `group`: as Host::watch() named it.
     void on_connected(const std::string& group, std::uint64_t watched);

@@ -42,6 +42,7 @@ struct Watched {
     std::string id;  // of a Sentinel
 
     bool is_connected = false;
+    std::int64_t connected_us = 0;
     std::int64_t good_us = 0;        // last answer that says it serves, or will soon
     std::int64_t replied_us = 0;     // last answer to a PING, whatever it said
     std::int64_t unanswered_us = 0;  // since then a PING waits for a good answer; 0: none does

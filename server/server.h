@@ -43,6 +43,7 @@
 #include "server/metrics/hot_keys.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
+#include "server/net/dialer.h"
 #include "server/net/poller.h"
 #include "server/net/tls_context.h"
 #include "server/observers/blocking.h"
@@ -112,6 +113,7 @@ struct Server {
 
     Poller poller;  // before everything that posts work to it
     TlsContext tls;
+    Dialer dialer;
     Scheduler scheduler;
     Background background;
     LazyFree lazy_free;

@@ -14,6 +14,7 @@
 #include "server/process/process.h"
 #include "server/process/signals.h"
 #include "server/script/scripting.h"
+#include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 
 namespace keel {
@@ -206,6 +207,7 @@ bool Shutdown::finish() {
     const bool whole = server_.append_log.close().has_value();
     server_.clients.drain(kLastWordsUs);
     server_.background.drain();
+    if (server_.sentinel) server_.sentinel->end();
     if (!pid_file_.empty()) {
         log_notice("Removing the pid file.");
         remove_pid_file(pid_file_);

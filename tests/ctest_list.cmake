@@ -50,7 +50,7 @@ set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_seed}
-               "background*,block*,child process*,cpu lists*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*")
+               "background*,block*,child process*,cpu lists*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
   set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
 
@@ -109,6 +109,7 @@ set(e2e_newest test_cluster_peers test_info_newest test_network_settings test_pe
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
+             test_links
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files

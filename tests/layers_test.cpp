@@ -22,6 +22,7 @@
 #include <fstream>
 #include <iterator>
 #include <optional>
+#include <regex>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -236,6 +237,22 @@ TEST_CASE("layers: only Waiters suspends a client") {
     }
     std::sort(files.begin(), files.end());
     CHECK(files == std::vector<std::string>{"server/core/waiters.cpp", "server/core/waiters.h"});
+}
+
+TEST_CASE("layers: only the Dialer constructs a link") {
+    const std::regex construction{R"((make_\w+<|optional<|new )OutgoingLink\b|\bOutgoingLink( \w+)?[({]|\bOutgoingLink \w+;)"};
+    std::vector<std::string> files;
+    for (const fs::path& file : all_sources()) {
+        const std::string name = fs::relative(file, KEEL_SOURCE_DIR).generic_string();
+        if (!name.starts_with("server/") || name.starts_with("server/net/outgoing_link.")) continue;
+        std::ifstream in(file);
+        for (std::string line; std::getline(in, line);) {
+            if (line.find("OutgoingLink") == std::string::npos || !std::regex_search(line, construction)) continue;
+            files.push_back(name);
+            break;
+        }
+    }
+    CHECK(files == std::vector<std::string>{"server/net/dialer.cpp"});
 }
 
 TEST_CASE("layers: Asio stays at the edge") {

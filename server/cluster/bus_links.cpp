@@ -10,17 +10,14 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
-#include "conf/settings/tls.h"
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/dependencies.h"
+#include "server/net/dialer.h"
 #include "server/net/listener.h"
-#include "server/net/outgoing_link.h"
 #include "server/net/poller.h"
 #include "server/net/socket_address.h"
-#include "server/net/tls_channel.h"
-#include "server/net/tls_context.h"
 
 namespace keel {
 
@@ -65,9 +62,7 @@ void BusLinks::on_connection(const Incoming& incoming) {
     const auto strangers = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
-    std::unique_ptr<TlsChannel> tls;
-    if (deps_.settings.tls.cluster) tls = deps_.tls.accept_on_bus();
-    if (static_cast<std::size_t>(strangers) >= kMostStrangers || (deps_.settings.tls.cluster && tls == nullptr)) {
+    if (static_cast<std::size_t>(strangers) >= kMostStrangers) {
         ::close(socket);
         return;
     }
@@ -77,8 +72,9 @@ void BusLinks::on_connection(const Incoming& incoming) {
     link->created_us = deps_.clock.steady_us();
     link->was_open = true;
     link->facts = {.is_inbound = true, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
-    link->socket = std::make_unique<OutgoingLink>(
-        deps_.poller, socket, [this] { has_news_ = true; }, kStrangerBytes, std::move(tls));
+    link->socket = deps_.dialer.adopt_bus_socket(
+        socket, [this] { has_news_ = true; }, kStrangerBytes);
+    if (link->socket == nullptr) return;
     const LinkId id = next_++;
     links_[id] = std::move(link);
     owner_.on_accepted(id, remote_ip, local_ip);
@@ -86,18 +82,12 @@ void BusLinks::on_connection(const Incoming& incoming) {
 }
 
 BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) {
-    std::unique_ptr<TlsChannel> tls;
-    if (deps_.settings.tls.cluster) {
-        tls = deps_.tls.connect();
-        if (!tls) return 0;
-    }
     auto link = std::make_shared<Link>();
     link->target = fmt::format("{}:{}", host, port);
     link->created_us = deps_.clock.steady_us();
     link->facts = {.is_inbound = false, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
-    link->socket = std::make_unique<OutgoingLink>(
-        deps_.poller, host, integer_text(port), [this] { has_news_ = true; }, kStrangerBytes, std::move(tls),
-        deps_.settings.network.bind_source_address);
+    link->socket = deps_.dialer.connect(
+        {host, integer_text(port)}, LinkPurpose::bus, [this] { has_news_ = true; }, kStrangerBytes);
     const LinkId id = next_++;
     links_[id] = std::move(link);
     has_news_ = true;

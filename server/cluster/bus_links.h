@@ -51,7 +51,6 @@ class BusLinks final : private ConnectionSink {
 
     // Listens on the addresses of `bind`.
     [[nodiscard]] Status listen(std::uint16_t port);
-    // 0: there is no TLS, though it is wanted.
     [[nodiscard]] LinkId connect(const std::string& host, std::uint16_t port);
     void close(LinkId link);
     void send(LinkId link, const cluster::Packet& packet);

@@ -8,6 +8,7 @@
 #include "conf/config.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
+#include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -16,7 +17,6 @@
 #include "replication/node.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
-#include "server/net/poller.h"
 #include "server/observers/pubsub.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
@@ -33,10 +33,9 @@ constexpr int kBusDistance = 10000;  // between the port for clients and that of
 
 ClusterNode::ClusterNode(const ClusterDependencies& deps)
     : deps_(deps),
-      disk_([this] { deps_.poller.post([this] { disk_.run_completions(); }); }, "bio_cluster"),
       links_(deps, *this),
       rules_(*this, deps.settings.cluster, deps.clock, deps.random),
-      file_(deps.config.machine(), disk_, deps.clock, [this] { return rules_.file_text(); }),
+      file_(deps.config.machine(), deps.poller, deps.clock, [this] { return rules_.file_text(); }),
       router_(deps, rules_),
       foreign_(deps, rules_),
       orders_(deps, rules_) {
@@ -48,8 +47,7 @@ ClusterNode::~ClusterNode() = default;
 Status ClusterNode::open() {
     const keel::Cluster& settings = deps_.settings.cluster;
     const Network& network = deps_.settings.network;
-    KEEL_TRY(disk_.started());
-    KEEL_TRY(const std::string text, file_.open(settings.config_file));
+    KEEL_TRY(const std::string text, file_.open(settings.config_file, deps_.settings.process.background_cpus));
     if (text.find_first_not_of(" \r\n\t") != std::string::npos) {
         const auto saved = cluster::read_nodes(text, uses_tls());
         if (!saved) return Error{fmt::format("'{}', {}", settings.config_file, saved.error().text())};

@@ -16,7 +16,6 @@
 #include <string>
 
 #include "cluster/this_node.h"
-#include "protocol/base/background.h"
 #include "server/cluster/bus_links.h"
 #include "server/cluster/foreign_keys.h"
 #include "server/cluster/nodes_conf.h"
@@ -95,7 +94,6 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void look_at_replication();
 
     const ClusterDependencies& deps_;
-    Background disk_;
     BusLinks links_;
     cluster::ThisNode rules_;
     NodesConf file_;

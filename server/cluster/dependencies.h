@@ -14,6 +14,7 @@ class Blocking;
 class ClusterNode;
 class CommandStream;
 class Config;
+class Dialer;
 class Effects;
 class Executor;
 class Keyspace;
@@ -24,7 +25,6 @@ class PubSub;
 class Random;
 class Replicator;
 class Sessions;
-class TlsContext;
 class Waiters;
 namespace script {
 struct Scripting;
@@ -37,7 +37,7 @@ struct ClusterDependencies {
     const Clock& clock;
     Random& random;
     Poller& poller;
-    TlsContext& tls;
+    Dialer& dialer;
     Keyspace& keyspace;
     Effects& effects;
     Sessions& clients;

@@ -8,16 +8,21 @@
 #include <utility>
 
 #include "conf/machine.h"
-#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 
 namespace keel {
 
-NodesConf::NodesConf(Machine& machine, Background& background, const Clock& clock, std::function<std::string()> text)
-    : machine_(machine), background_(background), clock_(clock), text_(std::move(text)) {}
+NodesConf::NodesConf(Machine& machine, Poller& poller, const Clock& clock, std::function<std::string()> text)
+    : machine_(machine),
+      text_(std::move(text)),
+      file_(poller, clock,
+            {.render = [this](Bytes) -> Result<std::string> { return text_(); },
+             .replace = [&machine](const std::string& path, Bytes bytes) { return machine.replace(path, bytes); },
+             .on_done = [this](const Status& status, bool failed_before) { log_change(status, failed_before); }}) {}
 
-Result<std::string> NodesConf::open(const std::string& path) {
+Result<std::string> NodesConf::open(const std::string& path, const std::string& cpu_list) {
     path_ = path;
+    KEEL_TRY(file_.open(path, "bio_cluster", cpu_list));
     const std::string lock_path = path + ".lock";
     const LockOutcome outcome = lock_.take(lock_path, Patience::a_second);
     if (outcome == LockOutcome::in_use) {
@@ -40,47 +45,17 @@ Result<std::string> NodesConf::open(const std::string& path) {
     return text;
 }
 
-std::uint64_t NodesConf::save() {
-    ++wanted_;
-    if (under_way_ == 0) begin();
-    return wanted_;
-}
-
-void NodesConf::tick() {
-    constexpr std::int64_t kPauseUs = 1'000'000;
-    if (!last_ && under_way_ == 0 && clock_.steady_us() - ended_us_ > kPauseUs) begin();
-}
-
-void NodesConf::begin() {
-    if (path_.empty()) return;
-    under_way_ = wanted_;
-    background_.submit([&machine = machine_, path = path_, text = text_()] { return machine.replace(path, text); },
-                       [this](Status status) { end(std::move(status)); });
-}
-
-Status NodesConf::save_now() {
-    Status status = machine_.replace(path_, text_());
-    last_ = status;
-    return status;
-}
-
-void NodesConf::end(Status status) {
-    const bool failed_before = !last_;
+void NodesConf::log_change(const Status& status, bool failed_before) const {
     if (!status && !failed_before)
         log_warning("The state of the cluster can't be saved in '{}': {}. This node goes on, and gives no votes", path_,
                     status.error().text());
     if (status && failed_before) log_notice("The state of the cluster is saved in '{}' again", path_);
-    done_ = std::exchange(under_way_, 0);
-    if (!status) failed_ = done_;
-    last_ = std::move(status);
-    ended_us_ = clock_.steady_us();
-    if (wanted_ > done_) begin();
 }
 
 cluster::Saved NodesConf::saved(std::uint64_t save) const {
-    if (path_.empty()) return cluster::Saved::yes;
-    if (save > done_) return cluster::Saved::not_yet;
-    return save <= failed_ && !last_ ? cluster::Saved::no : cluster::Saved::yes;
+    if (!file_.is_open()) return cluster::Saved::yes;
+    if (save > file_.done()) return cluster::Saved::not_yet;
+    return file_.has_failed(save) ? cluster::Saved::no : cluster::Saved::yes;
 }
 
 }  // namespace keel

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// nodes.conf on the disk: locked for this process, replaced as a whole, and the disk is waited for on another thread.
-//
-//     save() ─> text (loop) ─> replaced (thread) ─> done() ─ save() meanwhile? ─> again
+// nodes.conf on the disk: locked for this process, and replaced as a whole through a StateFile.
 //
 // Where the file can't be written, the old one stays, and the node goes on with what it has in memory.
 #pragma once
@@ -15,46 +13,38 @@
 #include "persistence/file_lock.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/result.h"
+#include "server/core/state_file.h"
 
 namespace keel {
 
-class Background;
 class Machine;
 
 class NodesConf {
   public:
     // `text`: what is to be in the file now.
-    NodesConf(Machine& machine, Background& background, const Clock& clock, std::function<std::string()> text);
+    NodesConf(Machine& machine, Poller& poller, const Clock& clock, std::function<std::string()> text);
 
     // Locks the file and reads it; nothing: there is none yet. An error names the file and the reason.
-    [[nodiscard]] Result<std::string> open(const std::string& path);
+    [[nodiscard]] Result<std::string> open(const std::string& path, const std::string& cpu_list);
 
-    std::uint64_t save();
+    std::uint64_t save() { return file_.save(); }
     // CLUSTER SAVECONFIG: waits for the disk.
-    [[nodiscard]] Status save_now();
+    [[nodiscard]] Status save_now() { return file_.save_now(text_()); }
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const;
     // The newest that save() returned.
-    [[nodiscard]] std::uint64_t wanted() const { return wanted_; }
-    [[nodiscard]] const Status& last() const { return last_; }
+    [[nodiscard]] std::uint64_t wanted() const { return file_.requested(); }
+    [[nodiscard]] const Status& last() const { return file_.last(); }
     // Tries once more, some time after it failed.
-    void tick();
+    void tick() { file_.retry_if_due(); }
 
   private:
-    void begin();
-    void end(Status status);
+    void log_change(const Status& status, bool failed_before) const;
 
     Machine& machine_;
-    Background& background_;
-    const Clock& clock_;
     std::function<std::string()> text_;
     std::string path_;
     FileLock lock_;
-    std::uint64_t wanted_ = 0;
-    std::uint64_t under_way_ = 0;  // what is being written has all up to here; 0: nothing is
-    std::uint64_t done_ = 0;
-    std::uint64_t failed_ = 0;  // the last that could not be written
-    std::int64_t ended_us_ = 0;
-    Status last_{};
+    StateFile file_;
 };
 
 }  // namespace keel

@@ -20,12 +20,16 @@ NameLookup::~NameLookup() {
     state_->resolver.cancel();
 }
 
-void NameLookup::find(const std::string& name, std::function<void(Result<std::string>)> done) {
+void NameLookup::find(const std::string& name, const std::string& preferred,
+                      std::function<void(Result<std::string>)> done) {
     using Results = boost::asio::ip::tcp::resolver::results_type;
-    const auto found = [state = state_, done = std::move(done)](const boost::system::error_code& code,
-                                                                const Results& results) {
+    const auto found = [state = state_, preferred, done = std::move(done)](const boost::system::error_code& code,
+                                                                           const Results& results) {
         if (state->ended) return;
         if (code) return done(Error{code.message()});
+        for (const auto& one : results) {
+            if (one.endpoint().address().to_string() == preferred) return done(std::string{preferred});
+        }
         std::string address;
         for (const auto& one : results) {
             const auto ip = one.endpoint().address();

@@ -22,8 +22,9 @@ class NameLookup {
     NameLookup(const NameLookup&) = delete;
     NameLookup& operator=(const NameLookup&) = delete;
 
-    // `done` gets an address, IPv4 if there is one. It runs on the loop's thread, and not after the end of this object.
-    void find(const std::string& name, std::function<void(Result<std::string>)> done);
+    // `done` gets one address: `preferred` if the name still has it, else IPv4 if there is one. It runs on the loop's thread,
+    // and not after the end of this object.
+    void find(const std::string& name, const std::string& preferred, std::function<void(Result<std::string>)> done);
 
   private:
     struct State;

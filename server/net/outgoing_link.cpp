@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <vector>
 
@@ -45,6 +46,7 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     bool writing = false;
     std::string error;
     std::string source;
+    int keepalive_s = 0;
     int unconfirmed_ms = 0;  // 0: as long as the system likes
     std::vector<tcp::endpoint> endpoints;
     std::size_t tried = 0;
@@ -82,6 +84,7 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     void resolve(const std::string& host, const std::string& port);
     void adopt(int accepted);
     void try_next(const Code& before);
+    void prefer_source_family();
     void bind_source();
     void opened();
     void write();
@@ -104,6 +107,7 @@ void OutgoingLink::Socket::resolve(const std::string& host, const std::string& p
     const auto found = guarded([](Socket& self, const Code& code, const tcp::resolver::results_type& results) {
         if (code) return self.end(code.message());
         for (const auto& one : results) self.endpoints.push_back(one.endpoint());
+        self.prefer_source_family();
         self.try_next({});
     });
     try {
@@ -128,6 +132,15 @@ void OutgoingLink::Socket::try_next(const Code& before) {
                              if (failed) return self.try_next(failed);
                              self.opened();
                          }));
+}
+
+// A name may have addresses of both families, and bind-source-addr fits only one of them.
+void OutgoingLink::Socket::prefer_source_family() {
+    Code invalid;
+    const bool is_v6 = asio::ip::make_address(source, invalid).is_v6();
+    if (invalid) return;
+    std::stable_partition(endpoints.begin(), endpoints.end(),
+                          [is_v6](const tcp::endpoint& one) { return one.address().is_v6() == is_v6; });
 }
 
 // Best effort: an address that cannot be used must not take replication down.
@@ -161,6 +174,7 @@ void OutgoingLink::Socket::adopt(int accepted) {
 void OutgoingLink::Socket::opened() {
     Code ignored;
     socket.set_option(tcp::no_delay{true}, ignored);
+    set_keepalive(socket.native_handle(), keepalive_s);
     if (unconfirmed_ms != 0)
         ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &unconfirmed_ms, sizeof(unconfirmed_ms));
     state = State::open;
@@ -221,7 +235,7 @@ void OutgoingLink::Socket::write_sealed() {
         ++progress;
         out_at += static_cast<std::size_t>(taken);
     }
-    if (out_at == out.size() && !queued.empty()) return write();
+    if (out_at == out.size() && !out.empty()) return write();  // frees it, and takes what is queued
     if (!tls->unsent()) return;
     writing = true;
     socket.async_wait(tcp::socket::wait_write, guarded([](Socket& self, const Code& code) {
@@ -234,17 +248,21 @@ void OutgoingLink::Socket::write_sealed() {
 }
 
 void OutgoingLink::Socket::read_sealed() {
-    while (tls->more()) {  // the socket says nothing of what the channel has
-        if (in.size() >= most_received || !receive_sealed()) return;
-    }
     reading = true;
-    socket.async_wait(tcp::socket::wait_read, guarded([](Socket& self, const Code& code) {
-                          self.reading = false;
-                          if (code) return self.end(code.message());
-                          if (!self.receive_sealed()) return;
-                          self.read();
-                          self.news();
-                      }));
+    const auto receive = guarded([](Socket& self, const Code& code) {
+        if (code) return self.end(code.message());
+        do {
+            if (!self.receive_sealed()) return;
+        } while (self.tls->more() && self.in.size() < self.most_received);
+        self.reading = false;
+        self.read();
+        self.news();
+    });
+    // The socket does not signal what the channel has buffered. That is read in a handler too (invariant 5).
+    if (tls->more())
+        poller.post([receive] { receive(Code{}); });
+    else
+        socket.async_wait(tcp::socket::wait_read, receive);
 }
 
 // False: the link has ended.
@@ -259,19 +277,19 @@ bool OutgoingLink::Socket::receive_sealed() {
     return state == State::open;
 }
 
-OutgoingLink::OutgoingLink(Poller& poller, const std::string& host,
-                           const std::string& port, std::function<void()> news, std::size_t most_received,
-                           std::unique_ptr<TlsChannel> tls, std::string source)
+OutgoingLink::OutgoingLink(Poller& poller, std::function<void()> news, std::size_t most_received,
+                           std::unique_ptr<TlsChannel> tls, int keepalive_s)
     : socket_(std::make_shared<Socket>(poller, std::move(news), most_received, std::move(tls))) {
+    socket_->keepalive_s = keepalive_s;
+}
+
+void OutgoingLink::connect(const std::string& host, const std::string& port, std::string source) {
     socket_->source = std::move(source);
     socket_->resolve(host, port);
 }
 
-OutgoingLink::OutgoingLink(Poller& poller, int accepted, std::function<void()> news,
-                           std::size_t most_received, std::unique_ptr<TlsChannel> tls)
-    : socket_(std::make_shared<Socket>(poller, std::move(news), most_received, std::move(tls))) {
-    socket_->adopt(accepted);
-}
+void OutgoingLink::adopt(int accepted) { socket_->adopt(accepted); }
+void OutgoingLink::fail(std::string why) { socket_->end(std::move(why)); }
 
 OutgoingLink::~OutgoingLink() {
     socket_->news = nullptr;
@@ -280,6 +298,7 @@ OutgoingLink::~OutgoingLink() {
 }
 
 OutgoingLink::State OutgoingLink::state() const { return socket_->state; }
+bool OutgoingLink::uses_tls() const { return socket_->tls != nullptr; }
 bool OutgoingLink::was_open() const { return socket_->was_open; }
 std::string OutgoingLink::address() const {
     const Socket& socket = *socket_;

@@ -13,6 +13,7 @@
 //   2. What was received is kept until it was consumed; above `most_received` no more is read.
 //   3. After its end, or its owner's, nothing is called any more.
 //   4. Only a name is looked up in the background; an address is not.
+//   5. Bytes are received only while the loop polls Asio, and `news` is called for all of them.
 #pragma once
 
 #include <cstdint>
@@ -32,19 +33,21 @@ class OutgoingLink {
     enum class State : std::uint8_t { resolving, connecting, open, ended };
     static constexpr std::size_t kMostReceived = 64 * 1024;
 
-    // Connects; `port` may be anything. With `tls` all is sent and received through it.
-    // `source` is the value of bind-source-addr.
-    OutgoingLink(Poller& poller, const std::string& host, const std::string& port,
-                 std::function<void()> news, std::size_t most_received = kMostReceived,
-                 std::unique_ptr<TlsChannel> tls = nullptr, std::string source = {});
-    // Takes over a socket that was accepted. `tls`: the server's end.
-    OutgoingLink(Poller& poller, int accepted, std::function<void()> news,
-                 std::size_t most_received = kMostReceived, std::unique_ptr<TlsChannel> tls = nullptr);
+    // Only the Dialer constructs a link, and then calls one of connect(), adopt() and fail(). `tls` is null for plain text.
+    OutgoingLink(Poller& poller, std::function<void()> news, std::size_t most_received, std::unique_ptr<TlsChannel> tls,
+                 int keepalive_s);
     ~OutgoingLink();
     OutgoingLink(const OutgoingLink&) = delete;
     OutgoingLink& operator=(const OutgoingLink&) = delete;
 
+    // `port` may be anything. `source` is the value of bind-source-addr.
+    void connect(const std::string& host, const std::string& port, std::string source);
+    // Takes ownership of an accepted socket.
+    void adopt(int accepted);
+    void fail(std::string why);
+
     [[nodiscard]] State state() const;
+    [[nodiscard]] bool uses_tls() const;
     // Whether it ever was open: else it ended while it connected.
     [[nodiscard]] bool was_open() const;
     // Whether it ended before there was an address to connect to.

@@ -337,8 +337,9 @@ std::unique_ptr<TlsChannel> TlsContext::accept_on_bus() {
     return ssl == nullptr ? nullptr : std::make_unique<TlsChannel>(ssl, *scratch_);
 }
 
-std::unique_ptr<TlsChannel> TlsContext::connect() {
+std::unique_ptr<TlsChannel> TlsContext::connect(const std::string& server_name) {
     SSL* ssl = links_ == nullptr ? nullptr : SSL_new(links_.get());
+    if (ssl != nullptr && !server_name.empty()) SSL_set_tlsext_host_name(ssl, server_name.c_str());
     return ssl == nullptr ? nullptr : std::make_unique<TlsChannel>(ssl, *scratch_, TlsChannel::End::client);
 }
 

@@ -53,8 +53,9 @@ class TlsContext {
     // The same for the cluster bus, which always requires a verified certificate. Null unless `tls-cluster` is on.
     [[nodiscard]] std::unique_ptr<TlsChannel> accept_on_bus();
     // The client's end of a link to another server, whose certificate an authority of ours must have signed. Null if
-    // neither `tls-replication` nor `tls-cluster` is on, or the files could not be read.
-    [[nodiscard]] std::unique_ptr<TlsChannel> connect();
+    // neither `tls-replication` nor `tls-cluster` is on, or the files could not be read. `server_name` is sent as SNI
+    // unless it is empty.
+    [[nodiscard]] std::unique_ptr<TlsChannel> connect(const std::string& server_name);
 
     // Reads the files anew if they changed since they were last read, at most every `tls-auto-reload-interval` seconds;
     // says in the log what came of it. A failed reload is retried at the same interval.

@@ -7,9 +7,7 @@
 
 #include "conf/config.h"
 #include "conf/settings/aof.h"
-#include "conf/settings/network.h"
 #include "conf/settings/replication.h"
-#include "conf/settings/tls.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/aof/place_line.h"
@@ -24,8 +22,6 @@
 #include "server/core/role.h"
 #include "server/core/waiters.h"
 #include "server/net/poller.h"
-#include "server/net/tls_channel.h"
-#include "server/net/tls_context.h"
 #include "server/observers/blocking.h"
 #include "server/observers/tracking.h"
 #include "server/observers/watches.h"
@@ -128,6 +124,7 @@ void Replicator::end() {
     parts_->sender.stop();
     parts_->receiver.discard();
     parts_->trial.stop();
+    parts_->voter_file.drain();  // a completed save may change the record
     const repl::VoterGroup& voters = parts_->node.voters();
     if (!voters.active()) return;
     repl::VoterRecord record = voters.record();
@@ -366,16 +363,9 @@ std::optional<std::string> Replicator::Parts::key_with_field_deadlines() const {
 
 // ---- The link to the primary
 
-// Null: TLS is wanted, and there is none. Nothing is sent in plain text instead.
 std::unique_ptr<OutgoingLink> Replicator::Parts::new_link(const repl::Address& primary) {
-    std::unique_ptr<TlsChannel> tls;
-    if (deps.settings.tls.replication) {
-        tls = deps.tls.connect();
-        if (!tls) return nullptr;
-    }
-    return std::make_unique<OutgoingLink>(
-        deps.poller, primary.host, integer_text(primary.port), [] {}, kLinkBytes, std::move(tls),
-        deps.settings.network.bind_source_address);
+    return deps.dialer.connect(
+        {primary.host, integer_text(primary.port)}, LinkPurpose::replication, [] {}, kLinkBytes);
 }
 
 void Replicator::Parts::connect(const repl::Address& primary) {
@@ -384,7 +374,6 @@ void Replicator::Parts::connect(const repl::Address& primary) {
     link_opened = false;
     link_bytes = 0;
     link = new_link(primary);
-    if (!link) node.on_lost("`tls-replication yes`, but there is no TLS: its settings or files are wrong");
 }
 
 void Replicator::Parts::connect_second(const repl::Address& primary) {

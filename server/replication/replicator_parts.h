@@ -21,7 +21,7 @@
 #include "protocol/base/random.h"
 #include "replication/node.h"
 #include "server/metrics/stats.h"
-#include "server/net/outgoing_link.h"
+#include "server/net/dialer.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/heard_sentinels.h"
 #include "server/replication/replicator.h"
@@ -77,9 +77,9 @@ struct Replicator::Parts final : repl::Node::Host {
           sender(the_deps),
           receiver(the_deps.background, files),
           trial(the_deps),
-          voter_file(the_deps.background, files),
-          voter_links([this](const repl::Address& address) { return new_link(address); },
-                      the_deps.settings.replication),
+          voter_file(the_deps.poller, the_deps.clock, files,
+                     [this](const Status& saved) { node.voters().on_saved(saved); }),
+          voter_links(the_deps.dialer, the_deps.settings.replication),
           node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,
                the_deps.clock, the_deps.random) {}
 
@@ -132,9 +132,7 @@ struct Replicator::Parts final : repl::Node::Host {
 
     // ---- ... and to voters
 
-    void save_voter_record(const std::string& text) override {
-        voter_file.save(text, [this](const Status& saved) { node.voters().on_saved(saved); });
-    }
+    void save_voter_record(const std::string& text) override { voter_file.save(text); }
     void ask_voter(const repl::Voter& voter, const std::string& question) override {
         voter_links.ask(voter, question, deps.clock.steady_us());
     }

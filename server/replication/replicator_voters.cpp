@@ -30,7 +30,7 @@ Status Replicator::Parts::join_voters(const std::optional<repl::Place>& loaded) 
         return {};
     }
     if (deps.settings.replication.consistency_voters % 2 == 0) return kEvenVoters;
-    KEEL_TRY(const auto known, voter_file.load());
+    KEEL_TRY(const auto known, voter_file.open(deps.settings.process.background_cpus));
     repl::VoterRecord record = known.value_or(repl::VoterRecord{});
     if (record.id.empty()) record.id = secret_hex(40);
     node.join_voters(std::move(record), loaded);

@@ -6,7 +6,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 
 namespace keel {
@@ -15,11 +14,15 @@ namespace {
 
 constexpr std::uint64_t kMostBytes = 64 * 1024;
 
-Status write(FileSystem& files, const std::string& path, Bytes text) {
-    return replace_file(files, path, path + ".new", text);
-}
-
 }  // namespace
+
+VoterFile::VoterFile(Poller& poller, const Clock& clock, FileSystem& files, std::function<void(const Status&)> on_saved)
+    : files_(files),
+      file_(poller, clock,
+            {.render = [this](Bytes) -> Result<std::string> { return std::string{text_}; },
+             .replace = [&files](const std::string& path,
+                                 Bytes text) { return replace_file(files, path, path + ".new", text); },
+             .on_done = [on_saved = std::move(on_saved)](const Status& status, bool) { on_saved(status); }}) {}
 
 void VoterFile::set_place(const std::string& folder, const std::string& name) {
     char* const whole = ::realpath(folder.c_str(), nullptr);
@@ -27,7 +30,8 @@ void VoterFile::set_place(const std::string& folder, const std::string& name) {
     std::free(whole);
 }
 
-Result<std::optional<repl::VoterRecord>> VoterFile::load() const {
+Result<std::optional<repl::VoterRecord>> VoterFile::open(const std::string& cpu_list) {
+    KEEL_TRY(file_.open(path_, "bio_voter", cpu_list));
     KEEL_TRY(const bool there, files_.exists(path_));
     if (!there) return std::optional<repl::VoterRecord>{};
     KEEL_TRY(const std::string text, read_file(files_, path_, kMostBytes));
@@ -40,14 +44,9 @@ Result<std::optional<repl::VoterRecord>> VoterFile::load() const {
                     path_)};
 }
 
-void VoterFile::save(std::string text, std::function<void(Status)> done) {
-    background_.submit([&files = files_, path = path_, text = std::move(text)] { return write(files, path, text); },
-                       std::move(done));
-}
-
-Status VoterFile::save_now(const std::string& text) const {
-    background_.drain();
-    return write(files_, path_, text);
+void VoterFile::save(std::string text) {
+    text_ = std::move(text);
+    file_.save();
 }
 
 // Behind a save() that is under way.
@@ -55,10 +54,10 @@ void VoterFile::remove() {
     const auto there = files_.exists(path_);
     if (!there || !*there) return;
     log_notice("This server is no voter any more: {} is removed", path_);
-    background_.submit([&files = files_, path = path_] { return files.remove(path); },
-                       [](const Status& removed) {
-                           if (!removed) log_warning("{}", removed.error().text());
-                       });
+    file_.enqueue([&files = files_, path = path_] { return files.remove(path); },
+                  [](const Status& removed) {
+                      if (!removed) log_warning("{}", removed.error().text());
+                  });
 }
 
 }  // namespace keel

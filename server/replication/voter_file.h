@@ -2,7 +2,9 @@
 //
 // The file in which a voter keeps its promises: <dir>/<dbfilename>.voter. A server without it is a new voter.
 //
-//     save() ─> background thread: temporary file ─> synced ─> renamed ─> done
+//     save() ─> StateFile's thread: temporary file ─> synced ─> renamed ─> on_saved
+//
+// repl::VoterGroup requests one save at a time, and repeats one that failed.
 #pragma once
 
 #include <functional>
@@ -11,28 +13,31 @@
 
 #include "persistence/file_system.h"
 #include "replication/voters.h"
+#include "server/core/state_file.h"
 
 namespace keel {
 
-class Background;
-
 class VoterFile {
   public:
-    VoterFile(Background& background, FileSystem& files) : background_(background), files_(files) {}
+    VoterFile(Poller& poller, const Clock& clock, FileSystem& files, std::function<void(const Status&)> on_saved);
 
     // Where it lies from now on, wherever the process goes.
     void set_place(const std::string& folder, const std::string& name);
+    // Call before saving. Returns the stored record.
     // None: there is no file. An error: it can't be read, so that nobody knows what was promised.
-    [[nodiscard]] Result<std::optional<repl::VoterRecord>> load() const;
-    void save(std::string text, std::function<void(Status)> done);
+    [[nodiscard]] Result<std::optional<repl::VoterRecord>> open(const std::string& cpu_list);
+    void save(std::string text);
     // The same, but waits for the disk, after any save() in progress.
-    [[nodiscard]] Status save_now(const std::string& text) const;
+    [[nodiscard]] Status save_now(const std::string& text) { return file_.save_now(text); }
+    // Waits for any save() in progress.
+    void drain() { file_.drain(); }
     void remove();
 
   private:
-    Background& background_;
     FileSystem& files_;
     std::string path_;
+    std::string text_;  // of the last save()
+    StateFile file_;
 };
 
 }  // namespace keel

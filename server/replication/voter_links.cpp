@@ -7,14 +7,14 @@
 
 #include "conf/settings/replication.h"
 #include "protocol/base/log.h"
+#include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/voter_group.h"
-#include "server/net/outgoing_link.h"
+#include "server/net/dialer.h"
 
 namespace keel {
 
-VoterLinks::VoterLinks(Connect connect, const Replication& settings)
-    : connect_(std::move(connect)), settings_(settings) {}
+VoterLinks::VoterLinks(Dialer& dialer, const Replication& settings) : dialer_(dialer), settings_(settings) {}
 
 VoterLinks::~VoterLinks() = default;
 
@@ -28,8 +28,8 @@ void VoterLinks::ask(const repl::Voter& voter, const std::string& question, std:
                         connection.address == voter.address && connection.unanswered < kMostUnanswered;
     std::string out;
     if (!usable) {
-        connection = {voter.address, connect_(voter.address), 0, 0, now_us};
-        if (connection.link == nullptr) return;
+        const LinkTarget target{voter.address.host, integer_text(voter.address.port)};
+        connection = {voter.address, dialer_.connect(target, LinkPurpose::replication, [] {}), 0, 0, now_us};
         if (!settings_.primary_auth.empty()) {
             std::vector<Bytes> words{"AUTH", settings_.primary_user, settings_.primary_auth};
             if (settings_.primary_user.empty()) words.erase(words.begin() + 1);

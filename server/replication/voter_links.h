@@ -9,7 +9,6 @@
 // then over a new connection.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,6 +17,7 @@
 
 namespace keel {
 
+class Dialer;
 class OutgoingLink;
 struct Replication;
 namespace repl {
@@ -26,10 +26,7 @@ class VoterGroup;
 
 class VoterLinks {
   public:
-    using Connect = std::function<std::unique_ptr<OutgoingLink>(const repl::Address&)>;
-
-    // `connect` returns null where there can be no connection.
-    VoterLinks(Connect connect, const Replication& settings);
+    VoterLinks(Dialer& dialer, const Replication& settings);
     ~VoterLinks();
     VoterLinks(const VoterLinks&) = delete;
     VoterLinks& operator=(const VoterLinks&) = delete;
@@ -49,7 +46,7 @@ class VoterLinks {
         std::int64_t asked_us = 0;
     };
 
-    Connect connect_;
+    Dialer& dialer_;
     const Replication& settings_;
     std::map<std::string, Connection> connections_;  // by voter
 };

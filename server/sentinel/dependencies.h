@@ -10,13 +10,12 @@
 
 namespace keel {
 
-class Background;
 class Config;
+class Dialer;
 class Poller;
 class PubSub;
 class Random;
 class SentinelNode;
-class TlsContext;
 class Waiters;
 
 // All references are borrowed, and outlive their users. `sentinel` is null in the other modes.
@@ -25,9 +24,8 @@ struct SentinelDependencies {
     const SettingsView& settings;
     const Clock& clock;
     Random& random;
-    Background& background;
     Poller& poller;
-    TlsContext& tls;
+    Dialer& dialer;
     Waiters& waiters;
     PubSub& pubsub;
     const std::unique_ptr<SentinelNode>& sentinel;

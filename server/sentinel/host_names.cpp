@@ -26,6 +26,7 @@ repl::Address HostNames::known_as(const repl::Address& address) {
     Name& name = names_[address.host];
     if (name.ports.size() < kMostNames) name.ports.insert(address.port);
     if (name.ip.empty()) return address;
+    name.is_reported = true;
     by_address_.try_emplace({name.ip, address.port}, address.host);
     return {name.ip, address.port};
 }
@@ -51,8 +52,32 @@ void HostNames::refresh(const repl::Address& address, std::int64_t now_us) {
     Name& name = found->second;
     if (name.is_asked || (name.asked_us != 0 && now_us - name.asked_us < sentinel::kSecondUs)) return;
     name.asked_us = now_us;
-    name.is_asked = true;
-    lookup_.find(host, [this, host](const Result<std::string>& ip) { on_found(host, ip); });
+    look_up(host);
+}
+
+void HostNames::refresh_reported(std::int64_t now_us) {
+    constexpr std::int64_t kRefreshUs = 5 * sentinel::kSecondUs;
+    next_refresh_us_ = now_us + kRefreshUs;
+    for (auto& [host, name] : names_) {
+        if (std::exchange(name.is_reported, false)) refresh({host, 0}, now_us);
+    }
+}
+
+void HostNames::look_up(const std::string& host) {
+    Name& name = names_[host];
+    if (std::exchange(name.is_asked, true)) return;
+    lookup_.find(host, name.last_ip, [this, host](const Result<std::string>& ip) { on_found(host, ip); });
+}
+
+// The members known by this name go by the name again, without a connection.
+void HostNames::release_address(const std::string& host) {
+    Name& name = names_[host];
+    const std::string ip = std::exchange(name.ip, {});
+    for (const std::int32_t port : std::set<std::int32_t>{name.ports}) {
+        if (name_of({ip, port}) != host) continue;
+        by_address_.erase({ip, port});
+        moved_({ip, port}, {host, port});
+    }
 }
 
 void HostNames::on_found(const std::string& host, const Result<std::string>& found) {
@@ -65,13 +90,22 @@ void HostNames::on_found(const std::string& host, const Result<std::string>& fou
     }
     name.has_failed = false;
     if (name.ip == *found) return;
-    const std::string before = std::exchange(name.ip, *found);
-    if (!before.empty()) log_notice("{} has another address now: {}, no longer {}", host, *found, before);
-    for (const std::int32_t port : std::set<std::int32_t>{name.ports}) {
-        const auto old = by_address_.find({before, port});
-        if (old != by_address_.end() && old->second == host) by_address_.erase(old);
-        by_address_[{*found, port}] = host;
-        moved_({before.empty() ? host : before, port}, {*found, port});
+    const std::set<std::int32_t> ports = name.ports;
+    if (const std::string before = std::exchange(name.last_ip, *found); !before.empty() && before != *found) {
+        log_notice("{} has another address now: {}, no longer {}", host, *found, before);
+        release_address(host);
+        for (const std::int32_t port : ports) {
+            const std::string other = name_of({*found, port});
+            if (other.empty()) continue;
+            release_address(other);
+            look_up(other);
+        }
+    }
+    name.ip = *found;
+    for (const std::int32_t port : ports) {
+        // If two names lead to one server, the rules keep the primary, or else the member that was there first.
+        const auto entry = by_address_.try_emplace({*found, port}, host).first;
+        if (moved_({host, port}, {*found, port})) entry->second = host;
     }
 }
 

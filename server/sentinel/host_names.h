@@ -8,7 +8,9 @@
 //
 // Invariants:
 //   1. Nothing here waits. Until an address is known a name stands for itself; then the rules are told (`moved`).
-//   2. The same happens when a name gets another address.
+//   2. The same happens when a name gets another address. Only the member known by that name moves.
+//   3. If a name moves to the address of another name, that one stands for itself again until it has been resolved again.
+//      Two members that swap addresses therefore stay two members.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +31,8 @@ struct Setup;
 
 class HostNames {
   public:
-    using Moved = std::function<void(const repl::Address& from, const repl::Address& to)>;
+    // Returns true if a primary moved.
+    using Moved = std::function<bool(const repl::Address& from, const repl::Address& to)>;
     HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved);
 
     // Without a host: it can't be used.
@@ -40,23 +43,32 @@ class HostNames {
     [[nodiscard]] repl::Address written(const repl::Address& address) const;
     // Looks its name up, at most once a second.
     void refresh(const repl::Address& address, std::int64_t now_us);
+    // Every few seconds all names in use are resolved again: those of members by refresh(), then the others that
+    // known_as() was given since the last time by refresh_reported().
+    [[nodiscard]] bool is_refresh_due(std::int64_t now_us) const { return now_us >= next_refresh_us_; }
+    void refresh_reported(std::int64_t now_us);
 
   private:
     struct Name {
-        std::string ip;  // empty: not known yet
+        std::string ip;       // empty: not known yet
+        std::string last_ip;  // stays when `ip` is cleared (invariant 3)
         std::set<std::int32_t> ports;
         std::int64_t asked_us = 0;
         bool is_asked = false;
         bool has_failed = false;
+        bool is_reported = false;
     };
 
     [[nodiscard]] std::string name_of(const repl::Address& address) const;
+    void look_up(const std::string& host);
+    void release_address(const std::string& host);
     void on_found(const std::string& host, const Result<std::string>& found);
 
     const sentinel::Setup& setup_;
     Moved moved_;
     std::map<std::string, Name> names_;
     std::map<std::pair<std::string, std::int32_t>, std::string> by_address_;
+    std::int64_t next_refresh_us_ = 0;
     bool has_refused_ = false;  // a name, as `resolve-hostnames` is off
     NameLookup lookup_;
 };

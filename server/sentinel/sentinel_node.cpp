@@ -12,17 +12,16 @@
 #include "conf/config.h"
 #include "conf/settings/acl.h"
 #include "conf/settings/network.h"
+#include "conf/settings/process.h"
 #include "conf/settings/tls.h"
-#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
 #include "server/core/waiters.h"
-#include "server/net/outgoing_link.h"
+#include "server/net/dialer.h"
 #include "server/net/poller.h"
-#include "server/net/tls_channel.h"
-#include "server/net/tls_context.h"
 #include "server/observers/pubsub.h"
 #include "server/sentinel/dependencies.h"
+#include "server/sentinel/sentinel_file.h"
 
 namespace keel {
 
@@ -33,9 +32,10 @@ SentinelNode::SentinelNode(const SentinelDependencies& deps, sentinel::Setup set
     : deps_(deps),
       setup_(std::move(setup)),
       names_(deps.poller.context(), setup_,
-             [this](const repl::Address& from, const repl::Address& to) { rules_.move(from, to); }),
+             [this](const repl::Address& from, const repl::Address& to) { return rules_.move(from, to); }),
       links_(*this),
-      file_(deps.config, deps.background, deps.clock, [this](Bytes old_text) { return rewritten(old_text); }),
+      file_(deps.poller, deps.clock,
+            sentinel_file_hooks(deps.config, [this](Bytes old_text) { return rewritten(old_text); })),
       rules_(setup_.id.empty() ? secret_hex(40) : setup_.id, *this, deps.clock, deps.random),
       scripts_(rules_.times(),
                [this](const std::string& event, const std::string& text) { tell(Level::warning, {}, event, text); }) {
@@ -53,6 +53,7 @@ Status SentinelNode::begin() {
     if (::access(path.c_str(), W_OK) != 0)
         return Error{
             fmt::format("Sentinel config file {} is not writable: {}. Exiting...", path, std::strerror(errno))};
+    KEEL_TRY(file_.open(path, "bio_sentinel", deps_.settings.process.background_cpus));
     rules_.restore_epoch(setup_.epoch);
     log_notice("Sentinel ID is {}", rules_.id());
     for (const auto& group : setup_.groups) monitor(*group);
@@ -95,16 +96,28 @@ void SentinelNode::work() {
         ticked_us_ = now_us;
         rules_.tick();
         scripts_.work(now_us);
-        file_.tick();
+        file_.retry_if_due();
+        if (setup_.resolves_names) refresh_names(now_us);
     }
     deps_.waiters.check(WaitReason::state_file);
     crash_if_wanted();
 }
 
+// A connection that works proves nothing: another member may have taken over the address.
+void SentinelNode::refresh_names(std::int64_t now_us) {
+    if (!names_.is_refresh_due(now_us)) return;
+    for (const auto& [name, group] : rules_.groups()) {
+        names_.refresh(group->primary().address, now_us);
+        for (const auto& replica : group->replicas()) names_.refresh(replica->address, now_us);
+        for (const auto& other : group->sentinels()) names_.refresh(other->address, now_us);
+    }
+    names_.refresh_reported(now_us);
+}
+
 // ---- Answers that wait for the disk
 
 void SentinelNode::answer_when_saved(Context& cx, Write write) {
-    const std::uint64_t save = file_.wanted();
+    const std::uint64_t save = file_.requested();
     if (file_.done() == save || cx.caller->deny_blocking) return write(cx.reply(), file_.last());
     const auto answer = [this, save, write = std::move(write)](Reply& out) {
         write(out, file_.done() < save ? Status{Error{"the disk does not answer"}} : file_.last());
@@ -183,7 +196,7 @@ void SentinelNode::tell(Level level, const std::string& group, const std::string
 
 // What it did is saved first.
 void SentinelNode::crash_if_wanted() {
-    if (!was_promoted_ || file_.done() != file_.wanted()) return;
+    if (!was_promoted_ || file_.done() != file_.requested()) return;
     log_warning("Sentinel CRASH because of SENTINEL simulate-failure");
     ::_exit(99);
 }
@@ -205,14 +218,8 @@ void SentinelNode::tell_clients(const std::string& group, bool is_leader, const 
 std::unique_ptr<OutgoingLink> SentinelNode::open(const repl::Address& address, std::function<void()> news) {
     names_.refresh(address, deps_.clock.steady_us());
     if (!sentinel::is_ip(address.host)) return nullptr;  // the look-up is under way
-    std::unique_ptr<TlsChannel> tls;
-    if (deps_.settings.tls.replication) {
-        tls = deps_.tls.connect();
-        if (tls == nullptr) return nullptr;
-    }
-    return std::make_unique<OutgoingLink>(deps_.poller, address.host, std::to_string(address.port), std::move(news),
-                                          OutgoingLink::kMostReceived, std::move(tls),
-                                          deps_.settings.network.bind_source_address);
+    const LinkTarget target{address.host, std::to_string(address.port), names_.written(address).host};
+    return deps_.dialer.connect(target, LinkPurpose::sentinel, std::move(news));
 }
 
 WatchLinks::Credentials SentinelNode::credentials(const std::string& group, Watched::Kind kind) const {

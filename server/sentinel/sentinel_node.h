@@ -3,7 +3,7 @@
 // This process as a Sentinel: gives the rules of sentinel/ their connections, file, scripts and subscribers.
 //
 //     sentinel::Sentinel ─ Host ─> SentinelNode ─┬─ WatchLinks     servers, other Sentinels
-//          ^                                     ├─ SentinelFile   sentinel.conf
+//          ^                                     ├─ StateFile      sentinel.conf
 //          `─ tick(), answers, messages ─────────├─ EventScripts   scripts of the operator
 //                                                └─ PubSub, log    events
 //
@@ -18,9 +18,9 @@
 
 #include "sentinel/sentinel.h"
 #include "sentinel/setup.h"
+#include "server/core/state_file.h"
 #include "server/sentinel/event_scripts.h"
 #include "server/sentinel/host_names.h"
-#include "server/sentinel/sentinel_file.h"
 #include "server/sentinel/watch_links.h"
 
 namespace keel {
@@ -37,6 +37,8 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
 
     // Begins to watch. An error: there is no file in which it could remember anything.
     [[nodiscard]] Status begin();
+    // At shutdown: waits until sentinel.conf is saved.
+    void end() { file_.drain(); }
     // Once a turn.
     void work();
     [[nodiscard]] std::int64_t next_tick_us() const { return ticked_us_ + rules_.pause_us(); }
@@ -80,7 +82,7 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     void tell_clients(const std::string& group, bool is_leader, const repl::Address& from,
                       const repl::Address& to) override;
     std::uint64_t save() override { return file_.save(); }
-    [[nodiscard]] bool saved(std::uint64_t save) const override { return file_.done() >= save || file_.hangs(); }
+    [[nodiscard]] bool saved(std::uint64_t save) const override { return file_.done() >= save || file_.is_stalled(); }
 
     // ---- WatchLinks::Owner
 
@@ -102,12 +104,13 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     void gather(sentinel::GroupSetup& setup, const sentinel::Group& group) const;
     [[nodiscard]] std::string rewritten(Bytes old_text);
     void crash_if_wanted();
+    void refresh_names(std::int64_t now_us);
 
     const SentinelDependencies& deps_;
     sentinel::Setup setup_;
     mutable HostNames names_;  // asking for an address notes the name
     WatchLinks links_;
-    SentinelFile file_;
+    StateFile file_;
     sentinel::Sentinel rules_;
     EventScripts scripts_;
     std::int64_t ticked_us_ = 0;

@@ -12,6 +12,7 @@ class AppendLog;
 class CommandStream;
 class Config;
 struct DebugSwitches;
+class Dialer;
 class Effects;
 class Executor;
 class ForkedSource;
@@ -54,6 +55,7 @@ struct StorageDependencies {
     const Clock& clock;
     Stats& stats;
     Poller& poller;
+    Dialer& dialer;
     Keyspace& keyspace;
     Effects& effects;
     Sessions& clients;

@@ -9,7 +9,6 @@
 #include <thread>
 #include <utility>
 
-#include "conf/settings/network.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/dump.h"
@@ -18,9 +17,8 @@
 #include "protocol/resp/reply_reader.h"
 #include "server/core/executor.h"
 #include "server/core/waiters.h"
-#include "server/net/outgoing_link.h"
+#include "server/net/dialer.h"
 #include "server/net/poller.h"
-#include "server/net/tls_channel.h"
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log.h"
@@ -318,15 +316,17 @@ std::int64_t Migrations::next_look_us() const {
 // ---- Connections ----
 
 std::unique_ptr<OutgoingLink> Migrations::new_link(const MigrateRequest& request) {
-    return std::make_unique<OutgoingLink>(deps_.poller, request.host, request.port,
-                                          [this] { news_ = true; }, OutgoingLink::kMostReceived, nullptr,
-                                          deps_.settings.network.bind_source_address);
+    return deps_.dialer.connect({request.host, request.port}, LinkPurpose::migration, [this] { news_ = true; });
+}
+
+bool Migrations::is_reusable(const OutgoingLink& link) const {
+    return link.state() == OutgoingLink::State::open && link.received().empty() &&
+           link.uses_tls() == deps_.dialer.uses_tls(LinkPurpose::migration);
 }
 
 std::unique_ptr<OutgoingLink> Migrations::kept_link(const Target& target) {
-    const auto found = std::find_if(kept_.begin(), kept_.end(), [&target](const Kept& kept) {
-        return kept.target == target && kept.link->state() == OutgoingLink::State::open &&
-               kept.link->received().empty();
+    const auto found = std::find_if(kept_.begin(), kept_.end(), [&](const Kept& kept) {
+        return kept.target == target && is_reusable(*kept.link);
     });
     if (found == kept_.end()) return nullptr;
     std::unique_ptr<OutgoingLink> link = std::move(found->link);
@@ -335,14 +335,14 @@ std::unique_ptr<OutgoingLink> Migrations::kept_link(const Target& target) {
 }
 
 void Migrations::keep(const Target& target, std::unique_ptr<OutgoingLink> link) {
-    if (link->state() != OutgoingLink::State::open || !link->received().empty() || kept_.size() >= kMostKept) return;
+    if (!is_reusable(*link) || kept_.size() >= kMostKept) return;
     kept_.push_back({target, std::move(link), deps_.clock.steady_us()});
 }
 
 void Migrations::cron() {
     const std::int64_t now_us = deps_.clock.steady_us();
-    std::erase_if(kept_, [now_us](const Kept& kept) {
-        return kept.link->state() != OutgoingLink::State::open || now_us - kept.since_us >= kKeepUs;
+    std::erase_if(kept_, [this, now_us](const Kept& kept) {
+        return !is_reusable(*kept.link) || now_us - kept.since_us >= kKeepUs;
     });
 }
 

@@ -17,7 +17,7 @@
 //   3. A client that goes leaves its migration to come to its end: what the target has, is removed here.
 //      CLIENT UNBLOCK and a role change stop it like a timeout: no key is removed after the reply.
 //   4. A connection serves one migration at a time. It waits kKeepUs for the next one to the same target with the same
-//      login: who knows no password gets nobody else's connection.
+//      login: who knows no password gets nobody else's connection. A change of `tls-cluster` closes the kept ones.
 #pragma once
 
 #include <cstdint>
@@ -89,6 +89,7 @@ class Migrations {
     void on_cancel(Job& job, bool disconnected);
     std::unique_ptr<OutgoingLink> kept_link(const Target& target);
     std::unique_ptr<OutgoingLink> new_link(const MigrateRequest& request);
+    [[nodiscard]] bool is_reusable(const OutgoingLink& link) const;
     void keep(const Target& target, std::unique_ptr<OutgoingLink> link);
 
     const StorageDependencies& deps_;
