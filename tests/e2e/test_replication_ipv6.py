@@ -23,7 +23,7 @@ def start_group(start, replicas, config=None):
     primary = start(config)
     others = [start(dict(config, replicaof="::1 %d" % primary.port)) for _ in range(replicas)]
     linked(*others)
-    wait_for(lambda: str(replication(primary)).count("state=online") == replicas)
+    wait_for(lambda: all("state=online" in replication(primary).get("slave%d" % i, "") for i in range(replicas)))
     return [primary, *others]
 
 
