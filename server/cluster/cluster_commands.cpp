@@ -215,6 +215,8 @@ Status ClusterCommands::reset(Context& cx) {
     if (const Status left = deps_.replicator.leave_group(); !left)
         return Error{fmt::format("ERR Can't leave the voter group: {}", left.error().text())};
     cluster->rules().reset(hard);
+    // After the reply, a crash must not bring the old role back. A failed write is logged and retried.
+    static_cast<void>(cluster->file().save_now());
     if (is_replica) {  // its data was its primary's
         deps_.keyspace.clear(true);
         deps_.effects.flushed(-1);

@@ -28,7 +28,7 @@ class NodesConf {
     [[nodiscard]] Result<std::string> open(const std::string& path, const std::string& cpu_list);
 
     std::uint64_t save() { return file_.save(); }
-    // CLUSTER SAVECONFIG: waits for the disk.
+    // CLUSTER SAVECONFIG, CLUSTER RESET and shutdown: waits for the disk.
     [[nodiscard]] Status save_now() { return file_.save_now(text_()); }
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const;
     // The newest that save() returned.
