@@ -51,8 +51,8 @@ def open_sentinel_link(start, port, config, hosts):
 
 
 def open_bus_link(start, port, config, hosts):
-    node = start_node(start, config={**config, "tls-cluster": "yes", "cluster-node-timeout": 1000},
-                      surroundings=[hosts])
+    config = {**config, "tls-cluster": "yes", "cluster-port": free_port(), "cluster-node-timeout": 1000}
+    node = start_node(start, config=config, surroundings=[hosts])
     node.kill()
     node.wait_exit()
     with open(node.file("nodes.conf"), "a") as f:  # a node that is no longer at its last IP address
