@@ -21,7 +21,8 @@ Status ScriptHost::check_slot(Session& client, const Call& call, int& slot) {
 
 void ScriptHost::serve_while_busy() {
     // Asio accepts connections and receives signals; its handlers do not touch the running batch.
-    if (server_.clients.serve_while_busy(server_.stream.recorded())) server_.poller.poll_nested();
+    const bool woken = server_.clients.serve_while_busy(server_.stream.recorded());
+    if (woken || server_.poller.may_have_more()) server_.poller.poll_nested();
     if (server_.cluster) server_.cluster->serve_while_busy();
     server_.shutdown.on_slow_script();
     server_.clients.end_busy();

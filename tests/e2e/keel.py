@@ -340,11 +340,8 @@ class Server:
 
     def wait_until_busy(self):
         """Waits until a script has run for longer than busy-reply-threshold."""
-        # A connection that is still in the listen backlog when the script begins is accepted only with the next one.
-        for seconds in (1, 4, 30):
-            with contextlib.suppress(TimeoutError), self.client(timeout=seconds * PATIENCE) as c:
-                return wait_for(lambda: getattr(c("PING"), "code", "") == "BUSY", what="a busy script")
-        raise AssertionError("the server does not reply while a script runs")
+        with self.client() as c:
+            wait_for(lambda: getattr(c("PING"), "code", "") == "BUSY", what="a busy script")
 
     def alive(self):
         return self.process.poll() is None

@@ -239,3 +239,13 @@ def test_turned_off_and_on_while_it_runs(server):
         for c in clients:
             c.read()
     assert clients[0]("GET", "n") == b"40"
+
+
+def test_connections_in_the_listen_backlog_are_accepted_while_a_script_runs(server):
+    """More of them than max-new-connections-per-cycle, and no later connection that would wake the listener."""
+    busy, = connected(server, 1)
+    with stopped(server):
+        busy.send("EVAL", "while true do end", "0")
+        waiting = [server.client() for _ in range(100)]
+    wait_for(lambda: getattr(waiting[-1]("PING"), "code", "") == "BUSY")
+    assert waiting[-1]("SCRIPT", "KILL") == "OK"
