@@ -14,6 +14,7 @@
 #include <string>
 
 #include "conf/settings/network.h"
+#include "tests/support/own_network.h"
 
 using namespace keel;
 
@@ -86,6 +87,11 @@ TEST_CASE("listeners: a set that cannot be had leaves the old one as it was") {
 }
 
 TEST_CASE("listeners: a set whose addresses overlap opens beside the old one, or not at all") {
+    const OwnNetwork network;
+    if (!network.is_entered()) {
+        WARN("skipped: a network namespace needs root");
+        return;
+    }
     boost::asio::io_context context;
     const int port = free_port();
     auto old = Listeners::open(context, only("127.0.0.1", port));
