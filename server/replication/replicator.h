@@ -3,10 +3,11 @@
 // Replication as part of the server: gives the state machines of replication/ their sockets, files, forked children and
 // data.
 //
-//     as primary    CommandStream ─ append() ─> Node ─ send() ─> sessions of replicas
-//                   SnapshotSender: forked child ─ pipe ─> Node ─> sessions of replicas that need all data
-//     as replica    OutgoingLink ─ work() ─> Node ─> StreamApplier ─> keyspace, AOF
-//                   SnapshotReceiver: file ─> Snapshots loads it, a step each turn
+//     as primary    CommandStream ─ append() ─> Node ─ send() ─> ReplicaSessions
+//                   SnapshotSender: forked child ─ pipe ─> Node ─> replicas that need a full sync
+//     as replica    PrimaryConnection ─ work() ─> Node ─> StreamApplier ─> keyspace, AOF
+//                   FullSync: the primary's snapshot replaces the data
+//     as voter      VoterIo: the voter file, links to other voters
 //
 // Invariants:
 //   1. Nothing here waits: a turn applies, loads and sends a bounded share.
@@ -134,21 +135,19 @@ class Replicator final : public ReplicationHooks {
     // `consistency-voters` has changed.
     [[nodiscard]] Status look_at_voters();
 
-    [[nodiscard]] const LinkStats& link_stats() const { return link_stats_; }
+    [[nodiscard]] const LinkStats& link_stats() const;
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();
 
   private:
     struct Parts;
     void look_at_activity();
-    void update_link_stats();
 
     Role& role_;
     std::unique_ptr<Parts> parts_;
     bool active_ = false;
     bool restricts_ = false;
     bool asks_again_ = false;
-    LinkStats link_stats_;
 };
 
 }  // namespace keel

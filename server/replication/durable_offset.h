@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// How much of the primary's stream is durable in this replica's AOF, for WAITAOF. The two have different offsets, so this
+// remembers pairs of them until the AOF is synced.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+namespace keel {
+
+class DurableOffset {
+  public:
+    // At `aof_offset`, the AOF contains the stream up to `stream_offset`.
+    void note_written(std::uint64_t aof_offset, std::uint64_t stream_offset) {
+        if (stream_offset == (pending_.empty() ? durable_ : pending_.back().stream)) return;
+        if (pending_.size() == kMaxPending) pending_.pop_back();  // a later pair implies the earlier ones
+        pending_.push_back({aof_offset, stream_offset});
+    }
+    // Returns true if the durable offset has moved.
+    bool note_synced(std::uint64_t aof_offset) {
+        const std::size_t before = pending_.size();
+        for (; !pending_.empty() && pending_.front().aof <= aof_offset; pending_.pop_front())
+            durable_ = pending_.front().stream;
+        return pending_.size() != before;
+    }
+    [[nodiscard]] std::uint64_t offset() const { return durable_; }
+
+  private:
+    static constexpr std::size_t kMaxPending = 64;
+    struct Written {
+        std::uint64_t aof;
+        std::uint64_t stream;
+    };
+
+    std::deque<Written> pending_;
+    std::uint64_t durable_ = 0;
+};
+
+}  // namespace keel

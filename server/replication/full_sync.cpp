@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/replication/full_sync.h"
+
+#include <utility>
+
+#include "conf/settings/aof.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/log.h"
+#include "server/core/role.h"
+#include "server/observers/blocking.h"
+#include "server/observers/tracking.h"
+#include "server/observers/watches.h"
+#include "server/script/scripting.h"
+#include "server/storage/append_log.h"
+#include "server/storage/snapshots.h"
+
+namespace keel {
+
+void FullSync::finish() {
+    // The completion may run in the middle of a slow script, so work() continues from here.
+    receiver_.finish([this](Status status) { stored_ = std::move(status); });
+}
+
+bool FullSync::work() {
+    if (stored_) look_at_received(*std::exchange(stored_, std::nullopt));
+    if (const auto readable = trial_.poll()) begin_loading(*readable);
+    return loads_ && load_some();
+}
+
+void FullSync::stop() {
+    trial_.stop();
+    receiver_.discard();
+}
+
+bool FullSync::has_data() const {
+    if (!deps_.scripting.libraries.all().empty()) return true;
+    for (int i = 0; i < deps_.keyspace.count(); ++i) {
+        if (deps_.keyspace.db(i).size() > 0) return true;
+    }
+    return false;
+}
+
+// A snapshot is here as a whole, or being tried, and not wanted any more.
+void FullSync::keep_old_data() {
+    if (loads_ || node_.link().state() != repl::ReplicaLink::State::loading || !has_data()) return;
+    trial_.stop();
+    receiver_.discard();
+    stored_.reset();
+    node_.link().give_snapshot_up();
+}
+
+void FullSync::look_at_received(const Status& received) {
+    if (received) node_.link().on_snapshot_verified();
+    if (!received || !has_data() || !trial_.begin(receiver_.path())) begin_loading(received);
+}
+
+void FullSync::begin_loading(const Status& readable) {
+    if (!readable) {  // the old data is there
+        receiver_.discard();
+        return node_.link().on_loaded(readable, 0);
+    }
+    log_notice("MASTER <-> REPLICA sync: Flushing old data");
+    had_data_ = deps_.role.has_data && has_data();
+    deps_.role.has_data = false;
+    const Status begun = deps_.snapshots.begin_loading(receiver_.path());
+    tell_of_new_data();
+    if (!begun) return loaded(begun);
+    log_notice("MASTER <-> REPLICA sync: Loading DB in memory");
+    loads_ = true;
+}
+
+// Whatever clients knew of any key.
+void FullSync::tell_of_new_data() {
+    Effects changes;
+    changes.flushed(-1);
+    if (deps_.watches.any()) deps_.watches.note(changes);
+    deps_.tracking.note(changes);
+    if (deps_.blocking.any()) deps_.blocking.note(changes);
+}
+
+bool FullSync::load_some() {
+    constexpr std::int64_t kSliceUs = 1000;
+    const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
+    while (loads_ && deps_.clock.steady_us() < until_us) {
+        const Result<bool> done = deps_.snapshots.load_some();
+        if (!done || *done) loaded(done ? Status{} : Status{done.error()});
+    }
+    return loads_;
+}
+
+void FullSync::loaded(const Status& status) {
+    loads_ = false;
+    if (!status) {
+        log_warning("The snapshot of the primary can't be loaded: {}. What is on this server's disk stays as it was",
+                    status.error().text());
+        receiver_.discard();
+        deps_.keyspace.clear(true);  // a part of the data is worse than none
+        static_cast<void>(deps_.scripting.libraries.flush());
+        deps_.role.has_data = !had_data_;  // who had nothing is where it was
+        tell_of_new_data();
+        return node_.on_loaded(status, 0);
+    }
+    receiver_.release();
+    deps_.role.has_data = true;
+    local_expiry_.clear();  // of keys that went with the old data
+    tell_of_new_data();
+    const Status kept = deps_.settings.aof.enabled ? deps_.append_log.begin_with_file(receiver_.path())
+                                                   : deps_.snapshots.keep_received(receiver_.path());
+    if (!kept) log_warning("The data of the primary is loaded, but can't be kept on the disk: {}", kept.error().text());
+    const auto place = std::exchange(position_.place, std::nullopt);
+    node_.on_loaded({}, position_.db, place ? std::optional{place->history} : std::nullopt);
+    deps_.append_log.note_new_history();
+}
+
+}  // namespace keel

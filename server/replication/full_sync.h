@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The replica's side of a full resynchronization: stores the primary's snapshot, and replaces the data with it.
+//
+//     receiver: file ─ finish() ─> verified ─> trial: a child reads it ─> old data is dropped ─> loaded in slices
+//
+// Invariants:
+//   1. Existing data is dropped only after the whole snapshot has proved readable.
+//   2. If loading still fails, memory is left empty and the files on disk are not replaced (Role::has_data).
+#pragma once
+
+#include <optional>
+
+#include "replication/node.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/local_expiry.h"
+#include "server/replication/snapshot_receiver.h"
+#include "server/replication/snapshot_trial.h"
+
+namespace keel {
+
+// The replication position of the file that was loaded last, at startup or in a full sync.
+struct LoadedPosition {
+    std::optional<repl::Place> place;
+    int db = 0;
+};
+
+class FullSync {
+  public:
+    FullSync(const ReplicationDependencies& deps, repl::Node& node, FileSystem& files, LoadedPosition& position,
+             LocalExpiry& local_expiry)
+        : deps_(deps),
+          node_(node),
+          position_(position),
+          local_expiry_(local_expiry),
+          receiver_(deps.background, files),
+          trial_(deps) {}
+
+    [[nodiscard]] SnapshotReceiver& receiver() { return receiver_; }
+    // The snapshot has arrived completely.
+    void finish();
+    // Once per event-loop iteration. Returns true if there is more to do at once.
+    bool work();
+    // Before a role change: abandons a snapshot whose loading has not begun, if there is data to keep.
+    void keep_old_data();
+    // Ends the child process and removes the received file.
+    void stop();
+
+    // Whether memory holds any key or function library.
+    [[nodiscard]] bool has_data() const;
+
+  private:
+    void look_at_received(const Status& received);
+    void begin_loading(const Status& readable);
+    bool load_some();
+    void loaded(const Status& status);
+    void tell_of_new_data();
+
+    const ReplicationDependencies& deps_;
+    repl::Node& node_;
+    LoadedPosition& position_;
+    LocalExpiry& local_expiry_;
+    SnapshotReceiver receiver_;
+    SnapshotTrial trial_;
+    std::optional<Status> stored_;  // the snapshot is on disk, or why not
+    bool loads_ = false;
+    bool had_data_ = false;  // before loading began
+};
+
+}  // namespace keel

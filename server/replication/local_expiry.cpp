@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/replication/local_expiry.h"
+
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "server/core/executor.h"
+
+namespace keel {
+
+void LocalExpiry::track(const Effects& effects) {
+    for (const Change& change : effects.changes()) {
+        const Key key{change.key};
+        const Entry* const entry = deps_.keyspace.db(change.db).table().find(key.text, key.hash);
+        if (entry == nullptr || !entry->has_deadline()) continue;
+        keys_.emplace(entry->deadline(), KeptKeySpot{change.db, std::string{change.key}});
+    }
+}
+
+void LocalExpiry::remove_expired() {
+    const UnixMs now = deps_.clock.wall_ms();
+    while (!keys_.empty() && keys_.begin()->first <= now) {
+        const KeptKeySpot spot = std::move(keys_.extract(keys_.begin()).mapped());
+        Database& db = deps_.keyspace.db(spot.db);
+        const Key key{spot.key};
+        Entry* const entry = db.table().find(key.text, key.hash);
+        if (entry == nullptr || !entry->due(now)) continue;
+        db.erase(key, entry, true);
+        deps_.effects.changed(spot.db, key.text, events::kExpired);
+        deps_.effects.before(spot.db, {"DEL", key.text});
+        deps_.executor.drain_effects();
+    }
+}
+
+}  // namespace keel

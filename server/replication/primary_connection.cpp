@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/replication/primary_connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/number.h"
+#include "server/metrics/stats.h"
+#include "server/net/dialer.h"
+#include "server/net/poller.h"
+#include "server/storage/append_log.h"
+
+namespace keel {
+
+namespace {
+
+constexpr std::size_t kShareBytes = 256 * 1024;       // of the stream that a turn applies: some milliseconds at most
+constexpr std::size_t kMaxUnwrittenBytes = 64 << 20;  // of an AOF whose disk fails
+constexpr std::size_t kLinkBytes = 1 << 20;           // received and not applied yet; the rest stays with the primary
+constexpr std::int64_t kShareNs = 1'000'000;          // of a turn
+constexpr std::size_t kStepBytes = 32 * 1024;         // between two looks at the clock
+
+}  // namespace
+
+std::unique_ptr<OutgoingLink> PrimaryConnection::new_link(const repl::Address& primary) {
+    return deps_.dialer.connect(
+        {primary.host, integer_text(primary.port)}, LinkPurpose::replication, [] {}, kLinkBytes);
+}
+
+void PrimaryConnection::connect(const repl::Address& primary) {
+    update_stats();
+    stats_.count_attempt();
+    link_opened_ = false;
+    link_bytes_ = 0;
+    link_ = new_link(primary);
+}
+
+void PrimaryConnection::connect_second(const repl::Address& primary) {
+    second_opened_ = false;
+    second_ = new_link(primary);
+}
+
+// True: there is more at once.
+bool PrimaryConnection::take_second() {
+    if (second_ == nullptr) return false;
+    if (!second_opened_ && second_->was_open()) {
+        second_opened_ = true;
+        node_.link().on_second_connected();
+    }
+    if (receiver_.is_full()) node_.link().heard_second();  // the disk is late, and not the primary
+    for (std::size_t share = 0; second_ != nullptr && !second_->received().empty() && !receiver_.is_full();) {
+        if (share >= kLinkBytes) return true;
+        const std::size_t taken = node_.link().take_second(second_->received());
+        if (second_ == nullptr || taken == 0) break;
+        share += taken;
+        second_->consume(taken);
+        count_received(taken);
+    }
+    if (second_ == nullptr || second_->state() != OutgoingLink::State::ended) return false;
+    if (receiver_.is_full()) return false;
+    const std::string why = second_->error();
+    node_.link().on_second_lost(why);
+    second_.reset();
+    return true;
+}
+
+// True: there is more at once.
+bool PrimaryConnection::take_received() {
+    if (link_ == nullptr) return false;
+    if (!link_opened_ && link_->was_open()) {
+        link_opened_ = true;
+        node_.on_connected();
+        if (link_ == nullptr) return false;
+    }
+    if (const std::uint64_t bytes = link_->received_bytes(); bytes != link_bytes_) {
+        count_received(bytes - std::exchange(link_bytes_, bytes));
+        node_.link().heard();
+    }
+    if (receiver_.is_full()) node_.link().heard();  // the disk is late, and not the primary
+    // A disk that fails must not fill the memory: the stream waits with the primary.
+    if (deps_.append_log.refusal() != nullptr && deps_.append_log.memory_bytes() > kMaxUnwrittenBytes) return false;
+    const std::int64_t until_ns = deps_.clock.steady_us() * 1000 + kShareNs;
+    for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !receiver_.is_full();) {
+        if (share >= kShareBytes || deps_.clock.steady_us() * 1000 >= until_ns) return true;
+        const std::size_t taken = node_.take(link_->received(), kStepBytes);
+        if (link_ == nullptr) break;
+        if (taken == 0) {  // a command that is longer than what is there
+            if (node_.link().up() && node_.link().stored_bytes() == 0) link_->want_more();
+            break;
+        }
+        share += taken;
+        link_->consume(taken);
+    }
+    if (link_ == nullptr || link_->state() != OutgoingLink::State::ended) return false;
+    const std::string why = link_->error();
+    node_.on_lost(why);
+    link_.reset();
+    return true;
+}
+
+void PrimaryConnection::update_stats() {
+    const repl::ReplicaLink& state = node_.link();
+    stats_.peak_stored_bytes = std::max<std::uint64_t>(stats_.peak_stored_bytes, state.stored_bytes());
+    if (state.up() != stats_.is_up) stats_.set_up(state.up(), deps_.clock.steady_us());
+}
+
+void PrimaryConnection::drain() {
+    for (std::uint64_t before = 0; link_ && link_->received_bytes() != before;) {
+        before = link_->received_bytes();
+        deps_.poller.poll_nested();
+        while (link_ && !link_->received().empty()) {
+            const std::size_t taken = node_.take(link_->received(), kLinkBytes);
+            if (taken == 0 || !link_) break;
+            link_->consume(taken);
+        }
+    }
+}
+
+bool PrimaryConnection::receive() {
+    node_.link().take_stored(kShareBytes);
+    const bool more_on_second = take_second();
+    const bool more_on_main = take_received();
+    update_stats();
+    return more_on_second || more_on_main || node_.link().has_stored();
+}
+
+void PrimaryConnection::count_received(std::uint64_t bytes) {
+    deps_.stats.bytes_in += bytes;
+    deps_.stats.bytes_from_primary += bytes;
+}
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The replica's sockets to its primary. They feed repl::Node, which decides when they open and close.
+//
+//     main link     handshake, replication stream, and normally the snapshot
+//     second link   the snapshot of a dual-channel full sync
+//
+// Invariants:
+//   1. One event-loop iteration applies a bounded part of the stream; the rest stays in the socket.
+//   2. A closed link lives until the next iteration, because the state machine may still be reading its bytes.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "replication/node.h"
+#include "server/net/outgoing_link.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/link_stats.h"
+#include "server/replication/snapshot_receiver.h"
+
+namespace keel {
+
+class PrimaryConnection {
+  public:
+    PrimaryConnection(const ReplicationDependencies& deps, repl::Node& node, const SnapshotReceiver& receiver)
+        : deps_(deps), node_(node), receiver_(receiver) {}
+
+    void connect(const repl::Address& primary);
+    void send(Bytes bytes) {
+        if (link_) link_->send(std::string{bytes});
+    }
+    void disconnect() { closed_link_ = std::move(link_); }
+    void connect_second(const repl::Address& primary);
+    void send_second(Bytes bytes) {
+        if (second_) second_->send(std::string{bytes});
+    }
+    void disconnect_second() { closed_second_ = std::move(second_); }
+
+    // Once per iteration, first.
+    void free_closed_links() {
+        closed_link_.reset();
+        closed_second_.reset();
+    }
+    // Passes received bytes to the state machine. Returns true if there is more to do at once.
+    bool receive();
+    // Before a promotion: applies everything that has arrived.
+    void drain();
+
+    [[nodiscard]] std::string primary_ip() const { return link_ ? link_->address() : std::string{}; }
+    [[nodiscard]] const LinkStats& stats() const { return stats_; }
+    void reset_stats() { stats_ = {}; }
+
+  private:
+    [[nodiscard]] std::unique_ptr<OutgoingLink> new_link(const repl::Address& primary);
+    bool take_received();
+    bool take_second();
+    void count_received(std::uint64_t bytes);
+    void update_stats();
+
+    const ReplicationDependencies& deps_;
+    repl::Node& node_;
+    const SnapshotReceiver& receiver_;
+    std::unique_ptr<OutgoingLink> link_;
+    std::unique_ptr<OutgoingLink> closed_link_;
+    std::unique_ptr<OutgoingLink> second_;
+    std::unique_ptr<OutgoingLink> closed_second_;
+    bool link_opened_ = false;
+    bool second_opened_ = false;
+    std::uint64_t link_bytes_ = 0;  // received, and counted
+    LinkStats stats_;
+};
+
+}  // namespace keel

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/replication/voter_io.h"
+
+#include <utility>
+
+#include "conf/settings/process.h"
+#include "conf/settings/replication.h"
+#include "conf/settings/snapshot.h"
+#include "protocol/base/host.h"
+#include "protocol/base/log.h"
+#include "protocol/base/random.h"
+#include "server/session/sessions.h"
+
+namespace keel {
+
+namespace {
+
+constexpr ErrorText kEvenVoters{
+    "consistency-voters has to be 0 or odd: an even number outlasts no more faults than the one before it"};
+
+}  // namespace
+
+VoterIo::VoterIo(const ReplicationDependencies& deps, repl::Node& node, FileSystem& files)
+    : deps_(deps),
+      node_(node),
+      file_(deps.poller, deps.clock, files, [this](const Status& saved) { node_.voters().on_saved(saved); }),
+      links_(deps.dialer, deps.settings.replication) {}
+
+Status VoterIo::check_setting() const {
+    const std::int32_t count = deps_.settings.replication.consistency_voters;
+    return count > 0 && count % 2 == 0 ? Status{kEvenVoters} : Status{};
+}
+
+Status VoterIo::join(const std::optional<repl::Place>& loaded) {
+    file_.set_place(deps_.settings.process.directory, deps_.settings.snapshot.file + ".voter");
+    if (deps_.settings.replication.consistency_voters == 0) {
+        file_.remove();
+        return {};
+    }
+    KEEL_TRY(check_setting());
+    KEEL_TRY(const auto known, file_.open(deps_.settings.process.background_cpus));
+    repl::VoterRecord record = known.value_or(repl::VoterRecord{});
+    if (record.id.empty()) record.id = secret_hex(40);
+    node_.join_voters(std::move(record), loaded);
+    return {};
+}
+
+void VoterIo::leave() {
+    node_.voters().stop();
+    file_.remove();
+}
+
+Status VoterIo::reset_identity() {
+    repl::VoterGroup& voters = node_.voters();
+    repl::VoterRecord record;
+    record.id = secret_hex(40);
+    KEEL_TRY(file_.save_now(record.text()));
+    voters.stop();
+    voters.begin(std::move(record), false);
+    return {};
+}
+
+void VoterIo::close() {
+    file_.drain();  // a completed save may change the record
+    const repl::VoterGroup& voters = node_.voters();
+    if (!voters.active()) return;
+    repl::VoterRecord record = voters.record();
+    record.clean_end = node_.log_end();
+    if (voters.is_recovering()) return;
+    if (const Status saved = file_.save_now(record.text()); !saved) log_warning("{}", saved.error().text());
+}
+
+void VoterIo::ask(const repl::Voter& voter, const std::string& question) {
+    links_.ask(voter, question, deps_.clock.steady_us());
+}
+
+void VoterIo::on_question(Session& session, Bytes question) {
+    const Bytes from = host_part(session.peer_address);
+    node_.voters().on_question(question, from, [this, id = session.id](const std::string& line) {
+        Session* const asker = deps_.clients.find(id);
+        if (asker == nullptr || asker->closing) return;
+        asker->output.append(line + "\r\n");
+        deps_.clients.wrote_to(*asker);
+    });
+}
+
+void VoterIo::work() {
+    links_.read_answers(node_.voters());
+    node_.voters().look();
+}
+
+void VoterIo::cron() { links_.close_idle(deps_.clock.steady_us()); }
+
+}  // namespace keel
