@@ -28,10 +28,6 @@ pytestmark = keel_only
 needs_peer = pytest.mark.skipif(not keel.PEER, reason="no redis-server to exchange files with")
 
 
-    time.sleep(0.3)  # strace interrupts a thread just after it has attached to it
-    server.wait_until_idle()
-
-
 def comes_back_the_same(server):
     """What is there now is there after a kill -9 and a new start, too: the digest of it."""
     before = digest(server)

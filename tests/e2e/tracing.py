@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -27,3 +28,5 @@ def wait_until_traced(server):
         with open("/proc/%d/task/%s/status" % (server.pid, thread)) as f:
             return re.search(r"TracerPid:\s*[1-9]", f.read())
     wait_for(lambda: all(map(is_traced, os.listdir("/proc/%d/task" % server.pid))), what="strace on every thread")
+    time.sleep(0.3)  # strace interrupts a thread just after it has attached to it
+    server.wait_until_idle()
