@@ -77,8 +77,10 @@ void SlotOrders::check(Session& session, const Order& order, std::uint64_t offse
     if (!all_have(offset)) return;
     if (const Status possible = rules_.check(order); !possible)
         return deps_.waiters.cancel(session.id, possible.error());
-    rules_.carry_out(order);
+    // Giving away the last slot makes this node a replica, which must not cancel this client's own wait.
     deps_.cluster->wait_until_saved(session);
+    rules_.carry_out(order);
+    deps_.cluster->wait_until_saved(session);  // now for the save that has the change
 }
 
 void SlotOrders::tell(const Order& order) {

@@ -86,7 +86,7 @@ def shutdown(start, cleanup):
     wait_for(lambda: "state=online" in group.replication(primary).get("slave0", ""), 30)
     stop(replica, cleanup)
     assert run(primary, "SET", "key", 1) == "OK"
-    cleanup.callback(run, primary, "SHUTDOWN", "ABORT")
+    cleanup.callback(lambda: primary.alive() and run(primary, "SHUTDOWN", "ABORT"))
     return Wait(primary, lambda ms: ["SHUTDOWN"], None, None)
 
 
@@ -154,6 +154,30 @@ def test_role_change(wait):
         assert run(wait.server, "REPLICAOF", "127.0.0.1", free_port()) == "OK"
         assert [client.read().code, client.read()] == ["UNBLOCKED", "PONG"]
     assert wait.server.info("stats")["migrate_cached_sockets"] == "0"
+
+
+@reasons(shutdown)
+def test_shutdown_outlasts_a_role_change(wait):
+    with suspended(wait) as (client, _):
+        wait.server.expect_exit = True  # a replica has no replicas to wait for
+        assert run(wait.server, "REPLICAOF", "127.0.0.1", free_port()) == "OK"
+        assert wait.server.wait_exit() == 0
+
+
+def test_setslot_replies_once_if_it_makes_the_node_a_replica(start):
+    """The role changes between the command's two waits: for the replicas, and for nodes.conf."""
+    source, target, replica = (clusters.start_node(start) for _ in range(3))
+    for epoch, (node, slots) in enumerate([(source, (0, 0)), (target, (1, 16383))], 1):
+        clusters.order(node, "ADDSLOTSRANGE", *slots)
+        clusters.order(node, "SET-CONFIG-EPOCH", epoch)
+    clusters.join([source, target, replica])
+    clusters.order(replica, "REPLICATE", clusters.id_of(source))
+    clusters.agreed([source, target, replica])
+    wait_for(lambda: "state=online" in group.replication(source).get("slave0", ""), 30)
+    with source.client() as client:
+        hand_over = ["CLUSTER", "SETSLOT", 0, "NODE", clusters.id_of(target), "TIMEOUT", LONG_MS]
+        assert client.pipeline([hand_over, ["PING"]]) == ["OK", "PONG"]
+    assert group.replication(source)["role"] == "slave"
 
 
 @reasons(migration)
