@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sentinel/host_names.h"
 
+#include <algorithm>
+
 #include "protocol/base/log.h"
 #include "sentinel/common.h"
 #include "sentinel/setup.h"
@@ -11,8 +13,9 @@ namespace {
 constexpr std::size_t kMostNames = 5000;  // they come from other servers
 }  // namespace
 
-HostNames::HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved)
-    : setup_(setup), moved_(std::move(moved)), lookup_(context) {}
+HostNames::HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved,
+                     AreDistinct are_distinct)
+    : setup_(setup), moved_(std::move(moved)), are_distinct_(std::move(are_distinct)), lookup_(context) {}
 
 repl::Address HostNames::known_as(const repl::Address& address) {
     if (address.host.empty() || sentinel::is_ip(address.host)) return address;
@@ -94,13 +97,18 @@ void HostNames::on_found(const std::string& host, const Result<std::string>& fou
     if (const std::string before = std::exchange(name.last_ip, *found); !before.empty() && before != *found) {
         log_notice("{} has another address now: {}, no longer {}", host, *found, before);
         release_address(host);
+        name.is_displaced = false;
         for (const std::int32_t port : ports) {
             const std::string other = name_of({*found, port});
             if (other.empty()) continue;
             release_address(other);
+            names_[other].is_displaced = true;
             look_up(other);
         }
     }
+    const auto is_taken = [&](std::int32_t port) { return are_distinct_({host, port}, {*found, port}); };
+    if (name.is_displaced && std::any_of(ports.begin(), ports.end(), is_taken)) return;  // it is resolved again
+    name.is_displaced = false;
     name.ip = *found;
     for (const std::int32_t port : ports) {
         // If two names lead to one server, the rules keep the primary, or else the member that was there first.

@@ -11,6 +11,8 @@
 //   2. The same happens when a name gets another address. Only the member known by that name moves.
 //   3. If a name moves to the address of another name, that one stands for itself again until it has been resolved again.
 //      Two members that swap addresses therefore stay two members.
+//   4. Two members whose names had different addresses are never merged: while both names resolve to one address, the one
+//      whose record did not change last has no connection.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +35,9 @@ class HostNames {
   public:
     // Returns true if a primary moved.
     using Moved = std::function<bool(const repl::Address& from, const repl::Address& to)>;
-    HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved);
+    // Returns true if one group has a server at each of the two addresses.
+    using AreDistinct = std::function<bool(const repl::Address& a, const repl::Address& b)>;
+    HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved, AreDistinct are_distinct);
 
     // Without a host: it can't be used.
     [[nodiscard]] repl::Address known_as(const repl::Address& address);
@@ -57,6 +61,7 @@ class HostNames {
         bool is_asked = false;
         bool has_failed = false;
         bool is_reported = false;
+        bool is_displaced = false;  // another name has moved to its address (invariant 4)
     };
 
     [[nodiscard]] std::string name_of(const repl::Address& address) const;
@@ -66,6 +71,7 @@ class HostNames {
 
     const sentinel::Setup& setup_;
     Moved moved_;
+    AreDistinct are_distinct_;
     std::map<std::string, Name> names_;
     std::map<std::pair<std::string, std::int32_t>, std::string> by_address_;
     std::int64_t next_refresh_us_ = 0;

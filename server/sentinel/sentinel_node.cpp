@@ -31,8 +31,10 @@ using sentinel::Watched;
 SentinelNode::SentinelNode(const SentinelDependencies& deps, sentinel::Setup setup)
     : deps_(deps),
       setup_(std::move(setup)),
-      names_(deps.poller.context(), setup_,
-             [this](const repl::Address& from, const repl::Address& to) { return rules_.move(from, to); }),
+      names_(
+          deps.poller.context(), setup_,
+          [this](const repl::Address& from, const repl::Address& to) { return rules_.move(from, to); },
+          [this](const repl::Address& a, const repl::Address& b) { return are_distinct_servers(a, b); }),
       links_(*this),
       file_(deps.poller, deps.clock,
             sentinel_file_hooks(deps.config, [this](Bytes old_text) { return rewritten(old_text); })),
@@ -101,6 +103,18 @@ void SentinelNode::work() {
     }
     deps_.waiters.check(WaitReason::state_file);
     crash_if_wanted();
+}
+
+bool SentinelNode::are_distinct_servers(const repl::Address& a, const repl::Address& b) const {
+    return std::any_of(rules_.groups().begin(), rules_.groups().end(), [&](const auto& entry) {
+        const sentinel::Group& group = *entry.second;
+        const auto has_server = [&group](const repl::Address& address) {
+            return group.primary().address == address ||
+                   std::any_of(group.replicas().begin(), group.replicas().end(),
+                               [&address](const auto& replica) { return replica->address == address; });
+        };
+        return has_server(a) && has_server(b);
+    });
 }
 
 // A connection that works proves nothing: another member may have taken over the address.

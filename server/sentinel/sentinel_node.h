@@ -105,6 +105,7 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     [[nodiscard]] std::string rewritten(Bytes old_text);
     void crash_if_wanted();
     void refresh_names(std::int64_t now_us);
+    [[nodiscard]] bool are_distinct_servers(const repl::Address& a, const repl::Address& b) const;
 
     const SentinelDependencies& deps_;
     sentinel::Setup setup_;

@@ -394,6 +394,17 @@ class Server:
         return wrong
 
 
+@contextlib.contextmanager
+def stopped(server):
+    """The server is stopped by SIGSTOP. Requests pile up in its sockets, and it finds them all at once when it continues."""
+    os.kill(server.pid, signal.SIGSTOP)
+    os.waitid(os.P_PID, server.pid, os.WSTOPPED)  # a signal takes effect only when the process runs
+    try:
+        yield
+    finally:
+        os.kill(server.pid, signal.SIGCONT)
+
+
 def info_of(client, section="everything"):
     text = client("INFO", section)
     assert not isinstance(text, Error), text

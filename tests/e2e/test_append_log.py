@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The append-only log: what comes back, what is promised under each appendfsync, and what a failing disk does."""
-import contextlib
 import os
 import random
 import re

@@ -3,9 +3,8 @@
 import threading
 import time
 
-from keel import info_of, keel_only, wait_for
+from keel import info_of, keel_only, stopped, wait_for
 from resp import encode
-from test_many_at_once import stopped
 
 
 class Pinger:

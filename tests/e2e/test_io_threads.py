@@ -5,9 +5,9 @@ import threading
 
 import pytest
 
-from keel import SANITIZED, keel_only, wait_for
+from keel import SANITIZED, keel_only, stopped, wait_for
 from resp import Closed, Error, encode
-from test_many_at_once import connected, stopped
+from test_many_at_once import connected
 
 pytestmark = keel_only
 

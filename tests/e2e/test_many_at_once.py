@@ -3,12 +3,11 @@
 import os
 import random
 import select
-import signal
 import time
 
 import pytest
 
-from keel import PATIENCE, keel_only, one_thread_only, wait_for
+from keel import PATIENCE, keel_only, one_thread_only, stopped, wait_for
 from resp import Closed, Error, encode
 
 pytestmark = keel_only
@@ -17,18 +16,6 @@ pytestmark = keel_only
 @pytest.fixture(params=["yes", "no"])
 def server(request, start):
     return start({"io-uring": request.param, "busy-reply-threshold": 50})
-
-
-def stopped(server):
-    """While the server stands still, requests pile up in its sockets: when it goes on it finds all of them at once."""
-    class Stopped:
-        def __enter__(self):
-            os.kill(server.process.pid, signal.SIGSTOP)
-            os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)  # a signal takes effect only when the process runs
-
-        def __exit__(self, *_):
-            os.kill(server.process.pid, signal.SIGCONT)
-    return Stopped()
 
 
 def connected(server, count):

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Sentinel follows members that are known by host name when their addresses change."""
+import signal
+
 import pytest
 
 from group import QUICK, linked
-from keel import free_port, keel_only, plain_only, wait_for
+from keel import free_port, keel_only, plain_only, stopped, wait_for
 from links import PrivateHosts
 from sentinels import acquainted, ask, fields, named_by, start_sentinel
 
@@ -69,3 +71,23 @@ def test_members_swap_addresses(start, count, names_change_first):
         wait_for(lambda: run_ids(sentinel) == dict(zip(expected, ids)), 30, 0.05, "each server under its own name")
     acquainted([sentinel], count - 1)
     assert named_by(sentinel) == (NAMES[0], port)
+
+
+def test_a_replica_that_takes_the_address_of_the_dead_primary_is_promoted(start):
+    """The primary's name keeps its stale record, so both names resolve to one address."""
+    port = free_port()
+    hosts = [PrivateHosts(*host_lines(ADDRESSES)) for _ in range(3)]
+    primary, replica = (start_member(start, i, port, hosts[i]) for i in range(2))
+    linked(replica)
+    sentinel = start_sentinel(start, "keel", (NAMES[0], port), quorum=1, surroundings=[hosts[-1]], config={
+        "sentinel resolve-hostnames": "yes", "sentinel announce-hostnames": "yes"})
+    acquainted([sentinel], 1)
+
+    with stopped(sentinel):
+        primary.kill(signal.SIGKILL)
+        primary.wait_exit()
+        hosts[1].change(*host_lines(["127.0.0.9", ADDRESSES[0]]))  # the replica must not connect to itself
+        hosts[2].change(*host_lines([ADDRESSES[0], ADDRESSES[0]]))
+        move([replica], ADDRESSES[:1], ["%s:%d" % (ADDRESSES[1], port)])
+    wait_for(lambda: named_by(sentinel) == (NAMES[1], port), 90, 0.05, "the promotion of the replica")
+    assert replica.info("replication")["role"] == "master"

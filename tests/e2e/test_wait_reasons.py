@@ -2,8 +2,6 @@
 """Every reason for suspending a client handles timeouts, disconnects, CLIENT UNBLOCK, role changes and MULTI."""
 import contextlib
 import dataclasses
-import os
-import signal
 import socket
 import subprocess
 
@@ -11,7 +9,7 @@ import pytest
 
 import clusters
 import group
-from keel import Server, free_port, keel_only, plain_only, wait_for
+from keel import Server, free_port, keel_only, plain_only, stopped, wait_for
 from resp import Error
 from tracing import needs_strace, wait_until_traced
 
@@ -31,12 +29,6 @@ class Wait:
 def run(server, *words):
     with server.client() as client:
         return client(*words)
-
-
-def stop(process, cleanup):
-    os.kill(process.pid, signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-    cleanup.callback(os.kill, process.pid, signal.SIGCONT)
 
 
 def stall_renames(server, cleanup):
@@ -68,7 +60,7 @@ def slot_order(start, cleanup):
     primary, replica = (clusters.start_node(start, config={"cluster-node-timeout": LONG_MS}) for _ in range(2))
     clusters.form([primary], [replica])
     wait_for(lambda: "state=online" in group.replication(primary).get("slave0", ""), 30)
-    stop(replica, cleanup)
+    cleanup.enter_context(stopped(replica))
     own_id = clusters.id_of(primary)
     return Wait(primary, lambda ms: ["CLUSTER", "SETSLOT", 0, "NODE", own_id, "TIMEOUT", ms],
                 Error("NOREPLICAS Not enough good replicas to write."), "OK")
@@ -84,7 +76,7 @@ def shutdown(start, cleanup):
     primary = group.primary(start, {"shutdown-timeout": LONG_MS // 1000})
     replica = group.replica_of(start, primary)
     wait_for(lambda: "state=online" in group.replication(primary).get("slave0", ""), 30)
-    stop(replica, cleanup)
+    cleanup.enter_context(stopped(replica))
     assert run(primary, "SET", "key", 1) == "OK"
     cleanup.callback(lambda: primary.alive() and run(primary, "SHUTDOWN", "ABORT"))
     return Wait(primary, lambda ms: ["SHUTDOWN"], None, None)
