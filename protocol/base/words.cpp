@@ -137,7 +137,7 @@ void append_quoted(std::string& out, Bytes bytes) {
     out.push_back('"');
 }
 
-std::string quoted(Bytes bytes) {
+std::string Quoter::operator()(Bytes bytes) const {
     std::string out;
     out.reserve(bytes.size() + 2);
     append_quoted(out, bytes);

@@ -25,7 +25,11 @@ namespace keel {
 [[nodiscard]] bool split_words(Bytes line, std::vector<std::string>& out);
 
 // `bytes` in double quotes, on one line and printable, so that split_words reads them back.
-[[nodiscard]] std::string quoted(Bytes bytes);
+// An object, because for a std::string argument a function of this name would lose to std::quoted.
+struct Quoter {
+    [[nodiscard]] std::string operator()(Bytes bytes) const;
+};
+inline constexpr Quoter quoted;
 
 // The same, appended to `out`.
 void append_quoted(std::string& out, Bytes bytes);
