@@ -42,7 +42,7 @@ TEST_CASE("scheduler: the loop sleeps until the earliest task, rounded up to a m
     CHECK(rounds == 1);
 
     wake_us = kNeverUs;
-    hz = 50;
+    hz = 50;  // NOLINT(clang-analyzer-deadcode.DeadStores): the scheduler reads it through a reference
     clock.advance_ms(1);
     run_periodic();
     CHECK(rounds == 2);
