@@ -24,7 +24,8 @@ class Authority:
             pytest.skip("the openssl program is not installed")
         self.folder = tempfile.mkdtemp(prefix="keel-certificates-")
         self.key("ca")
-        run("req", "-x509", "-new", "-key", self.path("ca.key"), "-subj", "/CN=" + name, "-days", "2", "-out", self.path("ca.crt"))
+        run("req", "-x509", "-new", "-key", self.path("ca.key"), "-subj", "/CN=" + name, "-days", "2", "-out", self.path("ca.crt"),
+            "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # Python 3.13 verifies strictly
 
     def path(self, name):
         return os.path.join(self.folder, name)
