@@ -135,7 +135,7 @@ function(keel_join_sources target)
   endforeach()
 endfunction()
 
-# The houses' folders, in their order: each links only to folders on its left (docs/ARCHITECTURE.md).
+# The houses' folders, in their order: each links only to folders on its left (docs/internals/architecture.md).
 set(KEEL_LEFT keel_options)
 foreach(folder protocol conf datatypes persistence replication sentinel cluster server)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cpp)

@@ -8,7 +8,7 @@ endforeach()
 add_library(keel_bench_slow_disk MODULE EXCLUDE_FROM_ALL bench_load/slow_disk.cpp)
 target_link_libraries(keel_bench_slow_disk PRIVATE ${CMAKE_DL_LIBS})
 
-# docs/commands.md, from the rows of the code. Built only when asked for by name.
+# docs/reference/commands.md, from the rows of the code. Built only when asked for by name.
 add_executable(keel-commands-table EXCLUDE_FROM_ALL commands_table.cpp commands_page.cpp)
 target_link_libraries(keel-commands-table PRIVATE ${KEEL_LEFT})
 

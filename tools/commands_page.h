@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// docs/commands.md, made from the rows of all commands.
+// docs/reference/commands.md, made from the rows of all commands.
 #pragma once
 
 #include <string>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Writes docs/commands.md from the rows of all commands.
+// Writes docs/reference/commands.md from the rows of all commands.
 //
 //     keel-commands-table                     prints the page
-//     keel-commands-table docs/commands.md    exit status 1 if the file is not that page
+//     keel-commands-table docs/reference/commands.md    exit status 1 if the file is not that page
 #include <fmt/core.h>
 
 #include <cstdio>

@@ -134,7 +134,7 @@ class Generator:
             del words[min(at, len(words) - 1)]
         elif roll == 1 and len(words) > 1:
             doubled = words[min(at, len(words) - 1)]
-            # keel accepts these twice and Redis does not (docs/differences.md), so their data would diverge.
+            # keel accepts these twice and Redis does not (docs/reference/differences.md), so their data would diverge.
             if not (isinstance(doubled, bytes) and doubled.upper() in (b"KEEPREF", b"DELREF", b"ACKED")):
                 words.insert(at, doubled)
         elif roll == 2:

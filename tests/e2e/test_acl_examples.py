@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The example users of docs/security.md can do their work, and can neither see nor change what belongs to others."""
+"""The example users of docs/guides/security.md can do their work, and can neither see nor change what belongs to others."""
 import pathlib
 import re
 
@@ -8,7 +8,7 @@ import pytest
 from keel import ROOT, keel_only
 
 pytestmark = keel_only
-USERS = dict(re.findall(r"^user (\w+) (.*)$", pathlib.Path(ROOT, "docs/security.md").read_text(), re.M))
+USERS = dict(re.findall(r"^user (\w+) (.*)$", pathlib.Path(ROOT, "docs/guides/security.md").read_text(), re.M))
 
 
 @pytest.fixture(params=["app", "reports"])

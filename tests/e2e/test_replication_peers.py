@@ -242,7 +242,7 @@ def test_a_primary_with_a_strange_certificate_is_not_followed(start, authority):
         stranger.remove()
 
 
-# ---- The move of docs/migrate.md
+# ---- The move of docs/guides/migrate.md
 
 @all_pairs
 def test_a_move_under_load(start, first, second, time_limit):
