@@ -29,7 +29,7 @@ die()  { printf '\n%s: %s\n' "$(basename "$0")" "$1" >&2; shift; [ $# -eq 0 ] ||
 BUILD_NEEDS=(
     "ninja                     | has_program ninja                      | ninja-build"
     "CMake 3.22 or later       | has_cmake                              | cmake"
-    "a C++20 compiler, GCC 12+ | has_compiler                           | g++-12 g++"
+    "a C++20 compiler, GCC 12+ | has_compiler                           | g++ g++-12"
     "pkg-config                | has_program pkg-config                 | pkg-config pkgconf"
     "Boost.Asio headers        | has_header boost/asio.hpp              | libboost1.81-dev libboost1.83-dev libboost-dev"
     "jemalloc                  | has_header jemalloc/jemalloc.h         | libjemalloc-dev"

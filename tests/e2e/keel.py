@@ -50,15 +50,18 @@ def _server_program():
 BINARY = _server_program()
 
 
-def _version_line():
-    if not BINARY:
+def _version_line(program=BINARY):
+    if not program:
         return ""
-    out = subprocess.run([BINARY, "--version"], capture_output=True, text=True, timeout=20)
+    out = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=20)
     return out.stdout + out.stderr
 
 
 IS_PEER = "Redis server" in _version_line()
 PEER = os.environ.get("KEEL_PEER_SERVER") or shutil.which("redis-server") or ""
+# Debian 12 has Redis 7.0, and Debian 13 has 8.0. The newer one has field TTLs and RDB version 12, and DEBUG DIGEST
+# hashes scores in their shortest form, where keel and 7.0 use 17 digits.
+PEER_IS_7_0 = os.path.exists(PEER) and " v=7.0." in _version_line(PEER)
 
 
 def _sanitized():
@@ -81,6 +84,7 @@ plain_only = pytest.mark.skipif("KEEL_TEST_TLS" in os.environ, reason="a fact ab
 # A test of the order in which different clients' requests run.
 one_thread_only = pytest.mark.skipif("KEEL_TEST_THREADS" in os.environ, reason="I/O threads change this order")
 keel_only = pytest.mark.skipif(IS_PEER, reason="a fact about keel alone")
+needs_redis_7_0 = pytest.mark.skipif(not PEER_IS_7_0, reason="needs Redis 7.0, which has no hash field TTLs")
 
 _tls = {}
 

@@ -519,7 +519,7 @@ def test_python_redis_as_a_user(server, users):
         r.get("other")
     with pytest.raises(redis.exceptions.NoPermissionError):
         r.flushall()
-    with pytest.raises(redis.exceptions.ResponseError, match="WRONGPASS"):
+    with pytest.raises((redis.exceptions.ResponseError, redis.exceptions.AuthenticationError), match="invalid username-password"):
         redis.Redis("127.0.0.1", server.port, username="app", password="no").ping()
     admin = redis.Redis("127.0.0.1", server.port)
     assert admin.acl_setuser("lib", enabled=True, passwords=["+one"], categories=["+@read"], keys=["a*"])

@@ -307,7 +307,12 @@ def test_memory_log_rewrite_and_snapshot_agree(start, seed):
     server.kill(signal.SIGKILL)
     server.wait_exit()
     if keel.PEER:
-        assert digest(moved(server, log_of(start, {"proto-max-bulk-len": "1mb"}, binary=keel.PEER))) == memory, "in redis-server"
+        loaded = moved(server, log_of(start, {"proto-max-bulk-len": "1mb"}, binary=keel.PEER))
+        if not keel.PEER_IS_7_0:  # its digests differ, so keel computes the digest of what the peer loaded
+            with loaded.client() as c:
+                assert c("SAVE") == "OK"
+            loaded = start({"dir": loaded.dir})
+        assert digest(loaded) == memory, "in redis-server"
     again(server)
     assert digest(server) == memory, "the replayed log"
     with server.client() as c:

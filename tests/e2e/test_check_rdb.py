@@ -51,7 +51,7 @@ def test_a_good_file(saved, tmp_path):
     theirs.symlink_to(keel.PEER)
     status, said = check(path, program=theirs)
     assert status == 0
-    shared = [line for line in said.splitlines() if line.startswith("[info]") or "OK" in line]
+    shared = [line for line in said.splitlines() if (line.startswith("[info]") or "OK" in line) and "subexpires" not in line]
     assert len(shared) >= 5 and all(line in lines for line in shared), said
 
 
@@ -60,7 +60,9 @@ def test_for_a_program(saved):
     status, said = check(path, "--json", "--biggest", "3")
     assert status == 0
     found = json.loads(said)
-    assert found["valid"] is True and found["checksum"] == "matches" and found["version"] == 10
+    assert found["valid"] is True and found["checksum"] == "matches"
+    with open(path, "rb") as f:
+        assert f.read(9) == b"REDIS%04d" % found["version"]
     assert found["keys"] == c("DBSIZE") + 1 and found["expiring"] == 1
     assert found["functions"] == [{"name": "mylib", "bytes": len(data.LIBRARY)}]
     assert found["aux"]["redis-ver"] == info_of(c)["redis_version"]
@@ -69,11 +71,12 @@ def test_for_a_program(saved):
         for figure in ("keys", "expiring", "elements", "bytes"):
             assert sum(one[figure] for one in found[what]) == found[figure]
     kinds = {(t["type"], t["encoding"]): t for t in found["types"]}
+    stream = ("stream", "listpacks2" if found["version"] == 10 else "listpacks3")
     for kind in (("string", "integer"), ("string", "plain"), ("string", "squeezed"), ("list", "quicklist2"),
                  ("set", "intset"), ("set", "hashtable"), ("zset", "listpack"), ("zset", "skiplist"),
-                 ("hash", "listpack"), ("hash", "hashtable"), ("stream", "listpacks2")):
+                 ("hash", "listpack"), ("hash", "hashtable"), stream):
         assert kind in kinds
-    assert kinds["zset", "skiplist"]["elements"] == 501 and kinds["stream", "listpacks2"]["elements"] == 299
+    assert kinds["zset", "skiplist"]["elements"] == 501 and kinds[stream]["elements"] == 299
     sizes = [k["bytes"] for k in found["biggest"]]
     assert len(sizes) == 3 and sizes == sorted(sizes, reverse=True)
 

@@ -54,8 +54,8 @@ def test_redis_cli_scan_and_statistics(server):
 def test_redis_cli_looks_for_big_and_hot_keys(server):
     with server.client() as c:
         c("RPUSH", "long", *range(50)), c("SADD", "s", "a"), c("XADD", "x", "*", "f", "v"), c("SET", "wide", "v" * 500), c("HSET", "h", "f", "v")
-        out = cli(server, "--bigkeys")
-        assert '"long"\' has 50 items' in out and '"wide"\' has 500 bytes' in out and "1 streams with 1 entries" in out
+        out = cli(server, "--bigkeys").replace("'", "")  # redis-cli 7.0 quotes the names twice
+        assert '"long" has 50 items' in out and '"wide" has 500 bytes' in out and "1 streams with 1 entries" in out
         c("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
         for _ in range(200):
             c("GET", "wide")

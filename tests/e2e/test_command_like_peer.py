@@ -6,7 +6,7 @@ import tempfile
 
 import pytest
 
-from keel import PEER, free_port, keel_only, wait_for
+from keel import PEER, PEER_IS_7_0, free_port, keel_only, wait_for
 from resp import Client
 
 pytestmark = [keel_only, pytest.mark.skipif(not PEER, reason="no redis-server to compare with")]
@@ -28,10 +28,20 @@ DIFFERENT = {
         "info", "myid", "nodes", "shards", "slots")},
     ("sinterstore", "key specs"): "as in Redis 8: it does not read its destination",
 }
+if not PEER_IS_7_0:
+    DIFFERENT.update({
+        ("cluster|myshardid", "flags"): "as the other CLUSTER queries: answered while data is loaded",
+        ("client|pause", b"since"): "as in Redis 7.0",
+        **{(name, "key specs"): "as in Redis 7.0, without the flag `incomplete`"
+           for name in ("georadius", "georadiusbymember", "xread", "xreadgroup")},
+        ("hgetex", "key specs"): "without a note",
+    })
 FIELDS = ("name", "arity", "flags", "first key", "last key", "step", "categories", "tips", "key specs")
 # Commands whose arguments are compared in full, names and all.
-SAME_ARGUMENTS = ["get", "command|count", "command|docs", "command|info", "command|list", "echo", "select", "hello",
+SAME_ARGUMENTS = ["get", "command|count", "command|docs", "command|info", "command|list", "echo", "select",
                   "setbit", "getbit", "pfadd", "pfcount", "pfdebug", "pfselftest"]
+if PEER_IS_7_0:
+    SAME_ARGUMENTS.append("hello")  # Redis 7.2 renamed its AUTH block
 
 
 @pytest.fixture(scope="module")
@@ -122,7 +132,7 @@ def test_docs_have_the_same_facts(start, peer):
     for name in sorted(both):
         ours, theirs = docs(us, name), docs(peer, name)
         wrong += ["%s, %s: %s, theirs %s" % (name, field, ours[field], theirs[field])
-                  for field in (b"since", b"group") if ours[field] != theirs[field]]
+                  for field in (b"since", b"group") if ours[field] != theirs[field] and (name, field) not in DIFFERENT]
         # What newer versions deprecated is told of here, too.
         missing = {str(f) for f in theirs.get(b"doc_flags", [])} - {str(f) for f in ours.get(b"doc_flags", [])}
         wrong += ["%s, doc_flags: no %s" % (name, flag) for flag in sorted(missing)]

@@ -650,6 +650,7 @@ def test_every_type_with_redis(start, server, c, both_ways):
 
 @needs_peer
 @keel_only
+@keel.needs_redis_7_0
 def test_what_redis_cannot_hold_stays(start, c):
     peer = start(binary=keel.PEER)
     c("HSET", "h", "f", "v"), c("HPEXPIRE", "h", "100000", "FIELDS", "1", "f")

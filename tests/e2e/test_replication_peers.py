@@ -132,6 +132,7 @@ def test_the_snapshot_over_a_second_connection(start, peer, setting, keel_leads)
 
 # ---- Data that a replica does not know
 
+@keel.needs_redis_7_0
 def test_deadlines_of_fields_never_reach_a_replica_that_does_not_know_them(start):
     first = primary(start)
     with first.client() as c:

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from keel import PEER, SANITIZED, free_port, info_of, keel_only, wait_for
+from keel import PEER, PEER_IS_7_0, SANITIZED, free_port, info_of, keel_only, wait_for
 from resp import Client, Closed, Error
 
 pytestmark = keel_only
@@ -450,7 +450,8 @@ def peer():
 @pytest.mark.skipif(not PEER, reason="no redis-server to compare with")
 def test_dump_goes_to_the_peer_and_back(c, peer):
     c("FUNCTION", "FLUSH")
-    assert c("FUNCTION", "DUMP") == peer("FUNCTION", "DUMP")
+    assert peer("FUNCTION", "RESTORE", c("FUNCTION", "DUMP")) == "OK"
+    assert c("FUNCTION", "DUMP") == peer("FUNCTION", "DUMP") or not PEER_IS_7_0  # the payload includes the RDB version
     assert c("FUNCTION", "LOAD", LIBRARY) == b"mylib"
     assert peer("FUNCTION", "RESTORE", c("FUNCTION", "DUMP")) == "OK"
     assert peer("FCALL", "set", 1, "k", "v") == "OK"

@@ -86,7 +86,7 @@ def test_payloads_of_dump_both_ways(start, peer):
 
 # The same commands, the same bytes: for all but hash tables, whose order is each server's own.
 def test_dump_gives_the_bytes_of_redis(start, peer):
-    ours, theirs = start(), peer()
+    ours, theirs = start({} if keel.PEER_IS_7_0 else {"rdb-compatible-with": "redis-7.4"}), peer()
     with ours.client() as a, theirs.client() as b:
         names = data.fill(a)
         data.fill(b)

@@ -127,7 +127,8 @@ def test_digest_is_that_of_the_peer(start, members):
     rng = random.Random(members)
     words = []
     for i in range(members):
-        words += [rng.choice([str(i), "inf", "-inf", "0.1", repr(rng.uniform(-1e9, 1e9)), "5e-324", "1e300"]), "m%d" % i]
+        long_forms = ["0.1", repr(rng.uniform(-1e9, 1e9)), "5e-324", "1e300"] if keel.PEER_IS_7_0 else ["0.5"]
+        words += [rng.choice([str(i), "inf", "-inf", *long_forms]), "m%d" % i]
     port = free_port()
     with tempfile.TemporaryDirectory() as folder:
         process = subprocess.Popen([PEER, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", folder, "--enable-debug-command", "yes"],

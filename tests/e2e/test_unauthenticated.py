@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What a client may cost that has not authenticated: kilobytes, whatever it sends. And that AUTH lifts the limits for the
 requests behind it in the same pipeline."""
+import concurrent.futures
 import os
 import socket
 import time
@@ -154,8 +155,9 @@ def test_while_a_script_runs(guarded, c):
         assert wait_for(lambda: d("AUTH", "secret") == "OK")
         wait_for(lambda: d("PING") == Error("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."))
         before = resident_kb(guarded)
-        with guarded.connect() as s:
-            assert send_until_closed(s, encode("GET", "k")) == "closed"
+        # On a thread of its own: Python 3.13 leaves the error in OpenSSL's per-thread queue, and `d` would then raise it.
+        with guarded.connect() as s, concurrent.futures.ThreadPoolExecutor() as thread:
+            assert thread.submit(send_until_closed, s, encode("GET", "k")).result() == "closed"
             assert resident_kb(guarded) - before < 1024
         assert d("SCRIPT", "KILL") == "OK"
     assert c.read().code == "ERR"

@@ -74,6 +74,14 @@ class Options:
         return same_shape if self.limited else any_order
 
 
+def has_tied_members(client, type_):
+    """ALPHA compares up to the first NUL. Members that are equal that far come in the order of the peer's hash table."""
+    if type_ not in ("set", "zset"):
+        return False
+    members = client(b"SORT_RO", SOURCE, b"BY", b"nosort")
+    return len({member.split(b"\x00")[0] for member in members}) < len(members)
+
+
 def _sort(g):
     key, options, store = g.key(), Options(g), g.key() if g.chance(0.4) else None
     name = b"SORT" if store is not None or g.chance(0.7) else b"SORT_RO"
@@ -85,14 +93,16 @@ def _sort(g):
         client(b"COPY", key, SOURCE)
         type_ = client(b"TYPE", SOURCE)
         stored = store is not None and options.order(type_, True) is exact
+        tied = options.alpha and not stored and has_tied_members(client, type_)
         reply = client(*(storing if stored else words))
         client(b"DEL", SOURCE)
-        return [type_, stored, reply]
+        return [type_, stored, reply, tied]
 
     def same(ours, theirs):
         if ours[:2] != theirs[:2] or kind(ours[2]) is not kind(theirs[2]):
             return False
-        return options.order(theirs[0], theirs[1])(ours[2], theirs[2])
+        order = same_shape if theirs[3] else options.order(theirs[0], theirs[1])
+        return order(ours[2], theirs[2])
 
     return Step(storing, same, session)
 
