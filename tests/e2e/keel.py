@@ -18,6 +18,7 @@ import contextlib
 import ctypes
 import fcntl
 import glob
+import hashlib
 import os
 import re
 import shutil
@@ -77,7 +78,6 @@ PATIENCE = 4 if SANITIZED else 1  # what times are multiplied with where a slowe
 # `tools/bench timing` sets this on an idle machine. Only then does a slow result fail a test.
 TIMING = "KEEL_TEST_TIMING" in os.environ
 SEED = int(os.environ.get("KEEL_SEED", 1))
-NPM_VERSIONS = {"bullmq": "6.9.0", "ioredis": "6.2.0", "redis": "6.4.0"}
 
 # A test that closes one side of a connection, or lets a program connect that was not told of certificates.
 plain_only = pytest.mark.skipif("KEEL_TEST_TLS" in os.environ, reason="a fact about plain connections")
@@ -424,23 +424,27 @@ def config_get(client, name):
     return pair[1].decode() if pair else None
 
 
-def npm_package(package, *beside):
-    """The folder the package is installed in, with what it needs beside itself, by name and below build/; skips where that cannot be."""
+def npm_package(*packages):
+    """The directory below build/ where the packages of npm/package-lock.json are installed. Skips the test if npm fails."""
+    names = " and ".join(packages)
     if not shutil.which("npm") or not shutil.which("node"):
-        pytest.skip("npm or node is not installed: %s is not tried" % package)
-    wanted = ["%s@%s" % (name, NPM_VERSIONS[name]) for name in (package, *beside)]
-    folder = os.path.join(ROOT, "build", "npm", "+".join(wanted))
+        pytest.skip("npm or node is not installed: %s is not tried" % names)
+    source = os.path.join(ROOT, "tests", "e2e", "npm")
+    with open(os.path.join(source, "package-lock.json"), "rb") as f:
+        folder = os.path.join(ROOT, "build", "npm", hashlib.sha256(f.read()).hexdigest()[:16])
     installed = os.path.join(folder, "installed")
     os.makedirs(folder, exist_ok=True)
     with open(os.path.join(folder, "lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test files that run in parallel share the directory
         if not os.path.exists(installed):
+            shutil.copytree(source, folder, dirs_exist_ok=True)
             try:
-                done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--no-save", "--prefix", folder, *wanted],
-                                      capture_output=True, text=True, timeout=300)
+                done = subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"],
+                                      cwd=folder, capture_output=True, text=True, timeout=300)
             except subprocess.TimeoutExpired:
-                pytest.skip("npm could not install %s within 300 s" % package)
+                pytest.skip("npm could not install %s within 300 s" % names)
             if done.returncode != 0:
-                pytest.skip("npm could not install %s here: %s" % (package, " ".join(done.stderr.split())[-200:]))
+                pytest.skip("npm could not install %s here: %s" % (names, " ".join(done.stderr.split())[-200:]))
             open(installed, "w").close()
+    assert all(os.path.isdir(os.path.join(folder, "node_modules", name)) for name in packages), "add %s to npm/package.json" % names
     return folder
