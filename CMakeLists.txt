@@ -8,6 +8,7 @@ set(KEEL_SANITIZE "" CACHE STRING "sanitizers to build with, e.g. address,undefi
 option(KEEL_LTO "link-time optimisation in release builds: as many instructions a request, and a longer build" OFF)
 option(KEEL_UNITY "compile each folder's sources as one file" ON)
 option(KEEL_FUZZ "build the fuzz targets (clang only)" OFF)
+option(KEEL_FUZZ_COVERAGE "instrument for coverage, which fuzzing needs and replaying a corpus does not" ON)
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
@@ -55,7 +56,7 @@ target_link_libraries(keel_options INTERFACE keel_fmt_and_spdlog Threads::Thread
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   target_compile_options(keel_options INTERFACE -march=x86-64-v2 -mtune=generic)
 endif()
-if(KEEL_FUZZ)
+if(KEEL_FUZZ AND KEEL_FUZZ_COVERAGE)
   target_compile_options(keel_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 if(KEEL_SANITIZE)
@@ -144,9 +145,6 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     add_library(keel_${folder} STATIC ${sources})
     keel_join_sources(keel_${folder})
     target_link_libraries(keel_${folder} PUBLIC ${KEEL_LEFT})
-    if(folder STREQUAL "conf" AND CMAKE_BUILD_TYPE STREQUAL "Release")
-      target_compile_options(keel_conf PRIVATE -O1)  # runs at the start and for CONFIG: a quarter of its time to build
-    endif()
     if(folder MATCHES "^(protocol|datatypes)$" AND CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
       # GCC inlines less the more a file has, and these have many short functions: 4 % fewer instructions a request.
       # It then takes copy_short() of 20 digits for one of 32.
