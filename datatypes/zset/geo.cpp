@@ -86,7 +86,8 @@ Position mean_of(const std::vector<Position>& places) {
         y += std::cos(latitude) * std::sin(longitude);
         z += std::sin(latitude);
     }
-    return {std::atan2(y, x) / kDegree, std::atan2(z, std::hypot(x, y)) / kDegree};
+    // Not hypot(), which rounds differently: STOREDIST in the replication stream of Valkey must give the same scores.
+    return {std::atan2(y, x) / kDegree, std::atan2(z, std::sqrt(x * x + y * y)) / kDegree};
 }
 
 double distance_along_meridian(double latitude_a, double latitude_b) {

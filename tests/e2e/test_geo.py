@@ -47,6 +47,13 @@ def test_what_is_inside_can_be_stored(sydney):
     assert 858.30 < float(sydney("ZSCORE", "d", "bartley")) < 858.31
 
 
+def test_a_stored_distance_is_that_of_valkey_to_the_last_bit(c):
+    """Valkey propagates the command, so a keel replica has to compute the same score. The value is that of Valkey 9.1."""
+    c("GEOADD", "g", 13.4, 38.1, "a")
+    assert c("GEOSEARCHSTORE", "d", "g", "BYPOLYGON", 3, 12.8, 37.5, 14.2, 37.4, 13.4, 38.8, "STOREDIST") == 1
+    assert float(c("ZSCORE", "d", "a")) == 22866.587154008732
+
+
 @pytest.mark.parametrize("words", [["FROMMEMBER", "bartley"], ["FROMLONLAT", 1, 1], ["BYRADIUS", 1, "m"], ["BYBOX", 1, 1, "m"]])
 def test_a_polygon_has_a_center_of_its_own(sydney, words):
     assert sydney("GEOSEARCH", "s", *FENCE, *words) == Error("ERR syntax error")
