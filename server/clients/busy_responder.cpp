@@ -126,6 +126,7 @@ void BusyResponder::answer_pending_input(Connection& connection) {
             break;
         }
         parser.limits().authenticated = session.authenticated;
+        parser.limits().max_bulk_bytes = deps_.limits.max_bulk_bytes();
         const auto outcome = parser.next(input.substr(taken), words_);
         taken += parser.consumed();
         if (outcome == RequestParser::Outcome::error) {

@@ -62,6 +62,8 @@ void ClientLimits::evict_down_to(std::uint64_t limit) {
 
 // ---- Input ----
 
+std::size_t ClientLimits::max_bulk_bytes() const { return deps_.settings.clients.max_bulk_bytes; }
+
 void ClientLimits::note_input(Connection& connection) {
     if (connection.closing) return;
     Session& session = connection;

@@ -76,6 +76,7 @@ class ClientLimits {
             check_large_output(session, held);
     }
     void close_for_output(Session& session);
+    [[nodiscard]] std::size_t max_bulk_bytes() const;
     [[nodiscard]] static std::size_t max_output(const Connection& connection) {
         return connection.known ? kOutputHighWater : kUnauthenticatedBytes;
     }

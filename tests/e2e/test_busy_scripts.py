@@ -47,6 +47,16 @@ def resident_mb(server):
         return next(int(line.split()[1]) for line in f if line.startswith("VmRSS")) // 1024
 
 
+def test_a_changed_proto_max_bulk_len_applies_during_a_script(impatient):
+    with impatient.client() as c, impatient.client() as d:
+        assert d("PING") == "PONG" and c("CONFIG", "SET", "proto-max-bulk-len", "1mb") == "OK"
+        c.send(*FOREVER)
+        impatient.wait_until_busy()
+        d.send_raw(b"*2\r\n$4\r\nECHO\r\n$2000000\r\n")
+        assert d.read() == Error("ERR Protocol error: invalid bulk length")
+        kill(impatient)
+
+
 def test_the_client_of_the_script_goes_away(impatient):
     runner = impatient.client()
     runner.send_raw(b"PING\r\nPING\r\n" + encode(*FOREVER))  # its replies have not left when the script begins
