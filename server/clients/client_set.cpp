@@ -189,7 +189,10 @@ void ClientSet::free_buried() {
     write_queue_.remove_closed();
     held_.remove_closed();
     std::size_t lent = 0;
-    for (Connection* connection : graves_) {
+    // on_close_ may close other connections. Those are still in the queues, and are freed by the next call.
+    const std::size_t count = graves_.size();
+    for (std::size_t i = 0; i < count; ++i) {
+        Connection* const connection = graves_[i];
         if (connection->reading || connection->sending) {
             graves_[lent++] = connection;
             continue;
@@ -199,7 +202,8 @@ void ClientSet::free_buried() {
         free_output(*connection);
         by_id_.erase(connection->id);
     }
-    graves_.resize(lent);
+    graves_.erase(graves_.begin() + static_cast<std::ptrdiff_t>(lent),
+                  graves_.begin() + static_cast<std::ptrdiff_t>(count));
 }
 
 // What a client did not read may be gigabytes, whose freeing takes tenths of a second.
