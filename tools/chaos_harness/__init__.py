@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""tools/chaos: operator actions and faults on real processes, under client load.
+
+    __main__, launcher     the command line; one sandboxed process per seed
+    plan, options          what a seed selects
+    run                    the steps of one seed, and which writes each step promises to keep
+    actions/               what operators and faults do
+    workload, clients      client libraries and their requests
+    ledger, checks         the record of all writes, and its comparison with the servers' data
+    deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each
+    node, config, volume   one server process, its configuration and its file system
+    network, sandbox       namespaces, addresses, names, partitions and slow links
+    violation              failed checks, and waiting for a condition
+"""

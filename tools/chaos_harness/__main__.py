@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Runs operator actions and faults on real servers under client load, and checks the result (docs/testing.md).
+
+A seed selects the topology, the features and the actions. It does not fix the timing, so a failure may need several runs to
+repeat. Exit status: 0 if all seeds pass, 1 if one fails, 77 if root or a program is missing.
+"""
+import argparse
+import os
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+from . import sandbox
+from .actions import ACTIONS
+from .deployment import is_keel
+from .launcher import Launcher
+from .options import CHOICES, TOPOLOGIES
+from .plan import make_plan
+from .run import Run
+
+SETTINGS: dict[str, tuple[str, ...]] = {"topology": TOPOLOGIES, **CHOICES}
+
+
+def seed_list(text: str) -> list[int]:
+    bounds = [part.split("-") for part in text.split(",")]
+    return sorted({seed for pair in bounds for seed in range(int(pair[0]), int(pair[-1]) + 1)})
+
+
+def setting(text: str) -> tuple[str, str]:
+    name, _, value = text.partition("=")
+    if value not in SETTINGS.get(name, ()):
+        raise ValueError(text)
+    return name, value
+
+
+def action_list(text: str) -> list[str]:
+    if not set(text.split(",")) <= set(ACTIONS):
+        raise ValueError(text)
+    return text.split(",")
+
+
+def program(text: str) -> Path:
+    if not os.access(text, os.X_OK):
+        raise argparse.ArgumentTypeError(f"{text} is not an executable file")
+    return Path(text).absolute()
+
+
+def make_parser() -> argparse.ArgumentParser:
+    epilog = ["options for --set:", *(f"  {name}={'|'.join(dict.fromkeys(values))}" for name, values in SETTINGS.items()),
+              "", "actions:", *(f"  {name:28}{action.summary}" for name, action in ACTIONS.items())]
+    parser = argparse.ArgumentParser("tools/chaos", description=__doc__, epilog="\n".join(epilog),
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("--server", type=program, default=str(Path(__file__).parents[2] / "build/release/keel-server"),
+        help="keel-server (default: the release build), or valkey-server as a control")
+    add("--seeds", type=seed_list, default="1-5", help="for example 7 or 1-100 or 3,8,20-25 (default: 1-5)")
+    add("--parallel", type=int, default=5, metavar="N", help="seeds that run at the same time (default: 5)")
+    add("--steps", type=int, default=3, metavar="N", help="actions that a seed selects (default: 3)")
+    add("--set", type=setting, action="append", default=[], metavar="OPTION=VALUE", help="override an option of the seed")
+    add("--actions", type=action_list, default=[], metavar="A,B", help="run these actions instead of the seed's")
+    add("--upgrade-from", type=program, metavar="SERVER", help="start with this older server, and upgrade node by node")
+    add("--logs", type=Path, metavar="DIRECTORY", help="where the logs of failed seeds stay (default: a temporary directory)")
+    add("--keep", action="store_true", help="also keep the logs of seeds that pass")
+    add("--plan", action="store_true", help="print what the seeds select, and run nothing")
+    add("--sandboxed", type=Path, help=argparse.SUPPRESS)
+    return parser
+
+
+def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
+    result = ["--server", str(arguments.server), "--steps", str(arguments.steps)]
+    result += [f"--set={name}={value}" for name, value in arguments.set]
+    result += ["--actions", ",".join(arguments.actions)] if arguments.actions else []
+    return result + (["--upgrade-from", str(arguments.upgrade_from)] if arguments.upgrade_from else [])
+
+
+def main() -> int:
+    parser = make_parser()
+    arguments = parser.parse_args()
+    if arguments.parallel < 1 or not arguments.seeds:
+        parser.error("at least one seed must run")
+    keel = is_keel(arguments.server)
+    try:
+        plans = [make_plan(seed, dict(arguments.set), arguments.actions, arguments.steps, keel, bool(arguments.upgrade_from))
+                 for seed in arguments.seeds]
+    except ValueError as error:
+        parser.error(str(error))
+    if arguments.plan:
+        for plan in plans:
+            print(f"seed {plan.seed}: {plan.options}: {' '.join(action.name for action in plan.actions)}")
+        return 0
+    if arguments.sandboxed:
+        return 0 if Run(plans[0], arguments.server, arguments.upgrade_from, arguments.sandboxed).execute() else 1
+    missing = sandbox.missing_requirement()
+    if missing:
+        print(missing)
+        return 77
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, lambda received, frame: sys.exit(128 + received))
+    logs = (arguments.logs or Path(tempfile.mkdtemp(prefix="keel-chaos-"))).absolute()
+    failed = Launcher(per_seed_arguments(arguments), logs, arguments.keep).run(plans, arguments.parallel)
+    print(f"{len(plans) - len(failed)} of {len(plans)} seeds passed" + (f"; failed: {','.join(map(str, failed))}" if failed else ""))
+    if not arguments.logs and not any(logs.iterdir()):
+        logs.rmdir()
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

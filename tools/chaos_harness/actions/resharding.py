@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Slot migrations that are finished, abandoned or interrupted."""
+import contextlib
+
+from .. import config
+from ..cluster import slot_of
+from ..violation import CommandFailed
+from ..workload import TAGS
+from .cluster import in_cluster
+from .faults import outage, slow_link
+from .registry import Step, action
+
+
+class Migration:
+    """Moves the slot of one hash tag with the commands that redis-cli sends. The clients write only to that slot meanwhile."""
+
+    def __init__(self, step: Step) -> None:
+        self._step = step
+        self._cluster = step.cluster
+        tag = step.rng.choice(TAGS)
+        self.slot = slot_of(tag)
+        self.source = self._cluster.shard_of(tag)
+        self.target = step.rng.choice([shard for shard in self._cluster.shards if shard is not self.source])
+        step.workload.tags = [tag]
+        step.workload.await_progress(20)
+
+    def open(self) -> None:
+        source, target = self.source.primary, self.target.primary
+        self._step.note(f"slot {self.slot} migrates from {source} to {target}")
+        target.insist("CLUSTER", "SETSLOT", self.slot, "IMPORTING", self._cluster.ids[source])
+        source.insist("CLUSTER", "SETSLOT", self.slot, "MIGRATING", self._cluster.ids[target])
+
+    def remaining_keys(self) -> list[str]:
+        keys = sorted(self.source.primary.call("CLUSTER", "GETKEYSINSLOT", self.slot, 10000))
+        self._step.rng.shuffle(keys)
+        return keys
+
+    def move(self, keys: list[str]) -> None:
+        for start in range(0, len(keys), 4):
+            self._cluster.migrate(self.source.primary, self.target.primary, keys[start:start + 4])
+            self._step.linger(0, 0.2)
+
+    def finish(self) -> None:
+        while keys := self.remaining_keys():
+            self.move(keys)
+        for shard in self.target, self.source:
+            shard.primary.call("CLUSTER", "SETSLOT", self.slot, "NODE", self._cluster.ids[self.target.primary])
+        self._cluster.settle()
+
+
+@action(lossless=True, when=in_cluster, weight=2)
+def reshard(step: Step) -> None:
+    """Move two slots, the second over a slow link."""
+    migration = Migration(step)
+    migration.open()
+    migration.finish()
+    migration = Migration(step)
+    with slow_link(step, migration.target.primary, 250):
+        migration.open()
+        migration.finish()
+
+
+@action(lossless=True, when=in_cluster, weight=2)
+def abandon_reshard(step: Step) -> None:
+    """Move a third of a slot, cancel the import, and repair the slot with redis-cli --cluster fix."""
+    migration = Migration(step)
+    migration.open()
+    # If the target had more keys, redis-cli would make it the owner first, and Redis and Valkey would delete the source's keys.
+    migration.move(migration.remaining_keys()[2::3])
+    # The source keeps redirecting requests for the moved keys, so clients cannot create a second copy of them.
+    step.note(f"SETSLOT STABLE on {migration.target.primary}")
+    migration.target.primary.call("CLUSTER", "SETSLOT", migration.slot, "STABLE")
+    step.linger(3, 4)
+    with step.workload.paused():  # redis-cli assigns the slot before it has moved the keys
+        step.cluster.cli("fix", f"{migration.source.primary.address}:{config.PORT}")
+        step.cluster.settle()
+
+
+@action(lossless=False, when=lambda options: options.topology == "cluster-voters", weight=2)
+def kill_reshard_target(step: Step) -> None:
+    """Kill the target of a migration before its replicas have the moved keys."""
+    cluster = step.cluster
+    migration = Migration(step)
+    target = migration.target
+    # After a MIGRATE that timed out, a key can exist on both sides. Writes would make the copies differ, as in Redis.
+    with step.workload.paused():
+        migration.open()
+        cluster.network.partition([target.primary.name], [node.name for node in target.replicas])
+        with contextlib.suppress(CommandFailed):
+            cluster.migrate(migration.source.primary, target.primary, migration.remaining_keys(), timeout_ms=1000)
+        with outage(step, "kill", target.primary):
+            cluster.network.heal()
+            step.replace_primary(target)
+        cluster.settle()
+        migration.open()
+        migration.finish()

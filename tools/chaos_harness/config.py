@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Configuration files, ACL users and the TLS certificate. Users have only the permissions that the manual lists."""
+import os
+
+from . import sandbox
+from .network import DOMAIN
+from .options import Options
+
+PORT = 6379
+GROUP = "chaos"
+FAILURE_TIMEOUT_MS = 2000
+PASSWORD = "chaos-password"
+CERTIFICATE = sandbox.ROOT / "node.crt"
+KEY = sandbox.ROOT / "node.key"
+
+USERS = {
+    "admin": "~* &* +@all",
+    "app": "~* +@all -@dangerous +info +role",
+    "replica": "+psync +replconf +ping +sync",
+    "sentinel": "&__sentinel__:hello +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname"
+                " +client|kill +script|kill +failover",
+}
+PERSISTENCE = {
+    "none": ['save ""'],
+    "rdb": ["save 5 1"],
+    "aof": ['save ""', "appendonly yes"],
+    "aof-always": ['save ""', "appendonly yes", "appendfsync always"],
+}
+
+
+def create_certificate() -> None:
+    """One self-signed certificate is the CA and identifies all servers and clients."""
+    sandbox.execute("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
+                    "-subj", "/CN=chaos", "-addext", f"subjectAltName=DNS:*.{DOMAIN}", "-keyout", KEY, "-out", CERTIFICATE)
+    # redis-py would otherwise parse all of the system's CA certificates for each connection.
+    os.environ["SSL_CERT_FILE"] = str(CERTIFICATE)
+
+
+def credentials(options: Options, user: str) -> dict[str, str]:
+    return {"username": user, "password": PASSWORD} if options.acl else {}
+
+
+def _listener(options: Options) -> list[str]:
+    lines = ["bind ::" if options.ipv6 else "bind 0.0.0.0", "protected-mode no"]
+    if not options.tls:
+        return lines + [f"port {PORT}"]
+    return lines + ["port 0", f"tls-port {PORT}", f"tls-cert-file {CERTIFICATE}", f"tls-key-file {KEY}",
+                    f"tls-ca-cert-file {CERTIFICATE}", "tls-replication yes"]
+
+
+def server_config(options: Options, host_name: str) -> list[str]:
+    lines = _listener(options) + PERSISTENCE[options.persistence]
+    lines += [f"io-threads {options.io_threads}", "enable-debug-command local", "repl-diskless-sync-delay 0"]
+    if options.acl:
+        lines += ["user default off", "masteruser replica", f"masterauth {PASSWORD}"]
+        lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in USERS.items()]
+    if options.voters:
+        lines += ["consistency-voters 3"]
+    if options.names:
+        lines += [f"replica-announce-ip {host_name}"]
+    if options.cluster:
+        lines += ["cluster-enabled yes", f"cluster-node-timeout {FAILURE_TIMEOUT_MS}", "cluster-require-full-coverage no",
+                  "cluster-allow-replica-migration no", "cluster-replica-validity-factor 0"]
+        lines += ["tls-cluster yes"] if options.tls else []
+        lines += [f"cluster-announce-hostname {host_name}", "cluster-preferred-endpoint-type hostname"] if options.names else []
+    return lines
+
+
+def sentinel_config(options: Options, host_name: str, primary: str, quorum: int = 2) -> list[str]:
+    lines = _listener(options)
+    if options.names:
+        lines += ["sentinel resolve-hostnames yes", "sentinel announce-hostnames yes", f"sentinel announce-ip {host_name}"]
+    lines += [f"sentinel monitor {GROUP} {primary} {PORT} {quorum}", f"sentinel down-after-milliseconds {GROUP} {FAILURE_TIMEOUT_MS}",
+              f"sentinel failover-timeout {GROUP} {4 * FAILURE_TIMEOUT_MS}"]
+    if options.acl:
+        lines += [f"requirepass {PASSWORD}", f"sentinel auth-user {GROUP} sentinel", f"sentinel auth-pass {GROUP} {PASSWORD}"]
+    return lines

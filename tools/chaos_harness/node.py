@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""One server or Sentinel process on its own host.
+
+The operator's commands use a Unix socket, so partitions and slow links do not affect them.
+"""
+import os
+import signal
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import redis  # type: ignore[import]
+
+from . import config, sandbox
+from .network import DOMAIN, Network
+from .options import Options
+from .violation import PATIENCE, Check, CommandFailed, Violation, require
+from .volume import Volume
+
+CONFIG_FILE = "node.conf"
+Argument = str | int | bytes
+
+
+class Node:
+    def __init__(self, name: str, binary: Path, options: Options, network: Network, logs: Path, sentinel: bool) -> None:
+        self.name = name
+        self.binary = binary
+        self.volume = Volume(name)
+        self.log = logs / f"{name}.log"
+        self.host_name = f"{name}.{DOMAIN}"
+        self.starts = 0
+        self._options = options
+        self._network = network
+        self._sentinel = sentinel
+        self._socket = sandbox.ROOT / f"{name}.sock"
+        self._process: subprocess.Popen[bytes] | None = None
+        self._connection = redis.UnixDomainSocketConnection(str(self._socket), socket_timeout=PATIENCE / 2, decode_responses=True,
+                                                            **config.credentials(options, "default" if sentinel else "admin"))
+
+    def __str__(self) -> str:
+        return self.name
+
+    @property
+    def address(self) -> str:
+        return self._network.address(self.name)
+
+    @property
+    def endpoint(self) -> str:
+        """The host name or the address, whichever the configuration uses."""
+        return self.host_name if self._options.names else self.address
+
+    def is_at(self, host: str) -> bool:
+        return host in (self.host_name, self.address)
+
+    def write_config(self, lines: list[str]) -> None:
+        (self.volume.path / CONFIG_FILE).write_text("\n".join([f"dir {self.volume.path}", f"unixsocket {self._socket}", *lines, ""]))
+
+    def start(self) -> None:
+        """Returns when the node has loaded its files."""
+        assert self._process is None
+        command = [*self._network.command_prefix(self.name), str(self.binary), str(self.volume.path / CONFIG_FILE)]
+        with self.log.open("ab") as log:
+            self._process = subprocess.Popen(command + ["--sentinel"] * self._sentinel, stdin=subprocess.DEVNULL, stdout=log,
+                                             stderr=log, cwd=self.volume.path, start_new_session=True)
+        self.starts += 1
+
+        def problem() -> str | None:
+            self.check_alive(Check.RESTART)
+            return f"{self} is loading" if self.info("server" if self._sentinel else "persistence").get("loading") == "1" else None
+        require(Check.RESTART, problem)
+
+    def stop(self) -> None:
+        assert self._process is not None
+        self.check_alive(Check.PROCESS)
+        self._process.terminate()
+        try:
+            status = self._process.wait(PATIENCE)
+        except subprocess.TimeoutExpired:
+            raise Violation(Check.PROCESS, f"{self} does not exit after SIGTERM") from None
+        if status != 0:
+            raise Violation(Check.PROCESS, f"{self} exited with status {status} after SIGTERM")
+        self._forget_process()
+
+    def kill(self) -> None:
+        """Also kills the node's child processes, as the end of a container does."""
+        assert self._process is not None
+        if not self.has_exited():
+            os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.wait()
+        self._forget_process()
+
+    def pause(self) -> None:
+        assert self._process is not None
+        self._process.send_signal(signal.SIGSTOP)
+
+    def resume(self) -> None:
+        if self._process is not None:
+            self._process.send_signal(signal.SIGCONT)
+
+    def has_exited(self) -> bool:
+        """Whether the process has ended without stop() or kill()."""
+        return self._process is not None and self._process.poll() is not None
+
+    def check_alive(self, check: Check) -> None:
+        if self._process is not None and self.has_exited():
+            last_lines = " | ".join(self.log.read_text(errors="replace").splitlines()[-2:])
+            raise Violation(check, f"{self} exited with status {self._process.returncode}: {last_lines}")
+
+    def call(self, *arguments: Argument) -> Any:
+        return self.pipeline([arguments])[0]
+
+    def pipeline(self, commands: list[tuple[Argument, ...]]) -> list[Any]:
+        try:
+            self._connection.connect()
+            try:
+                self._connection.can_read()
+            except redis.ConnectionError:  # Sentinel disconnects all clients of a server whose role it changes
+                self._connection.disconnect()
+            self._connection.send_packed_command(self._connection.pack_commands(commands))
+            return [self._connection.read_response() for _ in commands]
+        except (redis.RedisError, OSError) as error:
+            self._connection.disconnect()
+            raise CommandFailed(f"{self}: {' '.join(map(str, commands[0]))[:80]}: {error}") from None
+
+    def insist(self, *arguments: Argument) -> None:
+        """Repeats a command until it succeeds."""
+        def attempt() -> None:
+            self.call(*arguments)
+        require(Check.COMMAND, attempt)
+
+    def reconfigure(self, name: str, value: Argument) -> None:
+        self.insist("CONFIG", "SET", name, value)
+        self.insist("CONFIG", "REWRITE")
+
+    def info(self, section: str) -> dict[str, str]:
+        return parse_fields(self.call("INFO", section))
+
+    def is_primary(self) -> bool:
+        return self.info("replication")["role"] == "master"
+
+    def _forget_process(self) -> None:
+        self._process = None
+        self._connection.disconnect()
+
+
+def parse_fields(text: str) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Runs one plan inside its sandbox.
+
+Each step runs an action under load, waits until the deployment has settled, pauses the clients and checks the data.
+"""
+import contextlib
+import random
+import time
+import traceback
+from pathlib import Path
+
+from . import checks, config, sandbox
+from .actions.registry import Action, Step
+from .cluster import Cluster
+from .deployment import Deployment
+from .ledger import Ledger, Promise
+from .node import Node
+from .options import Options
+from .plan import Plan
+from .sentinel_group import SentinelGroup
+from .violation import Check, CommandFailed, Violation
+from .voter_group import VoterGroup
+from .workload import TAGS, Workload
+
+
+def promise_after(options: Options, lossless: bool, unplanned_failover: bool, restart: bool) -> Promise:
+    """Which writes must exist after a step. A loaded machine can cause an unplanned failover during any action."""
+    if lossless and not unplanned_failover:
+        return Promise.ACKNOWLEDGED
+    if options.voters:
+        return Promise.CONFIRMED
+    if lossless and restart:
+        return Promise.NOTHING  # a second fault: the promoted replica may just have started from old files
+    return Promise.CHECKED
+
+
+class Run:
+    def __init__(self, plan: Plan, server: Path, older_server: Path | None, directory: Path) -> None:
+        self._plan = plan
+        self._server = server
+        self._directory = directory
+        self._started = time.monotonic()
+        self._stage = "setup"
+        sandbox.prepare()
+        if plan.options.tls:
+            config.create_certificate()
+        arguments = plan.options, older_server or server, directory, self._note
+        self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
+                                        SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
+        self._ledger = Ledger()
+        self._workload = Workload(self._deployment, self._ledger, plan.seed)
+
+    def execute(self) -> bool:
+        """Prints the steps, and the result as the last line."""
+        try:
+            self._deployment.create()
+            self._warm_up()
+            for number, action in enumerate(self._plan.actions, 1):
+                self._stage = f"step {number}, {action.name}"
+                self._step(action, random.Random(f"{self._plan.seed}/step{number}"))
+            self._stage = "the final restart"
+            self._note(self._stage)
+            checks.check_restart(self._deployment)
+            self._verify(Promise.CHECKED if self._plan.options.persistent else Promise.NOTHING)
+        except CommandFailed as error:
+            return self._fail(str(self._exit_of_a_server() or Violation(Check.COMMAND, str(error))))
+        except Violation as violation:
+            return self._fail(str(violation))
+        except Exception as error:
+            traceback.print_exc()
+            return self._fail(f"error in tools/chaos: {error!r}")
+        print(f"{sum(self._workload.acknowledged)} writes acknowledged, {self._ledger.promised} promised at once", flush=True)
+        return True
+
+    def _warm_up(self) -> None:
+        self._workload.resume()
+        self._workload.await_progress(30)
+        self._deployment.settle()
+        self._verify(Promise.CHECKED)
+
+    def _step(self, action: Action, rng: random.Random) -> None:
+        deployment = self._deployment
+        self._note(self._stage)
+        failovers, starts = deployment.unplanned_failovers, {node: node.starts for node in deployment.nodes}
+        self._workload.resume()
+        self._workload.await_progress()
+        step = Step(deployment, self._workload, rng, self._server, lossless=action.lossless)
+        action.run(step)
+        self._workload.tags = TAGS
+        deployment.settle()
+        self._workload.await_progress()
+        deployment.settle()
+        restart = starts != {node: node.starts for node in deployment.nodes}
+        self._verify(promise_after(deployment.options, step.lossless, deployment.unplanned_failovers != failovers, restart))
+
+    def _verify(self, promise: Promise) -> None:
+        self._workload.pause()
+        self._workload.check_errors()
+        checks.check_replicas(self._deployment)
+        self._ledger.verify(checks.read_data(self._deployment), promise)
+        self._note(f"verified: {promise.name.lower()}")
+
+    def _exit_of_a_server(self) -> Violation | None:
+        try:
+            self._deployment.check_alive()
+        except Violation as violation:
+            return violation
+        return None
+
+    def _fail(self, reason: str) -> bool:
+        for node in self._deployment.nodes:
+            self._save_state(node)
+        print(f"in {self._stage}: {reason}", flush=True)
+        return False
+
+    def _save_state(self, node: Node) -> None:
+        state = self._directory / node.name
+        with contextlib.suppress(OSError):  # the server may be replacing a file
+            node.volume.copy_to(state)
+        with contextlib.suppress(CommandFailed):
+            node.resume()
+            (state / "INFO").write_text(f"address:{node.address}\n{node.call('INFO')}")
+            (state / "CLUSTER").write_text(node.call("CLUSTER", "INFO") + node.call("CLUSTER", "NODES"))
+
+    def _note(self, text: str) -> None:
+        print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self._started:5.1f} s  {text}", flush=True)

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A failed check, and waiting for a condition that must eventually hold."""
+import enum
+import time
+from collections.abc import Callable
+
+# Seconds after which a condition counts as never holding. It is generous because the machine may be loaded.
+PATIENCE = 60.0
+POLL_INTERVAL = 0.2
+
+
+class Check(enum.Enum):
+    WRITES = "every promised write exists exactly once"
+    PRIMARY = "each shard has one writable primary"
+    REPLICAS = "replicas are equal to their primary"
+    RESTART = "every node restarts from its own files"
+    PROCESS = "no server exits or hangs unexpectedly"
+    COMMAND = "operator commands take effect"
+    CLIENTS = "clients make progress and get only expected errors"
+
+
+class Violation(Exception):
+    def __init__(self, check: Check, detail: str) -> None:
+        super().__init__(f"{check.value}: {detail}")
+        self.check = check
+
+
+class CommandFailed(Exception):
+    """A node answered an operator's command with an error, or did not answer."""
+
+
+def poll(problem: Callable[[], str | None], seconds: float) -> str | None:
+    """Calls `problem` until it returns None. Returns the last problem if the time runs out."""
+    deadline = time.monotonic() + seconds
+    interval = POLL_INTERVAL / 8
+    while True:
+        try:
+            found = problem()
+        except CommandFailed as error:
+            found = str(error)
+        if found is None or time.monotonic() > deadline:
+            return found
+        time.sleep(interval)
+        interval = min(2 * interval, POLL_INTERVAL)
+
+
+def require(check: Check, problem: Callable[[], str | None], seconds: float = PATIENCE) -> None:
+    found = poll(problem, seconds)
+    if found is not None:
+        raise Violation(check, f"after {seconds:.0f} s, {found}")
