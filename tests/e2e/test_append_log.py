@@ -909,7 +909,7 @@ class Writer(threading.Thread):
 
 
 def test_a_copy_of_the_folder_while_clients_write(start):
-    """As docs/guides/operating.md says: without a rewrite, which would remove files meanwhile."""
+    """As docs/guides/backup.md says: without a rewrite, which would remove files meanwhile."""
     server, other = log_of(start, {"appendfsync": "always", "auto-aof-rewrite-min-size": "1kb"}), log_of(start)
     writers = [Writer(server, number) for number in range(2)]
     for writer in writers:
