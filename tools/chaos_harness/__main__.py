@@ -6,6 +6,7 @@ repeat. Exit status: 0 if all seeds pass, 1 if one fails, 77 if root or a progra
 """
 import argparse
 import os
+import runpy
 import signal
 import sys
 import tempfile
@@ -34,10 +35,10 @@ def setting(text: str) -> tuple[str, str]:
     return name, value
 
 
-def action_list(text: str) -> list[str]:
-    if not set(text.split(",")) <= set(ACTIONS):
-        raise ValueError(text)
-    return text.split(",")
+def existing_path(text: str) -> Path:
+    if not os.path.exists(text):
+        raise argparse.ArgumentTypeError(f"{text} does not exist")
+    return Path(text).absolute()
 
 
 def program(text: str) -> Path:
@@ -58,7 +59,9 @@ def make_parser() -> argparse.ArgumentParser:
     add("--parallel", type=int, default=5, metavar="N", help="seeds that run at the same time (default: 5)")
     add("--steps", type=int, default=3, metavar="N", help="actions that a seed selects (default: 3)")
     add("--set", type=setting, action="append", default=[], metavar="OPTION=VALUE", help="override an option of the seed")
-    add("--actions", type=action_list, default=[], metavar="A,B", help="run these actions instead of the seed's")
+    add("--actions", type=lambda text: text.split(","), default=[], metavar="A,B", help="run these actions instead of the seed's")
+    add("--load", type=existing_path, metavar="FILE", help="a Python file that defines more actions")
+    add("--ioredis", type=existing_path, metavar="DIRECTORY", help="node_modules/ioredis; adds a client that uses it")
     add("--upgrade-from", type=program, metavar="SERVER", help="start with this older server, and upgrade node by node")
     add("--logs", type=Path, metavar="DIRECTORY", help="where the logs of failed seeds stay (default: a temporary directory)")
     add("--keep", action="store_true", help="also keep the logs of seeds that pass")
@@ -71,7 +74,8 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result = ["--server", str(arguments.server), "--steps", str(arguments.steps)]
     result += [f"--set={name}={value}" for name, value in arguments.set]
     result += ["--actions", ",".join(arguments.actions)] if arguments.actions else []
-    return result + (["--upgrade-from", str(arguments.upgrade_from)] if arguments.upgrade_from else [])
+    paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from}
+    return result + [f"{name}={path}" for name, path in paths.items() if path]
 
 
 def main() -> int:
@@ -79,6 +83,8 @@ def main() -> int:
     arguments = parser.parse_args()
     if arguments.parallel < 1 or not arguments.seeds:
         parser.error("at least one seed must run")
+    if arguments.load:
+        runpy.run_path(str(arguments.load))
     keel = is_keel(arguments.server)
     try:
         plans = [make_plan(seed, dict(arguments.set), arguments.actions, arguments.steps, keel, bool(arguments.upgrade_from))
@@ -90,7 +96,7 @@ def main() -> int:
             print(f"seed {plan.seed}: {plan.options}: {' '.join(action.name for action in plan.actions)}")
         return 0
     if arguments.sandboxed:
-        return 0 if Run(plans[0], arguments.server, arguments.upgrade_from, arguments.sandboxed).execute() else 1
+        return 0 if Run(plans[0], arguments.server, arguments.upgrade_from, arguments.ioredis, arguments.sandboxed).execute() else 1
     missing = sandbox.missing_requirement()
     if missing:
         print(missing)

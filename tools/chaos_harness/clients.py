@@ -9,9 +9,9 @@ import redis  # type: ignore[import]
 
 from . import config
 from .deployment import Deployment
-from .node import Node
 
 TIMEOUT_SECONDS = 1.5
+Command = tuple[str | int, ...]
 
 # redis-py 4.3 logs each redirection with a traceback. It also deep-copies its cluster client when it reads the slots after a
 # lost connection, which fails.
@@ -19,12 +19,37 @@ logging.getLogger("redis.cluster").disabled = True
 redis.RedisCluster.__deepcopy__ = lambda client, memo: client
 
 
+class ErrorReply(Exception):
+    """An error from the server, with its original text."""
+
+
 class Client(abc.ABC):
-    """Observes the library's connections: WAIT must follow a write on its connection, and a lost reply allows a repetition."""
+    def __init__(self, deployment: Deployment) -> None:
+        self.lost_replies = 0  # after each of these, the library may have repeated its request
+        self._deployment = deployment
+
+    @abc.abstractmethod
+    def send(self, commands: list[Command]) -> object:
+        """Sends one command, or several as a transaction."""
+
+    def confirm(self) -> bool:
+        """Whether WAIT shows that a replica has the last write."""
+        return False
+
+    def recover(self) -> None:
+        """Called after a failed request."""
+
+    def _discover(self) -> list[str]:
+        """The current endpoints of the Sentinels or servers in random order, as service discovery returns them."""
+        nodes = self._deployment.sentinels or self._deployment.servers
+        return [node.endpoint for node in random.sample(nodes, len(nodes))]
+
+
+class RedisPyClient(Client):
+    """Observes the library's connections, to send WAIT on the connection of the write and to count lost replies."""
 
     def __init__(self, deployment: Deployment) -> None:
-        self.lost_replies = 0
-        self._deployment = deployment
+        super().__init__(deployment)
         self._library: Any = None
         self._last_connection: Any = None
         self._transport: dict[str, Any] = {"socket_timeout": TIMEOUT_SECONDS, "decode_responses": True}
@@ -37,22 +62,29 @@ class Client(abc.ABC):
     def _connect(self) -> Any:
         """Creates the library's client object."""
 
-    @property
-    def commands(self) -> Any:
-        if self._library is None:
-            self._library = self._connect()
-        return self._library
+    def send(self, commands: list[Command]) -> object:
+        try:
+            if self._library is None:
+                self._library = self._connect()
+            if len(commands) == 1:
+                return self._library.execute_command(*commands[0])
+            transaction = self._client_for(commands[0][1]).pipeline(transaction=True)
+            for command in commands:
+                transaction.execute_command(*command)
+            return transaction.execute()
+        except redis.ResponseError as error:
+            # The other subclasses stand for redirections and unavailability, and have lost their error code.
+            if type(error) in (redis.ResponseError, redis.exceptions.NoPermissionError):
+                raise ErrorReply(str(error)) from None
+            raise
 
-    def transaction(self, key: str) -> Any:
-        return self.commands.pipeline(transaction=True)
-
-    def wait(self, replicas: int, timeout_ms: int) -> int:
+    def confirm(self) -> bool:
         connection = self._last_connection
-        connection.send_command("WAIT", replicas, timeout_ms)
-        return int(connection.read_response())
+        connection.send_command("WAIT", 1, 500)
+        return int(connection.read_response()) >= 1
 
-    def recover(self) -> None:
-        """Called after a failed request."""
+    def _client_for(self, key: str | int) -> Any:
+        return self._library
 
     def _on_connect(self, connection: Any) -> None:
         connection.on_connect()
@@ -68,14 +100,10 @@ class Client(abc.ABC):
                 raise
         connection.read_response = read_response
 
-    def _endpoints(self, nodes: list[Node]) -> list[str]:
-        """The current endpoints in random order, as service discovery returns them."""
-        return [node.endpoint for node in random.sample(nodes, len(nodes))]
 
-
-class PlainClient(Client):
+class PlainClient(RedisPyClient):
     def _connect(self) -> Any:
-        for endpoint in self._endpoints(self._deployment.servers):
+        for endpoint in self._discover():
             library = redis.Redis(endpoint, config.PORT, **self._arguments)
             try:
                 if library.role()[0] == "master":
@@ -91,35 +119,35 @@ class PlainClient(Client):
         self._library = None
 
 
-class SentinelClient(Client):
+class SentinelClient(RedisPyClient):
     def _connect(self) -> Any:
-        sentinels = [(endpoint, config.PORT) for endpoint in self._endpoints(self._deployment.sentinels)]
+        sentinels = [(endpoint, config.PORT) for endpoint in self._discover()]
         arguments = self._transport | config.credentials(self._deployment.options, "default")
         return redis.Sentinel(sentinels, sentinel_kwargs=arguments).master_for(config.GROUP, **self._arguments)
 
 
-class ClusterClient(Client):
+class ClusterClient(RedisPyClient):
     def _connect(self) -> Any:
         return redis.RedisCluster(startup_nodes=self._startup_nodes(), cluster_error_retry_attempts=1, dynamic_startup_nodes=False,
                                   reinitialize_steps=0, **self._arguments)
-
-    def transaction(self, key: str) -> Any:
-        # The cluster client has no transactions. A redirection aborts this one, and the next command updates the slot map.
-        return self.commands.get_redis_connection(self.commands.get_node_from_key(key)).pipeline(transaction=True)
 
     def recover(self) -> None:
         if self._library is not None:
             self._library.nodes_manager.startup_nodes = {node.name: node for node in self._startup_nodes()}
             self._library.nodes_manager.initialize()
 
+    def _client_for(self, key: str | int) -> Any:
+        # The cluster client has no transactions. A redirection aborts one, and the next command updates the slot map.
+        return self._library.get_redis_connection(self._library.get_node_from_key(key))
+
     def _on_connect(self, connection: Any) -> None:
         self._observe(connection)  # the cluster client has already authenticated
 
     def _startup_nodes(self) -> list[Any]:
-        return [redis.cluster.ClusterNode(endpoint, config.PORT) for endpoint in self._endpoints(self._deployment.servers)]
+        return [redis.cluster.ClusterNode(endpoint, config.PORT) for endpoint in self._discover()]
 
 
-def new_client(deployment: Deployment) -> Client:
+def new_redis_py_client(deployment: Deployment) -> Client:
     if deployment.options.cluster:
         return ClusterClient(deployment)
     return SentinelClient(deployment) if deployment.options.sentinels else PlainClient(deployment)

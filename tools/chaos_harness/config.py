@@ -66,11 +66,11 @@ def server_config(options: Options, host_name: str) -> list[str]:
     return lines
 
 
-def sentinel_config(options: Options, host_name: str, primary: str, quorum: int = 2) -> list[str]:
+def sentinel_config(options: Options, host_name: str, primary: str) -> list[str]:
     lines = _listener(options)
     if options.names:
         lines += ["sentinel resolve-hostnames yes", "sentinel announce-hostnames yes", f"sentinel announce-ip {host_name}"]
-    lines += [f"sentinel monitor {GROUP} {primary} {PORT} {quorum}", f"sentinel down-after-milliseconds {GROUP} {FAILURE_TIMEOUT_MS}",
+    lines += [f"sentinel monitor {GROUP} {primary} {PORT} 2", f"sentinel down-after-milliseconds {GROUP} {FAILURE_TIMEOUT_MS}",
               f"sentinel failover-timeout {GROUP} {4 * FAILURE_TIMEOUT_MS}"]
     if options.acl:
         lines += [f"requirepass {PASSWORD}", f"sentinel auth-user {GROUP} sentinel", f"sentinel auth-pass {GROUP} {PASSWORD}"]

@@ -26,6 +26,8 @@ def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, ke
     options = choose_options(seed, fixed)
     if names:
         for name in names:
+            if name not in ACTIONS:
+                raise ValueError(f"there is no action {name}")
             if not ACTIONS[name].applies(options):
                 raise ValueError(f"{name} does not apply to seed {seed} ({options}); see --set")
     elif upgrade:

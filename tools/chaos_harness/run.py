@@ -11,8 +11,10 @@ from pathlib import Path
 
 from . import checks, config, sandbox
 from .actions.registry import Action, Step
+from .clients import new_redis_py_client
 from .cluster import Cluster
 from .deployment import Deployment
+from .ioredis_client import IoredisClient
 from .ledger import Ledger, Promise
 from .node import Node
 from .options import Options
@@ -35,7 +37,7 @@ def promise_after(options: Options, lossless: bool, unplanned_failover: bool, re
 
 
 class Run:
-    def __init__(self, plan: Plan, server: Path, older_server: Path | None, directory: Path) -> None:
+    def __init__(self, plan: Plan, server: Path, older_server: Path | None, ioredis: Path | None, directory: Path) -> None:
         self._plan = plan
         self._server = server
         self._directory = directory
@@ -48,7 +50,9 @@ class Run:
         self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
         self._ledger = Ledger()
-        self._workload = Workload(self._deployment, self._ledger, plan.seed)
+        clients = [new_redis_py_client(self._deployment) for _ in range(2)]
+        clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
+        self._workload = Workload(clients, self._ledger, plan.seed, confirm=plan.options.voters)
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
@@ -69,7 +73,8 @@ class Run:
         except Exception as error:
             traceback.print_exc()
             return self._fail(f"error in tools/chaos: {error!r}")
-        print(f"{sum(self._workload.acknowledged)} writes acknowledged, {self._ledger.promised} promised at once", flush=True)
+        acknowledged = sum(self._workload.acknowledged)
+        print(f"{acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step", flush=True)
         return True
 
     def _warm_up(self) -> None:

@@ -44,7 +44,7 @@ def poll(problem: Callable[[], str | None], seconds: float) -> str | None:
         interval = min(2 * interval, POLL_INTERVAL)
 
 
-def require(check: Check, problem: Callable[[], str | None], seconds: float = PATIENCE) -> None:
-    found = poll(problem, seconds)
+def require(check: Check, problem: Callable[[], str | None]) -> None:
+    found = poll(problem, PATIENCE)
     if found is not None:
-        raise Violation(check, f"after {seconds:.0f} s, {found}")
+        raise Violation(check, f"after {PATIENCE:.0f} s, {found}")

@@ -8,38 +8,30 @@ import threading
 import time
 from collections.abc import Iterator
 
-import redis  # type: ignore[import]
-
-from .clients import Client, new_client
-from .deployment import Deployment
+from .clients import Client, Command, ErrorReply
 from .ledger import Contents, Kind, Ledger, Write
 from .node import Node
 from .violation import Check, Violation, require
 
 TAGS = [f"tag{number}" for number in range(12)]
-CLIENTS = 2
 SECONDS_BETWEEN_WRITES = 0.025
 SECONDS_AFTER_ERROR = 0.3
 SCRIPT = "redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('HINCRBY', KEYS[1], 'total', 1)"
-# Errors that faults and failovers cause, and for which redis-py has no exception class.
-EXPECTED_ERROR = re.compile(r"MISCONF|NOREPLICAS|MASTERDOWN|READONLY|UNBLOCKED|OOM|cluster is down|WAIT cannot be used with replica")
+# Errors that faults, failovers and migrations cause.
+EXPECTED_ERROR = re.compile(r"MOVED|ASK|TRYAGAIN|CLUSTERDOWN|cluster is down|LOADING|MASTERDOWN|READONLY|NOREPLICAS|MISCONF|OOM|EXECABORT")
 
 
-def send(client: Client, write: Write) -> object:
+def commands_of(write: Write) -> list[Command]:
     prefix = f"{{{write.tag}}}:"
-    match write.kind:
-        case Kind.COUNTER:
-            return client.commands.incr(prefix + "counter")
-        case Kind.KEY:
-            return client.commands.set(prefix + "key:" + write.id, 1)
-        case Kind.PUSH:
-            return client.commands.rpush(prefix + "queue", write.id)
-        case Kind.POP:
-            return client.commands.lmove(prefix + "queue", prefix + "done")
-        case Kind.SCRIPT:
-            return client.commands.eval(SCRIPT, 1, prefix + "script", write.id)
-        case Kind.TRANSACTION:
-            return client.transaction(prefix).rpush(prefix + "debits", write.id).rpush(prefix + "credits", write.id).execute()
+    commands: dict[Kind, list[Command]] = {
+        Kind.COUNTER: [("INCRBY", prefix + "counter", 1)],
+        Kind.KEY: [("SET", prefix + "key:" + write.id, 1)],
+        Kind.PUSH: [("RPUSH", prefix + "queue", write.id)],
+        Kind.POP: [("LMOVE", prefix + "queue", prefix + "done", "LEFT", "RIGHT")],
+        Kind.SCRIPT: [("EVAL", SCRIPT, 1, prefix + "script", write.id)],
+        Kind.TRANSACTION: [("RPUSH", prefix + "debits", write.id), ("RPUSH", prefix + "credits", write.id)],
+    }
+    return commands[write.kind]
 
 
 def read_contents(node: Node, tag: str) -> Contents:
@@ -53,19 +45,20 @@ def read_contents(node: Node, tag: str) -> Contents:
 
 
 class Workload:
-    """Starts paused."""
+    """One thread per client. It starts paused. With `confirm`, WAIT follows most writes."""
 
-    def __init__(self, deployment: Deployment, ledger: Ledger, seed: int) -> None:
+    def __init__(self, clients: list[Client], ledger: Ledger, seed: int, confirm: bool) -> None:
         self.tags = TAGS  # an action can narrow this to concentrate the writes
-        self.acknowledged = [0] * CLIENTS
-        self._deployment = deployment
+        self.acknowledged = [0] * len(clients)
+        self._confirm = confirm
         self._ledger = ledger
-        self._last_errors = [""] * CLIENTS
+        self._last_errors = [""] * len(clients)
         self._unexpected_errors: list[str] = []
         self._running = threading.Event()
-        self._busy = [threading.Lock() for _ in range(CLIENTS)]
-        for number in range(CLIENTS):
-            threading.Thread(target=self._run_client, args=(number, random.Random(f"{seed}/client{number}")), daemon=True).start()
+        self._busy = [threading.Lock() for _ in clients]
+        for number, client in enumerate(clients):
+            rng = random.Random(f"{seed}/client{number}")
+            threading.Thread(target=self._run_client, args=(number, client, rng), daemon=True).start()
 
     def resume(self) -> None:
         self._running.set()
@@ -96,15 +89,14 @@ class Workload:
         if self._unexpected_errors:
             raise Violation(Check.CLIENTS, self._unexpected_errors[0])
 
-    def _run_client(self, number: int, rng: random.Random) -> None:
-        client = new_client(self._deployment)
+    def _run_client(self, number: int, client: Client, rng: random.Random) -> None:
         for sequence in itertools.count():
             self._running.wait()
             with self._busy[number]:
                 if not self._running.is_set():
                     continue
                 write = Write(rng.choice(list(Kind)), rng.choice(self.tags), f"c{number}-{sequence}")
-                succeeded = self._attempt(number, client, write, confirm=self._deployment.options.voters and rng.random() < 0.7)
+                succeeded = self._attempt(number, client, write, confirm=self._confirm and rng.random() < 0.7)
             if not succeeded:
                 time.sleep(SECONDS_AFTER_ERROR)
                 with contextlib.suppress(Exception):  # the next request reports the error
@@ -114,15 +106,15 @@ class Workload:
     def _attempt(self, number: int, client: Client, write: Write, confirm: bool) -> bool:
         lost_before = client.lost_replies
         try:
-            write.reply = send(client, write)
+            write.reply = client.send(commands_of(write))
             write.acknowledged = True
             self.acknowledged[number] += 1
             # An LMOVE from an empty queue writes nothing, so WAIT says nothing about it.
-            write.confirmed = confirm and write.reply is not None and client.wait(1, 500) >= 1
+            write.confirmed = confirm and write.reply is not None and client.confirm()
             return True
         except Exception as error:  # the cluster client also raises built-in exceptions while the topology changes
-            self._last_errors[number] = f"{write.kind.value} on {{{write.tag}}}: {type(error).__name__}: {error}"
-            if type(error) in (redis.ResponseError, redis.exceptions.NoPermissionError) and not EXPECTED_ERROR.search(str(error)):
+            self._last_errors[number] = f"{type(client).__name__}: {write.kind.value} on {{{write.tag}}}: {error!r}"
+            if isinstance(error, ErrorReply) and not EXPECTED_ERROR.search(str(error)):
                 self._unexpected_errors.append(self._last_errors[number])
             return False
         finally:

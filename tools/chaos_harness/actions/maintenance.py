@@ -163,7 +163,7 @@ def primary_returns_empty(step: Step) -> None:
     deployment.network.heal()
 
 
-@action(lossless=False, when=lambda options: options.topology == "cluster", keel_only=True)
+@action(lossless=False, when=lambda options: not options.voters, keel_only=True)
 def primary_restarts_empty(step: Step) -> None:
     """Restart a primary without its data before any node notices the failure."""
     node = step.any_shard().primary

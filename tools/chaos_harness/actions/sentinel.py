@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Actions for groups with Sentinels."""
 from .. import config
+from ..deployment import Shard
 from ..options import Options
 from ..violation import Check, Violation, require
 from .faults import FAULTS, outage
@@ -116,3 +117,30 @@ def empty_replica_returns_first(step: Step) -> None:
     for node in [shard.primary] + shard.replicas:
         if node is not first:
             node.start()
+
+
+@action(lossless=True, when=lambda options: without_voters(options) and not options.names, keel_only=True)
+def foreign_replica_at_address(step: Step) -> None:
+    """Give the address of a dead replica to a replica of another group that has the same name and a higher epoch."""
+    group = step.sentinel_group
+    shard, node = step.any_replica()
+    node.kill()
+    address = group.discard(node)
+    step.note(f"a replica of another group gets the address of {node}")
+    primary, replica, sentinel = group.new_node(), group.new_node(address), group.new_node(sentinel=True)
+    primary.write_config(group.template(primary))
+    primary.start()
+    primary.call("SET", "foreign", 1)
+    group.configure(replica, Shard([primary], primary))
+    replica.start()
+    require(Check.COMMAND, lambda: None if replica.call("EXISTS", "foreign") else f"{replica} has no data")
+    sentinel.write_config(config.sentinel_config(group.options, sentinel.host_name, primary.endpoint)
+                          + [f"sentinel config-epoch {config.GROUP} 100", "sentinel current-epoch 100"])
+    sentinel.start()
+    step.linger(7, 9)
+    for foreign in sentinel, replica, primary:
+        foreign.kill()
+        group.discard(foreign)
+    group.network.attach(node.name, address)
+    group.nodes.append(node)
+    node.start()

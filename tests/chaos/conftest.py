@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Tests of tools/chaos, and the runs of it that ctest starts."""
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests/e2e")]
+sys.dont_write_bytecode = True
+
+import keel  # noqa: E402
+from chaos_harness import sandbox  # noqa: E402
+
+
+@pytest.fixture
+def command():
+    """tools/chaos with the server under test."""
+    missing = sandbox.missing_requirement()
+    if missing:
+        pytest.skip(missing)
+    return [str(ROOT / "tools/chaos"), "--server", keel.BINARY]
+
+
+@pytest.fixture
+def chaos(command):
+    """Runs tools/chaos, and returns its exit status and output."""
+    def run(*arguments):
+        done = subprocess.run(command + [str(one) for one in arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        print(done.stdout)
+        return done.returncode, done.stdout
+    return run

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Actions that break one guarantee each. test_harness.py loads them with `tools/chaos --load`."""
+import os
+import signal
+
+from chaos_harness import checks, violation
+from chaos_harness.actions.registry import action
+from chaos_harness.workload import TAGS
+
+
+def expect_timeout():
+    violation.PATIENCE = 3
+
+
+def any_key(step, pattern):
+    step.workload.await_progress(30)
+    return step.any_shard().primary.call("KEYS", pattern)[0]
+
+
+@action(lossless=True, weight=0)
+def lose_write(step):
+    """Delete a key that a client wrote."""
+    step.any_shard().primary.call("DEL", any_key(step, "*:key:*"))
+
+
+@action(lossless=True, weight=0)
+def repeat_write(step):
+    """Queue an element again that a transaction wrote."""
+    primary, key = step.any_shard().primary, any_key(step, "*:debits")
+    for _ in range(10):  # more often than a client can have sent it
+        primary.call("RPUSH", key.replace("debits", "queue"), primary.call("LINDEX", key, 0))
+
+
+@action(lossless=True, weight=0)
+def second_primary(step):
+    """Make a replica a primary on its own."""
+    _, replica = step.any_replica()
+    step.workload.pause()
+    replica.call("CONFIG", "SET", "consistency-voters", 0)
+    replica.call("REPLICAOF", "NO", "ONE")
+    violation.require(violation.Check.COMMAND, lambda: None if replica.is_primary() else "still a replica")
+    expect_timeout()
+
+
+@action(lossless=True, weight=0)
+def diverge_replica(step):
+    """Write to a replica."""
+    _, replica = step.any_replica()
+    replica.call("CONFIG", "SET", "replica-read-only", "no")
+    replica.call("SET", "stray", 1)
+    check_replicas = checks.check_replicas
+    checks.check_replicas = lambda deployment: (expect_timeout(), check_replicas(deployment))
+
+
+@action(lossless=True, weight=0)
+def stop_persisting(step):
+    """Turn the AOF of a replica off, so that it restarts with old data."""
+    step.any_replica()[1].call("CONFIG", "SET", "appendonly", "no")
+
+
+@action(lossless=True, weight=0)
+def crash(step):
+    """Kill a replica without the harness knowing."""
+    os.kill(int(step.any_replica()[1].info("server")["process_id"]), signal.SIGKILL)
+
+
+@action(lossless=True, weight=0)
+def wrong_type(step):
+    """Make the clients' commands fail."""
+    for tag in TAGS:
+        step.any_shard().primary.call("SET", f"{{{tag}}}:script", 1)
+    step.workload.await_progress(1000)

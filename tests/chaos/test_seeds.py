@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Runs of tools/chaos, with redis-py and ioredis. Each test is a ctest entry (tests/ctest_list.cmake)."""
+import os
+import subprocess
+
+import pytest
+
+from keel import ROOT, npm_package
+
+LAST_RELEASE = "5ec477f"
+SHORT_SEEDS = "1-5"
+
+
+@pytest.fixture
+def passes(chaos):
+    def run(*arguments):
+        status, output = chaos("--ioredis", os.path.join(npm_package("ioredis"), "node_modules/ioredis"), *arguments)
+        assert status == 0, output.splitlines()[-1]
+    return run
+
+
+def test_short(passes):
+    passes("--seeds", SHORT_SEEDS)
+
+
+def test_long(passes):
+    passes("--seeds", "1-100")
+
+
+def test_upgrade(passes):
+    """Each topology three times. KEEL_RELEASED_SERVER saves building the older server."""
+    older = os.environ.get("KEEL_RELEASED_SERVER") or subprocess.check_output(
+        [os.path.join(ROOT, "tools/older_server"), LAST_RELEASE], text=True).strip()
+    passes("--seeds", "1-15", "--upgrade-from", older)
