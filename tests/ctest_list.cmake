@@ -264,6 +264,21 @@ if(extended)
   endforeach()
 endif()
 
+# tools/chaos: operator actions and faults on real processes (tests/chaos). All but chaos.ledger are skipped without root.
+function(add_chaos name selection label slots timeout)
+  add_test(NAME ${name} COMMAND ${pytest} ${selection} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/chaos)
+  set_tests_properties(${name} PROPERTIES LABELS "${label}" PROCESSORS ${slots} TIMEOUT ${timeout}
+                       ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>")
+endfunction()
+add_chaos(chaos.ledger test_ledger.py chaos 1 600)
+if(extended)
+  add_chaos(chaos.harness test_harness.py "chaos;extended" 1 1200)
+endif()
+if(long)
+  add_chaos(chaos.long test_seeds.py::test_long chaos ${core_slots} 7200)
+  add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)
+endif()
+
 # Log folders of ours loaded by redis-server, and the other way round.
 if(KEEL_PEER_SERVER AND NOT KEEL_TEST_MODE STREQUAL "quick")
   set(log_rounds 4)
