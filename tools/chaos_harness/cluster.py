@@ -8,7 +8,7 @@ import subprocess
 from . import config
 from .deployment import Deployment, Shard
 from .node import Argument, Node, parse_fields
-from .violation import PATIENCE, CommandFailed
+from .violation import PATIENCE, Check, CommandFailed, require
 
 SLOTS = 16384
 
@@ -38,6 +38,10 @@ def view_of(node: Node) -> dict[str, Entry]:
     return view
 
 
+def _key_in(slots: range, prefix: str) -> str:
+    return next(key for key in (f"{prefix}{number}" for number in itertools.count()) if slot_of(key) in slots)
+
+
 class Cluster(Deployment):
     def create(self) -> None:
         self.ids: dict[Node, str] = {}
@@ -49,9 +53,7 @@ class Cluster(Deployment):
             slots = range(number * SLOTS // count, (number + 1) * SLOTS // count)
             primary.call("CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
             primary.call("CLUSTER", "SET-CONFIG-EPOCH", number + 1)
-            shard = Shard([primary], primary)
-            self.shards.append(shard)
-            self._probe_keys[shard] = next(key for key in (f"probe{n}" for n in itertools.count()) if slot_of(key) in slots)
+            self.add_shard(Shard([primary], primary), _key_in(slots, "probe"))
         replicas = [(self.new_node(), shard) for shard in self.shards for _ in range(2 if self.options.voters else 1)]
         for node, _ in replicas:
             self._start_empty(node)
@@ -60,6 +62,24 @@ class Cluster(Deployment):
         for node, shard in replicas:
             self.replicate(node, shard)
         self.settle()
+
+    def add_shard(self, shard: Shard, probe_key: str) -> None:
+        """From now on the shard must accept writes to this key."""
+        self.shards.append(shard)
+        self._probe_keys[shard] = probe_key
+
+    def new_shard(self) -> Shard:
+        """Adds a primary without slots, and its replicas, to the running cluster."""
+        primary = self.new_node()
+        self._start_empty(primary)
+        primary.call("CLUSTER", "MEET", self.shards[0].primary.address, config.PORT)
+        shard = Shard([primary], primary)
+        for _ in self.shards[0].replicas:
+            self.join(self.new_node(), shard)
+        self.shards.append(shard)
+        require(Check.PRIMARY, lambda: self.shard_problem(shard) or self.topology_problem())
+        self.shards.remove(shard)
+        return shard
 
     def configure(self, node: Node, shard: Shard) -> None:
         node.write_config(self.template(node))
@@ -101,7 +121,7 @@ class Cluster(Deployment):
 
     def remove(self, node: Node, shard: Shard) -> None:
         try:
-            self.cli("del-node", f"{shard.primary.address}:{config.PORT}", self.ids[node])
+            self.cli("del-node", f"{self.shards[0].primary.address}:{config.PORT}", self.ids[node])
         except CommandFailed as error:
             if "Unknown node" not in str(error):  # FORGET spread over the bus faster than redis-cli sent it
                 raise

@@ -110,7 +110,7 @@ class Deployment(abc.ABC):
 
         def problem() -> str | None:
             self.check_alive()
-            return next(filter(None, map(self._shard_problem, self.shards)), None) or self.topology_problem() or \
+            return next(filter(None, map(self.shard_problem, self.shards)), None) or self.topology_problem() or \
                 next(filter(None, (self.write_problem(shard, shard.primary) for shard in self.shards)), None)
         require(Check.PRIMARY, problem)
         for shard, primary in zip(self.shards, expected):
@@ -154,7 +154,7 @@ class Deployment(abc.ABC):
                 return None
         return f"no replica has replaced {old}"
 
-    def _shard_problem(self, shard: Shard) -> str | None:
+    def shard_problem(self, shard: Shard) -> str | None:
         infos = {node: node.info("replication") for node in shard.members}
         primaries = [node for node, info in infos.items() if info["role"] == "master"]
         if len(primaries) != 1:

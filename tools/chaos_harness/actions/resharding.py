@@ -4,6 +4,7 @@ import contextlib
 
 from .. import config
 from ..cluster import slot_of
+from ..deployment import Shard
 from ..violation import CommandFailed
 from ..workload import TAGS
 from .cluster import in_cluster
@@ -12,17 +13,14 @@ from .registry import Step, action
 
 
 class Migration:
-    """Moves the slot of one hash tag with the commands that redis-cli sends. The clients write only to that slot meanwhile."""
+    """Moves the slot of one hash tag with the commands that redis-cli sends."""
 
-    def __init__(self, step: Step) -> None:
+    def __init__(self, step: Step, tag: str, source: Shard, target: Shard) -> None:
         self._step = step
         self._cluster = step.cluster
-        tag = step.rng.choice(TAGS)
         self.slot = slot_of(tag)
-        self.source = self._cluster.shard_of(tag)
-        self.target = step.rng.choice([shard for shard in self._cluster.shards if shard is not self.source])
-        step.workload.tags = [tag]
-        step.workload.await_progress(20)
+        self.source = source
+        self.target = target
 
     def open(self) -> None:
         source, target = self.source.primary, self.target.primary
@@ -45,25 +43,35 @@ class Migration:
             self.move(keys)
         for shard in self.target, self.source:
             shard.primary.call("CLUSTER", "SETSLOT", self.slot, "NODE", self._cluster.ids[self.target.primary])
+
+    def run(self) -> None:
+        self.open()
+        self.finish()
         self._cluster.settle()
+
+
+def busy_migration(step: Step) -> Migration:
+    """Chooses a migration, and directs all writes to its slot."""
+    tag = step.rng.choice(TAGS)
+    source = step.cluster.shard_of(tag)
+    step.workload.tags = [tag]
+    step.workload.await_progress(20)
+    return Migration(step, tag, source, step.rng.choice([shard for shard in step.cluster.shards if shard is not source]))
 
 
 @action(lossless=True, when=in_cluster, weight=2)
 def reshard(step: Step) -> None:
     """Move two slots, the second over a slow link."""
-    migration = Migration(step)
-    migration.open()
-    migration.finish()
-    migration = Migration(step)
+    busy_migration(step).run()
+    migration = busy_migration(step)
     with slow_link(step, migration.target.primary, 250):
-        migration.open()
-        migration.finish()
+        migration.run()
 
 
 @action(lossless=True, when=in_cluster, weight=2)
 def abandon_reshard(step: Step) -> None:
     """Move a third of a slot, cancel the import, and repair the slot with redis-cli --cluster fix."""
-    migration = Migration(step)
+    migration = busy_migration(step)
     migration.open()
     # If the target had more keys, redis-cli would make it the owner first, and Redis and Valkey would delete the source's keys.
     migration.move(migration.remaining_keys()[2::3])
@@ -80,7 +88,7 @@ def abandon_reshard(step: Step) -> None:
 def kill_reshard_target(step: Step) -> None:
     """Kill the target of a migration before its replicas have the moved keys."""
     cluster = step.cluster
-    migration = Migration(step)
+    migration = busy_migration(step)
     target = migration.target
     # After a MIGRATE that timed out, a key can exist on both sides. Writes would make the copies differ, as in Redis.
     with step.workload.paused():
@@ -89,8 +97,24 @@ def kill_reshard_target(step: Step) -> None:
         with contextlib.suppress(CommandFailed):
             cluster.migrate(migration.source.primary, target.primary, migration.remaining_keys(), timeout_ms=1000)
         with outage(step, "kill", target.primary):
-            cluster.network.heal()
             step.replace_primary(target)
+            cluster.network.heal()  # only now, because the kernel still retransmits what the dead process wrote
         cluster.settle()
-        migration.open()
-        migration.finish()
+        migration.run()
+
+
+@action(lossless=True, when=in_cluster)
+def add_and_remove_shard(step: Step) -> None:
+    """Add a shard and move a slot to it. Then move the slot back, and remove the shard's nodes."""
+    cluster, tag = step.cluster, step.rng.choice(TAGS)
+    old, new = cluster.shard_of(tag), cluster.new_shard()
+    cluster.add_shard(new, f"{{{tag}}}:probe")
+    step.workload.tags = [tag]
+    Migration(step, tag, old, new).run()
+    step.workload.await_progress(20)
+    cluster.shards.remove(new)
+    Migration(step, tag, new, old).run()
+    for node in new.replicas + [new.primary]:
+        step.note(f"remove {node}")
+        cluster.remove(node, new)
+        cluster.discard(node)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Actions for groups with voters."""
 from .. import config
-from ..violation import Check, poll, require
+from ..violation import Check, Violation, poll, require
 from .faults import full_disk, outage
 from .registry import Step, action
 
@@ -43,3 +43,6 @@ def failover_to_full_disk(step: Step) -> None:
                     return deployment.write_problem(shard, node)
             return f"the failover to {target} has neither ended nor been aborted"
         require(Check.PRIMARY, problem)
+    step.linger(3, 4)
+    if not shard.primary.is_primary():
+        raise Violation(Check.COMMAND, f"the aborted failover to {target} took effect when its disk had space again")
