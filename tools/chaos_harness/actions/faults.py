@@ -49,10 +49,10 @@ def full_disk(step: Step, node: Node) -> Iterator[None]:
 
 
 def congest(step: Step, shard: Shard, kilobytes: int) -> None:
-    """Puts one large write into the replication stream."""
-    key = step.deployment.probe_key(shard)
+    """Puts one large write into the replication stream. The request is small, so the primary reads it at once."""
+    script = "redis.call('SET', KEYS[1], string.rep('x', ARGV[1] * 1000)) redis.call('SET', KEYS[1], 1)"
     with contextlib.suppress(CommandFailed):  # a failover may have begun
-        shard.primary.pipeline([("SET", key, bytes(kilobytes * 1000)), ("SET", key, 1)])
+        shard.primary.call("EVAL", script, 1, step.deployment.probe_key(shard), kilobytes)
 
 
 def _fail_primary(step: Step, fault: str) -> None:
