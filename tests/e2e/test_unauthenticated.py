@@ -115,7 +115,10 @@ def test_an_unauthenticated_client_costs_less_than_a_megabyte(guarded, kind):
         else:
             assert send_until_closed(s, ANSWERED[kind]) == "taken"
         threads = int(os.environ.get("KEEL_TEST_THREADS", 1))  # each may receive for the first time
-        assert resident_kb(guarded) - before < 1024 * threads
+        # All clients share one array of arguments. 64 KiB of one-letter arguments need 512 KiB of it. Its capacity may be
+        # twice that, and its smaller predecessors stay resident for a second.
+        shared = 2048 if kind == "inline requests of many words" else 0
+        assert resident_kb(guarded) - before < (1024 + shared) * threads
 
 
 @keel_only
