@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What a cluster node needs of the process around it: the server, or the simulator.
+// What a cluster node needs from its process: the server, or the simulator.
 #pragma once
 
 #include <cstdint>
@@ -13,13 +13,15 @@ namespace keel::cluster {
 
 using Packet = std::shared_ptr<const std::string>;
 
-// Of the data of this node.
+// The dataset and the replication link of this node.
 struct DataState {
-    std::uint64_t offset = 0;  // in the replication stream
+    std::uint64_t offset = 0;  // replication offset
     bool is_empty = true;
-    // As a replica: it has had all data of the primary that it follows now, and how long ago it last heard from it.
-    bool is_whole = false;
-    std::int64_t age_ms = 0;
+    bool is_complete = true;  // false while a full sync replaces the dataset, and after one has failed
+    bool has_synced = false;  // with the primary of the last replicate_from()
+    bool is_link_up = false;
+    std::int64_t link_down_us = 0;  // when the link went down, by the steady clock
+    bool is_voter = false;          // `consistency-voters`
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };
@@ -28,36 +30,36 @@ class Host {
   public:
     virtual ~Host() = default;
 
-    // ---- Connections: ThisNode::on_connected() and on_lost() follow, but nothing after close()
+    // ---- Links. The host calls ThisNode::on_connected() and on_lost(), but not after close().
 
-    // To `node.at`, or with `node.is_by_name` to the port of the bus at `node.host_name`. 0: it can't be tried now.
+    // Connects to `node.at`, or to `node.host_name` if `node.is_by_name`. 0: not possible now.
     virtual LinkId connect(const Node& node) = 0;
     virtual void close(LinkId link) = 0;
     virtual void send(LinkId link, const Packet& packet) = 0;
-    // `tls-cluster`: the port in front of others is that for TLS.
+    // `tls-cluster`: the default client port in messages and nodes.conf is the TLS port.
     [[nodiscard]] virtual bool uses_tls() const { return false; }
 
-    // ---- The data
+    // ---- Data
 
     [[nodiscard]] virtual DataState data() const = 0;
-    // Copies that node's data from now on. What answers at its address may be another node: the host compares the ids first.
-    virtual void follow(const Node& primary) = 0;
-    // Becomes primary, which may take a while; leads() says when it is done.
-    virtual void lead() = 0;
-    [[nodiscard]] virtual bool leads() const = 0;
-    // Clients' writes wait, and nothing else changes the data either.
-    virtual void hold_writes(bool on) = 0;
+    // Another node may have the primary's address, so the host connects only while ThisNode::is_primary_verified().
+    virtual void replicate_from(const Node& primary) = 0;
+    // Starts the promotion to primary. It is complete when is_primary() returns true.
+    virtual void promote() = 0;
+    [[nodiscard]] virtual bool is_primary() const = 0;
+    // While writes are paused, the replication offset does not change.
+    virtual void pause_writes(bool on) = 0;
     [[nodiscard]] virtual bool has_keys(unsigned slot) const = 0;
 
     // ---- nodes.conf
 
-    // Writes ThisNode::file_text() soon; returns a number to ask with.
+    // Schedules a write of ThisNode::file_text(), and returns the argument for saved().
     virtual std::uint64_t save() = 0;
     [[nodiscard]] virtual Saved saved(std::uint64_t save) const = 0;
 
-    // ---- Others
+    // ---- Notifications
 
-    // Clients are told something else from now on: owners of slots, addresses, whether the cluster is up.
+    // Slot owners, addresses or the cluster state may have changed.
     virtual void on_change() = 0;
     virtual void on_publish(Bytes channel, Bytes text, bool to_shard) = 0;
 };

@@ -14,12 +14,13 @@ constexpr Bytes kSignature{"RCmb"};
 constexpr std::uint16_t kVersion = 1;
 constexpr std::size_t kIpChars = 46;
 constexpr std::size_t kReserved = 30;
-constexpr Bytes kKeelMark{"keel1"};  // at the end of what the peers keep free, and leave empty
-constexpr std::size_t kAboutBytes = 104;
+constexpr Bytes kKeelMark{"keel1"};
+constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
+constexpr std::size_t kGossipBytes = 104;
 constexpr std::size_t kExtensionHead = 8;
 
-// The first byte of the marks.
-constexpr std::uint8_t kHolding = 1U << 0;
+// The first byte of mflags.
+constexpr std::uint8_t kPaused = 1U << 0;
 constexpr std::uint8_t kForcesVote = 1U << 1;
 constexpr std::uint8_t kReadsExtensions = 1U << 2;
 
@@ -34,14 +35,14 @@ enum class Extension : std::uint16_t {
     client_tls_port
 };
 
-constexpr ErrorText kForeign{"this is no message of a cluster bus"};
-constexpr ErrorText kOtherVersion{"another version of the bus"};
-constexpr ErrorText kBadLength{"its length does not fit its content"};
-constexpr ErrorText kBadId{"it names a node by something that is no id"};
-constexpr ErrorText kBadText{"an address or name in it has characters that none has"};
-constexpr ErrorText kUnknownKind{"a kind of message that keel does not know"};
+constexpr ErrorText kForeign{"not a cluster bus message"};
+constexpr ErrorText kOtherVersion{"unsupported protocol version"};
+constexpr ErrorText kBadLength{"the length does not match the content"};
+constexpr ErrorText kBadId{"invalid node id"};
+constexpr ErrorText kBadText{"invalid character in an address or name"};
+constexpr ErrorText kUnknownKind{"unknown message type"};
 
-// Reads on; the caller has checked that enough is there.
+// The caller checks that enough bytes are left.
 class PacketReader {
   public:
     explicit PacketReader(Bytes bytes) : left_(bytes) {}
@@ -56,7 +57,7 @@ class PacketReader {
         left_.remove_prefix(taken.size());
         return taken;
     }
-    // Of a fixed width, filled up with NUL.
+    // A fixed-width field, padded with NUL.
     std::string text(std::size_t width) {
         const Bytes field = take(width);
         return std::string{field.substr(0, field.find('\0'))};
@@ -97,21 +98,21 @@ class PacketWriter {
 
 bool is_optional_id(Bytes text) { return text.empty() || is_node_id(text); }
 
-Status read_about(PacketReader& in, std::size_t count, Message& message) {
-    message.about.reserve(count);
+Status read_gossip(PacketReader& in, std::size_t count, Message& message) {
+    message.gossip.reserve(count);
     for (std::size_t i = 0; i < count; ++i) {
-        About& about = message.about.emplace_back();
-        about.id = in.text(kIdChars);
-        about.asked_s = in.number<std::uint32_t>();
-        about.answered_s = in.number<std::uint32_t>();
-        about.ip = in.text(kIpChars);
-        about.port = in.number<std::uint16_t>();
-        about.bus_port = in.number<std::uint16_t>();
-        about.flags = in.number<std::uint16_t>();
-        about.other_port = in.number<std::uint16_t>();
+        GossipEntry& entry = message.gossip.emplace_back();
+        entry.id = in.text(kIdChars);
+        entry.ping_sent_s = in.number<std::uint32_t>();
+        entry.pong_received_s = in.number<std::uint32_t>();
+        entry.ip = in.text(kIpChars);
+        entry.port = in.number<std::uint16_t>();
+        entry.bus_port = in.number<std::uint16_t>();
+        entry.flags = in.number<std::uint16_t>();
+        entry.other_port = in.number<std::uint16_t>();
         in.take(2);
-        if (!is_node_id(about.id)) return kBadId;
-        if (!is_plain_word(about.ip)) return kBadText;
+        if (!is_node_id(entry.id)) return kBadId;
+        if (!is_plain_word(entry.ip)) return kBadText;
     }
     return {};
 }
@@ -179,8 +180,8 @@ Status read_rest(PacketReader& in, std::size_t entries, std::size_t extensions, 
         case Kind::ping:
         case Kind::pong:
         case Kind::meet:
-            if (in.left() < entries * kAboutBytes) return kBadLength;
-            KEEL_TRY(read_about(in, entries, message));
+            if (in.left() < entries * kGossipBytes) return kBadLength;
+            KEEL_TRY(read_gossip(in, entries, message));
             if (message.reads_extensions) {
                 KEEL_TRY(read_extensions(in, extensions, message.extensions));
             }
@@ -199,8 +200,8 @@ Status read_rest(PacketReader& in, std::size_t entries, std::size_t extensions, 
         case Kind::publish_shard: return read_publish(in, message);
         case Kind::vote_request:
         case Kind::vote:
-        case Kind::hold: break;
-        case Kind::module: return {};  // of no use here, whatever it says
+        case Kind::manual_failover_start: break;
+        case Kind::module: return {};  // ignored
         default: return kUnknownKind;
     }
     if (in.left() != 0) return kBadLength;
@@ -249,15 +250,15 @@ void write_rest(PacketWriter& out, const Message& message, const std::string& ex
         case Kind::ping:
         case Kind::pong:
         case Kind::meet:
-            for (const About& about : message.about) {
-                out.text(about.id, kIdChars);
-                out.number(about.asked_s);
-                out.number(about.answered_s);
-                out.text(about.ip, kIpChars);
-                out.number(about.port);
-                out.number(about.bus_port);
-                out.number(about.flags);
-                out.number(about.other_port);
+            for (const GossipEntry& entry : message.gossip) {
+                out.text(entry.id, kIdChars);
+                out.number(entry.ping_sent_s);
+                out.number(entry.pong_received_s);
+                out.text(entry.ip, kIpChars);
+                out.number(entry.port);
+                out.number(entry.bus_port);
+                out.number(entry.flags);
+                out.number(entry.other_port);
                 out.number(std::uint16_t{0});
             }
             out.bytes(extensions);
@@ -331,16 +332,19 @@ Result<Message> parse_message(Bytes packet) {
     message.primary = in.text(kIdChars);
     message.ip = in.text(kIpChars);
     const std::size_t extensions = in.number<std::uint16_t>();
-    message.is_keel = in.take(kReserved).ends_with(kKeelMark);
+    in.take(kReserved - kKeelMark.size() - 1);
+    const auto keel_flags = in.number<std::uint8_t>();
+    message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
+    message.is_elected = message.is_keel && (keel_flags & kElected) != 0;
     message.other_port = in.number<std::uint16_t>();
     message.bus_port = in.number<std::uint16_t>();
     message.flags = in.number<std::uint16_t>();
     message.is_down = in.number<std::uint8_t>() != 0;
-    const auto marks = in.number<std::uint8_t>();
+    const auto mflags = in.number<std::uint8_t>();
     in.take(2);
-    message.is_holding = (marks & kHolding) != 0;
-    message.forces_vote = (marks & kForcesVote) != 0;
-    message.reads_extensions = (marks & kReadsExtensions) != 0;
+    message.is_paused = (mflags & kPaused) != 0;
+    message.forces_vote = (mflags & kForcesVote) != 0;
+    message.reads_extensions = (mflags & kReadsExtensions) != 0;
     message.sends_extensions = message.reads_extensions && extensions > 0;
     if (!is_node_id(message.sender) || !is_optional_id(message.primary)) return kBadId;
     if (!is_plain_word(message.ip)) return kBadText;
@@ -353,11 +357,11 @@ std::string write_message(const Message& message) {
     const std::string extensions = message.sends_extensions ? write_extensions(message.extensions, count) : "";
     PacketWriter out;
     out.bytes(kSignature);
-    out.number(std::uint32_t{0});  // take() knows
+    out.number(std::uint32_t{0});  // set by take()
     out.number(kVersion);
     out.number(message.port);
     out.number(static_cast<std::uint16_t>(message.kind));
-    out.number(static_cast<std::uint16_t>(message.about.size()));
+    out.number(static_cast<std::uint16_t>(message.gossip.size()));
     out.number(message.current_epoch);
     out.number(message.epoch);
     out.number(message.offset);
@@ -366,16 +370,17 @@ std::string write_message(const Message& message) {
     out.text(message.primary, kIdChars);
     out.text(message.ip, kIpChars);
     out.number(static_cast<std::uint16_t>(count));
-    out.text({}, kReserved - kKeelMark.size());
+    out.text({}, kReserved - kKeelMark.size() - 1);
+    out.number(message.is_elected ? kElected : std::uint8_t{0});
     out.text(message.is_keel ? kKeelMark : Bytes{}, kKeelMark.size());
     out.number(message.other_port);
     out.number(message.bus_port);
     out.number(message.flags);
     out.number(static_cast<std::uint8_t>(message.is_down ? 1 : 0));
-    unsigned marks = kReadsExtensions;
-    if (message.is_holding) marks |= kHolding;
-    if (message.forces_vote) marks |= kForcesVote;
-    out.number(static_cast<std::uint8_t>(marks));
+    unsigned mflags = kReadsExtensions;
+    if (message.is_paused) mflags |= kPaused;
+    if (message.forces_vote) mflags |= kForcesVote;
+    out.number(static_cast<std::uint8_t>(mflags));
     out.number(std::uint16_t{0});
     write_rest(out, message, extensions);
     return out.take();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What one node knows of another, or of itself.
+// An entry of the node table: what this node knows about another node, or about itself.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -12,12 +13,12 @@
 
 namespace keel::cluster {
 
-// A connection, as the host numbers them; 0: none.
+// A bus connection, numbered by the host; 0: none.
 using LinkId = std::uint64_t;
 
 struct Endpoint {
     std::string ip;
-    std::uint16_t port = 0;  // for clients; 0: there is none
+    std::uint16_t port = 0;  // for clients; 0: none
     std::uint16_t tls_port = 0;
     std::uint16_t bus_port = 0;
 
@@ -26,10 +27,10 @@ struct Endpoint {
 
 struct Node {
     std::string id;
-    std::string shard;  // a primary and its replicas share it
+    std::string shard;  // shared by a primary and its replicas
     Endpoint at;
     std::string host_name;
-    std::string label;  // for people, in logs
+    std::string label;  // `cluster-announce-human-nodename`
     std::string client_ipv4;
     std::string client_ipv6;
     std::uint16_t client_port = 0;  // announced to clients instead of at.port; 0: none
@@ -39,49 +40,54 @@ struct Node {
     bool is_replica = false;
     Node* primary = nullptr;  // of a replica; null: unknown
     std::vector<Node*> replicas;
-    std::uint64_t epoch = 0;  // in which it got its slots
+    std::uint64_t epoch = 0;  // config epoch
     SlotSet slots;
     unsigned slot_count = 0;
 
-    bool in_handshake = false;    // its id is made up until it answers
-    bool wants_meeting = false;   // it has to learn of this node
-    bool was_forgotten = false;   // meeting it ended a ban
-    bool has_no_address = false;  // another node answered there
-    bool may_not_stand = false;   // it says that it never takes over
-    bool is_suspect = false;      // it does not answer this node,
-    bool has_failed = false;      //   nor a majority
-    bool had_replicas = false;    // so it ought to have some
+    bool in_handshake = false;    // `id` is random until the first PONG
+    bool needs_meet = false;      // it has not connected back since CLUSTER MEET
+    bool was_forgotten = false;   // the handshake ended a ban
+    bool has_no_address = false;  // another node replied at its address
+    bool no_failover = false;     // `cluster-replica-no-failover`
+    bool is_pfail = false;
+    bool is_fail = false;
+    bool has_lost_data = false;  // it reported FAIL about itself
+    bool had_replicas = false;   // a target for replica migration
     bool reads_extensions = false;
-    bool reads_client_addresses = false;  // keel and Valkey; Redis 8 takes the same extension for another thing
+    bool reads_client_addresses = false;  // keel and Valkey; Redis 8 uses the same extension numbers differently
     bool is_keel = false;
 
     // By the steady clock; 0: never.
-    std::int64_t known_us = 0;
-    std::int64_t met_us = 0;       // by CLUSTER MEET, here or there
-    std::int64_t asked_us = 0;     // the first question that has no answer; 0: all have one
-    std::int64_t repeated_us = 0;  //   ... and the last
-    std::int64_t answered_us = 0;
-    std::int64_t heard_us = 0;
-    std::int64_t called_us = 0;  // it said something on a connection of its own
-    std::int64_t failed_us = 0;
-    std::int64_t voted_us = 0;  // this node voted for one of its replicas
+    std::int64_t created_us = 0;
+    std::int64_t met_us = 0;        // by CLUSTER MEET on either node
+    std::int64_t ping_sent_us = 0;  // the oldest PING without a PONG; 0: none
+    std::int64_t last_ping_us = 0;
+    std::int64_t pong_received_us = 0;
+    std::int64_t data_received_us = 0;
+    std::int64_t inbound_received_us = 0;  // on a link that the node opened
+    std::int64_t fail_us = 0;
+    std::int64_t fail_resent_us = 0;  // a FAIL message that the node had missed
+    std::int64_t elected_us = 0;      // since when it reports a won election and an unfinished promotion
     std::int64_t orphaned_us = 0;
-    std::int64_t told_us = 0;                      // of a failed node that it took for alive
-    std::map<std::string, std::int64_t> accusers;  // ids of primaries that can't reach it, and when they said so
-    std::uint64_t offset = 0;                      // of its data in the replication stream
-    std::uint64_t named_epoch = 0;                 // as a replica: what it last said of its primary
-    SlotSet named_slots;
+    std::map<std::string, std::int64_t> failure_reports;  // by the id of the reporting primary
 
-    LinkId link = 0;             // that this node opened
-    LinkId inbound = 0;          // that it opened
-    std::int64_t linked_us = 0;  // since then
-    std::int64_t retry_us = 0;   // not before
-    int failures = 0;            // to connect, since it last answered
-    bool is_by_name = false;     // the host looks for it by its host name, not by its address
+    std::uint64_t offset = 0;          // replication offset
+    std::uint64_t reported_epoch = 0;  // of a replica: its view of its primary's config epoch and slots
+    SlotSet reported_slots;
 
-    // Primaries with slots decide for the cluster.
-    [[nodiscard]] bool votes() const { return !is_replica && slot_count > 0; }
-    [[nodiscard]] bool is_up() const { return !is_suspect && !has_failed; }
+    LinkId link = 0;  // outbound
+    LinkId inbound = 0;
+    std::int64_t link_created_us = 0;
+    std::int64_t retry_us = 0;  // the earliest time to reconnect
+    int failures = 0;           // failed connections since the last PONG
+    bool is_by_name = false;    // the outbound link goes to `host_name`
+
+    [[nodiscard]] bool is_voting_primary() const { return !is_replica && slot_count > 0; }
+    [[nodiscard]] bool is_up() const { return !is_pfail && !is_fail; }
+    [[nodiscard]] bool has_failover_candidate() const {
+        return std::any_of(replicas.begin(), replicas.end(),
+                           [](const Node* replica) { return replica->is_up() && !replica->no_failover; });
+    }
     [[nodiscard]] const std::string& target() const { return is_by_name ? host_name : at.ip; }
     // For logs.
     [[nodiscard]] std::string text() const { return label.empty() ? id : id + " (" + label + ")"; }

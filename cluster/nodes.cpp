@@ -14,6 +14,15 @@ Node* Nodes::find(Bytes id) const {
     return found == all_.end() ? nullptr : found->second.get();
 }
 
+std::vector<Node*> Nodes::others() const {
+    std::vector<Node*> others;
+    others.reserve(all_.size());
+    for (const auto& [id, node] : all_) {
+        if (!node->is_self) others.push_back(node.get());
+    }
+    return others;
+}
+
 Node& Nodes::add(const std::string& id) {
     auto& place = all_[id];
     if (!place) {
@@ -30,7 +39,7 @@ void Nodes::remove(Node& node) {
     for (Node* replica : std::vector<Node*>{node.replicas}) make_replica(*replica, nullptr);
     std::erase_if(leaving_, [&](const auto& move) { return move.second == &node; });
     std::erase_if(arriving_, [&](const auto& move) { return move.second == &node; });
-    for (const auto& [id, other] : all_) other->accusers.erase(node.id);
+    for (const auto& [id, other] : all_) other->failure_reports.erase(node.id);
     all_.erase(all_.find(node.id));
 }
 
@@ -65,6 +74,7 @@ void Nodes::make_primary(Node& node) {
 }
 
 void Nodes::make_replica(Node& node, Node* primary) {
+    KEEL_CHECK(primary != &node);
     if (node.primary != nullptr) std::erase(node.primary->replicas, &node);
     node.is_replica = true;
     node.primary = primary;
@@ -74,12 +84,12 @@ void Nodes::make_replica(Node& node, Node* primary) {
     primary->had_replicas = true;
 }
 
-std::size_t Nodes::voters() const {
+std::size_t Nodes::voting_primaries() const {
     return static_cast<std::size_t>(
-        std::count_if(all_.begin(), all_.end(), [](const auto& one) { return one.second->votes(); }));
+        std::count_if(all_.begin(), all_.end(), [](const auto& one) { return one.second->is_voting_primary(); }));
 }
 
-std::uint64_t Nodes::greatest_epoch() const {
+std::uint64_t Nodes::max_config_epoch() const {
     std::uint64_t greatest = 0;
     for (const auto& [id, node] : all_) greatest = std::max(greatest, node->epoch);
     return greatest;

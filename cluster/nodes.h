@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// All nodes that this one knows, and which of them owns each slot.
+// The node table and the owner of each slot.
 //
 // Invariants:
 //   1. owner(s) is n exactly if n.slots has s; n.slot_count is their number.
@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "cluster/node.h"
 #include "protocol/base/bytes.h"
@@ -22,7 +23,7 @@ namespace keel::cluster {
 class Nodes {
   public:
     using All = std::map<std::string, std::unique_ptr<Node>, std::less<>>;
-    // Slots that are being moved key by key (CLUSTER SETSLOT), and the node at the other end.
+    // Migrating or importing slots (CLUSTER SETSLOT), and the node at the other end.
     using Moves = std::map<unsigned, Node*>;
 
     // `id`: this node's.
@@ -30,14 +31,16 @@ class Nodes {
 
     [[nodiscard]] Node& self() { return *self_; }
     [[nodiscard]] const Node& self() const { return *self_; }
-    // The primary of this node's shard: itself, or the node that it follows.
+    // The primary of this node's shard: itself, unless it is a replica.
     [[nodiscard]] Node& leader() { return self_->primary != nullptr ? *self_->primary : *self_; }
     [[nodiscard]] const Node& leader() const { return self_->primary != nullptr ? *self_->primary : *self_; }
     [[nodiscard]] const All& all() const { return all_; }
+    // All but this node. The caller may remove nodes while it iterates.
+    [[nodiscard]] std::vector<Node*> others() const;
     [[nodiscard]] std::size_t size() const { return all_.size(); }
 
     [[nodiscard]] Node* find(Bytes id) const;
-    // It is there already, or made.
+    // Returns the existing node if there is one.
     Node& add(const std::string& id);
     // Not this node itself.
     void remove(Node& node);
@@ -45,7 +48,7 @@ class Nodes {
     void rename(Node& node, const std::string& id);
 
     [[nodiscard]] Node* owner(unsigned slot) const { return owners_[slot]; }
-    // Null: nobody's.
+    // Null: unassigned.
     void assign(unsigned slot, Node* node);
     void release_all(Node& node);
 
@@ -61,8 +64,9 @@ class Nodes {
     void end_moves() { leaving_.clear(), arriving_.clear(); }
 
     // Primaries with slots.
-    [[nodiscard]] std::size_t voters() const;
-    [[nodiscard]] std::uint64_t greatest_epoch() const;
+    [[nodiscard]] std::size_t voting_primaries() const;
+    [[nodiscard]] std::size_t quorum() const { return voting_primaries() / 2 + 1; }
+    [[nodiscard]] std::uint64_t max_config_epoch() const;
 
   private:
     [[nodiscard]] static Node* at(const Moves& moves, unsigned slot) {

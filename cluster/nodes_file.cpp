@@ -64,22 +64,21 @@ Status NodesReader::line(Bytes line) {
     const std::vector<Bytes> words = words_of(line);
     if (words.empty()) return {};
     if (equal_nocase(words[0], "vars")) return vars(words);
-    if (words.size() < 8) return Error{fmt::format("a node has at least 8 fields, and here are {}", words.size())};
-    if (!is_node_id(words[0])) return bad("this is no id of a node", words[0]);
+    if (words.size() < 8) return Error{fmt::format("expected at least 8 fields, found {}", words.size())};
+    if (!is_node_id(words[0])) return bad("invalid node id", words[0]);
     const auto is_same = [&words](const SavedNode& one) { return one.id == words[0]; };
-    if (std::any_of(out_.nodes.begin(), out_.nodes.end(), is_same))
-        return bad("this node has a line already", words[0]);
+    if (std::any_of(out_.nodes.begin(), out_.nodes.end(), is_same)) return bad("duplicate node", words[0]);
     SavedNode node;
     node.id = words[0];
     KEEL_TRY(address(words[1], node));
     flags(words[2], node);
     if (words[3] != "-") {
-        if (!is_node_id(words[3])) return bad("this is no id of a primary", words[3]);
+        if (!is_node_id(words[3])) return bad("invalid primary id", words[3]);
         node.primary = words[3];
-        if (node.primary == node.id) return bad("a node can't follow itself", words[3]);
+        if (node.primary == node.id) return bad("a node cannot be its own primary", words[3]);
     }
     const auto epoch = parse_unsigned(words[6]);
-    if (!epoch) return bad("this is no epoch", words[6]);
+    if (!epoch) return bad("invalid epoch", words[6]);
     node.epoch = *epoch;
     for (std::size_t i = 8; i < words.size(); ++i) KEEL_TRY(slots(words[i], node));
     out_.nodes.push_back(std::move(node));
@@ -90,13 +89,13 @@ Status NodesReader::vars(const std::vector<Bytes>& words) {
     if (words.size() % 2 == 0) return Error{std::string{"a name without a value"}};
     for (std::size_t i = 1; i < words.size(); i += 2) {
         const auto value = parse_unsigned(words[i + 1]);
-        if (!value) return bad("this is no epoch", words[i + 1]);
+        if (!value) return bad("invalid epoch", words[i + 1]);
         if (equal_nocase(words[i], "currentEpoch"))
             out_.current_epoch = *value;
         else if (equal_nocase(words[i], "lastVoteEpoch"))
-            out_.vote_epoch = *value;
+            out_.last_vote_epoch = *value;
         else
-            out_.notes.push_back(fmt::format("'{}' is unknown, and left out", words[i]));
+            out_.notes.push_back(fmt::format("ignoring the unknown variable '{}'", words[i]));
     }
     return {};
 }
@@ -106,7 +105,7 @@ Status NodesReader::address(Bytes word, SavedNode& node) {
     std::optional<std::uint16_t> tcp;
     std::optional<std::uint16_t> tls;
     if (parts.size() > 1) {
-        if (!is_plain_word(parts[1])) return bad("this is no host name", parts[1]);
+        if (!is_plain_word(parts[1])) return bad("invalid host name", parts[1]);
         node.host_name = parts[1];
     }
     for (std::size_t i = 2; i < parts.size(); ++i) {
@@ -122,11 +121,11 @@ Status NodesReader::address(Bytes word, SavedNode& node) {
     const std::vector<Bytes> ports = split(parts[0].substr(colon + 1), "@");
     const auto port = port_of(ports[0]);
     const auto bus = ports.size() > 1 ? port_of(ports[1]) : std::optional<std::uint16_t>{};
-    if (!port || (ports.size() > 1 && !bus)) return bad("this is no port", parts[0].substr(colon + 1));
-    if (!is_visible_ascii(node.at.ip)) return bad("this is no address", node.at.ip);
+    if (!port || (ports.size() > 1 && !bus)) return bad("invalid port", parts[0].substr(colon + 1));
+    if (!is_visible_ascii(node.at.ip)) return bad("invalid address", node.at.ip);
     node.at.port = tcp.value_or(tls_ ? std::uint16_t{0} : *port);
     node.at.tls_port = tls.value_or(tls_ ? *port : std::uint16_t{0});
-    // Files from before Redis 4 have no port of the bus.
+    // Files from before Redis 4 have no bus port.
     constexpr unsigned kBusDistance = 10000;
     node.at.bus_port = bus ? *bus : static_cast<std::uint16_t>(*port + kBusDistance);
     return {};
@@ -139,17 +138,17 @@ Status NodesReader::field(Bytes word, SavedNode& node, std::optional<std::uint16
     const Bytes name = word.substr(0, sign);
     const Bytes value = word.substr(sign + 1);
     if (name == "shard-id") {
-        if (!is_node_id(value)) return bad("this is no id of a shard", value);
+        if (!is_node_id(value)) return bad("invalid shard id", value);
         node.shard = value;
     } else if (name == "nodename") {
-        if (!is_visible_ascii(value)) return bad("this is no name of a node", value);
+        if (!is_visible_ascii(value)) return bad("invalid node name", value);
         node.label = value;
     } else if (name == "tcp-port" || name == "tls-port") {
         const auto port = port_of(value);
-        if (!port) return bad("this is no port", value);
+        if (!port) return bad("invalid port", value);
         (name == "tcp-port" ? tcp : tls) = port;
     } else {
-        out_.notes.push_back(fmt::format("the field '{}' is unknown, and left out", name));
+        out_.notes.push_back(fmt::format("ignoring the unknown field '{}'", name));
     }
     return {};
 }
@@ -161,13 +160,13 @@ void NodesReader::flags(Bytes word, SavedNode& node) {
         else if (flag == "slave" || flag == "replica")
             node.is_replica = true;
         else if (flag == "fail")
-            node.has_failed = true;
+            node.is_fail = true;
         else if (flag == "noaddr")
             node.has_no_address = true;
         else if (flag == "nofailover")
-            node.may_not_stand = true;
+            node.no_failover = true;
         else if (flag != "master" && flag != "primary" && flag != "fail?" && flag != "handshake" && flag != "noflags")
-            out_.notes.push_back(fmt::format("the flag '{}' is unknown, and left out", flag));
+            out_.notes.push_back(fmt::format("ignoring the unknown flag '{}'", flag));
     }
 }
 
@@ -175,17 +174,17 @@ void NodesReader::flags(Bytes word, SavedNode& node) {
 Status NodesReader::slots(Bytes word, SavedNode& node) {
     if (word.front() == '[') {
         const std::size_t sign = word.find("-<-") != Bytes::npos ? word.find("-<-") : word.find("->-");
-        if (sign == Bytes::npos || word.back() != ']') return bad("this is no slot that moves", word);
+        if (sign == Bytes::npos || word.back() != ']') return bad("invalid migrating or importing slot", word);
         const auto slot = slot_number(word.substr(1, sign - 1));
         const Bytes id = word.substr(sign + 3, word.size() - sign - 4);
-        if (!slot || !is_node_id(id)) return bad("this is no slot that moves", word);
+        if (!slot || !is_node_id(id)) return bad("invalid migrating or importing slot", word);
         out_.moves.push_back({*slot, std::string{id}, word[sign + 1] == '<'});
         return {};
     }
     const std::size_t dash = word.find('-');
     const auto first = slot_number(word.substr(0, dash));
     const auto last = dash == Bytes::npos ? first : slot_number(word.substr(dash + 1));
-    if (!first || !last || *first > *last) return bad("these are no slots", word);
+    if (!first || !last || *first > *last) return bad("invalid slot range", word);
     for (unsigned slot = *first; slot <= *last; ++slot) node.slots.set(slot);
     return {};
 }
@@ -193,7 +192,7 @@ Status NodesReader::slots(Bytes word, SavedNode& node) {
 Result<SavedNodes> NodesReader::finish() {
     const auto selves =
         std::count_if(out_.nodes.begin(), out_.nodes.end(), [](const auto& one) { return one.is_self; });
-    if (selves != 1) return Error{fmt::format("exactly one node has the flag 'myself', and here {} have it", selves)};
+    if (selves != 1) return Error{fmt::format("expected one node with the flag 'myself', found {}", selves)};
     return std::move(out_);
 }
 
@@ -205,11 +204,11 @@ std::string flags_of(const Node& node) {
     add(node.is_self, "myself");
     add(!node.in_handshake && !node.is_replica, "master");
     add(!node.in_handshake && node.is_replica, "slave");
-    add(node.is_suspect, "fail?");
-    add(node.has_failed, "fail");
+    add(node.is_pfail, "fail?");
+    add(node.is_fail, "fail");
     add(node.in_handshake, "handshake");
     add(node.has_no_address, "noaddr");
-    add(node.may_not_stand, "nofailover");
+    add(node.no_failover, "nofailover");
     return flags;
 }
 
@@ -246,7 +245,7 @@ std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style
     }
     const std::uint64_t epoch = node.primary != nullptr ? node.primary->epoch : node.epoch;
     line += fmt::format(" {} {} {} {} {} {}", flags_of(node), node.primary != nullptr ? node.primary->id : "-",
-                        unix_ms(node.asked_us), unix_ms(node.answered_us), epoch,
+                        unix_ms(node.ping_sent_us), unix_ms(node.pong_received_us), epoch,
                         node.link != 0 || node.is_self ? "connected" : "disconnected");
     node.slots.each_range([&line](unsigned first, unsigned last) {
         line += first == last ? fmt::format(" {}", first) : fmt::format(" {}-{}", first, last);

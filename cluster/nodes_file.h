@@ -2,14 +2,14 @@
 //
 // nodes.conf, as Redis and Valkey write and read it: a line for each node, then the epochs.
 //
-//     <id> <ip>:<port>@<bus port>,<host name>,<name>=<value>... <flags> <primary or -> <asked> <answered> <epoch> <link> <slots...>
+//     <id> <ip>:<port>@<bus port>,<host name>,<name>=<value>... <flags> <primary or -> <ping sent> <pong received> <epoch> <link> <slots...>
 //     vars currentEpoch 6 lastVoteEpoch 0
 //
 // CLUSTER NODES shows the same lines without the `name=value` fields, and without the comma if there is no host name.
 //
 // Invariants:
 //   1. keel writes no field of its own: the peers refuse to start with one that they do not know.
-//   2. A damaged line is refused with its number and the reason. An unknown field or flag is left out, with a warning.
+//   2. An invalid line is rejected with its number and the reason. An unknown field or flag is ignored with a warning.
 #pragma once
 
 #include <cstdint>
@@ -31,9 +31,9 @@ struct SavedNode {
     std::uint64_t epoch = 0;
     bool is_self = false;
     bool is_replica = false;
-    bool has_failed = false;
+    bool is_fail = false;
     bool has_no_address = false;
-    bool may_not_stand = false;
+    bool no_failover = false;
     SlotSet slots;
 };
 
@@ -46,19 +46,19 @@ struct SavedNodes {
     };
     std::vector<Move> moves;
     std::uint64_t current_epoch = 0;
-    std::uint64_t vote_epoch = 0;
-    std::vector<std::string> notes;  // what was left out
+    std::uint64_t last_vote_epoch = 0;
+    std::vector<std::string> notes;  // warnings about ignored fields
 };
 
-// `tls`: the port in front is that for TLS.
+// `tls`: the default client port is the TLS port.
 [[nodiscard]] Result<SavedNodes> read_nodes(Bytes text, bool tls);
 
 // How a node's line is written.
 struct LineStyle {
     bool for_file = false;
-    bool tls = false;                  // the port in front is that for TLS
+    bool tls = false;                  // the default client port is the TLS port
     std::int64_t unix_ms_at_zero = 0;  // Unix time when the steady clock was 0
-    std::string ip;                    // to be shown in place of the node's own; empty: that
+    std::string ip;                    // replaces the node's address unless empty
 };
 [[nodiscard]] std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style);
 

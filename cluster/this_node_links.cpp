@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Connections to the other nodes, and the pings on them. Each node opens one to each other: its pings go there, and the
-// answers come back.
+// Links and heartbeats. Each node opens one link to every other node, sends its PINGs there and receives the PONGs on it.
 #include <algorithm>
 
 #include "cluster/this_node.h"
@@ -11,86 +10,77 @@ namespace keel::cluster {
 
 namespace {
 
-constexpr std::int64_t kLeastPatienceUs = 1'000'000;  // for a node that is to join
+constexpr std::int64_t kMinHandshakeUs = 1'000'000;
 
 std::uint16_t flags_on_wire(const Node& node) {
     unsigned flags = node.is_replica ? wire::kReplica : wire::kPrimary;
     if (node.is_self) flags |= wire::kSelf;
-    if (node.is_suspect) flags |= wire::kSuspect;
-    if (node.has_failed) flags |= wire::kFailed;
+    if (node.is_pfail) flags |= wire::kPfail;
+    if (node.is_fail) flags |= wire::kFail;
     if (node.in_handshake) flags |= wire::kHandshake;
     if (node.has_no_address) flags |= wire::kNoAddress;
     if (node.had_replicas) flags |= wire::kHadReplicas;
-    if (node.may_not_stand) flags |= wire::kNoFailover;
+    if (node.no_failover) flags |= wire::kNoFailover;
     return static_cast<std::uint16_t>(flags);
 }
 
 }  // namespace
 
-// ---- Connections
+// ---- Links
 
-// The process stood still, or its machine did: nobody can be blamed for that time.
-void ThisNode::forgive_pause(std::int64_t now) {
-    const std::int64_t pause = ticked_us_ == 0 ? 0 : now - ticked_us_ - kTickUs;
-    if (pause < kTickUs) return;
-    if (pause > timeout_us() / 2) {
-        log_warning("This node stood still for {} ms, and asks the others anew before it accuses any", pause / 1000);
-        return ask_anew(now);
-    }
-    for (Node* const node : others()) {
-        if (node->asked_us != 0) node->asked_us = std::min(now, node->asked_us + pause);
-    }
-}
-
-// What was not answered until now counts for nothing.
-void ThisNode::ask_anew(std::int64_t now) {
-    for (Node* const node : others()) {
-        if (node->asked_us != 0) node->asked_us = now;
-    }
-}
-
-void ThisNode::keep_link(Node& node, std::int64_t now) {
-    if (node.in_handshake && now - node.known_us > std::max(timeout_us(), kLeastPatienceUs)) {
-        log_warning("No node of a cluster answers at {}:{} (its bus port has to be reachable, too)", node.at.ip,
-                    node.at.bus_port);
-        return drop(node);
+void ThisNode::maintain_link(Node& node, std::int64_t now) {
+    if (node.in_handshake && now - node.created_us > std::max(timeout_us(), kMinHandshakeUs)) {
+        log_warning(
+            "Handshake with {}:{} timed out. Check that a cluster node runs there and its bus port is reachable",
+            node.at.ip, node.at.bus_port);
+        return remove_node(node);
     }
     constexpr int kTries = 5;
-    if (node.wants_meeting && !node.in_handshake &&
-        now - node.known_us > kTries * std::max(timeout_us(), kLeastPatienceUs)) {
+    if (node.needs_meet && !node.in_handshake &&
+        now - node.created_us > kTries * std::max(timeout_us(), kMinHandshakeUs)) {
         const Node& self = nodes_.self();
-        log_warning("Node {} answers, but does not call back, and is left out: it can't reach this node at {}:{}",
-                    node.text(), self.at.ip, self.at.bus_port);
-        return drop(node);
+        log_warning(
+            "Removing node {}: it replies but does not connect back. Check that it can reach this node at {}:{}",
+            node.text(), self.at.ip, self.at.bus_port);
+        return remove_node(node);
     }
     if (node.link != 0) {
-        // It may be the connection only.
-        const bool is_old = now - node.linked_us > timeout_us();
-        const std::int64_t waited_us = node.asked_us == 0 ? 0 : now - node.asked_us;
-        const bool is_heard = now - node.heard_us <= timeout_us() / 2;  // on its own connection
-        if (!is_old || waited_us <= (is_heard ? timeout_us() : timeout_us() / 2)) return;
-        unlink(node);
+        if (!should_reconnect(node, now)) return;
+        close_link(node);
     }
     if (node.has_no_address && node.host_name.empty()) return;
     if (now < node.retry_us) return;
-    // Its address may be another node's by now, or nobody's: its name is tried in turn.
-    const bool is_away = node.failures > 1 || now - std::max(node.heard_us, node.known_us) > timeout_us();
-    node.is_by_name = !node.host_name.empty() && (node.has_no_address || (is_away && !node.is_by_name));
-    if (node.asked_us == 0) node.asked_us = now;  // it would have been, if it could be reached
-    node.linked_us = now;
+    // The address may have changed, so attempts alternate between the address and the host name.
+    const bool is_unreachable =
+        node.failures > 1 || now - std::max(node.data_received_us, node.created_us) > timeout_us();
+    node.is_by_name = !node.host_name.empty() && (node.has_no_address || (is_unreachable && !node.is_by_name));
+    if (node.ping_sent_us == 0) node.ping_sent_us = now;  // the node timeout also covers connecting
+    node.link_created_us = now;
     node.link = host_.connect(node);
     if (node.link != 0) links_[node.link] = Link{.node = &node, .remote_ip = node.at.ip, .local_ip = {}};
 }
 
-void ThisNode::drop(Node& node) {
-    unlink(node);
+bool ThisNode::should_reconnect(const Node& node, std::int64_t now) const {
+    // Another MEET needs another link.
+    const std::int64_t meet_us = links_.at(node.link).meet_sent_us;
+    const bool was_answered = meet_us != 0 && node.pong_received_us >= meet_us;
+    if (was_answered && now - meet_us > std::max(ping_interval_us(), kMinHandshakeUs) && needs_meet(node, now))
+        return true;
+    // An overdue PONG may be the fault of the link rather than the node.
+    if (node.ping_sent_us == 0 || now - node.link_created_us <= timeout_us()) return false;
+    const bool is_sending = now - node.data_received_us <= timeout_us() / 2;
+    return now - node.ping_sent_us > (is_sending ? timeout_us() : timeout_us() / 2);
+}
+
+void ThisNode::remove_node(Node& node) {
+    close_link(node);
     for (auto& [id, link] : links_) {
         if (link.node == &node) link.node = nullptr;
     }
     nodes_.remove(node);
 }
 
-void ThisNode::unlink(Node& node) {
+void ThisNode::close_link(Node& node) {
     if (node.link == 0) return;
     host_.close(node.link);
     links_.erase(node.link);
@@ -109,8 +99,7 @@ void ThisNode::on_connected(LinkId id, const std::string& local_ip, const std::s
     link.is_open = true;
     link.local_ip = local_ip;
     if (!remote_ip.empty()) link.remote_ip = remote_ip;
-    if (is_silent()) return;
-    send_ping(id, link.node->wants_meeting ? Kind::meet : Kind::ping, link.node);
+    ping(*link.node);
 }
 
 void ThisNode::on_lost(LinkId id) {
@@ -125,51 +114,71 @@ void ThisNode::on_lost(LinkId id) {
         return;
     }
     node->link = 0;
-    note_failure(*node, clock_.steady_us());
+    note_link_failure(*node, clock_.steady_us());
 }
 
-void ThisNode::note_failure(Node& node, std::int64_t now) {
+void ThisNode::note_link_failure(Node& node, std::int64_t now) {
     constexpr int kDoublings = 4;
     node.retry_us = now + (kTickUs << std::min(node.failures++, kDoublings));
-    if (node.asked_us == 0) node.asked_us = now;
+    if (node.ping_sent_us == 0) node.ping_sent_us = now;
 }
 
-// ---- Pings
+// ---- Heartbeats
 
-void ThisNode::ask(Node& node, std::int64_t now) {
-    if (node.link == 0 || !links_.at(node.link).is_open) return;
-    constexpr std::size_t kMany = 100;
-    const std::int64_t usual = timeout_us() / (nodes_.size() <= kMany ? 4 : 2);
-    const std::int64_t interval = settings_.ping_interval_ms > 0 ? settings_.ping_interval_ms * 1000 : usual;
-    // A question may get lost though others pass: it is repeated.
-    const bool is_due =
-        node.asked_us != 0 ? now - node.repeated_us >= interval / 2 : now - node.answered_us >= interval;
-    const bool hands_over = handover_.until_us != 0 && handover_.replica == node.id;
-    if (!is_due && !hands_over) return;
-    send_ping(node.link, node.wants_meeting || has_lost_this(node, now) ? Kind::meet : Kind::ping, &node);
+std::int64_t ThisNode::ping_interval_us() const {
+    if (settings_.ping_interval_ms > 0) return settings_.ping_interval_ms * 1000;
+    constexpr std::size_t kLargeCluster = 100;
+    return timeout_us() / (nodes_.size() <= kLargeCluster ? 4 : 2);
 }
 
-// It answers, but never calls: its nodes.conf was lost or is old. If most others do not call either, they have forgotten this
-// node, which does not press itself on them.
-bool ThisNode::has_lost_this(const Node& node, std::int64_t now) const {
-    const auto calls = [&](const Node& one) { return one.called_us != 0 && now - one.called_us <= 2 * timeout_us(); };
-    if (calls(node) || now - node.known_us <= 2 * timeout_us()) return false;
+// At most one MEET per link: a second one can crash Valkey 8.0.
+void ThisNode::ping(Node& node) {
+    if (!is_connected(node)) return;
+    const std::int64_t now = clock_.steady_us();
+    Link& link = links_.at(node.link);
+    const bool is_meet = link.meet_sent_us == 0 && needs_meet(node, now);
+    if (is_meet) link.meet_sent_us = now;
+    node.last_ping_us = now;
+    if (node.ping_sent_us == 0) node.ping_sent_us = now;
+    send_heartbeat(node.link, is_meet ? Kind::meet : Kind::ping, &node);
+}
+
+void ThisNode::ping_if_due(Node& node, std::int64_t now) {
+    // An unanswered PING is repeated, in case the node dropped it.
+    const bool is_due = node.ping_sent_us != 0 ? now - node.last_ping_us >= ping_interval_us() / 2
+                                               : now - node.pong_received_us >= ping_interval_us();
+    if (is_due || manual_failover_.is_paused_for(node)) ping(node);
+}
+
+// A node that replies but never connects has lost its nodes.conf or has an old one. If most nodes do not connect, they have
+// forgotten this node on purpose.
+bool ThisNode::needs_meet(const Node& node, std::int64_t now) const {
+    if (node.needs_meet) return true;
+    const auto connects = [&](const Node& one) {
+        return one.inbound_received_us != 0 && now - one.inbound_received_us <= 2 * timeout_us();
+    };
+    if (connects(node) || now - node.created_us <= 2 * timeout_us()) return false;
+    if (node.pong_received_us < node.link_created_us) return false;  // another node may have its address
     const auto& all = nodes_.all();
-    const auto callers = std::count_if(all.begin(), all.end(), [&](const auto& one) { return calls(*one.second); });
-    return static_cast<std::size_t>(callers) * 2 >= all.size();
+    const auto connecting =
+        std::count_if(all.begin(), all.end(), [&](const auto& one) { return connects(*one.second); });
+    return static_cast<std::size_t>(connecting) * 2 >= all.size();
 }
 
-// One of some that are drawn, so that gossip spreads when the timeout is long.
-void ThisNode::ask_oldest(std::int64_t now) {
-    const std::vector<Node*> nodes = others();
+// Once per second, so that gossip spreads when the node timeout is long.
+void ThisNode::ping_random_node(std::int64_t now) {
+    constexpr std::int64_t kIntervalUs = 1'000'000;
+    if (now - random_ping_us_ < kIntervalUs) return;
+    random_ping_us_ = now;
+    const std::vector<Node*> nodes = nodes_.others();
     Node* oldest = nullptr;
-    constexpr int kDrawn = 5;
-    for (int i = 0; i < kDrawn && !nodes.empty(); ++i) {
+    constexpr int kSamples = 5;
+    for (int i = 0; i < kSamples && !nodes.empty(); ++i) {
         Node* const node = nodes[random_.below(nodes.size())];
-        if (node->link == 0 || node->asked_us != 0 || node->in_handshake || !links_.at(node->link).is_open) continue;
-        if (oldest == nullptr || node->answered_us < oldest->answered_us) oldest = node;
+        if (node->ping_sent_us != 0 || node->in_handshake || !is_connected(*node)) continue;
+        if (oldest == nullptr || node->pong_received_us < oldest->pong_received_us) oldest = node;
     }
-    if (oldest != nullptr && now != oldest->answered_us) send_ping(oldest->link, Kind::ping, oldest);
+    if (oldest != nullptr && now != oldest->pong_received_us) ping(*oldest);
 }
 
 Message ThisNode::new_message(Kind kind) const {
@@ -185,24 +194,25 @@ Message ThisNode::new_message(Kind kind) const {
     message.other_port = tls ? self.at.port : self.at.tls_port;
     message.bus_port = self.at.bus_port;
     message.flags = flags_on_wire(self);
-    message.current_epoch = current_epoch_;
+    message.current_epoch = epochs_.current();
     message.epoch = leader.epoch;
     message.slots = leader.slots;
-    message.offset = host_.data().offset;
+    message.offset = copy_.offset();
     message.is_down = !is_up_;
-    message.is_holding = !self.is_replica && handover_.until_us != 0;
+    message.is_paused = manual_failover_.is_paused();
+    message.is_elected = election_.is_promoting();
     message.is_keel = true;
     return message;
 }
 
-About ThisNode::about(const Node& node) const {
+GossipEntry ThisNode::gossip_entry(const Node& node) const {
     const bool tls = host_.uses_tls();
     const auto unix_s = [this](std::int64_t us) {
         return us == 0 ? 0U : static_cast<std::uint32_t>(unix_ms(us) / 1000);
     };
     return {.id = node.id,
-            .asked_s = unix_s(node.asked_us),
-            .answered_s = unix_s(node.answered_us),
+            .ping_sent_s = unix_s(node.ping_sent_us),
+            .pong_received_s = unix_s(node.pong_received_us),
             .ip = node.at.ip,
             .port = tls ? node.at.tls_port : node.at.port,
             .other_port = tls ? node.at.port : node.at.tls_port,
@@ -210,29 +220,33 @@ About ThisNode::about(const Node& node) const {
             .flags = flags_on_wire(node)};
 }
 
-// Some nodes that are drawn, and all that do not answer: those are judged by what many say of them.
+// A random sample of nodes, and all nodes with the PFAIL flag so that failure reports spread quickly.
 void ThisNode::add_gossip(Message& message, const Node* to) {
-    constexpr std::size_t kLeast = 3;
-    constexpr std::size_t kMost = 100;
-    constexpr std::size_t kMostSuspects = 400;
+    constexpr std::size_t kMin = 3;
+    constexpr std::size_t kMax = 100;
+    constexpr std::size_t kMaxPfail = 400;
     std::vector<const Node*> healthy;
-    std::vector<const Node*> suspects;
+    std::vector<const Node*> pfail;
     for (const auto& [id, node] : nodes_.all()) {
-        if (node->is_self || node.get() == to || node->in_handshake || node->wants_meeting) continue;
-        if (node->is_suspect)
-            suspects.push_back(node.get());
+        if (node->is_self || node.get() == to || node->in_handshake || node->needs_meet) continue;
+        if (node->is_pfail)
+            pfail.push_back(node.get());
         else if (!node->has_no_address && !node->at.ip.empty() && (node->link != 0 || node->slot_count > 0))
             healthy.push_back(node.get());
     }
     const std::size_t share = nodes_.size() * static_cast<std::size_t>(settings_.gossip_percent) / 100;
-    const auto add_drawn = [&](std::vector<const Node*>& from, std::size_t most) {
-        for (std::size_t i = 0; i < std::min(most, from.size()); ++i) {
+    const auto add_sample = [&](std::vector<const Node*>& from, std::size_t limit) {
+        for (std::size_t i = 0; i < std::min(limit, from.size()); ++i) {
             std::swap(from[i], from[i + random_.below(from.size() - i)]);
-            message.about.push_back(about(*from[i]));
+            message.gossip.push_back(gossip_entry(*from[i]));
         }
     };
-    add_drawn(healthy, std::clamp(share, kLeast, kMost));
-    add_drawn(suspects, kMostSuspects);
+    add_sample(healthy, std::clamp(share, kMin, kMax));
+    add_sample(pfail, kMaxPfail);
+}
+
+void ThisNode::send_to(Node& node, const Message& message) {
+    if (is_connected(node)) send(node.link, message);
 }
 
 void ThisNode::send(LinkId link, const Message& message) {
@@ -247,13 +261,13 @@ std::uint64_t ThisNode::seconds_left(const Ban& ban) const {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(0, ban.until_us - clock_.steady_us()) / kSecondUs);
 }
 
-void ThisNode::send_ping(LinkId link, Kind kind, const Node* to) {
+void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
     Message message = new_message(kind);
     add_gossip(message, to);
     if (to != nullptr && to->reads_extensions) {
         const Node& self = nodes_.self();
         message.sends_extensions = true;
-        // A primary that names no shard (Redis 7.0) has another one for each of the others.
+        // Redis 7.0 announces no shard id, so every node makes up a different one for it.
         const bool knows_shard = self.primary == nullptr || self.shard != self.primary->id;
         message.extensions = {.host_name = self.host_name,
                               .label = self.label,
@@ -264,32 +278,27 @@ void ThisNode::send_ping(LinkId link, Kind kind, const Node* to) {
                               .client_tls_port = to->reads_client_addresses ? self.client_tls_port : std::uint16_t{0},
                               .forgotten = {}};
         for (const auto& [id, ban] : bans_) {
-            if (ban.is_told && seconds_left(ban) > 0) message.extensions.forgotten.push_back({id, seconds_left(ban)});
+            if (ban.is_gossiped && seconds_left(ban) > 0)
+                message.extensions.forgotten.push_back({id, seconds_left(ban)});
         }
-    }
-    if (kind != Kind::pong) {
-        Node* const node = links_.at(link).node;
-        node->repeated_us = clock_.steady_us();
-        if (node->asked_us == 0) node->asked_us = node->repeated_us;
     }
     send(link, message);
 }
 
-void ThisNode::answer_while_busy(LinkId link) {
+void ThisNode::reply_to_ping_while_busy(LinkId link) {
     const auto found = links_.find(link);
     if (found != links_.end() && found->second.is_inbound && !is_silent())
-        send_ping(link, Kind::pong, found->second.node);
+        send_heartbeat(link, Kind::pong, found->second.node);
 }
 
-// What is new about this node, without waiting for its next ping.
-void ThisNode::tell(Audience audience) {
+void ThisNode::broadcast_pong(Audience audience) {
     if (is_silent()) return;
     const Node& self = nodes_.self();
-    for (Node* const node : others()) {
-        if (node->link == 0 || node->in_handshake || !links_.at(node->link).is_open) continue;
-        if (audience == Audience::voters && !node->votes()) continue;
+    for (Node* const node : nodes_.others()) {
+        if (node->in_handshake || !is_connected(*node)) continue;
+        if (audience == Audience::voting_primaries && !node->is_voting_primary()) continue;
         if (audience == Audience::shard && !in_one_shard(*node, self)) continue;
-        send_ping(node->link, Kind::pong, node);
+        send_heartbeat(node->link, Kind::pong, node);
     }
 }
 
@@ -298,8 +307,8 @@ void ThisNode::publish(Bytes channel, Bytes text, bool to_shard) {
     message.channel = channel;
     message.text = text;
     const auto packet = std::make_shared<const std::string>(write_message(message));
-    for (Node* const node : others()) {
-        if (node->link == 0 || node->in_handshake || !links_.at(node->link).is_open) continue;
+    for (Node* const node : nodes_.others()) {
+        if (node->in_handshake || !is_connected(*node)) continue;
         if (to_shard && !in_one_shard(*node, nodes_.self())) continue;
         ++counters_.sent[static_cast<std::size_t>(message.kind)];
         counters_.bytes_sent += packet->size();

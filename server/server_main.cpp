@@ -167,7 +167,8 @@ int serve(Config& config, ProcessFacts facts) {
     if (!loaded && !server.loop.stopped()) return fail_logged(loaded.error().text());
     if (loaded) {
         if (const Status begun = server.replicator.begin(); !begun) return fail_logged(begun.error().text());
-        if (server.cluster) server.cluster->begin();
+        if (const Status begun = server.cluster ? server.cluster->begin() : Status{}; !begun)
+            return fail_logged(begun.error().text());
         announce_ready(server.settings);
         daemon_ready();
         server.loop.run();

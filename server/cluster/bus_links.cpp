@@ -27,7 +27,7 @@ constexpr std::size_t kWindowBytes = 256 * 1024;  // of published messages that 
 constexpr std::size_t kUsualDataBytes = 64 * 1024 * 1024;  // that wait for one node, where the settings give no limit
 constexpr std::size_t kStrangerBytes = 64 * 1024;
 constexpr std::int64_t kStrangerUs = 30'000'000;
-constexpr std::size_t kMostStrangers = 256;
+constexpr std::size_t kMaxStrangers = 256;
 
 int kind_of(Bytes packet) {
     constexpr std::size_t kKindAt = 13;  // its low byte
@@ -50,8 +50,7 @@ Status BusLinks::listen(std::uint16_t port) {
     network.port = port;
     network.unix_socket.clear();
     auto listeners = Listeners::open(deps_.poller.context(), network);
-    if (!listeners)
-        return Error{fmt::format("The port of the cluster bus can't be used: {}", listeners.error().text())};
+    if (!listeners) return Error{fmt::format("Cannot listen on the cluster bus port: {}", listeners.error().text())};
     listeners_ = *std::move(listeners);
     listeners_->start(deps_.poller, deps_.settings.network, *this);
     return {};
@@ -62,7 +61,7 @@ void BusLinks::on_connection(const Incoming& incoming) {
     const auto strangers = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
-    if (static_cast<std::size_t>(strangers) >= kMostStrangers) {
+    if (static_cast<std::size_t>(strangers) >= kMaxStrangers) {
         ::close(socket);
         return;
     }
@@ -119,8 +118,9 @@ void BusLinks::send(LinkId id, const cluster::Packet& packet) {
     if (!is_published(*packet)) return link.socket->send(*packet);
     if (link.data_bytes + link.socket->unsent() + packet->size() > data_limit()) {
         if (dropped_++ == 0)
-            log_warning("A node of the cluster takes published messages too slowly: some to {} are dropped",
-                        link.target.empty() ? "it" : link.target);
+            log_warning(
+                "Dropping Pub/Sub messages for cluster node {}: its send buffer is full (`cluster-link-sendbuf-limit`)",
+                link.target);
         return;
     }
     link.data.push_back(packet);
@@ -155,8 +155,8 @@ void BusLinks::work() {
         const bool is_late = is_stranger && (deps_.clock.steady_us() - link->created_us > kStrangerUs ||
                                              link->socket->unsent() > kStrangerBytes);
         if (is_whole && !is_late && link->socket->state() != OutgoingLink::State::ended) continue;
-        constexpr std::size_t kMostErrors = 1000;  // addresses change, and old ones are not asked for again
-        if (errors_.size() >= kMostErrors) errors_.clear();
+        constexpr std::size_t kMaxErrors = 1000;  // addresses change, and old ones are not asked for again
+        if (errors_.size() >= kMaxErrors) errors_.clear();
         if (!link->target.empty()) errors_[link->target] = link->socket->error();
         link->is_closed = true;
         links_.erase(id);

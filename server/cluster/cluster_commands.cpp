@@ -22,7 +22,6 @@ namespace keel {
 
 namespace {
 
-constexpr ErrorText kHasKeys{"ERR CLUSTER RESET can't be called with master nodes containing keys"};
 constexpr ErrorText kNotPrimary{"ERR The specified node is not a master"};
 
 Error unknown_cluster_node(Bytes id) { return Error{fmt::format("ERR Unknown node {}", id)}; }
@@ -135,7 +134,7 @@ Status ClusterCommands::count_failure_reports(Context& cx) {
     const Bytes id = cx.args.next<Bytes>();
     const cluster::Node* const found = cluster->rules().nodes().find(id);
     if (found == nullptr) return unknown_cluster_node(id);
-    cx.reply().integer(static_cast<std::int64_t>(cluster->rules().accusers(*found)));
+    cx.reply().integer(static_cast<std::int64_t>(cluster->rules().count_failure_reports(*found)));
     return {};
 }
 
@@ -144,7 +143,7 @@ Status ClusterCommands::count_failure_reports(Context& cx) {
 // CLUSTER MEET ip port [cluster-bus-port]
 Status ClusterCommands::meet(Context& cx) {
     KEEL_TRY(ClusterNode* const cluster, node());
-    constexpr std::int64_t kMostPort = 65535;
+    constexpr std::int64_t kMaxPort = 65535;
     constexpr std::int64_t kBusDistance = 10000;
     const std::string ip{cx.args.next<Bytes>()};
     const Bytes port_text = cx.args.next<Bytes>();
@@ -158,7 +157,7 @@ Status ClusterCommands::meet(Context& cx) {
         bus_port = *given;
     }
     if (cx.args.more()) return errors::subcommand_syntax("CLUSTER", cx.args.words()[1]);
-    if (!is_address(ip) || *port <= 0 || *port > kMostPort || bus_port <= 0 || bus_port > kMostPort)
+    if (!is_address(ip) || *port <= 0 || *port > kMaxPort || bus_port <= 0 || bus_port > kMaxPort)
         return Error{fmt::format("ERR Invalid node address specified: {}:{}", ip, port_text)};
     const bool tls = cluster->uses_tls();
     const auto client_port = static_cast<std::uint16_t>(*port);
@@ -178,26 +177,52 @@ Status ClusterCommands::forget(Context& cx) {
     return {};
 }
 
-// CLUSTER REPLICATE node-id
+// CLUSTER REPLICATE node-id | NO ONE
 Status ClusterCommands::replicate(Context& cx) {
     KEEL_TRY(ClusterNode* const cluster, node());
-    KEEL_TRY(cluster->rules().replicate(cx.args.next<Bytes>(), deps_.keyspace.keys() > 0));
+    if (cx.args.left() > 1) return replicate_no_one(cx, *cluster);
+    KEEL_TRY(cluster->rules().replicate(cx.args.next<Bytes>()));
     cluster->answer_when_saved(cx);
     return {};
+}
+
+Status ClusterCommands::replicate_no_one(Context& cx, ClusterNode& cluster) {
+    if (!cx.args.accept("NO") || !cx.args.accept("ONE") || cx.args.more())
+        return errors::subcommand_syntax("CLUSTER", cx.args.words()[1]);
+    if (cluster.rules().nodes().self().is_replica) {
+        KEEL_TRY(leave_voter_group());
+        cluster.rules().stop_replicating();
+        static_cast<void>(cluster.file().save_now());  // as for CLUSTER RESET
+        flush_replicated_data();
+    }
+    cx.reply().ok();
+    return {};
+}
+
+Status ClusterCommands::leave_voter_group() {
+    if (const Status left = deps_.replicator.leave_group(); !left)
+        return Error{fmt::format("ERR Can't leave the voter group: {}", left.error().text())};
+    return {};
+}
+
+void ClusterCommands::flush_replicated_data() {
+    deps_.keyspace.clear(true);
+    deps_.effects.flushed(-1);
+    deps_.effects.replicate_as(0, {"FLUSHALL"});
 }
 
 // CLUSTER FAILOVER [FORCE | TAKEOVER]
 Status ClusterCommands::failover(Context& cx) {
     using Kind = cluster::ThisNode::FailoverKind;
     KEEL_TRY(ClusterNode* const cluster, node());
-    Kind kind = Kind::agreed;
+    Kind kind = Kind::coordinated;
     if (cx.args.accept("FORCE"))
         kind = Kind::forced;
     else if (cx.args.accept("TAKEOVER"))
         kind = Kind::takeover;
     if (cx.args.more()) return errors::kSyntax;
     KEEL_TRY(cluster->rules().fail_over(kind));
-    log_notice("CLUSTER FAILOVER was asked for by {}", session_of(cx).peer_address);
+    log_notice("CLUSTER FAILOVER requested by {}", session_of(cx).peer_address);
     cluster->answer_when_saved(cx);
     return {};
 }
@@ -211,17 +236,12 @@ Status ClusterCommands::reset(Context& cx) {
         return errors::subcommand_syntax("CLUSTER", cx.args.words()[1]);
     if (cx.args.more()) return errors::kSyntax;
     const bool is_replica = cluster->rules().nodes().self().is_replica;
-    if (!is_replica && deps_.keyspace.keys() > 0) return kHasKeys;
-    if (const Status left = deps_.replicator.leave_group(); !left)
-        return Error{fmt::format("ERR Can't leave the voter group: {}", left.error().text())};
+    KEEL_TRY(cluster->rules().check_reset());
+    KEEL_TRY(leave_voter_group());
     cluster->rules().reset(hard);
     // After the reply, a crash must not bring the old role back. A failed write is logged and retried.
     static_cast<void>(cluster->file().save_now());
-    if (is_replica) {  // its data was its primary's
-        deps_.keyspace.clear(true);
-        deps_.effects.flushed(-1);
-        deps_.effects.replicate_as(0, {"FLUSHALL"});
-    }
+    if (is_replica) flush_replicated_data();
     cx.reply().ok();
     return {};
 }
@@ -443,13 +463,13 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .tips = kVaryingOutput},
         {.name = "replicate",
          .run = method<&C::replicate>,
-         .arity = exactly(3),
+         .arity = at_least(3),
          .flags = kOrder,
          .group = Group::cluster,
          .since = "3.0.0",
          .complexity = "O(1)",
-         .summary = "Makes this node a replica of another one.",
-         .syntax = "node-id"},
+         .summary = "Makes this node a replica of a primary, or with NO ONE an empty primary.",
+         .syntax = "(node-id|NO ONE)"},
         {.name = "reset",
          .run = method<&C::reset>,
          .arity = at_least(2),

@@ -55,6 +55,10 @@ class ClusterCommands {
   private:
     // An error where this server is no node of a cluster.
     [[nodiscard]] Result<ClusterNode*> node() const;
+    // The node has become an empty primary: deletes the data of its former shard.
+    void flush_replicated_data();
+    Status leave_voter_group();
+    Status replicate_no_one(Context& cx, ClusterNode& cluster);
     Status change_slots(Context& cx, bool adds, bool ranges);
 
     const ClusterDependencies& deps_;

@@ -27,7 +27,7 @@ namespace keel {
 
 namespace {
 
-constexpr int kBusDistance = 10000;  // between the port for clients and that of the bus
+constexpr int kBusDistance = 10000;  // from the client port to the bus port
 
 }  // namespace
 
@@ -39,46 +39,60 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       router_(deps, rules_),
       foreign_(deps, rules_),
       orders_(deps, rules_) {
-    deps.replicator.set_primary_check([this] { return rules_.finds_primary(); });
+    deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); });
 }
 
 ClusterNode::~ClusterNode() = default;
 
 Status ClusterNode::open() {
     const keel::Cluster& settings = deps_.settings.cluster;
-    const Network& network = deps_.settings.network;
-    KEEL_TRY(const std::string text, file_.open(settings.config_file, deps_.settings.process.background_cpus));
-    if (text.find_first_not_of(" \r\n\t") != std::string::npos) {
-        const auto saved = cluster::read_nodes(text, uses_tls());
+    KEEL_TRY(const auto text, file_.open(settings.config_file, deps_.settings.process.background_cpus));
+    if (text && text->find_first_not_of(" \r\n\t") != std::string::npos) {
+        const auto saved = cluster::read_nodes(*text, uses_tls());
         if (!saved) return Error{fmt::format("'{}', {}", settings.config_file, saved.error().text())};
         for (const std::string& note : saved->notes) log_warning("'{}': {}", settings.config_file, note);
         rules_.restore(*saved);
         log_notice("Node configuration loaded, I'm {}", rules_.nodes().self().id);
     } else {
-        is_new_ = true;
+        origin_ = text ? Origin::empty_file : Origin::no_file;
         log_notice("No cluster configuration found, I'm {}", rules_.nodes().self().id);
     }
     look_at_settings();
-    const int client_port = uses_tls() || network.port == 0 ? deps_.settings.tls.port : network.port;
-    const int port = settings.bus_port != 0 ? settings.bus_port : client_port + kBusDistance;
-    if (port <= 0 || port > 65535)
-        return Error{
-            fmt::format("The port of the cluster bus would be {}: it is that for clients + {}, and at most 65535. "
-                        "Choose a lower `port`, "
-                        "or set `cluster-port`",
-                        port, kBusDistance)};
-    if (const cluster::Node* const primary = rules_.nodes().self().primary) follow(*primary);
+    const int port = bus_port();
+    if (port > 65535)
+        return Error{fmt::format(
+            "The cluster bus port would be {} (the client port + {}), which is above 65535. Choose a lower `port`, or "
+            "set `cluster-port`",
+            port, kBusDistance)};
+    if (const cluster::Node* const primary = rules_.nodes().self().primary) replicate_from(*primary);
     return links_.listen(static_cast<std::uint16_t>(port));
 }
 
-void ClusterNode::begin() {
-    has_begun_ = true;
-    if (is_new_ && deps_.keyspace.keys() > 0)
+Status ClusterNode::begin() {
+    const std::size_t keys = deps_.keyspace.keys();
+    if (keys > 0 && origin_ == Origin::empty_file)
+        return Error{fmt::format(
+            "'{0}' is empty, but {1} keys were loaded: the node id and slots of this data are unknown. To recover "
+            "them, restore '{0}' from a backup, or fill it with the output of CLUSTER NODES from another node and move "
+            "the flag 'myself' to this node's line. To start as a new node with this data, delete '{0}'",
+            settings().config_file, keys)};
+    if (keys > 0 && origin_ == Origin::no_file)
         log_warning(
-            "This node belongs to no cluster yet, as '{}' is missing or empty, but it has {} keys. If it belonged to "
-            "one, stop it and put that file back",
-            settings().config_file, deps_.keyspace.keys());
+            "'{}' is missing, so this node belongs to no cluster yet, but it has {} keys. If it was a member of a "
+            "cluster, stop it and restore that file",
+            settings().config_file, keys);
+    has_begun_ = true;
     rules_.begin();
+    return {};
+}
+
+// An empty file stays empty until begin() has accepted it.
+std::uint64_t ClusterNode::save() { return has_begun_ || origin_ != Origin::empty_file ? file_.save() : 0; }
+
+int ClusterNode::bus_port() const {
+    if (settings().bus_port != 0) return settings().bus_port;
+    const int port = deps_.settings.network.port;
+    return (uses_tls() || port == 0 ? deps_.settings.tls.port : port) + kBusDistance;
 }
 
 void ClusterNode::look_at_settings() {
@@ -88,14 +102,12 @@ void ClusterNode::look_at_settings() {
     const auto port = [](std::int32_t announced, std::int32_t own) {
         return static_cast<std::uint16_t>(announced != 0 ? announced : own);
     };
-    const int client_port = uses_tls() || network.port == 0 ? tls.port : network.port;
-    const int bus_port = settings.bus_port != 0 ? settings.bus_port : client_port + kBusDistance;
     const cluster::Endpoint at{.ip = settings.announce_ip,
                                .port = port(settings.announce_port, network.port),
                                .tls_port = port(settings.announce_tls_port, tls.port),
-                               .bus_port = port(settings.announce_bus_port, bus_port)};
-    rules_.set_own(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
-                   settings.replica_no_failover);
+                               .bus_port = port(settings.announce_bus_port, bus_port())};
+    rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
+                          settings.replica_no_failover);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6);
 }
 
@@ -107,8 +119,8 @@ void ClusterNode::work() {
     if (!has_begun_) return;
     links_.work();
     const std::int64_t now = deps_.clock.steady_us();
+    if (std::exchange(last_save_, file_.done()) != file_.done()) rules_.on_saved();
     if (now >= next_tick_us()) {
-        look_at_replication();
         look_at_settings();
         file_.tick();
         rules_.tick();
@@ -126,7 +138,7 @@ void ClusterNode::end() {
     if (has_begun_) static_cast<void>(file_.save_now());
 }
 
-// ---- Answers that wait for the disk
+// ---- Replies that wait for the disk
 
 void ClusterNode::answer_when_saved(Context& cx) {
     if (cx.caller->deny_blocking || cx.caller->is_obeyed || file_.saved(file_.wanted()) != cluster::Saved::not_yet)
@@ -153,56 +165,43 @@ bool ClusterNode::uses_tls() const { return deps_.settings.tls.cluster; }
 
 // ---- The data
 
-// It has got all of its primary's data, be it since the last look.
-bool ClusterNode::is_synchronised() const {
-    const Replicator& replicator = deps_.replicator;
-    return replicator.follows() && replicator.has_data() && replicator.node().link().was_up();
-}
-
-void ClusterNode::look_at_replication() {
-    if (!is_synchronised()) return;
-    const repl::ReplicaLink& link = deps_.replicator.node().link();
-    is_whole_ = true;
-    linked_us_ = link.up() ? deps_.clock.steady_us() : std::max(linked_us_, link.down_since_us());
-}
-
 cluster::DataState ClusterNode::data() const {
     const Replicator& replicator = deps_.replicator;
-    const bool is_whole = (is_whole_ && replicator.has_data()) || is_synchronised();
-    const bool is_behind = replicator.follows() && !is_whole;
-    return {.offset = is_behind ? 0 : replicator.node().history().offset(),
+    const repl::ReplicaLink& link = replicator.node().link();
+    return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
-            .is_whole = is_whole,
-            .age_ms = (deps_.clock.steady_us() - linked_us_) / 1000};
+            .is_complete = replicator.has_data(),
+            .has_synced = !primary_id_.empty() && replicator.follows() && link.was_up(),
+            .is_link_up = link.up(),
+            .link_down_us = link.down_since_us(),
+            .is_voter = replicator.node().voters().active()};
 }
 
-void ClusterNode::follow(const cluster::Node& primary) {
+void ClusterNode::replicate_from(const cluster::Node& primary) {
     const bool tls = deps_.settings.tls.replication;
     const std::int32_t port = tls ? primary.at.tls_port : primary.at.port;
-    if (primary.at.ip.empty() || port == 0) return;  // it follows when that is known
-    if (followed_ != primary.id) is_whole_ = false;
-    followed_ = primary.id;
+    if (primary.at.ip.empty() || port == 0) return primary_id_.clear();  // called again when the address is known
     Replication& settings = deps_.config.edit(deps_.settings.replication);
-    const bool is_same = settings.primary_host == primary.at.ip && settings.primary_port == port;
+    const bool is_same =
+        primary_id_ == primary.id && settings.primary_host == primary.at.ip && settings.primary_port == port;
+    primary_id_ = primary.id;
     settings.primary_host = primary.at.ip;
     settings.primary_port = port;
-    if (!has_begun_ || (is_same && deps_.replicator.follows()))
-        return;  // at the start the replicator reads the settings
-    linked_us_ = deps_.clock.steady_us();
+    if (!has_begun_ || (is_same && deps_.replicator.follows())) return;  // at startup the replicator reads the settings
     deps_.replicator.follow(primary.at.ip, port);
 }
 
-void ClusterNode::lead() {
-    followed_.clear();
+void ClusterNode::promote() {
+    primary_id_.clear();
     Replication& settings = deps_.config.edit(deps_.settings.replication);
     settings.primary_host.clear();
     settings.primary_port = 0;
     if (deps_.replicator.follows()) deps_.replicator.lead();
 }
 
-bool ClusterNode::leads() const { return !deps_.replicator.follows(); }
+bool ClusterNode::is_primary() const { return !deps_.replicator.follows(); }
 
-void ClusterNode::hold_writes(bool on) {
+void ClusterNode::pause_writes(bool on) {
     if (on) {
         deps_.stream.hand_over();  // the announced offset must include the writes of this event-loop iteration
         return deps_.pause.hold(Pause::Reason::failover);

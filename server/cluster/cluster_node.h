@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// This process as a node of a cluster: gives the rules of cluster/ their connections, file and data.
+// This process as a cluster node: connects the state machine of cluster/ to its links, file and data.
 //
 //     cluster::ThisNode ─ Host ─> ClusterNode ─┬─ BusLinks     other nodes
 //          ^                                   ├─ NodesConf    nodes.conf
@@ -8,7 +8,7 @@
 //                                              ├─ PubSub       messages that others publish
 //                                              `─ ForeignKeys  keys of slots that belong to another node
 //
-// Which node answers a request: slot_router.h.
+// Request routing: slot_router.h.
 #pragma once
 
 #include <cstdint>
@@ -32,16 +32,16 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
 
     // Before the data is loaded: reads nodes.conf, and listens for other nodes.
     [[nodiscard]] Status open();
-    // The data is here.
-    void begin();
-    // At the end of each turn.
+    // After the data is loaded. An error: the node must not start.
+    [[nodiscard]] Status begin();
+    // At the end of each event-loop iteration.
     void work();
-    // A script runs for long: other nodes are told that this one lives.
+    // During a slow script: replies to PINGs.
     void serve_while_busy() { links_.answer_pings(); }
     [[nodiscard]] std::int64_t next_tick_us() const;
-    // The process ends: nothing that was decided is forgotten.
+    // At shutdown: saves nodes.conf.
     void end();
-    // Answers OK once nodes.conf has what was changed, or can't be written.
+    // Replies OK once the change is in nodes.conf, or the write has failed.
     void answer_when_saved(Context& cx);
     // The same for a session that may block, or is already waiting.
     void wait_until_saved(Session& session);
@@ -66,12 +66,12 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void send(cluster::LinkId link, const cluster::Packet& packet) override { links_.send(link, packet); }
     [[nodiscard]] bool uses_tls() const override;
     [[nodiscard]] cluster::DataState data() const override;
-    void follow(const cluster::Node& primary) override;
-    void lead() override;
-    [[nodiscard]] bool leads() const override;
-    void hold_writes(bool on) override;
+    void replicate_from(const cluster::Node& primary) override;
+    void promote() override;
+    [[nodiscard]] bool is_primary() const override;
+    void pause_writes(bool on) override;
     [[nodiscard]] bool has_keys(unsigned slot) const override;
-    std::uint64_t save() override { return file_.save(); }
+    std::uint64_t save() override;
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const override { return file_.saved(save); }
     void on_change() override { has_changed_ = true; }
     void on_publish(Bytes channel, Bytes text, bool to_shard) override;
@@ -87,11 +87,10 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void on_lost(cluster::LinkId link) override { rules_.on_lost(link); }
     [[nodiscard]] bool on_packet(cluster::LinkId link, Bytes packet) override { return rules_.on_packet(link, packet); }
     [[nodiscard]] bool is_known(cluster::LinkId link) const override { return rules_.is_known(link); }
-    void on_ping_while_busy(cluster::LinkId link) override { rules_.answer_while_busy(link); }
+    void on_ping_while_busy(cluster::LinkId link) override { rules_.reply_to_ping_while_busy(link); }
 
   private:
-    [[nodiscard]] bool is_synchronised() const;
-    void look_at_replication();
+    [[nodiscard]] int bus_port() const;
 
     const ClusterDependencies& deps_;
     BusLinks links_;
@@ -101,12 +100,11 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     ForeignKeys foreign_;
     SlotOrders orders_;
     SlotUse use_;
-    bool is_new_ = false;  // without a past
+    enum class Origin : std::uint8_t { saved, no_file, empty_file } origin_ = Origin::saved;
     bool has_begun_ = false;
     bool has_changed_ = false;
-    std::string followed_;        // id of the primary that the data is copied from
-    bool is_whole_ = false;       // it was there as a whole
-    std::int64_t linked_us_ = 0;  // the link to it was up
+    std::uint64_t last_save_ = 0;  // the last finished write that the state machine knows of
+    std::string primary_id_;       // the node that the replicator is configured for
 };
 
 }  // namespace keel

@@ -18,8 +18,8 @@ namespace {
 
 using cluster::Node;
 
-// A replica that still copies its data would answer with an error.
-bool answers_reads(const Node& replica) { return !replica.has_failed && (replica.is_self || replica.offset != 0); }
+// A replica in its first sync would reply with an error.
+bool answers_reads(const Node& replica) { return !replica.is_fail && (replica.is_self || replica.offset != 0); }
 
 void reply_place(ClusterNode& cluster, const Node& node, const Session& session, Reply& reply) {
     using Endpoint = keel::Cluster::Endpoint;
@@ -65,9 +65,9 @@ void reply_member(ClusterNode& cluster, const Node& node, const Session& session
     text("endpoint", cluster.router().place_of(node, session).host);
     if (!node.host_name.empty()) text("hostname", node.host_name);
     text("role", node.is_replica ? "replica" : "master");
-    const std::uint64_t offset = node.is_self ? cluster.data().offset : node.offset;
+    const std::uint64_t offset = node.is_self ? cluster.rules().offset() : node.offset;
     number("replication-offset", static_cast<std::int64_t>(offset));
-    text("health", node.has_failed ? "fail" : node.is_replica && offset == 0 ? "loading" : "online");
+    text("health", node.is_fail ? "fail" : node.is_replica && offset == 0 ? "loading" : "online");
     map.end(fields);
 }
 
@@ -172,34 +172,34 @@ std::string info_text(ClusterNode& cluster) {
     const cluster::ThisNode& rules = cluster.rules();
     const cluster::Nodes& nodes = rules.nodes();
     std::size_t assigned = 0;
-    std::size_t suspected = 0;
+    std::size_t pfail_slots = 0;
     std::size_t failed = 0;
-    std::size_t suspects = 0;
+    std::size_t pfail = 0;
     std::size_t failures = 0;
-    std::size_t voting_suspects = 0;
+    std::size_t voting_pfail = 0;
     std::size_t voting_failures = 0;
     for (const auto& [id, node] : nodes.all()) {
         assigned += node->slot_count;
-        if (node->has_failed) failed += node->slot_count;
-        if (node->is_suspect) suspected += node->slot_count;
-        suspects += node->is_suspect ? 1 : 0;
-        failures += node->has_failed ? 1 : 0;
-        voting_suspects += node->is_suspect && node->votes() ? 1 : 0;
-        voting_failures += node->has_failed && node->votes() ? 1 : 0;
+        if (node->is_fail) failed += node->slot_count;
+        if (node->is_pfail) pfail_slots += node->slot_count;
+        pfail += node->is_pfail ? 1 : 0;
+        failures += node->is_fail ? 1 : 0;
+        voting_pfail += node->is_pfail && node->is_voting_primary() ? 1 : 0;
+        voting_failures += node->is_fail && node->is_voting_primary() ? 1 : 0;
     }
     std::string text;
     const auto line = [&text](Bytes name, const auto& value) { text += fmt::format("{}:{}\r\n", name, value); };
     line("cluster_state", rules.is_up() ? "ok" : "fail");
     line("cluster_slots_assigned", assigned);
-    line("cluster_slots_ok", assigned - suspected - failed);
-    line("cluster_slots_pfail", suspected);
+    line("cluster_slots_ok", assigned - pfail_slots - failed);
+    line("cluster_slots_pfail", pfail_slots);
     line("cluster_slots_fail", failed);
-    line("cluster_nodes_pfail", suspects);
+    line("cluster_nodes_pfail", pfail);
     line("cluster_nodes_fail", failures);
-    line("cluster_voting_nodes_pfail", voting_suspects);
+    line("cluster_voting_nodes_pfail", voting_pfail);
     line("cluster_voting_nodes_fail", voting_failures);
     line("cluster_known_nodes", nodes.size());
-    line("cluster_size", nodes.voters());
+    line("cluster_size", nodes.voting_primaries());
     line("cluster_current_epoch", rules.current_epoch());
     line("cluster_my_epoch", nodes.leader().epoch);
     const cluster::ThisNode::Counters& counters = rules.counters();
@@ -219,17 +219,19 @@ std::string info_text(ClusterNode& cluster) {
     line("cluster_stats_bytes_received", counters.bytes_received);
     line("total_cluster_links_buffer_limit_exceeded", cluster.links().dropped());
     line("cluster_messages_refused", counters.refused);
-    // In words, for people. Clients split each line at its colons, and expect one.
+    // Free text. Clients split each line at its colons, and expect one.
     const auto words = [&line](Bytes name, std::string value) {
         std::replace(value.begin(), value.end(), ':', ' ');
         if (!value.empty()) line(name, single_line(value));
     };
     words("cluster_state_reason", rules.why_down());
-    words("cluster_no_failover_reason", rules.why_not_standing());
+    words("cluster_no_failover_reason", rules.why_no_failover());
+    words("cluster_manual_failover_error", rules.manual_failover_error());
     if (!cluster.file().last()) words("cluster_config_file_error", std::string{cluster.file().last().error().text()});
     constexpr std::size_t kFewest = 3;
-    if (nodes.voters() > 0 && nodes.voters() < kFewest)
-        line("cluster_warning", "fewer than three primaries have slots, so no failed one can be replaced by vote");
+    if (nodes.voting_primaries() > 0 && nodes.voting_primaries() < kFewest)
+        line("cluster_warning",
+             "fewer than three primaries have slots, so a failed primary cannot be replaced by election");
     for (const auto& [id, node] : nodes.all()) {
         const std::string error = node->is_self ? "" : cluster.links().error(node->target(), node->at.bus_port);
         if (!error.empty())

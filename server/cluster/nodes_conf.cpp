@@ -20,36 +20,35 @@ NodesConf::NodesConf(Machine& machine, Poller& poller, const Clock& clock, std::
              .replace = [&machine](const std::string& path, Bytes bytes) { return machine.replace(path, bytes); },
              .on_done = [this](const Status& status, bool failed_before) { log_change(status, failed_before); }}) {}
 
-Result<std::string> NodesConf::open(const std::string& path, const std::string& cpu_list) {
+Result<std::optional<std::string>> NodesConf::open(const std::string& path, const std::string& cpu_list) {
     path_ = path;
     KEEL_TRY(file_.open(path, "bio_cluster", cpu_list));
     const std::string lock_path = path + ".lock";
     const LockOutcome outcome = lock_.take(lock_path, Patience::a_second);
     if (outcome == LockOutcome::in_use) {
         const auto holder = machine_.read(lock_path);
-        return Error{
-            fmt::format("'{}' is used by another node{}. Each node needs a file of its own (`cluster-config-file`)",
-                        path, holder && !holder->empty() ? fmt::format(" ({})", *holder) : "")};
+        return Error{fmt::format("'{}' is used by another node{}. Each node needs its own file (`cluster-config-file`)",
+                                 path, holder && !holder->empty() ? fmt::format(" ({})", *holder) : "")};
     }
     if (outcome == LockOutcome::no_file)
-        return Error{fmt::format("'{}' can't be made, and this node could not remember its cluster: {}", lock_path,
+        return Error{fmt::format("Cannot create '{}', so the cluster configuration could not be saved: {}", lock_path,
                                  lock_.reason())};
     if (outcome == LockOutcome::unsupported)
-        log_warning("'{}' can't be locked ({}): take care that no other node uses the same file", path, lock_.reason());
+        log_warning("Cannot lock '{}' ({}). Make sure that no other node uses the same file", path, lock_.reason());
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
     std::ofstream{lock_path} << fmt::format("process {} on {}", ::getpid(), host);
-    if (!machine_.exists(path)) return std::string{};
+    if (!machine_.exists(path)) return std::optional<std::string>{};
     Result<std::string> text = machine_.read(path);
-    if (!text) return Error{fmt::format("'{}' can't be read: {}", path, text.error().text())};
-    return text;
+    if (!text) return Error{fmt::format("Cannot read '{}': {}", path, text.error().text())};
+    return std::optional{*std::move(text)};
 }
 
 void NodesConf::log_change(const Status& status, bool failed_before) const {
     if (!status && !failed_before)
-        log_warning("The state of the cluster can't be saved in '{}': {}. This node goes on, and gives no votes", path_,
+        log_warning("Cannot save the cluster configuration to '{}': {}. This node keeps running but cannot vote", path_,
                     status.error().text());
-    if (status && failed_before) log_notice("The state of the cluster is saved in '{}' again", path_);
+    if (status && failed_before) log_notice("The cluster configuration was saved to '{}' again", path_);
 }
 
 cluster::Saved NodesConf::saved(std::uint64_t save) const {

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// nodes.conf on the disk: locked for this process, and replaced as a whole through a StateFile.
+// nodes.conf on disk: locked by this process, and replaced atomically through a StateFile.
 //
-// Where the file can't be written, the old one stays, and the node goes on with what it has in memory.
+// If a write fails, the old file remains and the node continues with its state in memory.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "cluster/host.h"
@@ -21,20 +22,21 @@ class Machine;
 
 class NodesConf {
   public:
-    // `text`: what is to be in the file now.
+    // `text` returns the current contents.
     NodesConf(Machine& machine, Poller& poller, const Clock& clock, std::function<std::string()> text);
 
-    // Locks the file and reads it; nothing: there is none yet. An error names the file and the reason.
-    [[nodiscard]] Result<std::string> open(const std::string& path, const std::string& cpu_list);
+    // Locks the file and reads it; none if it does not exist. An error names the file and the reason.
+    [[nodiscard]] Result<std::optional<std::string>> open(const std::string& path, const std::string& cpu_list);
 
     std::uint64_t save() { return file_.save(); }
     // CLUSTER SAVECONFIG, CLUSTER RESET and shutdown: waits for the disk.
     [[nodiscard]] Status save_now() { return file_.save_now(text_()); }
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const;
-    // The newest that save() returned.
+    [[nodiscard]] std::uint64_t done() const { return file_.done(); }
+    // The last value that save() returned.
     [[nodiscard]] std::uint64_t wanted() const { return file_.requested(); }
     [[nodiscard]] const Status& last() const { return file_.last(); }
-    // Tries once more, some time after it failed.
+    // Retries a failed write.
     void tick() { file_.retry_if_due(); }
 
   private:

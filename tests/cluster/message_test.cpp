@@ -93,10 +93,10 @@ TEST_CASE("cluster message: a ping of Redis 7.0") {
     CHECK(ping.extensions.host_name == "one.example.org");
     CHECK_FALSE(ping.is_keel);
     CHECK_FALSE(ping.is_down);
-    REQUIRE(ping.about.size() == 1);
-    CHECK(ping.about[0].ip == "127.0.0.1");
-    CHECK(ping.about[0].port == 28502);
-    CHECK(ping.about[0].bus_port == 28552);
+    REQUIRE(ping.gossip.size() == 1);
+    CHECK(ping.gossip[0].ip == "127.0.0.1");
+    CHECK(ping.gossip[0].port == 28502);
+    CHECK(ping.gossip[0].bus_port == 28552);
 }
 
 TEST_CASE("cluster message: a pong of Valkey 9") {
@@ -105,8 +105,8 @@ TEST_CASE("cluster message: a pong of Valkey 9") {
     CHECK(pong.slots.count() == 5001);
     CHECK(is_node_id(pong.extensions.shard));
     CHECK(pong.extensions.host_name.empty());
-    REQUIRE(pong.about.size() == 1);
-    CHECK(pong.about[0].bus_port == 28861 + 50);
+    REQUIRE(pong.gossip.size() == 1);
+    CHECK(pong.gossip[0].bus_port == 28861 + 50);
 }
 
 TEST_CASE("cluster message: the other kinds") {
@@ -126,7 +126,7 @@ TEST_CASE("cluster message: the other kinds") {
     CHECK(publish.text == "hello");
 
     const Message hold = message_of(packet_of(kHold));
-    CHECK(hold.kind == Kind::hold);
+    CHECK(hold.kind == Kind::manual_failover_start);
     CHECK(is_node_id(hold.primary));
     CHECK((hold.flags & wire::kReplica) != 0);
 }
@@ -142,7 +142,7 @@ TEST_CASE("cluster message: what was read is written in as many bytes, and reads
         CHECK(again.sender == message.sender);
         CHECK(again.epoch == message.epoch);
         CHECK(again.slots == message.slots);
-        CHECK(again.about.size() == message.about.size());
+        CHECK(again.gossip.size() == message.gossip.size());
         CHECK(again.extensions.shard == message.extensions.shard);
         CHECK(again.subject == message.subject);
         CHECK(again.text == message.text);

@@ -62,7 +62,7 @@ TEST_CASE("nodes.conf: of Redis 6.2") {
     CHECK(saved.nodes[1].primary == saved.nodes[0].id);
     CHECK(saved.nodes[1].shard.empty());
     CHECK(saved.current_epoch == 5);
-    CHECK(saved.vote_epoch == 4);
+    CHECK(saved.last_vote_epoch == 4);
     CHECK(saved.notes.empty());
 }
 
@@ -70,7 +70,7 @@ TEST_CASE("nodes.conf: of Redis 7.0, with a host name") {
     const SavedNodes saved = nodes_of(kRedis70);
     CHECK(saved.nodes[0].host_name == "one.example.org");
     CHECK(saved.nodes[1].host_name.empty());
-    CHECK_FALSE(saved.nodes[1].has_failed);
+    CHECK_FALSE(saved.nodes[1].is_fail);
 }
 
 TEST_CASE("nodes.conf: of Valkey 9 and Redis 8, with shards and slots that move") {
@@ -109,7 +109,7 @@ TEST_CASE("nodes.conf: as editors leave it") {
     CHECK(nodes_of("\xef\xbb\xbf" + text + "\r\n\r\n").nodes.size() == 2);
     CHECK(error_of("\xff\xfe" + text).find("UTF-16") != std::string::npos);
     text.resize(text.rfind("\r\n"));  // no end of the last line
-    CHECK(nodes_of(text).vote_epoch == 5);
+    CHECK(nodes_of(text).last_vote_epoch == 5);
 }
 
 TEST_CASE("nodes.conf: what a newer server added is left out, with a note") {
@@ -124,21 +124,20 @@ TEST_CASE("nodes.conf: a damaged line is refused with its number and the reason"
     const std::string good{kRedis70};
     const auto with_line = [&](const std::string& line) { return error_of(good + line + "\n"); };
     const std::string id = "a826d5ae5c76d0c794456af0a51bc62438176a55";
-    CHECK(with_line("a826d5 10.0.0.1:1@2 master - 0 0 2 connected") == "line 4: this is no id of a node: 'a826d5'");
-    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0") == "line 4: a node has at least 8 fields, and here are 6");
-    CHECK(with_line(id + " 10.0.0.1:1@99999 master - 0 0 2 connected") == "line 4: this is no port: '1@99999'");
-    CHECK(with_line(id + " 10.0.0.1:1@2 slave x 0 0 2 connected") == "line 4: this is no id of a primary: 'x'");
-    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 -2 connected") == "line 4: this is no epoch: '-2'");
-    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 2 connected 16384") == "line 4: these are no slots: '16384'");
-    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 2 connected 9-8") == "line 4: these are no slots: '9-8'");
+    CHECK(with_line("a826d5 10.0.0.1:1@2 master - 0 0 2 connected") == "line 4: invalid node id: 'a826d5'");
+    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0") == "line 4: expected at least 8 fields, found 6");
+    CHECK(with_line(id + " 10.0.0.1:1@99999 master - 0 0 2 connected") == "line 4: invalid port: '1@99999'");
+    CHECK(with_line(id + " 10.0.0.1:1@2 slave x 0 0 2 connected") == "line 4: invalid primary id: 'x'");
+    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 -2 connected") == "line 4: invalid epoch: '-2'");
+    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 2 connected 16384") == "line 4: invalid slot range: '16384'");
+    CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 2 connected 9-8") == "line 4: invalid slot range: '9-8'");
     CHECK(with_line(id + " 10.0.0.1:1@2 master - 0 0 2 connected [9->-x]") ==
-          "line 4: this is no slot that moves: '[9->-x]'");
+          "line 4: invalid migrating or importing slot: '[9->-x]'");
     CHECK(with_line(id + " 10.0.0.1:1@2 slave " + id + " 0 0 2 connected") ==
-          "line 4: a node can't follow itself: '" + id + "'");
+          "line 4: a node cannot be its own primary: '" + id + "'");
     CHECK(with_line("vars currentEpoch") == "line 4: a name without a value");
-    CHECK(error_of("") == "exactly one node has the flag 'myself', and here 0 have it");
-    CHECK(with_line("b" + good.substr(1, good.find('\n') - 1)) ==
-          "exactly one node has the flag 'myself', and here 2 have it");
+    CHECK(error_of("") == "expected one node with the flag 'myself', found 0");
+    CHECK(with_line("b" + good.substr(1, good.find('\n') - 1)) == "expected one node with the flag 'myself', found 2");
     CHECK(with_line(good.substr(0, good.find('\n'))).starts_with("line 4: "));  // the same node twice
 }
 
@@ -160,7 +159,7 @@ TEST_CASE("nodes.conf: a truncated file is refused, or yields a part of the comp
             if (i == 0 || length >= own_line_end) CHECK(read->nodes[i].slots == complete.nodes[i].slots);
         }
         CHECK(read->current_epoch <= complete.current_epoch);
-        CHECK(read->vote_epoch <= complete.vote_epoch);
+        CHECK(read->last_vote_epoch <= complete.last_vote_epoch);
         if (length >= own_line_end) CHECK(read->moves.size() == complete.moves.size());
     }
 }

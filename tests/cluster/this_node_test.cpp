@@ -26,12 +26,12 @@ class NotingHost final : public Host {
     void close(LinkId link) override { closed.push_back(link); }
     void send(LinkId link, const Packet& packet) override { sent[link].push_back(*packet); }
     [[nodiscard]] DataState data() const override { return state; }
-    void follow(const Node& primary) override { followed = primary.id; }
-    void lead() override {
+    void replicate_from(const Node& primary) override { followed = primary.id; }
+    void promote() override {
         if (leads_at_once) followed.clear();
     }
-    [[nodiscard]] bool leads() const override { return followed.empty(); }
-    void hold_writes(bool on) override { is_held = on; }
+    [[nodiscard]] bool is_primary() const override { return followed.empty(); }
+    void pause_writes(bool on) override { is_held = on; }
     [[nodiscard]] bool has_keys(unsigned /*slot*/) const override { return false; }
     std::uint64_t save() override { return 1; }
     [[nodiscard]] Saved saved(std::uint64_t /*save*/) const override { return saves; }
@@ -59,7 +59,7 @@ struct Pair {
                        false);
         REQUIRE(saved);
         node.restore(*saved);
-        node.set_own({.ip = {}, .port = 1, .tls_port = 0, .bus_port = 2}, "", "", "", false);
+        node.configure_self({.ip = {}, .port = 1, .tls_port = 0, .bus_port = 2}, "", "", "", false);
         node.begin();
         node.tick();
     }
@@ -80,7 +80,7 @@ struct Pair {
         SlotSet own;
         for (unsigned slot = 0; slot < 100; ++slot) own.set(slot);
         node.release_slots(own);
-        REQUIRE(node.replicate(kOther, false));
+        REQUIRE(node.replicate(kOther));
     }
     void pass(int ms) {
         for (; ms > 0; ms -= 100) {
@@ -188,7 +188,7 @@ TEST_CASE("cluster node: a replica that was forgotten and added again is a repli
     REQUIRE(pair.hear(1, ping));
     CHECK(pair.node.nodes().size() == 1);
     pair.pass(61'000);
-    CHECK_FALSE(pair.node.why_not_standing().empty());
+    CHECK_FALSE(pair.node.why_no_failover().empty());
     CHECK(pair.host.followed == kOther);
 
     pair.node.meet({.ip = "10.0.0.2", .port = 1, .tls_port = 0, .bus_port = 2});
@@ -196,7 +196,7 @@ TEST_CASE("cluster node: a replica that was forgotten and added again is a repli
     REQUIRE(pair.hear(pair.host.last, pair.message(Kind::pong)));
     pair.pass(200);
     CHECK(pair.node.nodes().self().primary == &pair.other());
-    CHECK(pair.node.why_not_standing().empty());
+    CHECK(pair.node.why_no_failover().empty());
 }
 
 TEST_CASE("cluster node: of MEET and FORGET within one second, the later one counts") {
@@ -248,12 +248,12 @@ TEST_CASE("cluster node: a replica without all data refuses to take over at once
     Pair pair;
     pair.follow_other();
     pair.node.on_connected(pair.host.last, "10.0.0.1");
-    pair.host.state.is_whole = false;
-    const Status refused = pair.node.fail_over(ThisNode::FailoverKind::agreed);
+    pair.host.state.has_synced = false;
+    const Status refused = pair.node.fail_over(ThisNode::FailoverKind::coordinated);
     REQUIRE_FALSE(refused);
     CHECK(refused.error().text().find("does not have all data") != std::string::npos);
-    pair.host.state.is_whole = true;
-    CHECK(pair.node.fail_over(ThisNode::FailoverKind::agreed));
+    pair.host.state.has_synced = true;
+    CHECK(pair.node.fail_over(ThisNode::FailoverKind::coordinated));
 }
 
 TEST_CASE("cluster node: a vote that could not be saved does not keep the next one waiting") {
@@ -263,7 +263,7 @@ TEST_CASE("cluster node: a vote that could not be saved does not keep the next o
     Message verdict = pair.message(Kind::fail, kThird);
     verdict.subject = kOther;
     REQUIRE(pair.hear(1, verdict));
-    REQUIRE(pair.other().has_failed);
+    REQUIRE(pair.other().is_fail);
     const auto votes_in = [&pair](std::uint64_t epoch) {
         Message request = pair.message(Kind::vote_request, kThird);
         request.primary = kOther;

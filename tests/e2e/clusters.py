@@ -15,6 +15,7 @@ import binascii
 import os
 import re
 import shutil
+import signal
 import subprocess
 import time
 from itertools import zip_longest
@@ -54,6 +55,17 @@ def start_node(start, kind="keel", config=None, cable=None, surroundings=(), **m
         directives.update(IN_NETWORK)
         surroundings = [cable, *surroundings]
     return start(directives, binary=binary(kind), surroundings=surroundings, **more)
+
+
+def stop(node, sig=signal.SIGKILL):
+    """Ends the process. node.start() starts it again on the same files."""
+    node.kill(sig)
+    node.wait_exit()
+
+
+def start_again(node):
+    node.expect_exit = False
+    return node.start()
 
 
 def address_of(node):

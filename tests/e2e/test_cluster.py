@@ -418,8 +418,8 @@ def test_a_damaged_nodes_conf_stops_the_start(start):
     node.kill(), node.wait_exit()
     good = node.text("nodes.conf")
     path = node.file("nodes.conf")
-    for text, reason in ((good.replace("myself,", ""), "exactly one node has the flag 'myself'"),
-                         ("half a line\n" + good, r"line 1: a node has at least 8 fields")):
+    for text, reason in ((good.replace("myself,", ""), "expected one node with the flag 'myself'"),
+                         ("half a line\n" + good, r"line 1: expected at least 8 fields")):
         with open(path, "w") as f:
             f.write(text)
         node.start(ready=False)

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """While CLUSTER FAILOVER pauses a primary, its replication offset is the one that it announced."""
+import contextlib
 import os
+import select
 import signal
+import socket
+import threading
 import time
 
 import pytest
 
-from clusters import cluster, id_of, key_in, order, ranges
-from group import position
+from clusters import cluster, cluster_info, form, id_of, key_in, order, ranges, start_node
+from group import position, replication, together
 from keel import keel_only, plain_only, wait_for
 
 pytestmark = [keel_only, plain_only]
@@ -61,3 +65,83 @@ def test_the_primary_stays_paused_when_the_bus_link_breaks(nodes):
     wait_for(lambda: primary.info("replication")["connected_slaves"] == "0")
     time.sleep(0.5)
     assert primary.info("clients")["paused_reason"] == "failover_in_progress"
+
+
+class SlowLink:
+    """A proxy for a replication link. While `flowing` is clear, it forwards nothing."""
+
+    def __init__(self, port):
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.flowing = threading.Event()
+        self.flowing.set()
+        self._target = ("127.0.0.1", port)
+        self._other_end = {}
+        self._stop = False
+        self._thread = threading.Thread(target=self._run, daemon=True)
+        self._thread.start()
+
+    def _run(self):
+        while not self._stop:
+            for source in select.select([self.listener, *self._other_end], [], [], 0.05)[0]:
+                self.flowing.wait()
+                if source is self.listener:
+                    near, far = self.listener.accept()[0], socket.create_connection(self._target)
+                    self._other_end.update({near: far, far: near})
+                elif source in self._other_end:
+                    self._forward(source)
+
+    def _forward(self, source):
+        with contextlib.suppress(OSError):
+            if data := source.recv(65536):
+                return self._other_end[source].sendall(data)
+        self._other_end.pop(self._other_end[source]).close()
+        self._other_end.pop(source).close()
+
+    def close(self):
+        self._stop = True
+        self.flowing.set()
+        self._thread.join()
+        for one in [self.listener, *self._other_end]:
+            one.close()
+
+
+@contextlib.contextmanager
+def slowly_replicated(start, replica_kind, timeout_ms):
+    config = {"cluster-node-timeout": 60000, "cluster-ping-interval": 100, "cluster-manual-failover-timeout": timeout_ms}
+    primary = start_node(start, config=config)
+    replica = start_node(start, replica_kind, config if replica_kind == "keel" else {"cluster-node-timeout": 60000})
+    with contextlib.closing(SlowLink(primary.port)) as link:
+        with primary.client() as c:
+            assert c("CONFIG", "SET", "cluster-announce-port", link.port) == "OK"
+        form([primary], [replica])
+        together(primary, replica)
+        yield primary, replica, link
+
+
+@pytest.mark.parametrize("replica_kind", ["keel", "redis"])
+def test_no_acknowledged_write_is_lost_over_a_slow_link(start, replica_kind):
+    with slowly_replicated(start, replica_kind, 60000) as (primary, replica, link), primary.client() as c:
+        assert c("PING") == "PONG"
+        link.flowing.clear()
+        os.kill(primary.pid, signal.SIGSTOP)
+        c.send("SET", KEY, "acknowledged")
+        order(replica, "FAILOVER")
+        time.sleep(0.2)
+        os.kill(primary.pid, signal.SIGCONT)
+        time.sleep(0.5)  # for a failover that does not wait for the write
+        link.flowing.set()
+        wait_for(lambda: replication(replica)["role"] == "master", 30)
+        is_acknowledged = c.read() == "OK"
+        with replica.client() as new:
+            assert new("DBSIZE") == is_acknowledged
+
+
+def test_a_failover_that_times_out_says_why(start):
+    with slowly_replicated(start, "keel", 1000) as (primary, replica, link), primary.client() as c:
+        link.flowing.clear()
+        assert c("SET", KEY, 1) == "OK"
+        order(replica, "FAILOVER")
+        reason = wait_for(lambda: cluster_info(replica).get("cluster_manual_failover_error"), 30)
+        assert "reached offset" in reason or "did not confirm" in reason
+        assert c("SET", KEY, 2) == "OK"

@@ -84,12 +84,12 @@ class FuzzedNode final : public Host {
         KEEL_CHECK(parse_message(*packet).has_value());
     }
     [[nodiscard]] DataState data() const override {
-        return {.offset = offset_, .is_empty = offset_ == 0, .is_whole = offset_ % 2 == 0, .age_ms = 0};
+        return {.offset = offset_, .is_empty = offset_ == 0, .has_synced = offset_ % 2 == 0, .is_link_up = true};
     }
-    void follow(const Node& /*primary*/) override { leads_ = false; }
-    void lead() override { leads_ = true; }
-    [[nodiscard]] bool leads() const override { return leads_; }
-    void hold_writes(bool /*on*/) override {}
+    void replicate_from(const Node& /*primary*/) override { leads_ = false; }
+    void promote() override { leads_ = true; }
+    [[nodiscard]] bool is_primary() const override { return leads_; }
+    void pause_writes(bool /*on*/) override {}
     [[nodiscard]] bool has_keys(unsigned slot) const override { return slot % 2 == 0; }
     std::uint64_t save() override { return ++saves_; }
     [[nodiscard]] Saved saved(std::uint64_t /*save*/) const override { return static_cast<Saved>(offset_ % 3); }
@@ -136,8 +136,8 @@ class FuzzedNode final : public Host {
         switch (kind / 4 % 12) {
             case 0: node_->meet({.ip = "10.0.0.9", .port = 1, .tls_port = 0, .bus_port = 2}); break;
             case 1: static_cast<void>(node_->forget(id)); break;
-            case 2: static_cast<void>(node_->replicate(id, false)); break;
-            case 3: static_cast<void>(node_->fail_over(ThisNode::FailoverKind::agreed)); break;
+            case 2: static_cast<void>(node_->replicate(id)); break;
+            case 3: static_cast<void>(node_->fail_over(ThisNode::FailoverKind::coordinated)); break;
             case 4: static_cast<void>(node_->fail_over(ThisNode::FailoverKind::forced)); break;
             case 5: static_cast<void>(node_->fail_over(ThisNode::FailoverKind::takeover)); break;
             case 6:
@@ -160,7 +160,7 @@ class FuzzedNode final : public Host {
         const unsigned marks = draws.next();
         if (marks & 1U) message.primary = draws.id();
         message.flags = marks & 1U ? wire::kReplica : wire::kPrimary;
-        message.is_holding = (marks & 2U) != 0;
+        message.is_paused = (marks & 2U) != 0;
         message.forces_vote = (marks & 4U) != 0;
         message.is_keel = (marks & 8U) != 0;
         message.sends_extensions = (marks & 16U) != 0;
@@ -173,11 +173,11 @@ class FuzzedNode final : public Host {
         message.subject_epoch = draws.next() % 16;
         message.subject_slots = draws.slots();
         if (marks & 32U)
-            message.about.push_back({.id = draws.id(),
-                                     .ip = "10.0.0." + std::to_string(draws.next() % kNodes),
-                                     .port = 7,
-                                     .bus_port = 7,
-                                     .flags = static_cast<std::uint16_t>(draws.next())});
+            message.gossip.push_back({.id = draws.id(),
+                                      .ip = "10.0.0." + std::to_string(draws.next() % kNodes),
+                                      .port = 7,
+                                      .bus_port = 7,
+                                      .flags = static_cast<std::uint16_t>(draws.next())});
         if (marks & 64U) message.extensions.shard = draws.id();
         if (marks & 128U) message.extensions.forgotten.push_back({draws.id(), draws.next()});
         if (!node_->on_packet(from, write_message(message)) && links_.erase(from) == 1) node_->on_lost(from);

@@ -81,7 +81,7 @@ void ClusterWorld::check_served(ClusterMember& member) {
 void ClusterWorld::check_suspects(ClusterMember& member) {
     std::set<std::string>& known = suspected_[index(member.number)];
     for (const auto& [id, node] : member.node().nodes().all()) {
-        if (!node->is_suspect) {
+        if (!node->is_pfail) {
             if (!known.empty()) known.erase(id);
             continue;
         }
@@ -117,7 +117,7 @@ std::string ClusterWorld::disagreement() {
     for (const auto& one : members_) {
         if (!one->runs()) return fmt::format("{} does not run", one->number);
         const cluster::Node& self = one->self();
-        if (self.votes() && !epochs.emplace(self.epoch, one->number).second)
+        if (self.is_voting_primary() && !epochs.emplace(self.epoch, one->number).second)
             return fmt::format("{} and {} both have epoch {}", one->number, epochs[self.epoch], self.epoch);
     }
     const cluster::Nodes& first = members_[0]->node().nodes();
@@ -135,7 +135,7 @@ std::string ClusterWorld::disagreement() {
             if (node->is_replica != self.is_replica) return about("does not know the role of");
             if (first.find(id) == nullptr || node->slots != first.find(id)->slots)
                 return about("and 0 disagree about slots of");
-            if (node->votes() && node->epoch != self.epoch) return about("does not know the epoch of");
+            if (node->is_voting_primary() && node->epoch != self.epoch) return about("does not know the epoch of");
             if (!node->is_replica) continue;
             if (node->primary == nullptr || self.primary == nullptr || node->primary->id != self.primary->id)
                 return about("does not know the primary of");
@@ -144,7 +144,7 @@ std::string ClusterWorld::disagreement() {
         if (!one->node().is_up()) return fmt::format("{} is down: {}", number, one->node().why_down());
         if (!one->self().is_replica) continue;
         const ClusterMember& primary = *find(one->self().primary->id);
-        if (!one->data().is_whole || one->data().offset + 100 < primary.data().offset)
+        if (!one->data().is_link_up || one->data().offset + 100 < primary.data().offset)
             return fmt::format("{} does not copy the data of {}", number, primary.number);
     }
     return {};

@@ -31,7 +31,7 @@ ClusterMember* ClusterWorld::find(const std::string& id) {
 std::vector<int> ClusterWorld::primaries() {
     std::vector<int> out;
     for (const auto& one : members_) {
-        if (one->runs() && one->self().votes()) out.push_back(one->number);
+        if (one->runs() && one->self().is_voting_primary()) out.push_back(one->number);
     }
     return out;
 }
@@ -47,8 +47,8 @@ std::vector<int> ClusterWorld::replicas() {
 // As tools do it: slots and epochs first, then the nodes meet, then replicas are told what to follow.
 void ClusterWorld::form() {
     const int count = plan_.nodes;
-    constexpr int kLeast = 3;
-    const int leaders = std::max(kLeast, (count + 1) / 2);
+    constexpr int kMin = 3;
+    const int leaders = std::max(kMin, (count + 1) / 2);
     const unsigned share = kSlotCount / static_cast<unsigned>(leaders);
     for (int i = 0; i < count; ++i) {
         member(i).start();
@@ -70,7 +70,7 @@ void ClusterWorld::form() {
     };
     if (!run_until(all_known, 10 * kSecondUs)) return fail("the nodes do not find each other");
     for (int i = leaders; i < count; ++i) {
-        if (const auto done = member(i).node().replicate(member(i % leaders).self().id, false); !done)
+        if (const auto done = member(i).node().replicate(member(i % leaders).self().id); !done)
             return fail(fmt::format("{} can't follow: {}", i, done.error().text()));
     }
     if (!run_until([&] { return disagreement().empty(); }, 10 * kSecondUs))
@@ -181,7 +181,7 @@ void ClusterWorld::operate() {
     switch (random_.below(8)) {
         case 0: one.node().meet(endpoint_of(other)); break;
         case 1:
-            if (other.is_alive() && one.self().is_replica && one.node().replicate(other.self().id, true))
+            if (other.is_alive() && one.self().is_replica && one.node().replicate(other.self().id))
                 trace(fmt::format("{} is told to follow {}", one.number, other.number));
             break;
         case 2: {
@@ -207,9 +207,9 @@ void ClusterWorld::order_failover(ClusterMember& one) {
     using Kind = cluster::ThisNode::FailoverKind;
     if (!one.self().is_replica) return;
     const std::uint64_t chance = random_.below(10);
-    const Kind kind = chance == 0 ? Kind::takeover : chance < 4 ? Kind::forced : Kind::agreed;
+    const Kind kind = chance == 0 ? Kind::takeover : chance < 4 ? Kind::forced : Kind::coordinated;
     trace(fmt::format("{} is told to take over, kind {}", one.number, static_cast<int>(kind)));
-    if (kind != Kind::agreed) one.allow_any_data(settings.manual_failover_timeout_ms * 1000 + kSecondUs);
+    if (kind != Kind::coordinated) one.allow_any_data(settings.manual_failover_timeout_ms * 1000 + kSecondUs);
     static_cast<void>(one.node().fail_over(kind));
 }
 
@@ -234,7 +234,7 @@ void ClusterWorld::go_on(SlotMove& move) {
         case 0: is_done = tell(to, Order::What::arrives, from); break;
         case 1: is_done = tell(from, Order::What::leaves, to); break;
         case 2:
-            is_done = from.runs() && to.runs() && from.leads() && to.leads();
+            is_done = from.runs() && to.runs() && from.is_primary() && to.is_primary();
             if (is_done) move_keys(from, to, move.slot);
             break;
         case 3: is_done = tell(to, Order::What::belongs, to); break;
@@ -247,8 +247,8 @@ void ClusterWorld::go_on(SlotMove& move) {
             ++figures_.moves;
             return;
     }
-    constexpr std::int64_t kMostUs = 300'000;
-    if (is_done) move.next_us = now_us_ + 1 + up_to(kMostUs);
+    constexpr std::int64_t kMaxUs = 300'000;
+    if (is_done) move.next_us = now_us_ + 1 + up_to(kMaxUs);
 }
 
 void ClusterWorld::move_keys(ClusterMember& from, ClusterMember& to, unsigned slot) {
@@ -274,13 +274,13 @@ void ClusterWorld::end_faults() {
 
 void ClusterWorld::settle() {
     end_faults();
-    constexpr std::int64_t kMostUs = 40 * kSecondUs;
+    constexpr std::int64_t kMaxUs = 40 * kSecondUs;
     const std::int64_t begun_us = now_us_;
     run_until([&] { return disagreement().empty(); }, 10 * kSecondUs);
     repair_members();
     repair_moves();
     const std::int64_t repaired_us = now_us_;
-    if (!run_until([&] { return disagreement().empty(); }, kMostUs) && error_.empty())
+    if (!run_until([&] { return disagreement().empty(); }, kMaxUs) && error_.empty())
         fail("the nodes do not agree: " + disagreement());
     figures_.slowest_settling_us = std::max(figures_.slowest_settling_us, now_us_ - std::max(begun_us, repaired_us));
 }

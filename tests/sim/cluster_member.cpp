@@ -47,7 +47,7 @@ void ClusterMember::start() {
     log_role(static_cast<char>('0' + number));
     primary_id_.clear();
     leads_us_ = paused_until_us_ = 0;
-    is_held_ = false;
+    is_held_ = has_synced_ = is_link_up_ = is_loading_ = false;
     full_copy_us_ = 0;
     writing_.reset();
     failed_save_ = done_save_ = wanted_save_;
@@ -58,8 +58,8 @@ void ClusterMember::start() {
     }
     constexpr std::uint16_t kPort = 6379;
     constexpr std::uint16_t kBusPort = 16379;
-    node_->set_own({.ip = {}, .port = kPort, .tls_port = 0, .bus_port = kBusPort}, "",
-                   world_.has_names() ? world_.name_of(number) : "", "", false);
+    node_->configure_self({.ip = {}, .port = kPort, .tls_port = 0, .bus_port = kBusPort}, "",
+                          world_.has_names() ? world_.name_of(number) : "", "", false);
     node_->begin();
     next_tick_us_ = clock_.steady_us();
 }
@@ -73,7 +73,7 @@ void ClusterMember::pause(std::int64_t us) { paused_until_us_ = world_.now_us() 
 
 void ClusterMember::forget_data() {
     data_ = {};
-    whole_of_.clear();
+    data_shard_.clear();
 }
 
 void ClusterMember::step() {
@@ -81,6 +81,7 @@ void ClusterMember::step() {
     log_role(static_cast<char>('0' + number));
     write_file();
     copy_data();
+    if (is_primary() && self().is_voting_primary() && !node_->is_silent()) data_shard_ = self().shard;
     if (clock_.steady_us() >= next_tick_us_) tick();
 }
 
@@ -110,10 +111,11 @@ void ClusterMember::write_file() {
             file = std::move(writing_->text);
         }
         writing_.reset();
+        node_->on_saved();
     }
     if (writing_ || wanted_save_ <= std::max(done_save_, failed_save_)) return;
-    constexpr std::uint64_t kMostUs = 60'000;
-    const auto takes_us = static_cast<std::int64_t>(world_.random().below(kMostUs));
+    constexpr std::uint64_t kMaxUs = 60'000;
+    const auto takes_us = static_cast<std::int64_t>(world_.random().below(kMaxUs));
     writing_ = std::make_unique<Writing>(Writing{wanted_save_, now + takes_us, node_->file_text()});
 }
 
@@ -135,22 +137,25 @@ void ClusterMember::send(cluster::LinkId link, const cluster::Packet& packet) { 
 // ---- Data
 
 bool ClusterMember::write(unsigned slot) {
-    if (!runs() || is_held_ || !leads() || !node_->serves(slot)) return false;
+    if (!runs() || is_held_ || !is_primary() || !node_->serves(slot)) return false;
     data_.add({world_.new_write(), slot, 0});
     return true;
 }
 
 cluster::DataState ClusterMember::data() const {
-    const bool is_whole = whole_of_ == primary_id_ || world_.plan().lacks(Rule::whole_data);
+    const bool pretends = world_.plan().lacks(Rule::whole_data) && !primary_id_.empty();
     return {.offset = data_.log.size(),
-            .is_empty = data_.log.empty(),
-            .is_whole = !primary_id_.empty() && is_whole,
-            .age_ms = (world_.now_us() - copied_us_) / 1000};
+            .is_empty = data_.keys.empty(),
+            .is_complete = !is_loading_ || pretends,
+            .has_synced = has_synced_ || pretends,
+            .is_link_up = is_link_up_ || pretends,
+            .link_down_us = copied_us_,
+            .is_voter = false};
 }
 
-void ClusterMember::follow(const cluster::Node& primary) {
+void ClusterMember::replicate_from(const cluster::Node& primary) {
     world_.trace(fmt::format("{} copies from {}", number, primary.at.ip));
-    if (primary_id_ != primary.id) copied_us_ = world_.now_us();
+    has_synced_ = is_link_up_ = false;
     primary_id_ = primary.id;
     primary_ip_ = primary.at.ip;
     full_copy_us_ = 0;
@@ -158,16 +163,17 @@ void ClusterMember::follow(const cluster::Node& primary) {
 
 void ClusterMember::allow_any_data(std::int64_t us) { any_data_until_us_ = world_.now_us() + us; }
 
-void ClusterMember::lead() {
+void ClusterMember::promote() {
     if (primary_id_.empty()) return;
     world_.trace(fmt::format("{} becomes primary with {} writes", number, data_.log.size()));
-    led_without_data_ = whole_of_ != primary_id_ && world_.now_us() > any_data_until_us_;
+    led_without_data_ = (is_loading_ || data_shard_ != self().shard) && world_.now_us() > any_data_until_us_;
     primary_id_.clear();
-    constexpr std::uint64_t kMostUs = 100'000;
-    leads_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(kMostUs));
+    has_synced_ = is_link_up_ = is_loading_ = false;
+    constexpr std::uint64_t kMaxUs = 100'000;
+    leads_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(kMaxUs));
 }
 
-bool ClusterMember::leads() const { return primary_id_.empty() && world_.now_us() >= leads_us_; }
+bool ClusterMember::is_primary() const { return primary_id_.empty() && world_.now_us() >= leads_us_; }
 
 bool ClusterMember::has_keys(unsigned slot) const { return data_.keys.contains(slot); }
 
@@ -177,27 +183,30 @@ void ClusterMember::copy_data() {
     ClusterMember* const from = world_.at_address(primary_ip_);
     const bool is_there = from != nullptr && from != this && from->runs() && !from->node().is_silent() &&
                           world_.reaches(number, from->number) && world_.reaches(from->number, number);
-    // A replica that has nothing yet refuses to pass it on.
-    const bool has_data = is_there && (from->primary_id_.empty() || from->whole_of_ == from->primary_id_);
-    if (!has_data) {
+    // A replica serves a sync only while its own link is up.
+    const bool is_served =
+        is_there && from->self().id == primary_id_ && (from->primary_id_.empty() || from->is_link_up_);
+    if (!is_served) {
+        is_link_up_ = false;
         full_copy_us_ = 0;
         return;
     }
-    if (from->self().id != primary_id_) return;
-    copied_us_ = now;
-    const bool goes_on = whole_of_ == primary_id_ && (data_.log.empty() || data_.is_beginning_of(from->data_));
-    if (!goes_on) {
-        if (data_.is_beginning_of(from->data_) || (full_copy_us_ != 0 && now >= full_copy_us_)) {
-            data_ = from->data_;
-            whole_of_ = primary_id_;
-            full_copy_us_ = 0;
-        } else if (full_copy_us_ == 0) {
-            constexpr std::uint64_t kMostUs = 600'000;
-            whole_of_.clear();
-            full_copy_us_ = now + 1 + static_cast<std::int64_t>(world_.random().below(kMostUs));
+    if (is_loading_ || !data_.is_beginning_of(from->data_)) {
+        is_link_up_ = false;
+        if (full_copy_us_ == 0) {
+            constexpr std::uint64_t kMaxUs = 600'000;
+            is_loading_ = true;
+            forget_data();
+            full_copy_us_ = now + 1 + static_cast<std::int64_t>(world_.random().below(kMaxUs));
         }
-        return;
+        if (now < full_copy_us_ && !from->data_.log.empty()) return;
+        data_ = from->data_;
+        is_loading_ = false;
+        full_copy_us_ = 0;
     }
+    has_synced_ = is_link_up_ = true;
+    data_shard_ = self().shard;
+    copied_us_ = clock_.steady_us();
     if (world_.random().below(4) == 0) return;
     for (std::size_t i = data_.log.size(); i < from->data_.log.size(); ++i) data_.add(from->data_.log[i]);
 }

@@ -82,10 +82,10 @@ class ClusterMember final : public cluster::Host {
     void close(cluster::LinkId link) override;
     void send(cluster::LinkId link, const cluster::Packet& packet) override;
     [[nodiscard]] cluster::DataState data() const override;
-    void follow(const cluster::Node& primary) override;
-    void lead() override;
-    [[nodiscard]] bool leads() const override;
-    void hold_writes(bool on) override { is_held_ = on; }
+    void replicate_from(const cluster::Node& primary) override;
+    void promote() override;
+    [[nodiscard]] bool is_primary() const override;
+    void pause_writes(bool on) override { is_held_ = on; }
     [[nodiscard]] bool has_keys(unsigned slot) const override;
     std::uint64_t save() override { return ++wanted_save_; }
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const override;
@@ -127,7 +127,10 @@ class ClusterMember final : public cluster::Host {
 
     std::string primary_id_;  // whose data it copies
     std::string primary_ip_;
-    std::string whole_of_;  // the primary all whose data it has had
+    std::string data_shard_;   // the shard whose data it holds, as the checks see it; empty: none
+    bool has_synced_ = false;  // since replicate_from()
+    bool is_link_up_ = false;
+    bool is_loading_ = false;  // a full sync has discarded the old data
     bool is_held_ = false;
     bool led_without_data_ = false;
     std::int64_t leads_us_ = 0;

@@ -46,7 +46,8 @@ ClusterMember* ClusterWorld::successor(const cluster::SlotSet& slots, std::int64
     run_until(
         [&] {
             for (const auto& one : members_) {
-                if (one->runs() && one->leads() && one->self().slots == slots && one->node().is_up()) taker = one.get();
+                if (one->runs() && one->is_primary() && one->self().slots == slots && one->node().is_up())
+                    taker = one.get();
             }
             return taker != nullptr;
         },
@@ -98,7 +99,7 @@ void ClusterWorld::lose_minority() {
     const auto is_served = [&] {
         cluster::SlotSet left = lost;
         for (const auto& one : members_) {
-            if (one->runs() && one->leads() && one->node().is_up()) left = left.without(one->self().slots);
+            if (one->runs() && one->is_primary() && one->node().is_up()) left = left.without(one->self().slots);
         }
         return left.empty();
     };
@@ -139,15 +140,17 @@ void ClusterWorld::forget_and_meet(ClusterMember& replica) {
         if (wire->server.number == replica.number || wire->client.number == replica.number) wire->is_broken = one_in(3);
     }
     if (!run_until(is_known, 10 * kSecond)) return fail("the nodes do not meet");
-    static_cast<void>(replica.node().replicate(primary.self().id, false));
+    static_cast<void>(replica.node().replicate(primary.self().id));
 }
 
 void ClusterWorld::hand_over(ClusterMember& primary, ClusterMember& replica) {
     const std::int64_t begun_us = now_us_;
     const cluster::SlotSet slots = primary.self().slots;
     trace(fmt::format("{} is to take over from {}", replica.number, primary.number));
-    if (!replica.node().fail_over(cluster::ThisNode::FailoverKind::agreed)) return fail("the failover is refused");
-    const auto has_them = [&] { return replica.leads() && replica.self().slots == slots && replica.node().is_up(); };
+    if (!replica.node().fail_over(cluster::ThisNode::FailoverKind::coordinated)) return fail("the failover is refused");
+    const auto has_them = [&] {
+        return replica.is_primary() && replica.self().slots == slots && replica.node().is_up();
+    };
     if (!run_until(has_them, kSecond)) return fail("the replica does not take over within a second");
     figures_.slowest_handover_us = std::max(figures_.slowest_handover_us, now_us_ - begun_us);
     if (replica.data_.log.size() < primary.data_.log.size()) fail("a write is lost in an agreed failover");

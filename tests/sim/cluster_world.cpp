@@ -40,8 +40,8 @@ ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tra
     for (int i = 0; i < plan.nodes; ++i) {
         members_.push_back(std::make_unique<ClusterMember>(*this, i));
         members_.back()->ip = fmt::format("10.0.0.{}", ++next_ip_);
-        constexpr double kMostOff = 0.02;
-        members_.back()->speed = 1 + kMostOff * (2 * random_.unit() - 1);
+        constexpr double kMaxOff = 0.02;
+        members_.back()->speed = 1 + kMaxOff * (2 * random_.unit() - 1);
     }
     form();
 }
@@ -78,8 +78,8 @@ bool ClusterWorld::run_until(const std::function<bool()>& is_so, std::int64_t mo
 }
 
 void ClusterWorld::step() {
-    constexpr std::int64_t kMostUs = 20'000;
-    now_us_ += 1 + up_to(kMostUs);
+    constexpr std::int64_t kMaxUs = 20'000;
+    now_us_ += 1 + up_to(kMaxUs);
     if (is_wild_) {
         disturb();
         operate();
@@ -119,8 +119,8 @@ cluster::LinkId ClusterWorld::connect(int from, const std::string& ip, std::uint
     auto wire = std::make_unique<BusWire>();
     wire->ip = ip;
     wire->client = {.number = from, .life = member(from).life(), .link = ++last_link_, .is_open = true, .inbox = {}};
-    constexpr std::int64_t kMostUs = 20'000;
-    wire->due_us = now_us_ + up_to(kMostUs);
+    constexpr std::int64_t kMaxUs = 20'000;
+    wire->due_us = now_us_ + up_to(kMaxUs);
     wires_.push_back(std::move(wire));
     return last_link_;
 }
@@ -142,9 +142,9 @@ void ClusterWorld::send(int from, cluster::LinkId link, const cluster::Packet& p
         if (!is_client && (wire->server.number != from || wire->server.link != link)) continue;
         End& to = is_client ? wire->server : wire->client;
         note_vote(from, *packet, to);
-        constexpr std::int64_t kMostUs = 40'000;
+        constexpr std::int64_t kMaxUs = 40'000;
         const std::int64_t before = to.inbox.empty() ? 0 : to.inbox.back().arrives_us;
-        to.inbox.push_back({std::max(before, now_us_ + up_to(kMostUs)),
+        to.inbox.push_back({std::max(before, now_us_ + up_to(kMaxUs)),
                             plan_.lacks(Rule::greater_epoch) ? with_greatest_epoch(*packet) : packet});
         return;
     }
@@ -155,8 +155,8 @@ void ClusterWorld::establish(BusWire& wire) {
     ClusterMember* const called = at_address(wire.ip);
     if (called == nullptr) {  // refused, or nothing there says so
         if (one_in(2)) wire.is_broken = true;
-        constexpr std::int64_t kMostUs = 10'000'000;
-        wire.due_us = now_us_ + up_to(kMostUs);
+        constexpr std::int64_t kMaxUs = 10'000'000;
+        wire.due_us = now_us_ + up_to(kMaxUs);
         return;
     }
     const int from = wire.client.number;

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "cluster/election.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/check.h"
+#include "protocol/base/log.h"
+
+namespace keel::cluster {
+
+namespace {
+
+constexpr std::int64_t kReplicaRankUs = 500'000;
+constexpr std::int64_t kShardRankUs = 250'000;
+
+}  // namespace
+
+std::optional<std::uint64_t> Election::poll(std::int64_t now) {
+    KEEL_CHECK(state_ == State::idle || cx_.nodes.self().is_replica);
+    if (state_ != State::promoting) {
+        if (!check_candidacy(now)) {
+            cancel();
+            return std::nullopt;
+        }
+        std::erase_if(attempts_, [&](const Attempt& one) { return now - one.started_us > cx_.election_timeout_us(); });
+        promote_if_elected();
+    }
+    if (state_ == State::promoting) {
+        if (!cx_.host.is_primary()) return std::nullopt;
+        obstacle_.clear();
+        cancel();
+        return won_epoch_;
+    }
+    if (state_ == State::requesting && should_retry(now)) {
+        log_notice("Failover election has too few votes; retrying in a new epoch");
+        ++retries_;
+        schedule(now);
+    }
+    if (state_ == State::idle) schedule(now);
+    if (state_ == State::delayed && is_due(now)) start_attempt(now);
+    constexpr std::int64_t kResendUs = 250'000;
+    if (state_ == State::requesting && now - requested_us_ >= kResendUs) request_votes(false, now);
+    return std::nullopt;
+}
+
+void Election::cancel() {
+    state_ = State::idle;
+    attempts_.clear();
+    retries_ = 0;
+}
+
+// ---- Candidacy
+
+bool Election::check_candidacy(std::int64_t now) {
+    const Node& self = cx_.nodes.self();
+    if (self.primary == nullptr || !(self.primary->is_fail || manual_.allows_election())) {
+        obstacle_ = self.is_replica && self.primary == nullptr ? "its primary is unknown or has forgotten it" : "";
+        return false;
+    }
+    std::string obstacle = find_obstacle(now);
+    if (obstacle != obstacle_ && !obstacle.empty())
+        log_warning("This replica cannot replace its primary: {}", obstacle);
+    obstacle_ = std::move(obstacle);
+    return obstacle_.empty();
+}
+
+std::string Election::find_obstacle(std::int64_t now) const {
+    const Node& primary = *cx_.nodes.self().primary;
+    if (primary.slot_count == 0) return "its primary has no slots";
+    if (manual_.allows_election()) return {};
+    if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
+    for (const Node* const sibling : primary.replicas) {
+        const bool is_promoting = sibling->elected_us != 0 && now - sibling->elected_us <= cx_.election_timeout_us();
+        if (is_promoting && sibling->is_up()) return fmt::format("replica {} has won the election", sibling->text());
+    }
+    return find_data_obstacle(now);
+}
+
+std::string Election::find_data_obstacle(std::int64_t now) const {
+    const std::int64_t factor = cx_.settings.replica_validity_factor;
+    if (factor == 0) return {};
+    if (!copy_.exists()) return "it has not completed its first sync";
+    if (cx_.nodes.self().primary->has_lost_data) return {};  // a copy of any age is better
+    const auto age_ms = copy_.age_ms(now);
+    if (!age_ms)
+        return "it has not synced since it started or was demoted, and `cluster-replica-validity-factor` is not 0";
+    constexpr std::int64_t kReplicationPingMs = 10'000;
+    const std::int64_t max_ms = (factor + 1) * cx_.settings.node_timeout_ms + kReplicationPingMs;
+    if (*age_ms <= max_ms) return {};
+    return fmt::format("its data is older than the {} s that `cluster-replica-validity-factor` allows", max_ms / 1000);
+}
+
+// ---- The delay
+
+// The number of replicas in this shard that go first.
+std::int64_t Election::replica_rank() const {
+    const Node& self = cx_.nodes.self();
+    const std::uint64_t offset = copy_.offset();
+    const std::vector<Node*>& replicas = self.primary->replicas;
+    const auto ahead = std::count_if(replicas.begin(), replicas.end(), [&](const Node* other) {
+        if (other == &self || other->no_failover || !other->is_up()) return false;
+        return other->offset > offset || (other->offset == offset && other->id < self.id);
+    });
+    // Without data, also wait for replicas whose offsets have not arrived yet.
+    return ahead + (copy_.exists() ? 0 : 1);
+}
+
+// The number of failed shards that go first.
+std::int64_t Election::shard_rank() const {
+    const Node& own = *cx_.nodes.self().primary;
+    return std::count_if(cx_.nodes.all().begin(), cx_.nodes.all().end(), [&own](const auto& entry) {
+        const Node& node = *entry.second;
+        return node.id < own.id && !node.is_up() && node.is_voting_primary() && node.has_failover_candidate();
+    });
+}
+
+void Election::schedule(std::int64_t now) {
+    KEEL_CHECK(state_ == State::idle || state_ == State::requesting);
+    // The FAIL message has to reach the primaries, and this node's offset the other replicas.
+    constexpr std::int64_t kPropagationUs = 100'000;
+    state_ = State::delayed;
+    scheduled_us_ = now + kPropagationUs + static_cast<std::int64_t>(random_.below(kPropagationUs));
+    max_shard_rank_ = first_in_line_us_ = 0;
+    if (!manual_.allows_election()) cx_.bus.broadcast_pong(Audience::shard);
+}
+
+bool Election::is_due(std::int64_t now) {
+    // Retries keep the random delay: an operator can start several failovers at once.
+    if (manual_.allows_election()) return retries_ == 0 || now >= scheduled_us_;
+    // The fixed time uses the highest rank seen. With the current rank, all waiting shards would become due together.
+    const std::int64_t rank = shard_rank();
+    max_shard_rank_ = std::max(max_shard_rank_, rank);
+    if (rank > 0)
+        first_in_line_us_ = 0;
+    else if (first_in_line_us_ == 0)
+        first_in_line_us_ = std::max(now, scheduled_us_);
+    std::int64_t turn_us = scheduled_us_ + max_shard_rank_ * kShardRankUs;
+    if (first_in_line_us_ != 0) turn_us = std::min(turn_us, first_in_line_us_);
+    if (sibling_request_us_ != 0 && now < sibling_request_us_ + kReplicaRankUs) return false;
+    return now >= turn_us + replica_rank() * kReplicaRankUs;
+}
+
+// ---- Votes
+
+// Shards are numbered in the order of their slots, which a failover does not change. Shard i of n uses the epochs that
+// are i modulo n.
+std::uint64_t Election::choose_epoch() {
+    const Node* const own = cx_.nodes.self().primary;
+    std::set<const Node*> shards;
+    std::size_t index = 0;
+    bool has_rivals = false;
+    const Node* previous = nullptr;
+    for (unsigned slot = 0; slot < kSlotCount; ++slot) {
+        const Node* const owner = cx_.nodes.owner(slot);
+        if (owner == nullptr || owner == std::exchange(previous, owner) || !shards.insert(owner).second) continue;
+        if (owner == own) index = shards.size() - 1;
+        has_rivals = has_rivals || (owner != own && !owner->is_up());
+    }
+    if (has_rivals) {
+        const std::size_t next = (cx_.epochs.current() + 1) % shards.size();
+        for (std::size_t left = (index + shards.size() - next) % shards.size(); left > 0; --left) cx_.epochs.skip();
+    }
+    return cx_.epochs.next();
+}
+
+void Election::start_attempt(std::int64_t now) {
+    KEEL_CHECK(state_ == State::delayed && obstacle_.empty());
+    state_ = State::requesting;
+    attempts_.push_back({.epoch = choose_epoch(), .started_us = now, .votes = {}});
+    cx_.host.save();
+    log_notice("Starting a failover election for epoch {}", attempts_.back().epoch);
+    request_votes(true, now);
+}
+
+// Primaries refuse an epoch once they know a later one. Otherwise they may only be slow.
+bool Election::should_retry(std::int64_t now) const {
+    if (attempts_.empty()) return true;
+    const Attempt& attempt = attempts_.back();
+    const bool is_contested = attempt.is_contested || cx_.epochs.current() > attempt.epoch;
+    constexpr std::int64_t kContestedUs = 300'000;
+    constexpr std::int64_t kUncontestedUs = 1'000'000;
+    const std::int64_t wait_us =
+        is_contested ? kContestedUs << std::min(retries_, 2) : kUncontestedUs << std::min(retries_, 6);
+    return now - attempt.started_us > wait_us;
+}
+
+// Rivals cannot vote. They receive the request so that they choose a later epoch.
+void Election::request_votes(bool notifies_rivals, std::int64_t now) {
+    KEEL_CHECK(state_ == State::requesting && !attempts_.empty());
+    const Attempt& attempt = attempts_.back();
+    requested_us_ = now;
+    Message request = cx_.bus.new_message(Kind::vote_request);
+    request.current_epoch = attempt.epoch;
+    request.forces_vote = manual_.allows_election();
+    for (Node* const node : cx_.nodes.others()) {
+        const bool is_rival = node->primary != nullptr && !node->primary->is_up();
+        const bool may_vote = node->is_voting_primary() && !attempt.votes.contains(node->id);
+        if (may_vote || (is_rival && notifies_rivals)) cx_.bus.send_to(*node, request);
+    }
+}
+
+void Election::handle_vote(const Node& voter, const Message& message) {
+    if (!voter.is_voting_primary()) return;
+    for (Attempt& attempt : attempts_) {
+        if (attempt.epoch == message.current_epoch) attempt.votes.insert(voter.id);
+    }
+}
+
+void Election::handle_rival_request(const Node& rival, const Message& message, std::int64_t now) {
+    const Node* const primary = cx_.nodes.self().primary;
+    if (primary == nullptr || state_ == State::promoting) return;
+    for (Attempt& attempt : attempts_) attempt.is_contested |= message.current_epoch >= attempt.epoch;
+    if (rival.primary != primary || manual_.allows_election()) return;
+    // If both replicas won, the one with the earlier epoch would be demoted at once and lose its writes.
+    sibling_request_us_ = now;
+    std::erase_if(attempts_, [&](const Attempt& attempt) { return attempt.epoch < message.current_epoch; });
+}
+
+void Election::promote_if_elected() {
+    const auto won = std::find_if(attempts_.rbegin(), attempts_.rend(),
+                                  [this](const Attempt& one) { return one.votes.size() >= cx_.nodes.quorum(); });
+    if (won == attempts_.rend()) return;
+    KEEL_CHECK(state_ == State::requesting || state_ == State::delayed);
+    KEEL_CHECK(obstacle_.empty() && won->epoch <= cx_.epochs.last_vote());
+    log_notice("Failover election won with {} votes in epoch {}", won->votes.size(), won->epoch);
+    state_ = State::promoting;
+    won_epoch_ = won->epoch;
+    attempts_.clear();
+    cx_.host.promote();
+    if (cx_.host.is_primary()) return;
+    obstacle_ = "it has won the election, and is applying its last data or waiting for a majority of its voters";
+    cx_.bus.broadcast_pong(Audience::shard);
+}
+
+}  // namespace keel::cluster

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A replica's candidacy to replace its primary, which has the FAIL flag or is the subject of a manual failover.
+//
+//     idle ─> delayed ─ its turn ─> requesting ─ a majority votes ─> promoting ─ the host is primary ─> idle
+//                ^                      │
+//                `─ too few votes ──────┘           delayed, requesting ─ the primary is back ─> idle
+//
+// A primary votes once per epoch, so simultaneous candidates split the vote. Three rules keep them apart:
+//   - Within a shard, replicas start in the order of their offsets.
+//   - Failed shards start in the order of their primaries' ids, each at a fixed time or as soon as all shards before it
+//     have a new primary.
+//   - While several shards are failing, each uses epochs that no other shard uses.
+//
+// Invariants:
+//   1. Each attempt uses a new epoch, in which this node votes for no other.
+//   2. Only the votes of one epoch are added up. They stay valid during later attempts, until the election timeout.
+//   3. A replica without a recent copy of its shard's data is a candidate only if an operator forces it or
+//      `cluster-replica-validity-factor` is 0.
+//
+// Not here: granting votes (vote_granter.h); taking the slots (this_node_roles.cpp).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cluster/manual_failover.h"
+#include "cluster/node_context.h"
+#include "cluster/shard_copy.h"
+#include "protocol/base/random.h"
+
+namespace keel::cluster {
+
+class Election {
+  public:
+    Election(const NodeContext& context, const ShardCopy& copy, const ManualFailover& manual, Random& random)
+        : cx_(context), copy_(copy), manual_(manual), random_(random) {}
+
+    // Advances the election. Returns the epoch that was won once the host has become primary.
+    [[nodiscard]] std::optional<std::uint64_t> poll(std::int64_t now);
+    void handle_vote(const Node& voter, const Message& message);
+    // The vote request of another candidate.
+    void handle_rival_request(const Node& rival, const Message& message, std::int64_t now);
+    void cancel();
+
+    [[nodiscard]] bool is_active() const { return state_ != State::idle; }
+    [[nodiscard]] bool is_promoting() const { return state_ == State::promoting; }
+    // What keeps this replica from replacing its primary; empty if nothing does, or the primary is up.
+    [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
+
+  private:
+    enum class State : std::uint8_t { idle, delayed, requesting, promoting };
+    struct Attempt {
+        std::uint64_t epoch = 0;
+        std::int64_t started_us = 0;
+        std::set<std::string> votes;
+        bool is_contested = false;  // another candidate uses the same epoch or a later one
+    };
+
+    [[nodiscard]] bool check_candidacy(std::int64_t now);
+    [[nodiscard]] std::string find_obstacle(std::int64_t now) const;
+    [[nodiscard]] std::string find_data_obstacle(std::int64_t now) const;
+    [[nodiscard]] std::int64_t replica_rank() const;
+    [[nodiscard]] std::int64_t shard_rank() const;
+    void schedule(std::int64_t now);
+    [[nodiscard]] bool is_due(std::int64_t now);
+    [[nodiscard]] std::uint64_t choose_epoch();
+    void start_attempt(std::int64_t now);
+    [[nodiscard]] bool should_retry(std::int64_t now) const;
+    void request_votes(bool notifies_rivals, std::int64_t now);
+    void promote_if_elected();
+
+    const NodeContext& cx_;
+    const ShardCopy& copy_;
+    const ManualFailover& manual_;
+    Random& random_;
+
+    State state_ = State::idle;
+    std::vector<Attempt> attempts_;  // oldest first
+    int retries_ = 0;
+    std::int64_t scheduled_us_ = 0;  // the delays count from here
+    std::int64_t max_shard_rank_ = 0;
+    std::int64_t first_in_line_us_ = 0;  // since when the shard rank is 0; 0: it is not
+    std::int64_t sibling_request_us_ = 0;
+    std::int64_t requested_us_ = 0;
+    std::uint64_t won_epoch_ = 0;
+    std::string obstacle_;
+};
+
+}  // namespace keel::cluster

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "cluster/shard_copy.h"
+
+#include <algorithm>
+
+#include "protocol/base/check.h"
+
+namespace keel::cluster {
+
+// nodes.conf can name a new primary while the files still hold the data of the previous shard.
+void ShardCopy::on_loaded() {
+    const Node* const primary = cx_.nodes.self().primary;
+    KEEL_CHECK(primary != nullptr && state_ == State::none);
+    primary->slots.each([this](unsigned slot) {
+        if (state_ == State::none && cx_.host.has_keys(slot)) state_ = State::undated;
+    });
+}
+
+void ShardCopy::on_demoted(bool was_paused, std::int64_t now) {
+    state_ = was_paused ? State::dated : State::undated;
+    current_us_ = now;
+}
+
+void ShardCopy::update(std::int64_t now) {
+    if (!cx_.nodes.self().is_replica) return;
+    const DataState data = cx_.host.data();
+    if (!data.has_synced) return;
+    const std::int64_t current_us = data.is_link_up ? now : data.link_down_us;
+    current_us_ = state_ == State::dated ? std::max(current_us_, current_us) : current_us;
+    state_ = State::dated;
+}
+
+bool ShardCopy::exists() const {
+    const DataState data = cx_.host.data();
+    return data.is_complete && (state_ != State::none || data.has_synced);
+}
+
+std::optional<std::int64_t> ShardCopy::age_ms(std::int64_t now) const {
+    if (state_ != State::dated) return std::nullopt;
+    return (now - current_us_) / 1000;
+}
+
+std::uint64_t ShardCopy::offset() const {
+    return !cx_.nodes.self().is_replica || exists() ? cx_.host.data().offset : 0;
+}
+
+}  // namespace keel::cluster

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Whether a replica holds a copy of its shard's data, and how old it is. The election depends on both.
+//
+//     none ─ syncs with its primary ─────────────────────> dated
+//     none ─ starts with keys in the slots of its shard ─> undated ─ syncs ─> dated
+//     primary ─ demoted within its shard ────────────────> undated; dated if its writes were paused for the failover
+//     any ─ moves to another shard ──────────────────────> none
+//
+// A new primary within the shard changes nothing: the copy is as recent as before.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "cluster/node_context.h"
+
+namespace keel::cluster {
+
+class ShardCopy {
+  public:
+    explicit ShardCopy(const NodeContext& context) : cx_(context) {}
+
+    // A replica has loaded its files.
+    void on_loaded();
+    void on_demoted(bool was_paused, std::int64_t now);
+    void discard() { state_ = State::none; }
+    // Samples the replication link.
+    void update(std::int64_t now);
+
+    [[nodiscard]] bool exists() const;
+    // Time since the copy was last known to be current; none if that is unknown.
+    [[nodiscard]] std::optional<std::int64_t> age_ms(std::int64_t now) const;
+    // The replication offset that this node announces. 0 for a replica without a copy, which ranks it last.
+    [[nodiscard]] std::uint64_t offset() const;
+
+  private:
+    enum class State : std::uint8_t { none, undated, dated };
+
+    const NodeContext& cx_;
+    State state_ = State::none;
+    std::int64_t current_us_ = 0;
+};
+
+}  // namespace keel::cluster

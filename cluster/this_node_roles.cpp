@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Role changes of this node: promotion, demotion, replica migration, and the restart of a primary without its data.
+#include <algorithm>
+#include <utility>
+
+#include "cluster/this_node.h"
+#include "protocol/base/check.h"
+#include "protocol/base/log.h"
+
+namespace keel::cluster {
+
+void ThisNode::poll_failover(std::int64_t now) {
+    copy_.update(now);
+    if (!election_.is_promoting()) manual_failover_.poll(election_.obstacle(), now);
+    if (const auto epoch = election_.poll(now)) replace_primary(*epoch);
+}
+
+// ---- Promotion and demotion
+
+void ThisNode::become_primary() {
+    nodes_.make_primary(nodes_.self());
+    election_.cancel();
+    manual_failover_.end();
+    lost_primary_.clear();
+    if (!host_.is_primary()) host_.promote();
+}
+
+void ThisNode::become_replica_of(Node& primary) {
+    Node& self = nodes_.self();
+    KEEL_CHECK(!primary.is_self);
+    const std::int64_t now = clock_.steady_us();
+    const bool keeps_shard = in_one_shard(primary, self);
+    copy_.update(now);
+    if (!keeps_shard || is_silent_)
+        copy_.discard();
+    else if (!self.is_replica)
+        copy_.on_demoted(manual_failover_.is_paused(), now);
+    if (!keeps_shard) nodes_.end_moves();
+    nodes_.release_all(self);
+    nodes_.make_replica(self, &primary);
+    self.shard = primary.shard;
+    election_.cancel();
+    manual_failover_.end();
+    host_.replicate_from(primary);
+    end_silence();
+    config_changed();
+}
+
+void ThisNode::take_slots(const SlotSet& slots, std::uint64_t epoch) {
+    Node& self = nodes_.self();
+    become_primary();
+    slots.each([&](unsigned slot) { assign(slot, &self); });
+    self.epoch = epoch;
+    epochs_.observe(epoch);
+    vote_granter_.close_past_epochs();  // the former primary may have voted in them
+}
+
+void ThisNode::replace_primary(std::uint64_t epoch) {
+    KEEL_CHECK(nodes_.self().is_replica && epoch <= epochs_.last_vote());
+    const SlotSet all = nodes_.leader().slots;
+    const SlotSet slots = all.without(unclaimed_);
+    // Slots that the primary gave away no longer belong to the shard, even if their new owner is not known yet.
+    all.without(slots).each([&](unsigned slot) { assign(slot, nullptr); });
+    take_slots(slots, epoch);
+    nodes_.self().had_replicas = true;
+    minority_us_ = 0;
+    is_up_ = true;  // no rejoin delay: this configuration is the newest
+    config_changed();
+    log_notice("This node is now the primary of {} slots, with config epoch {}", nodes_.self().slot_count, epoch);
+    broadcast_pong(Audience::all);
+}
+
+// Other nodes know this one as a primary with a later config epoch: it restarted before nodes.conf recorded that.
+bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, std::int64_t now) {
+    if (epoch <= nodes_.leader().epoch) return false;
+    SlotSet slots;
+    known.each([&](unsigned slot) {
+        const Node* const owner = nodes_.owner(slot);
+        if (owner == nullptr || owner->epoch < epoch) slots.set(slot);
+    });
+    if (slots.empty() && nodes_.self().is_replica) return false;
+    nodes_.self().slots.without(known).each([&](unsigned slot) { assign(slot, nullptr); });
+    log_notice("Resuming as the primary of {} slots with config epoch {}, as recorded by other nodes", slots.count(),
+               epoch);
+    take_slots(slots, epoch);
+    go_silent_if_empty(now);
+    config_changed();
+    broadcast_pong(Audience::all);
+    return true;
+}
+
+// ---- A primary that restarts without data
+
+// Its replicas would resync and lose their data too.
+void ThisNode::go_silent_if_empty(std::int64_t now) {
+    const Node& self = nodes_.self();
+    if (is_silent_ || self.slot_count == 0 || !self.has_failover_candidate() || !host_.data().is_empty) return;
+    is_silent_ = true;
+    silent_since_us_ = now;
+    log_warning("This primary has started without data. Checking whether one of its {} replicas has data",
+                self.replicas.size());
+}
+
+// A replica with a greater offset proves that writes were lost here. This node then reports FAIL about itself, which starts
+// the election at once. If no replica can have more, it serves its slots, as Redis does.
+void ThisNode::poll_silence(std::int64_t now) {
+    if (!is_silent_) return;
+    const Node& self = nodes_.self();
+    const std::uint64_t offset = host_.data().offset;
+    bool is_behind = false;
+    bool awaits_replica = false;
+    for (const Node* const replica : self.replicas) {
+        if (!replica->is_up() || replica->no_failover) continue;
+        constexpr int kMaxFailures = 3;
+        is_behind = is_behind || replica->offset > offset;
+        awaits_replica = awaits_replica || (replica->data_received_us == 0 && replica->failures < kMaxFailures);
+    }
+    if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us()) {
+        log_warning("No replica with data has taken over: this primary serves its slots with an empty dataset");
+        end_silence();
+        return config_changed();
+    }
+    constexpr std::int64_t kResendUs = 500'000;
+    if (!is_behind || now - own_fail_sent_us_ < kResendUs) return;
+    own_fail_sent_us_ = now;
+    detector_.broadcast_fail(self);
+}
+
+void ThisNode::end_silence() {
+    if (!std::exchange(is_silent_, false)) return;
+    for (Node* const node : nodes_.others()) {  // their PINGs are still unanswered
+        if (node->inbound != 0) send_heartbeat(node->inbound, Kind::pong, node);
+    }
+}
+
+// ---- Replicas that change their primary
+
+// This replica was forgotten and then added again.
+void ThisNode::rejoin_lost_primary() {
+    if (lost_primary_.empty()) return;
+    if (nodes_.self().primary != nullptr) return lost_primary_.clear();
+    KEEL_CHECK(nodes_.self().is_replica);
+    Node* const primary = nodes_.find(lost_primary_);
+    if (primary == nullptr) return;
+    lost_primary_.clear();
+    log_notice("Node {} is known again; becoming its replica", primary->text());
+    become_replica_of(*primary);
+    broadcast_pong(Audience::all);
+}
+
+void ThisNode::avoid_chained_replication() {
+    const Node* const own = nodes_.self().primary;
+    if (own == nullptr || !own->is_replica || own->primary == nullptr || own->primary->is_self) return;
+    log_notice("Primary {} is now a replica; replicating from {} instead", own->text(), own->primary->text());
+    become_replica_of(*own->primary);
+    broadcast_pong(Audience::all);
+}
+
+// Among the replicas of the primaries with the most replicas, the one with the lowest id migrates. A voter stays, because
+// its group needs it for a majority.
+void ThisNode::migrate_to_orphaned_primary(std::int64_t now) {
+    const Node& self = nodes_.self();
+    if (!settings_.allow_replica_migration || !is_up_ || self.primary == nullptr || host_.data().is_voter) return;
+    const auto count_up = [](const Node& node) {
+        return static_cast<std::size_t>(
+            std::count_if(node.replicas.begin(), node.replicas.end(), [](const Node* one) { return one->is_up(); }));
+    };
+    std::size_t max_replicas = 0;
+    Node* orphan = nullptr;
+    for (Node* const node : nodes_.others()) {
+        if (node->is_replica || node->in_handshake) continue;
+        const std::size_t replicas = count_up(*node);
+        max_replicas = std::max(max_replicas, replicas);
+        const bool is_orphan = replicas == 0 && node->slot_count > 0 && node->had_replicas && !node->is_fail;
+        if (!is_orphan)
+            node->orphaned_us = 0;
+        else if (node->orphaned_us == 0)
+            node->orphaned_us = now;
+        constexpr std::int64_t kDelayUs = 5'000'000;
+        if (is_orphan && orphan == nullptr && now - node->orphaned_us > kDelayUs) orphan = node;
+    }
+    const std::size_t own = count_up(*self.primary);
+    const auto barrier = static_cast<std::size_t>(settings_.migration_barrier);
+    if (orphan == nullptr || own < max_replicas || own < 2 || own <= barrier) return;
+    for (const Node* const node : nodes_.others()) {
+        if (node->is_replica || count_up(*node) < max_replicas) continue;
+        for (const Node* const replica : node->replicas) {
+            if (replica->is_up() && replica->id < self.id) return;
+        }
+    }
+    log_notice("Migrating to orphaned primary {}", orphan->text());
+    become_replica_of(*orphan);
+    broadcast_pong(Audience::all);
+}
+
+}  // namespace keel::cluster
