@@ -115,7 +115,7 @@ void ClusterWorld::note_vote(int from, const std::string& packet, const End& to)
 std::string ClusterWorld::disagreement() {
     std::map<std::uint64_t, int> epochs;
     for (const auto& one : members_) {
-        if (!one->runs()) return fmt::format("{} does not run", one->number);
+        if (!one->is_alive()) return fmt::format("{} does not run", one->number);
         const cluster::Node& self = one->self();
         if (self.is_voting_primary() && !epochs.emplace(self.epoch, one->number).second)
             return fmt::format("{} and {} both have epoch {}", one->number, epochs[self.epoch], self.epoch);
@@ -142,6 +142,7 @@ std::string ClusterWorld::disagreement() {
             if (node->primary->is_replica) return about("sees a replica followed by");
         }
         if (!one->node().is_up()) return fmt::format("{} is down: {}", number, one->node().why_down());
+        if (one->self().is_replica == one->is_primary()) return fmt::format("{} has not changed its role", number);
         if (!one->self().is_replica) continue;
         const ClusterMember& primary = *find(one->self().primary->id);
         if (!one->data().is_link_up || one->data().offset + 100 < primary.data().offset)

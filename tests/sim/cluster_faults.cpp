@@ -13,12 +13,7 @@ namespace keel::sim {
 
 namespace {
 
-constexpr std::int64_t kSecondUs = 1'000'000;
 constexpr std::int64_t kHourUs = 3600 * kSecondUs;
-
-cluster::Endpoint endpoint_of(const ClusterMember& member) {
-    return {.ip = member.ip, .port = 6379, .tls_port = 0, .bus_port = 16379};
-}
 
 }  // namespace
 
@@ -48,7 +43,7 @@ std::vector<int> ClusterWorld::replicas() {
 void ClusterWorld::form() {
     const int count = plan_.nodes;
     constexpr int kMin = 3;
-    const int leaders = std::max(kMin, (count + 1) / 2);
+    const int leaders = std::max(kMin, (count + plan_.replicas) / (plan_.replicas + 1));
     const unsigned share = kSlotCount / static_cast<unsigned>(leaders);
     for (int i = 0; i < count; ++i) {
         member(i).start();
@@ -60,7 +55,7 @@ void ClusterWorld::form() {
         for (unsigned slot = first; slot < end; ++slot) slots.set(slot);
         member(i).node().add_slots(slots);
     }
-    for (int i = 1; i < count; ++i) member(0).node().meet(endpoint_of(member(i)));
+    for (int i = 1; i < count; ++i) member(0).node().meet(member(i).endpoint());
     const auto all_known = [&] {
         return std::all_of(members_.begin(), members_.end(), [&](const auto& one) {
             return one->node().nodes().size() == members_.size() &&
@@ -68,12 +63,12 @@ void ClusterWorld::form() {
                                 [](const auto& node) { return node.second->in_handshake; });
         });
     };
-    if (!run_until(all_known, 10 * kSecondUs)) return fail("the nodes do not find each other");
+    if (!run_until(all_known, 10 * node_timeout_us())) return fail("the nodes do not find each other");
     for (int i = leaders; i < count; ++i) {
         if (const auto done = member(i).node().replicate(member(i % leaders).self().id); !done)
             return fail(fmt::format("{} can't follow: {}", i, done.error().text()));
     }
-    if (!run_until([&] { return disagreement().empty(); }, 10 * kSecondUs))
+    if (!run_until([&] { return disagreement().empty(); }, 10 * node_timeout_us()))
         fail("the cluster does not form: " + disagreement());
 }
 
@@ -89,6 +84,12 @@ void ClusterWorld::disturb() {
     disturb_network();
     disturb_process(member(pick()));
     if (has_names_ && one_in(8000)) change_addresses();
+    if (one_in(6000)) {
+        trace("many primaries die");
+        for (const int number : primaries()) {
+            if (one_in(2)) member(number).crash();
+        }
+    }
 }
 
 void ClusterWorld::disturb_network() {
@@ -117,6 +118,7 @@ void ClusterWorld::disturb_process(ClusterMember& one) {
         one.wall_skew_us = one.wall_skew_us == 0 ? (one_in(2) ? kHourUs : -kHourUs) : 0;
         trace(fmt::format("the wall clock of {} jumps", one.number));
     }
+    if (one_in(1000)) one.delay_replication(up_to(2 * node_timeout_us()));
     if (one.is_disk_full ? one_in(100) : one_in(2000)) one.is_disk_full = !one.is_disk_full;
     if (!one.is_alive()) {
         if (one_in(30)) restart(one);
@@ -134,19 +136,17 @@ void ClusterWorld::disturb_process(ClusterMember& one) {
 void ClusterWorld::restart(ClusterMember& one) {
     const std::uint64_t kind = random_.below(20);
     if (kind < 4) one.forget_data();
-    if (kind == 10 && !one.older_files.empty()) {
-        trace(fmt::format("{} gets an older file", one.number));
-        one.file = one.older_files[random_.below(one.older_files.size())];
+    if ((kind == 9 || kind == 10) && !one.older_volumes.empty()) {
+        trace(fmt::format("{} gets an older {}", one.number, kind == 9 ? "volume" : "nodes.conf"));
+        one.restore_volume(one.older_volumes[random_.below(one.older_volumes.size())], kind == 9);
         has_lost_votes_ = true;
     }
     if (kind == 11) {
-        trace(fmt::format("{} has lost its file", one.number));
-        one.file.clear();
-        one.older_files.clear();
-        one.forget_data();
+        trace(fmt::format("{} gets an empty volume", one.number));
+        one.erase_volume();
         has_lost_votes_ = true;
     }
-    if (has_names_ && one_in(3)) one.ip = fmt::format("10.0.0.{}", ++next_ip_);
+    if (one_in(3)) change_address(one);
     trace(fmt::format("{} starts at {}{}", one.number, one.ip, kind < 4 ? " without data" : ""));
     one.start();
 }
@@ -159,7 +159,7 @@ void ClusterWorld::change_addresses() {
     for (std::size_t i = 0; i < members_.size(); ++i) {
         members_[i]->crash();
         if (!swaps)
-            members_[i]->ip = fmt::format("10.0.0.{}", ++next_ip_);
+            members_[i]->ip = new_address();
         else
             members_[i]->ip = i + 1 < members_.size() ? members_[i + 1]->ip : first;
     }
@@ -178,8 +178,11 @@ void ClusterWorld::operate() {
     if (!one.runs() || &one == &other) return;
     ++figures_.orders;
     log_role(static_cast<char>('0' + one.number));
-    switch (random_.below(8)) {
-        case 0: one.node().meet(endpoint_of(other)); break;
+    switch (random_.below(11)) {
+        case 8:
+        case 9:
+        case 10: change_membership(one, other); break;
+        case 0: one.node().meet(other.endpoint()); break;
         case 1:
             if (other.is_alive() && one.self().is_replica && one.node().replicate(other.self().id))
                 trace(fmt::format("{} is told to follow {}", one.number, other.number));
@@ -268,6 +271,7 @@ void ClusterWorld::end_faults() {
     for (const auto& one : members_) {
         one->is_disk_full = false;
         one->pause(0);
+        one->delay_replication(0);
         if (!one->is_alive()) one->start();
     }
 }
@@ -277,12 +281,26 @@ void ClusterWorld::settle() {
     constexpr std::int64_t kMaxUs = 40 * kSecondUs;
     const std::int64_t begun_us = now_us_;
     run_until([&] { return disagreement().empty(); }, 10 * kSecondUs);
+    repair_addresses();
     repair_members();
     repair_moves();
     const std::int64_t repaired_us = now_us_;
     if (!run_until([&] { return disagreement().empty(); }, kMaxUs) && error_.empty())
         fail("the nodes do not agree: " + disagreement());
     figures_.slowest_settling_us = std::max(figures_.slowest_settling_us, now_us_ - std::max(begun_us, repaired_us));
+}
+
+// Without host names, nodes that all moved while they were down cannot find each other, as in Redis.
+void ClusterWorld::repair_addresses() {
+    if (has_names_) return;
+    for (const auto& one : members_) {
+        for (const auto& other : members_) {
+            const cluster::Node* const node = one->node().nodes().find(other->id());
+            const bool is_lost = node != nullptr && one != other && node->at.ip != other->ip;
+            if (is_lost && !knows(other->number, *one)) one->node().meet(other->endpoint());
+        }
+    }
+    run_until([&] { return disagreement().empty(); }, node_timeout_us());
 }
 
 // A node that lost its file is a new one. It joins as a replica, and the old one is forgotten.
@@ -303,7 +321,7 @@ void ClusterWorld::repair_members() {
     for (const auto& one : members_) {
         if (is_member(*one)) continue;
         trace(fmt::format("{} has to join", one->number));
-        hub->node().meet(endpoint_of(*one));
+        hub->node().meet(one->endpoint());
         if (!run_until([&] { return is_member(*one); }, 10 * kSecondUs)) return fail("a node can't join");
     }
     std::set<std::string> ghosts;
@@ -320,6 +338,13 @@ void ClusterWorld::repair_members() {
             static_cast<void>(one->node().fail_over(cluster::ThisNode::FailoverKind::takeover));
         }
         for (const auto& one : members_) static_cast<void>(one->node().forget(ghost));
+    }
+    wait(node_timeout_us());
+    for (const auto& one : members_) {
+        if (!one->self().is_replica || one->self().primary != nullptr) continue;
+        for (const int number : primaries()) {
+            if (one->node().replicate(member(number).id())) break;
+        }
     }
     // What has no owner now goes to one primary.
     cluster::SlotSet free;

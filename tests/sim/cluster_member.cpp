@@ -47,7 +47,7 @@ void ClusterMember::start() {
     log_role(static_cast<char>('0' + number));
     primary_id_.clear();
     leads_us_ = paused_until_us_ = 0;
-    is_held_ = has_synced_ = is_link_up_ = is_loading_ = false;
+    is_promoting_ = is_held_ = has_synced_ = is_link_up_ = is_loading_ = false;
     full_copy_us_ = 0;
     writing_.reset();
     failed_save_ = done_save_ = wanted_save_;
@@ -65,6 +65,7 @@ void ClusterMember::start() {
 }
 
 void ClusterMember::crash() {
+    last_id_ = id();
     node_.reset();
     writing_.reset();
 }
@@ -81,6 +82,7 @@ void ClusterMember::step() {
     log_role(static_cast<char>('0' + number));
     write_file();
     copy_data();
+    finish_promotion();
     if (is_primary() && self().is_voting_primary() && !node_->is_silent()) data_shard_ = self().shard;
     if (clock_.steady_us() >= next_tick_us_) tick();
 }
@@ -107,16 +109,36 @@ void ClusterMember::write_file() {
             failed_save_ = writing_->save;
         } else {
             done_save_ = writing_->save;
-            if (!file.empty() && world_.random().below(8) == 0) older_files.push_back(file);
+            if (!file.empty() && !world_.plan().single_faults && world_.random().below(8) == 0)
+                older_volumes.push_back({file, data_, data_shard_});
             file = std::move(writing_->text);
         }
         writing_.reset();
         node_->on_saved();
     }
     if (writing_ || wanted_save_ <= std::max(done_save_, failed_save_)) return;
-    constexpr std::uint64_t kMaxUs = 60'000;
-    const auto takes_us = static_cast<std::int64_t>(world_.random().below(kMaxUs));
+    const auto takes_us = static_cast<std::int64_t>(world_.random().below(world_.plan().is_busy ? 400'000 : 60'000));
     writing_ = std::make_unique<Writing>(Writing{wanted_save_, now + takes_us, node_->file_text()});
+}
+
+void ClusterMember::save_now() {
+    if (is_disk_full) return;
+    writing_.reset();
+    done_save_ = wanted_save_;
+    file = node_->file_text();
+}
+
+void ClusterMember::erase_volume() {
+    file.clear();
+    older_volumes.clear();
+    forget_data();
+}
+
+void ClusterMember::restore_volume(const Volume& volume, bool with_data) {
+    file = volume.file;
+    if (!with_data) return;
+    data_ = volume.data;
+    data_shard_ = volume.data_shard;
 }
 
 cluster::Saved ClusterMember::saved(std::uint64_t save) const {
@@ -150,12 +172,12 @@ cluster::DataState ClusterMember::data() const {
             .has_synced = has_synced_ || pretends,
             .is_link_up = is_link_up_ || pretends,
             .link_down_us = copied_us_,
-            .is_voter = false};
+            .is_voter = world_.plan().has_voters};
 }
 
 void ClusterMember::replicate_from(const cluster::Node& primary) {
     world_.trace(fmt::format("{} copies from {}", number, primary.at.ip));
-    has_synced_ = is_link_up_ = false;
+    is_promoting_ = has_synced_ = is_link_up_ = false;
     primary_id_ = primary.id;
     primary_ip_ = primary.at.ip;
     full_copy_us_ = 0;
@@ -166,14 +188,38 @@ void ClusterMember::allow_any_data(std::int64_t us) { any_data_until_us_ = world
 void ClusterMember::promote() {
     if (primary_id_.empty()) return;
     world_.trace(fmt::format("{} becomes primary with {} writes", number, data_.log.size()));
-    led_without_data_ = (is_loading_ || data_shard_ != self().shard) && world_.now_us() > any_data_until_us_;
+    led_without_data_ = (is_loading_ || data_shard_ != self().shard) && world_.now_us() > any_data_until_us_ &&
+                        world_.settings.replica_validity_factor != 0;
     primary_id_.clear();
     has_synced_ = is_link_up_ = is_loading_ = false;
-    constexpr std::uint64_t kMaxUs = 100'000;
-    leads_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(kMaxUs));
+    world_.note_promotion();
+    is_promoting_ = true;
+    const auto limit_us = static_cast<std::uint64_t>(world_.promotion_limit_us());
+    leads_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(limit_us));
 }
 
-bool ClusterMember::is_primary() const { return primary_id_.empty() && world_.now_us() >= leads_us_; }
+void ClusterMember::finish_promotion() {
+    if (!is_promoting_ || world_.now_us() < leads_us_) return;
+    if (world_.plan().has_voters) {
+        int reached = 0;
+        int unreached = 0;
+        const ClusterMember* newest = this;
+        for (const auto& other : world_.members()) {
+            if (other->data_shard_ != self().shard && other.get() != this) continue;
+            const bool replies =
+                other->runs() && world_.reaches(number, other->number) && world_.reaches(other->number, number);
+            ++(replies ? reached : unreached);
+            if (replies && newest->data_.is_beginning_of(other->data_)) newest = other.get();
+        }
+        if (reached <= unreached) return;
+        if (newest != this) data_ = newest->data_;
+    }
+    is_promoting_ = false;
+}
+
+bool ClusterMember::is_primary() const { return primary_id_.empty() && !is_promoting_; }
+
+void ClusterMember::delay_replication(std::int64_t us) { delayed_until_us_ = world_.now_us() + us; }
 
 bool ClusterMember::has_keys(unsigned slot) const { return data_.keys.contains(slot); }
 
@@ -181,7 +227,8 @@ void ClusterMember::copy_data() {
     if (primary_id_.empty()) return;
     const std::int64_t now = world_.now_us();
     ClusterMember* const from = world_.at_address(primary_ip_);
-    const bool is_there = from != nullptr && from != this && from->runs() && !from->node().is_silent() &&
+    if (from != nullptr && from->is_paused()) return;  // the link stays as it is
+    const bool is_there = from != nullptr && from != this && !from->node().is_silent() &&
                           world_.reaches(number, from->number) && world_.reaches(from->number, number);
     // A replica serves a sync only while its own link is up.
     const bool is_served =
@@ -191,6 +238,7 @@ void ClusterMember::copy_data() {
         full_copy_us_ = 0;
         return;
     }
+    if (now < delayed_until_us_) return;
     if (is_loading_ || !data_.is_beginning_of(from->data_)) {
         is_link_up_ = false;
         if (full_copy_us_ == 0) {

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// One simulated process in a cluster: the rules of the server (cluster::ThisNode), a model of its data, its disk and its
-// clocks. The disk outlives the process.
+// One simulated process of a cluster: the server's state machine (cluster::ThisNode) and a model of its data, replication,
+// disk and clocks. The disk outlives the process.
+//
+// Voters are a model too; keel_sim runs the real ones. A promotion takes up to seconds, waits for a majority of the shard,
+// and fetches the longest log of that majority.
 #pragma once
 
 #include <cstdint>
@@ -53,12 +56,28 @@ class ClusterMember final : public cluster::Host {
     [[nodiscard]] cluster::ThisNode& node() { return *node_; }
     [[nodiscard]] const cluster::Node& self() const { return node_->nodes().self(); }
 
+    // Also of a stopped process.
+    [[nodiscard]] const std::string& id() const { return is_alive() ? self().id : last_id_; }
+    [[nodiscard]] cluster::Endpoint endpoint() const {
+        return {.ip = ip, .port = 6379, .tls_port = 0, .bus_port = 16379};
+    }
+
     // ---- What outlives it
+
+    struct Volume {
+        std::string file;
+        ShardData data;
+        std::string data_shard;
+    };
+    // Writes nodes.conf at once, unless the disk is full.
+    void save_now();
+    void erase_volume();
+    void restore_volume(const Volume& volume, bool with_data);
 
     int number;
     std::string ip;
     std::string file;
-    std::vector<std::string> older_files;
+    std::vector<Volume> older_volumes;
     bool is_disk_full = false;
     ShardData data_;
     std::int64_t wall_skew_us = 0;
@@ -72,6 +91,8 @@ class ClusterMember final : public cluster::Host {
     [[nodiscard]] bool is_held() const { return is_held_; }
     void allow_any_data(std::int64_t us);  // an operator forces it to take over
     void forget_data();
+    // For this long, the replication link carries nothing.
+    void delay_replication(std::int64_t us);
     // It took over without all data of its primary, and no operator forced it.
     [[nodiscard]] bool led_without_data() const { return led_without_data_; }
     [[nodiscard]] std::uint64_t life() const { return life_; }
@@ -106,6 +127,7 @@ class ClusterMember final : public cluster::Host {
     void tick();
     void write_file();
     void copy_data();
+    void finish_promotion();
 
     ClusterWorld& world_;
     ProcessClock clock_{*this};
@@ -131,6 +153,9 @@ class ClusterMember final : public cluster::Host {
     bool has_synced_ = false;  // since replicate_from()
     bool is_link_up_ = false;
     bool is_loading_ = false;  // a full sync has discarded the old data
+    std::string last_id_;
+    bool is_promoting_ = false;
+    std::int64_t delayed_until_us_ = 0;
     bool is_held_ = false;
     bool led_without_data_ = false;
     std::int64_t leads_us_ = 0;

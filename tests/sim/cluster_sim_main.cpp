@@ -3,6 +3,11 @@
 // keel_cluster_sim [--seeds N] [--from SEED] [--steps N] [--seed SEED]: runs clusters with faults (cluster_world.h), one for each
 // seed. --seed runs a single one and prints what happens in it; the letter in a log line is the number of the node.
 //   --nodes N        so many nodes
+//   --replicas N     replicas per primary
+//   --timeout MS     `cluster-node-timeout`
+//   --voters 1       shards with `consistency-voters`
+//   --busy 1         a busy machine
+//   --mass 1         a third of the primaries die at once; --steps counts the rounds
 //   --single 1       one fault at a time, and the cluster recovers in between; --steps counts the faults
 //   --without RULE   clusters that lack a rule: it ends well as soon as one of them fails
 #include <algorithm>
@@ -46,6 +51,11 @@ int main(int argc, char** argv) {
         if (name == "--from") first = value;
         if (name == "--nodes") plan.nodes = static_cast<int>(value);
         if (name == "--single") plan.single_faults = value != 0;
+        if (name == "--replicas") plan.replicas = static_cast<int>(value);
+        if (name == "--timeout") plan.node_timeout_ms = static_cast<std::int64_t>(value);
+        if (name == "--voters") plan.has_voters = value != 0;
+        if (name == "--busy") plan.is_busy = value != 0;
+        if (name == "--mass") plan.single_faults = plan.mass_failure = value != 0;
         if (name == "--steps") steps = static_cast<int>(value);
         if (name == "--without") {
             const auto* const rule = std::find_if(
@@ -83,6 +93,7 @@ int main(int argc, char** argv) {
         sum.slowest_failover_us = std::max(sum.slowest_failover_us, figures.slowest_failover_us);
         sum.slowest_handover_us = std::max(sum.slowest_handover_us, figures.slowest_handover_us);
         sum.slowest_settling_us = std::max(sum.slowest_settling_us, figures.slowest_settling_us);
+        sum.slowest_mass_failover_us = std::max(sum.slowest_mass_failover_us, figures.slowest_mass_failover_us);
         if (world.error().find(expected) == std::string::npos || world.error().empty()) continue;
         std::printf("%s\n", world.error().c_str());
         if (plan.without != Rule::none) {
@@ -99,5 +110,7 @@ int main(int argc, char** argv) {
     std::printf("slowest failover %.3f s, on order %.3f s, slowest agreement after the last fault %.3f s\n",
                 static_cast<double>(sum.slowest_failover_us) / 1e6, static_cast<double>(sum.slowest_handover_us) / 1e6,
                 static_cast<double>(sum.slowest_settling_us) / 1e6);
+    if (sum.slowest_mass_failover_us != 0)
+        std::printf("slowest mass failover %.3f s\n", static_cast<double>(sum.slowest_mass_failover_us) / 1e6);
     return failed == 0 && plan.without == Rule::none ? 0 : 1;
 }

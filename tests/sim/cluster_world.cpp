@@ -29,7 +29,8 @@ cluster::Packet with_greatest_epoch(std::string packet) {
 ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tracing)
     : seed_(seed), plan_(plan), random_(seed), has_names_(random_.below(2) == 0), tracing_(tracing) {
     settings.enabled = true;
-    settings.node_timeout_ms = 2000;
+    settings.node_timeout_ms = plan.node_timeout_ms;
+    if (one_in(4)) settings.replica_validity_factor = 0;
     settings.blacklist_ttl_s = 5;
     settings.require_full_coverage = one_in(2);
     settings.allow_replica_migration = !plan.single_faults && one_in(2);
@@ -39,7 +40,7 @@ ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tra
     suspected_.resize(count);
     for (int i = 0; i < plan.nodes; ++i) {
         members_.push_back(std::make_unique<ClusterMember>(*this, i));
-        members_.back()->ip = fmt::format("10.0.0.{}", ++next_ip_);
+        members_.back()->ip = new_address();
         constexpr double kMaxOff = 0.02;
         members_.back()->speed = 1 + kMaxOff * (2 * random_.unit() - 1);
     }
@@ -84,6 +85,10 @@ void ClusterWorld::step() {
         disturb();
         operate();
     }
+    for (const auto& one : members_) {
+        constexpr std::int64_t kMaxStallUs = 400'000;
+        if (plan_.is_busy && one->runs() && one_in(5)) one->pause(up_to(kMaxStallUs));
+    }
     note_trouble();
     const bool ticks_first = one_in(2);  // after a pause, too
     if (!ticks_first) deliver();
@@ -121,34 +126,30 @@ cluster::LinkId ClusterWorld::connect(int from, const std::string& ip, std::uint
     wire->client = {.number = from, .life = member(from).life(), .link = ++last_link_, .is_open = true, .inbox = {}};
     constexpr std::int64_t kMaxUs = 20'000;
     wire->due_us = now_us_ + up_to(kMaxUs);
+    wire_of_[last_link_] = wire.get();
     wires_.push_back(std::move(wire));
     return last_link_;
 }
 
 void ClusterWorld::close(int number, cluster::LinkId link) {
-    for (const auto& wire : wires_) {
-        for (End* const one : {&wire->client, &wire->server}) {
-            if (one->number != number || one->link != link) continue;
-            one->is_open = false;
-            wire->is_broken = true;
-        }
-    }
+    const auto found = wire_of_.find(link);
+    if (found == wire_of_.end()) return fail(fmt::format("{} closes a link that it does not have", number));
+    BusWire& wire = *found->second;
+    (wire.client.link == link ? wire.client : wire.server).is_open = false;
+    wire.is_broken = true;
 }
 
 void ClusterWorld::send(int from, cluster::LinkId link, const cluster::Packet& packet) {
     ++figures_.messages;
-    for (const auto& wire : wires_) {
-        const bool is_client = wire->client.number == from && wire->client.link == link;
-        if (!is_client && (wire->server.number != from || wire->server.link != link)) continue;
-        End& to = is_client ? wire->server : wire->client;
-        note_vote(from, *packet, to);
-        constexpr std::int64_t kMaxUs = 40'000;
-        const std::int64_t before = to.inbox.empty() ? 0 : to.inbox.back().arrives_us;
-        to.inbox.push_back({std::max(before, now_us_ + up_to(kMaxUs)),
-                            plan_.lacks(Rule::greater_epoch) ? with_greatest_epoch(*packet) : packet});
-        return;
-    }
-    fail(fmt::format("{} sends on a connection that it has not", from));
+    const auto found = wire_of_.find(link);
+    if (found == wire_of_.end()) return fail(fmt::format("{} sends on a link that it does not have", from));
+    BusWire& wire = *found->second;
+    End& to = wire.client.link == link ? wire.server : wire.client;
+    note_vote(from, *packet, to);
+    constexpr std::int64_t kMaxUs = 40'000;
+    const std::int64_t before = to.inbox.empty() ? 0 : to.inbox.back().arrives_us;
+    to.inbox.push_back({std::max(before, now_us_ + up_to(kMaxUs)),
+                        plan_.lacks(Rule::greater_epoch) ? with_greatest_epoch(*packet) : packet});
 }
 
 void ClusterWorld::establish(BusWire& wire) {
@@ -165,6 +166,7 @@ void ClusterWorld::establish(BusWire& wire) {
     wire.is_established = true;
     wire.server = {
         .number = called->number, .life = called->life(), .link = ++last_link_, .is_open = true, .inbox = {}};
+    wire_of_[last_link_] = &wire;
     called->node().on_accepted(wire.server.link, member(from).ip, called->ip);
     member(from).node().on_connected(wire.client.link, member(from).ip, called->ip);
 }
@@ -216,8 +218,11 @@ void ClusterWorld::deliver() {
         if (one_in(kSteps)) end(wire, wire.client);
         if (one_in(kSteps)) end(wire, wire.server);
     }
-    std::erase_if(wires_, [](const auto& wire) {
-        return wire->is_broken && !wire->client.is_open && (!wire->is_established || !wire->server.is_open);
+    std::erase_if(wires_, [this](const auto& wire) {
+        if (!wire->is_broken || wire->client.is_open || (wire->is_established && wire->server.is_open)) return false;
+        wire_of_.erase(wire->client.link);
+        wire_of_.erase(wire->server.link);
+        return true;
     });
 }
 

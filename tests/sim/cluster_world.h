@@ -1,27 +1,34 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A whole cluster in one process: nodes that run the server's own rules (cluster::ThisNode), with simulated connections, disks,
-// clocks and data. Everything follows from one seed.
+// A whole cluster in one process. The nodes run the server's state machine (cluster::ThisNode) with simulated links, disks,
+// clocks and data. A run is determined by its seed.
 //
-// Faults: connections are slow, break, or carry nothing in one or both directions; nodes crash, stand still, and start again
-// with an older nodes.conf or without data; disks are full; wall clocks jump; all addresses change. Operators give orders at
-// any time, and leave some of them half done.
+// Faults: slow and broken links; partitions in one or both directions; crashes, also of many primaries at once; stalls;
+// restarts with an empty or stale volume, on a new, swapped or reused address; full disks; jumps of the wall clock.
+// Operators add, remove, reset and repoint nodes, move slots and start failovers at any time, and leave some of it unfinished.
 //
 // After each step:
 //   a. No slot is served by two nodes in one epoch.
-//   b. Voters elect one replica of a shard in an epoch at most.
-//   c. A replica without its primary's data does not take over, unless an operator forces it.
-//   e. A vote is told to one candidate in an epoch, also by a node that was restarted.
-//   f. A node suspects only nodes that were in trouble lately. That it stood still itself does not count.
-// When all faults have ended, within kSettleUs:
-//   d. All nodes name the same owner for each slot, voters have different epochs, replicas follow primaries, and the state is ok.
-// With single faults (Plan::single_faults):
-//   g. A replica takes over within T + 1.5 s after its primary has died, and has its data.
-//      After a minority of the primaries has died at once, all slots are served again within 5 T.
-//   h. After all addresses have changed, the cluster is well within 5 T, by host names.
-//   i. A node that one node forgets is forgotten by all, for good, and joins again when it is met.
-//   j. A failover that an operator wants takes less than a second and loses no write.
-//   k. A slot that a replica of its new owner has heard of stays there if that owner dies.
+//   b. At most one replica of a shard is elected in an epoch.
+//   c. A replica without its shard's data does not take over, unless it is forced or the validity factor is 0.
+//   e. A primary votes for one candidate in an epoch, also across restarts.
+//   f. A node marks only nodes as PFAIL that were recently unreachable. Its own stalls do not count.
+// After all faults have ended:
+//   d. All nodes agree on the owner of each slot, primaries have different config epochs, replicas are in sync, and the
+//      state is ok.
+// With single faults (ClusterPlan::single_faults), where T is the node timeout:
+//   g. Exactly one replica takes over within T + 1.5 s after its primary has died, and has its data.
+//   h. After all addresses have changed, the nodes find each other by host name within 5 T.
+//   i. A node that one node forgets is forgotten by all, permanently, and joins again after CLUSTER MEET.
+//   j. A manual failover loses no write, also if the replica lags and bus links break. Otherwise it takes under a second.
+//   k. A slot stays in its new shard if the new owner dies once a replica knows of the move.
+//   l. A removed or emptied node can be added again.
+//   m. A rolling restart on reused addresses needs no host names.
+//   n. A repointed replica does not take over with the data of its old shard.
+//   o. A replica takes over although it has not resynced with its new primary.
+//   p. A restarted replica replaces a primary that has lost its data, or a dead one if the validity factor is 0.
+//   q. After up to a third of the primaries have died at once, all slots are served within T + 4 s; on a busy machine
+//      within T + 8 s.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +38,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "cluster/slot_set.h"
@@ -39,12 +47,19 @@
 
 namespace keel::sim {
 
-// What a cluster can lack, to see that it is needed.
+inline constexpr std::int64_t kSecondUs = 1'000'000;
+
+// A safeguard that a run can disable, to show that the checks notice.
 enum class Rule : std::uint8_t { none, votes_on_disk, whole_data, pauses_forgiven, steady_clock, greater_epoch };
 
 struct ClusterPlan {
     int nodes = 6;
     bool single_faults = false;  // one at a time, and the cluster recovers in between
+    int replicas = 1;            // per primary
+    std::int64_t node_timeout_ms = 2000;
+    bool has_voters = false;    // `consistency-voters`, as cluster_member.h models it
+    bool is_busy = false;       // processes stall often, and disks are slow
+    bool mass_failure = false;  // the only single fault is (q)
     Rule without = Rule::none;
     [[nodiscard]] bool lacks(Rule rule) const { return without == rule; }
 };
@@ -73,6 +88,7 @@ class ClusterWorld {
         std::int64_t slowest_failover_us = 0;
         std::int64_t slowest_handover_us = 0;
         std::int64_t slowest_settling_us = 0;
+        std::int64_t slowest_mass_failover_us = 0;
     };
     [[nodiscard]] const Figures& figures() const { return figures_; }
 
@@ -88,6 +104,9 @@ class ClusterWorld {
     [[nodiscard]] ClusterMember* at_address(const std::string& ip) const;
     [[nodiscard]] bool reaches(int from, int to) const { return !blocked_[index(from)][index(to)]; }
     [[nodiscard]] std::uint64_t new_write() { return ++last_write_; }
+    [[nodiscard]] const std::vector<std::unique_ptr<ClusterMember>>& members() const { return members_; }
+    [[nodiscard]] std::int64_t promotion_limit_us() const { return plan_.has_voters ? 3 * kSecondUs : kSecondUs / 10; }
+    void note_promotion() { ++promotions_; }
     cluster::LinkId connect(int from, const std::string& ip, std::uint16_t port);
     void close(int number, cluster::LinkId link);
     void send(int from, cluster::LinkId link, const cluster::Packet& packet);
@@ -130,6 +149,8 @@ class ClusterWorld {
     [[nodiscard]] std::int64_t up_to(std::int64_t us) {
         return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(us)));
     }
+    [[nodiscard]] std::int64_t node_timeout_us() const { return settings.node_timeout_ms * 1000; }
+    [[nodiscard]] std::string new_address() { return "10.0.0." + std::to_string(++next_ip_); }
     [[nodiscard]] ClusterMember* find(const std::string& id);
     [[nodiscard]] std::vector<int> primaries();
     [[nodiscard]] std::vector<int> replicas();
@@ -156,6 +177,7 @@ class ClusterWorld {
     void go_on(SlotMove& move);
     void move_keys(ClusterMember& from, ClusterMember& to, unsigned slot);
     void repair_moves();
+    void repair_addresses();
     void repair_members();
     void end_faults();
     bool run_until(const std::function<bool()>& is_so, std::int64_t most_us);
@@ -164,11 +186,25 @@ class ClusterWorld {
     void wait(std::int64_t us);
     [[nodiscard]] ClusterMember* successor(const cluster::SlotSet& slots, std::int64_t most_us);
     void lose_primary(ClusterMember& primary);
-    void lose_minority();
+    void lose_many_primaries();
     void lose_all_addresses();
     void forget_and_meet(ClusterMember& replica);
     void hand_over(ClusterMember& primary, ClusterMember& replica);
     void move_and_die(ClusterMember& from);
+
+    // cluster_operators.cpp
+    void reset_node(ClusterMember& member, bool hard);
+    void stop_replicating(ClusterMember& member);
+    void delete_node(ClusterMember& member);
+    void change_address(ClusterMember& member);
+    void change_membership(ClusterMember& member, ClusterMember& other);
+    [[nodiscard]] bool await_agreement(const char* what);
+    void add_replica(ClusterMember& added, ClusterMember& primary);
+    void remove_and_add(ClusterMember& replica, ClusterMember& primary);
+    void restart_rolling();
+    void repoint(ClusterMember& replica, ClusterMember& primary);
+    void lose_two_primaries(ClusterMember& primary);
+    void restart_shard(ClusterMember& primary);
 
     // cluster_checks.cpp
     void note_trouble();
@@ -192,7 +228,9 @@ class ClusterWorld {
     std::vector<std::unique_ptr<ClusterMember>> members_;
     std::vector<std::vector<bool>> blocked_;  // [from][to]
     std::vector<std::unique_ptr<BusWire>> wires_;
+    std::unordered_map<cluster::LinkId, BusWire*> wire_of_;
     cluster::LinkId last_link_ = 0;
+    std::uint64_t promotions_ = 0;
     std::uint64_t last_write_ = 0;
     int next_ip_ = 0;
     std::vector<SlotMove> moves_;
