@@ -166,10 +166,9 @@ std::string ThisNode::find_down_reason(std::int64_t now) {
     // A primary that was down or partitioned may have been replaced. It waits for UPDATE messages before it accepts writes.
     constexpr std::int64_t kMinUs = 500'000;
     constexpr std::int64_t kMaxUs = 5'000'000;
-    constexpr std::int64_t kStartUs = 2'000'000;
     if (self.is_replica || is_up_ || !was_in_cluster_) return {};
     const bool has_rejoined = minority_us_ != 0 && now - minority_us_ < std::clamp(timeout_us(), kMinUs, kMaxUs);
-    return has_rejoined || now - begun_us_ < kStartUs
+    return has_rejoined || now - begun_us_ < kStartDelayUs
                ? "this primary has just rejoined and waits for configuration updates"
                : std::string{};
 }

@@ -136,6 +136,9 @@ class ThisNode final : private Bus {
     bool bump_epoch();
 
   private:
+    // How long a restarted primary refuses requests.
+    static constexpr std::int64_t kStartDelayUs = 2'000'000;
+
     struct Link {
         Node* node = nullptr;  // null: an unknown node
         bool is_inbound = false;

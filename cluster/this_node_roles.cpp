@@ -106,16 +106,17 @@ void ThisNode::go_silent_if_empty(std::int64_t now) {
 // the election at once. If no replica can have more, it serves its slots, as Redis does.
 void ThisNode::poll_silence(std::int64_t now) {
     if (!is_silent_) return;
-    const Node& self = nodes_.self();
+    Node& self = nodes_.self();
     const std::uint64_t offset = host_.data().offset;
+    const bool is_early = now - silent_since_us_ < kStartDelayUs;  // it could not serve yet anyway
     bool is_behind = false;
     bool awaits_replica = false;
     for (const Node* const replica : self.replicas) {
         if (!replica->is_up() || replica->no_failover) continue;
-        constexpr int kMaxFailures = 3;
         is_behind = is_behind || replica->offset > offset;
-        awaits_replica = awaits_replica || (replica->data_received_us == 0 && replica->failures < kMaxFailures);
+        awaits_replica = awaits_replica || (replica->data_received_us == 0 && (is_early || replica->failures == 0));
     }
+    self.has_lost_data = is_behind;
     if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us()) {
         log_warning("No replica with data has taken over: this primary serves its slots with an empty dataset");
         end_silence();
@@ -129,6 +130,7 @@ void ThisNode::poll_silence(std::int64_t now) {
 
 void ThisNode::end_silence() {
     if (!std::exchange(is_silent_, false)) return;
+    nodes_.self().has_lost_data = false;
     for (Node* const node : nodes_.others()) {  // their PINGs are still unanswered
         if (node->inbound != 0) send_heartbeat(node->inbound, Kind::pong, node);
     }

@@ -40,7 +40,8 @@ const char* VoteGranter::find_denial(Node& candidate, const Message& message) {
         return "a later epoch has begun";
     if (epoch <= closed_epoch_ || votes_.contains(epoch)) return "this node has already voted in that epoch";
     if (candidate.primary == nullptr) return "it is not a replica of a known primary";
-    if (!candidate.primary->is_fail && !message.forces_vote) return "its primary is up";
+    const bool has_failed = candidate.primary->is_fail || candidate.primary->has_lost_data;  // possibly this node
+    if (!has_failed && !message.forces_vote) return "its primary is up";
     if (correct_stale_slots(candidate, message)) return "one of its slots has an owner with a later config epoch";
     return nullptr;
 }
