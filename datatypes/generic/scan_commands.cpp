@@ -28,10 +28,7 @@ struct Page {
 // In cluster mode, the slot that all matching keys are in: the pattern has a hash tag, and nothing varies up to its end.
 std::optional<std::uint16_t> only_slot(const std::optional<Bytes>& pattern) {
     if (!keys_have_slots() || !pattern) return std::nullopt;
-    const Bytes fixed = pattern->substr(0, pattern->find_first_of("*?[\\"));
-    const Bytes tag = hash_tag(fixed);
-    if (tag.size() == fixed.size() && fixed.size() != pattern->size()) return std::nullopt;
-    return slot_of(tag);
+    return slot_of_pattern(*pattern);
 }
 
 // The same for the keys of one slot. Others may have been shown before: a client can change its pattern between calls.

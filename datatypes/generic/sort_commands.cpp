@@ -8,6 +8,7 @@
 #include "datatypes/command/reply_bound.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/generic/sort.h"
+#include "datatypes/keyspace/slot.h"
 
 namespace keel::generic {
 
@@ -32,12 +33,16 @@ std::size_t destination_at(std::span<const Bytes> words) {
     return found;
 }
 
+// Whether every key that the pattern can form is in the slot of the sorted key.
+bool stays_in_slot(const Context& cx, Bytes pattern) { return slot_of_pattern(pattern) == slot_of(cx.args.words()[1]); }
+
 // In cluster mode the keys of a pattern may lie on other nodes. Nor are they among the keys that access rules check.
 Status read_by(Context& cx, SortRequest& out) {
-    out.by.emplace(cx.args.next<Bytes>());
+    const Bytes pattern = cx.args.next<Bytes>();
+    out.by.emplace(pattern);
     if (!out.by->varies())
         out.unordered = true;  // for good, whatever BY comes behind it
-    else if (cx.settings.cluster_enabled)
+    else if (cx.settings.cluster_enabled && !stays_in_slot(cx, pattern))
         return errors::kSortByInCluster;
     else if (!cx.caller->reads_all_keys(*cx.command, cx.args.words()))
         return errors::kSortByDenied;
@@ -45,8 +50,9 @@ Status read_by(Context& cx, SortRequest& out) {
 }
 
 Status read_get(Context& cx, SortRequest& out) {
-    const Pattern& get = out.gets.emplace_back(cx.args.next<Bytes>());
-    if (cx.settings.cluster_enabled && !get.is_element()) return errors::kSortGetInCluster;
+    const Bytes pattern = cx.args.next<Bytes>();
+    const Pattern& get = out.gets.emplace_back(pattern);
+    if (cx.settings.cluster_enabled && !get.is_element() && !stays_in_slot(cx, pattern)) return errors::kSortGetInCluster;
     if (!cx.caller->reads_all_keys(*cx.command, cx.args.words())) return errors::kSortGetDenied;
     return {};
 }

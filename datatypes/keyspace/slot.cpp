@@ -259,6 +259,13 @@ std::uint16_t slot_of(Bytes key) noexcept { return crc16(hash_tag(key)) % kSlotC
 constinit bool detail::keys_have_slots = false;
 constinit detail::KeyHash detail::key_hash = hash_bytes;
 
+std::optional<std::uint16_t> slot_of_pattern(Bytes pattern) noexcept {
+    const Bytes fixed = pattern.substr(0, pattern.find_first_of("*?[\\"));
+    const bool has_tag = hash_tag(fixed).size() != fixed.size();
+    if (!has_tag && fixed.size() != pattern.size()) return std::nullopt;
+    return slot_of(fixed);
+}
+
 void set_keys_have_slots(bool on) noexcept {
     detail::keys_have_slots = on;
     detail::key_hash = on ? hash_with_slot_by_tables : hash_bytes;

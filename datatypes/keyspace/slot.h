@@ -22,6 +22,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "datatypes/encodings/hash.h"
 #include "protocol/base/bytes.h"
@@ -39,6 +40,9 @@ inline constexpr unsigned kSlotFrom = 32;  // of the hash
 [[nodiscard]] Bytes hash_tag(Bytes key) noexcept;
 
 [[nodiscard]] std::uint16_t slot_of(Bytes key) noexcept;
+
+// The slot of all keys that a glob or SORT pattern can match; nothing if they may be in different slots.
+[[nodiscard]] std::optional<std::uint16_t> slot_of_pattern(Bytes pattern) noexcept;
 
 namespace detail {
 extern constinit bool keys_have_slots;
