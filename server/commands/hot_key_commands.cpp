@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/hot_key_commands.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <bitset>
 #include <limits>
+#include <utility>
+#include <vector>
 
 #include "conf/settings/cluster.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
+#include "server/cluster/cluster_node.h"
 #include "server/server.h"
 
 namespace keel {
@@ -25,6 +31,18 @@ constexpr ErrorText kBadShown{"ERR COUNT must be between 1 and 64"};
 constexpr ErrorText kBadDuration{"ERR DURATION must be between 0 and 1000000"};
 constexpr ErrorText kBadSample{"ERR SAMPLE ratio must be positive"};
 constexpr ErrorText kNoSlots{"ERR SLOTS parameter cannot be used in non-cluster mode"};
+constexpr ErrorText kSlotsTwice{"ERR SLOTS parameter already specified"};
+constexpr ErrorText kBadSlotsCount{"ERR SLOTS count must be between 1 and 16384"};
+constexpr ErrorText kTooFewSlots{"ERR not enough slot numbers provided"};
+constexpr ErrorText kDuplicateSlot{"ERR duplicate slot number"};
+
+// The slots of this node's shard; all slots without cluster mode.
+std::bitset<kSlotCount> shard_slots(const Server& server) {
+    std::bitset<kSlotCount> slots;
+    if (!server.cluster) return slots.set();
+    server.cluster->rules().nodes().leader().slots.each([&slots](unsigned slot) { slots.set(slot); });
+    return slots;
+}
 
 Result<std::int64_t> next_within(Args& args, std::int64_t least, std::int64_t most, const ErrorText& otherwise) {
     const auto value = parse_integer(args.next<Bytes>());
@@ -50,7 +68,24 @@ Status read_metrics(Args& args, HotKeysWish& wish) {
     return {};
 }
 
-Status read_options(Args& args, HotKeysWish& wish) {
+// SLOTS count slot [slot ...]
+Status read_slots(const Server& server, Args& args, HotKeysWish& wish) {
+    if (!server.cluster) return kNoSlots;
+    if (wish.slots.any()) return kSlotsTwice;
+    KEEL_TRY(const std::int64_t count, next_within(args, 1, kSlotCount, kBadSlotsCount));
+    if (std::cmp_less(args.left(), count)) return kTooFewSlots;
+    const std::bitset<kSlotCount> served = shard_slots(server);
+    for (std::int64_t i = 0; i < count; ++i) {
+        KEEL_TRY(const std::int64_t number, next_within(args, 0, kSlotCount - 1, errors::kInvalidSlot));
+        const auto slot = static_cast<std::size_t>(number);
+        if (!served[slot]) return Error{fmt::format("ERR slot {} not handled by this node", slot)};
+        if (wish.slots[slot]) return kDuplicateSlot;
+        wish.slots.set(slot);
+    }
+    return {};
+}
+
+Status read_options(const Server& server, Args& args, HotKeysWish& wish) {
     while (args.more()) {
         if (args.accept_with_value("COUNT")) {
             KEEL_TRY(const std::int64_t count, next_within(args, 1, 64, kBadShown));
@@ -63,7 +98,7 @@ Status read_options(Args& args, HotKeysWish& wish) {
             KEEL_TRY(const std::int64_t ratio, next_within(args, 1, kMost, kBadSample));
             wish.sample_ratio = static_cast<std::uint64_t>(ratio);
         } else if (args.accept_with_value("SLOTS")) {
-            return kNoSlots;
+            KEEL_TRY(read_slots(server, args, wish));
         } else {
             return errors::kSyntax;
         }
@@ -78,12 +113,14 @@ std::int64_t ms_between(const timeval& from, const timeval& until) {
 // Writes the fields of HOTKEYS GET, some of which only one of the metrics has.
 class HotKeysReply {
   public:
-    HotKeysReply(Reply& reply, const HotKeys::Gathered& all, UnixMs now) : reply_(reply), all_(all), now_(now) {}
+    HotKeysReply(Reply& reply, const HotKeys::Gathered& all, const std::bitset<kSlotCount>& shard_slots, UnixMs now)
+        : reply_(reply), all_(all), shard_slots_(shard_slots), now_(now) {}
 
     void write() {
         const HotKeysWish& wish = all_.wish;
         reply_.array(1);  // a map for each node that a client asks
-        reply_.map(std::size_t{7} + (wish.cpu ? 3U : 0U) + (wish.net ? 2U : 0U));
+        reply_.map(std::size_t{7} + (wish.cpu ? 3U : 0U) + (wish.net ? 2U : 0U) + (selects() ? 2U : 0U) +
+                   (samples_selection() ? 2U : 0U));
         write_session();
         if (wish.cpu) write_processor_time();
         if (wish.net) field("total-net-bytes", all_.by_bytes.total() * wish.sample_ratio);
@@ -92,6 +129,24 @@ class HotKeysReply {
     }
 
   private:
+    [[nodiscard]] bool selects() const { return all_.wish.slots.any(); }
+    [[nodiscard]] bool samples_selection() const { return selects() && all_.wish.sample_ratio > 1; }
+    // Each range is its first and last slot, or a single slot.
+    void write_slots(const std::bitset<kSlotCount>& slots) {
+        std::vector<std::pair<unsigned, unsigned>> ranges;
+        for (unsigned slot = 0; slot < kSlotCount; ++slot) {
+            if (!slots[slot]) continue;
+            if (ranges.empty() || ranges.back().second + 1 != slot) ranges.emplace_back(slot, slot);
+            ranges.back().second = slot;
+        }
+        reply_.bulk("selected-slots");
+        reply_.array(ranges.size());
+        for (const auto& [first, last] : ranges) {
+            reply_.array(first == last ? 1 : 2);
+            reply_.integer(first);
+            if (first != last) reply_.integer(last);
+        }
+    }
     void field(Bytes name, std::uint64_t value) {
         reply_.bulk(name);
         reply_.integer(static_cast<std::int64_t>(value));
@@ -99,13 +154,12 @@ class HotKeysReply {
     void write_session() {
         field("tracking-active", all_.stopped_ms == 0 ? 1 : 0);
         field("sample-ratio", all_.wish.sample_ratio);
-        // One range: all slots.
-        reply_.bulk("selected-slots");
-        reply_.array(1);
-        reply_.array(2);
-        reply_.integer(0);
-        reply_.integer(16383);
+        write_slots(selects() ? all_.wish.slots : shard_slots_);
+        if (samples_selection()) field("sampled-commands-selected-slots-us", all_.sampled_ns / 1000);
+        if (selects()) field("all-commands-selected-slots-us", all_.selected_ns / 1000);
         field("all-commands-all-slots-us", all_.all_ns / 1000);
+        if (samples_selection()) field("net-bytes-sampled-commands-selected-slots", all_.sampled_bytes);
+        if (selects()) field("net-bytes-all-commands-selected-slots", all_.selected_bytes);
         field("net-bytes-all-commands-all-slots", all_.all_bytes);
         field("collection-start-time-unix-ms", static_cast<std::uint64_t>(all_.started_ms));
         const UnixMs until = all_.stopped_ms == 0 ? now_ : all_.stopped_ms;
@@ -128,17 +182,18 @@ class HotKeysReply {
 
     Reply& reply_;
     const HotKeys::Gathered& all_;
+    const std::bitset<kSlotCount>& shard_slots_;
     UnixMs now_;
 };
 
 }  // namespace
 
-// HOTKEYS START METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio]
+// HOTKEYS START METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot [slot ...]]
 Status HotKeyCommands::start(Context& cx) {
     if (server_.hot_keys.active()) return kTracksAlready;
     HotKeysWish wish;
     KEEL_TRY(read_metrics(cx.args, wish));
-    KEEL_TRY(read_options(cx.args, wish));
+    KEEL_TRY(read_options(server_, cx.args, wish));
     server_.hot_keys.start(wish);
     server_.call_recorder.update_thresholds();
     cx.reply().ok();
@@ -163,7 +218,7 @@ Status HotKeyCommands::get(Context& cx) {
     if (gathered == nullptr)
         cx.reply().null();
     else
-        HotKeysReply{cx.reply(), *gathered, cx.clock.wall_ms()}.write();
+        HotKeysReply{cx.reply(), *gathered, shard_slots(server_), cx.clock.wall_ms()}.write();
     return {};
 }
 
@@ -188,7 +243,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .complexity = "O(1)",
          .summary = "Begins to watch which keys take most time and bytes.",
          .syntax = "METRICS metrics=(count:integer [CPU] [NET]) [COUNT k:integer] [DURATION seconds:integer] "
-                   "[SAMPLE ratio:integer]"},
+                   "[SAMPLE ratio:integer] [SLOTS slots=(count:integer slot:integer [slot:integer ...])]"},
         {.name = "stop",
          .run = method<&C::stop>,
          .arity = exactly(2),

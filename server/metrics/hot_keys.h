@@ -13,11 +13,13 @@
 
 #include <sys/resource.h>
 
+#include <bitset>
 #include <cstdint>
 #include <optional>
 #include <span>
 
 #include "datatypes/command/registry.h"
+#include "datatypes/keyspace/slot.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "server/metrics/top_keys.h"
@@ -30,6 +32,7 @@ struct HotKeysWish {
     std::size_t shown = 10;          // keys by each of the two
     std::int64_t duration_ms = 0;    // 0: until it is stopped
     std::uint64_t sample_ratio = 1;  // one command in so many, by chance
+    std::bitset<kSlotCount> slots;   // SLOTS; none: all
 };
 
 class HotKeys {
@@ -42,6 +45,10 @@ class HotKeys {
         struct rusage before {};   // of the process, when it started
         std::uint64_t all_ns = 0;  // of all commands with keys, sampled or not
         std::uint64_t all_bytes = 0;
+        std::uint64_t selected_ns = 0;  // of those in the selected slots
+        std::uint64_t selected_bytes = 0;
+        std::uint64_t sampled_ns = 0;  // of those that were also sampled
+        std::uint64_t sampled_bytes = 0;
         TopKeys by_ns;  // of the sampled ones
         TopKeys by_bytes;
     };
@@ -64,6 +71,7 @@ class HotKeys {
     const Clock& clock_;
     Random& random_;
     std::optional<Gathered> gathered_;
+    bool selects_slots_ = false;
     KeyList found_;  // kept for its memory
 };
 

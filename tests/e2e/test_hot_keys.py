@@ -2,7 +2,8 @@
 """HOTKEYS: which keys take the server's time and the network's bytes."""
 import pytest
 
-from keel import keel_only, wait_for
+from clusters import cluster, slot_of
+from keel import keel_only, plain_only, wait_for
 from resp import Error
 
 pytestmark = keel_only
@@ -117,3 +118,27 @@ def test_the_slow_log_keeps_its_own_threshold(c):
     c(*BOTH)
     c("SET", "k", "v")
     assert c("SLOWLOG", "LEN") == 0
+
+
+@plain_only
+def test_slots_select_the_keys_in_cluster_mode(start):
+    slot = slot_of("b")
+    with cluster(start, 2)[0].client() as c:
+        for words, text in {
+            (0,): "SLOTS count must be between 1 and 16384",
+            (3, 1): "not enough slot numbers provided",
+            (1, 16384): "Invalid or out of range slot",
+            (2, 1, 1): "duplicate slot number",
+            (1, 16000): "slot 16000 not handled by this node",
+            (1, 1, "SLOTS", 1, 2): "SLOTS parameter already specified",
+        }.items():
+            assert c(*BOTH, "SLOTS", *words) == Error("ERR " + text)
+        assert c(*BOTH, "SLOTS", 4, slot, 5, 1, 2) == "OK"
+        assert c.pipeline([["GET", "b"], ["GET", "f"], ["HOTKEYS", "STOP"]]) == [None, None, "OK"]
+        got = figures(c)
+        assert got["selected-slots"] == [[1, 2], [5], [slot]] and got["by-net-bytes"] == {b"b": 25}
+        assert (got["net-bytes-all-commands-selected-slots"], got["net-bytes-all-commands-all-slots"]) == (25, 50)
+        assert c(*BOTH, "SAMPLE", 2, "SLOTS", 1, slot) == "OK"
+        assert {"sampled-commands-selected-slots-us", "net-bytes-sampled-commands-selected-slots"} <= set(figures(c))
+        assert c.pipeline([["HOTKEYS", "STOP"], BOTH]) == ["OK", "OK"]
+        assert figures(c)["selected-slots"] == [[0, 8191]]
