@@ -214,7 +214,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       snapshots(storage_deps),
       stream(storage_deps),
       append_log(storage_deps),
-      migrations(storage_deps),
+      voter_quorum(replication_deps),
+      migrations(storage_deps, voter_quorum),
       confirmations(waiters, replicator, append_log),
       failover(replication_deps),
       sentinel_deps{.config = config,
@@ -269,7 +270,6 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     after_command.set_snapshots(&snapshots);
     after_command.set_stream(&stream);
     after_command.set_replicator(&replicator);
-    after_command.set_migrations(&migrations);
     effects.set_heard(false);  // the stream says when
     dispatcher.context().blocker = &blocking;
     apply_settings();

@@ -56,6 +56,7 @@
 #include "server/replication/dependencies.h"
 #include "server/replication/failover.h"
 #include "server/replication/replicator.h"
+#include "server/replication/voter_quorum.h"
 #include "server/request/after_command.h"
 #include "server/request/call_recorder.h"
 #include "server/request/dispatch.h"
@@ -154,6 +155,7 @@ struct Server {
     Snapshots snapshots;
     CommandStream stream;
     AppendLog append_log;
+    VoterQuorum voter_quorum;
     Migrations migrations;
     Confirmations confirmations;
     Failover failover;

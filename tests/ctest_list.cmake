@@ -105,7 +105,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_unix_socket)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_cluster_peers test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
+set(e2e_newest test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate

@@ -161,7 +161,9 @@ void InputReader::read_pending(Connection& connection) {
     // A client that waits for memory must not use more of it. Unauthenticated clients have a fixed limit.
     const bool at_unauthenticated_limit =
         !connection.known && connection.input.size() >= ClientLimits::kUnauthenticatedBytes;
-    if (connection.parked == Parked::room || (connection.parked != Parked::no && at_unauthenticated_limit)) {
+    // A deferred request must still run if the client has closed its connection meanwhile.
+    if (connection.parked == Parked::room || connection.parked == Parked::deferred ||
+        (connection.parked != Parked::no && at_unauthenticated_limit)) {
         connection.unread = true;  // RunQueue::wake schedules the read
         return;
     }

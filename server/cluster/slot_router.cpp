@@ -10,6 +10,7 @@
 #include "conf/settings/tls.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/host.h"
+#include "protocol/base/number.h"
 #include "server/cluster/dependencies.h"
 #include "server/observers/blocking.h"
 #include "server/observers/pubsub.h"
@@ -24,10 +25,37 @@ constexpr ErrorText kScriptDown{"ERR Script attempted to execute a command while
 constexpr ErrorText kScriptDownReadOnly{
     "ERR Script attempted to execute a write command while the cluster is down and readonly"};
 constexpr ErrorText kScriptForeignKey{"ERR Script attempted to access a non local key in a cluster node"};
+constexpr ErrorText kScriptUnboundSlot{"ERR Script attempted to access a slot not served"};
 constexpr ErrorText kScriptCrossSlot{"ERR Script attempted to access keys that do not hash to the same slot"};
 
 bool is_command(const Call& call, Bytes name) {
     return call.command->parent() == nullptr && call.command->spec().name == name;
+}
+
+// The destination of such a command is not among its keys, so it is unknown whether that has moved.
+bool writes_to_other_database(const Call& call, int db) {
+    if (is_command(call, "move")) return true;
+    if (!is_command(call, "copy")) return false;
+    for (std::size_t at = 3; at + 1 < call.words.size(); ++at) {
+        if (equal_nocase(call.words[at], "DB") && parse_integer(call.words[at + 1]) != db) return true;
+    }
+    return false;
+}
+
+Error script_error(const Error& routed, const Call& call) {
+    const Bytes name = call.command->name();
+    if (routed.is(errors::kClusterDown)) return kScriptDown;
+    if (routed.is(errors::kClusterDownReadOnly)) return kScriptDownReadOnly;
+    if (routed.is(errors::kClusterDownSlot)) return kScriptUnboundSlot;
+    if (routed.is(errors::kCrossSlot))
+        return Error{
+            fmt::format("ERR Command '{}' in script attempted to access keys that don't hash to the same slot", name)};
+    if (routed.is(errors::kTryAgain))
+        return Error{
+            fmt::format("ERR Unable to execute command '{}' in script because undeclared keys were accessed during "
+                        "rehashing of the slot",
+                        name)};
+    return kScriptForeignKey;
 }
 
 bool is_ipv6_client(const Session& session) { return session.local_address.starts_with('['); }
@@ -55,7 +83,28 @@ Status SlotRouter::look(Session& session, const Call& call) {
         session.asking = Asking::no;
     else if (!goes_on)
         session.asking = Asking::current_request;
-    return route(session, call, is_asking);
+    return route(session, call, keys_of(session, call), is_asking);
+}
+
+Status SlotRouter::check_again(Session& session, const Call& call) {
+    return route(session, call, keys_of(session, call), session.asking != Asking::no);
+}
+
+SlotRouter::Keys SlotRouter::keys_of(Session& session, const Call& call) {
+    Keys keys;
+    int db = session.db_index;
+    if (!is_command(call, "exec") || !session.in_transaction()) {
+        add_keys(call, db, keys);
+        return keys;
+    }
+    const auto add = [&](const Call& queued) {
+        if (!is_command(queued, "select")) return add_keys(queued, db, keys);
+        const std::int64_t selected = parse_integer(queued.words[1]).value_or(-1);
+        if (selected >= 0 && selected < deps_.keyspace.count()) db = static_cast<int>(selected);
+    };
+    for (const Call& queued : session.transaction->queue.kept()) add(queued);
+    for (const Call* const queued : session.transaction->queue.lent()) add(*queued);
+    return keys;
 }
 
 void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
@@ -75,6 +124,7 @@ void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
         const bool moves = nodes.leaves_to(static_cast<unsigned>(slot)) != nullptr ||
                            nodes.arrives_from(static_cast<unsigned>(slot)) != nullptr;
         if (!moves || has(position.use, Use::not_key)) continue;
+        if (deps_.keyspace.count() > 1 && writes_to_other_database(call, db)) keys.crosses_databases = true;
         ++(deps_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
     }
 }
@@ -84,16 +134,7 @@ Error SlotRouter::moved(const char* word, unsigned slot, const cluster::Node& to
     return Error{fmt::format("{} {} {}:{}", word, slot, place.host, place.port)};
 }
 
-Status SlotRouter::route(Session& session, const Call& call, bool is_asking) {
-    const bool is_exec = is_command(call, "exec");
-    if (is_exec && !session.in_transaction()) return {};
-    Keys keys;
-    if (is_exec) {
-        for (const Call& queued : session.transaction->queue.kept()) add_keys(queued, session.db_index, keys);
-        for (const Call* const queued : session.transaction->queue.lent()) add_keys(*queued, session.db_index, keys);
-    } else {
-        add_keys(call, session.db_index, keys);
-    }
+Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, bool is_asking) {
     if (keys.slot == -1) return {};
     if (!keys.is_one_slot) return errors::kCrossSlot;
     const auto slot = static_cast<unsigned>(keys.slot);
@@ -103,7 +144,7 @@ Status SlotRouter::route(Session& session, const Call& call, bool is_asking) {
     if (owner == nullptr) return errors::kClusterDownSlot;
 
     Flag flags = deps_.scripting.flags_of(call);
-    if (is_exec) flags = flags | session.transaction->flags;
+    if (is_command(call, "exec")) flags = flags | session.transaction->flags;
     const bool is_pubsub = has(flags, Flag::pubsub);
     const bool writes = has(flags, Flag::write);
     const keel::Cluster& settings = deps_.settings.cluster;
@@ -118,6 +159,7 @@ Status SlotRouter::route(Session& session, const Call& call, bool is_asking) {
     const cluster::Node* const to = may_move && owner == &nodes.leader() ? nodes.leaves_to(slot) : nullptr;
     const cluster::Node* const from = may_move && to == nullptr ? nodes.arrives_from(slot) : nullptr;
     if ((to != nullptr || from != nullptr) && !self.is_replica && is_command(call, "migrate")) return {};
+    if ((to != nullptr || from != nullptr) && keys.crosses_databases) return errors::kTryAgain;
     if (to != nullptr && keys.missing > 0)
         return keys.here > 0 ? Status{errors::kTryAgain} : Status{moved("ASK", slot, *to, session)};
     if (from != nullptr && (is_asking || call.command->is(Flag::asking)))
@@ -128,15 +170,10 @@ Status SlotRouter::route(Session& session, const Call& call, bool is_asking) {
 
 Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
     Keys keys;
-    add_keys(call, client.db_index, keys);
+    add_keys(call, deps_.scripting.runner.selected_db(), keys);
     if (keys.slot == -1) return {};
-    const Status routed = route(client, call, client.asking != Asking::no);
-    if (!routed) {
-        const Error& error = routed.error();
-        if (error.is(errors::kClusterDown)) return kScriptDown;
-        if (error.is(errors::kClusterDownReadOnly)) return kScriptDownReadOnly;
-        return error.is(errors::kCrossSlot) ? kScriptCrossSlot : kScriptForeignKey;
-    }
+    if (const Status routed = route(client, call, keys, client.asking != Asking::no); !routed)
+        return script_error(routed.error(), call);
     if (slot != -1 && slot != keys.slot) return kScriptCrossSlot;
     slot = keys.slot;
     return {};

@@ -41,6 +41,8 @@ class SlotRouter {
             return {};
         return look(session, call);
     }
+    // For a blocked command that is about to run again: its keys may have moved meanwhile.
+    [[nodiscard]] Status check_again(Session& session, const Call& call);
     // Whether it is one of the errors that tell a cluster client where to go, or to wait.
     [[nodiscard]] static bool is_redirect(Bytes error);
     // A command of a script that `client` runs. `slot`: what the script touched before, -1: nothing yet.
@@ -62,13 +64,15 @@ class SlotRouter {
         int slot = -1;  // of the first; -1: there is no key
         bool is_one_slot = true;
         bool has_several = false;
+        bool crosses_databases = false;  // MOVE, COPY with DB
         std::size_t here = 0;
         std::size_t missing = 0;
     };
     [[nodiscard]] static bool session_is_special(const Session& session);
     [[nodiscard]] static bool has_more_keys(const Call& call);
     [[nodiscard]] Status look(Session& session, const Call& call);
-    [[nodiscard]] Status route(Session& session, const Call& call, bool is_asking);
+    [[nodiscard]] Status route(Session& session, const Call& call, const Keys& keys, bool is_asking);
+    [[nodiscard]] Keys keys_of(Session& session, const Call& call);
     void add_keys(const Call& call, int db, Keys& keys);
     [[nodiscard]] Error moved(const char* word, unsigned slot, const cluster::Node& to, const Session& session) const;
 

@@ -15,7 +15,7 @@ constexpr std::size_t kOptionsAt = 6;
 constexpr std::int64_t kUsualTimeoutMs = 1000;
 constexpr std::int64_t kLongestTimeoutMs = 366LL * 24 * 3600 * 1000;
 
-constexpr ErrorText kLogged{"ERR MIGRATE is not done again from a log, or for a primary"};
+constexpr ErrorText kLogged{"ERR MIGRATE cannot be replayed from an AOF or a replication stream"};
 constexpr ErrorText kKeyBesideKeys{
     "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"};
 
@@ -24,7 +24,7 @@ std::size_t keys_at(std::span<const Bytes> words) {
     for (std::size_t at = kOptionsAt; at < words.size(); ++at) {
         if (equal_nocase(words[at], "KEYS")) return at + 1;
         if (equal_nocase(words[at], "AUTH")) at += 1;
-        if (equal_nocase(words[at], "AUTH2")) at += 2;
+        else if (equal_nocase(words[at], "AUTH2")) at += 2;
     }
     return 0;
 }
@@ -102,7 +102,8 @@ Status MigrateCommands::migrate(Context& cx) {
     // One that stands in a log has been done.
     if (cx.args.logged() || session_of(cx).is_obeyed) return kLogged;
     // What stands behind it in a transaction or a script must not run before it has ended, and nothing may run between.
-    if (cx.caller->deny_blocking) return server_.migrations.run_inside(cx, std::move(request));
+    // The same on a writable replica, for the commands of its primary.
+    if (cx.caller->deny_blocking || server_.role.is_replica) return server_.migrations.run_inside(cx, std::move(request));
     server_.migrations.begin(cx, std::move(request));
     return {};
 }

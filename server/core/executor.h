@@ -26,7 +26,7 @@ class Executor {
 
     // Runs a command of a script, without admission checks. The script's own context is preserved.
     virtual void run_from_script(Session& session, Call& call) = 0;
-    // Runs the command of a suspended client again. Only its ACL permissions are checked again.
+    // Runs the command of a suspended client again. Only ACL permissions, key locks and its slot are checked again.
     virtual void execute_again(Session& session, Call& call) = 0;
     // Writes the reply of a suspended client, and counts its command as executed.
     virtual void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) = 0;

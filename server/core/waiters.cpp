@@ -23,6 +23,18 @@ void Waiters::suspend(Session& session, WaitOptions options) {
     session.waiting_bytes = sizeof(Wait) + wait->options.memory_bytes;
 }
 
+void Waiters::defer(Session& session, WaitReason reason) {
+    suspend(session, {.reason = reason, .ends_on_role_change = false});
+    session.parked = Parked::deferred;
+}
+
+void Waiters::readmit_all(WaitReason reason) {
+    visit(reason, [this](const Wait& wait) {
+        remove(wait);
+        if (!wait.session.closing) sessions_.wake(wait.session);
+    });
+}
+
 void Waiters::reply(std::uint64_t session_id, absl::FunctionRef<void(Reply&)> write) {
     const WaitPtr wait = find(session_id);
     if (!wait) return;

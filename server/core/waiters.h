@@ -7,14 +7,15 @@
 //                           ├─ timeout, CLIENT UNBLOCK ─ on_cancel ─> timeout_reply, or UNBLOCKED
 //                           ├─ cancel(), role change ─── on_cancel ─> an error
 //                           `─ disconnect ────────────── on_cancel ─> no reply
+//     defer() ──> deferred ─── readmit_all() ──────────────────────────────────> the request passes all checks again
 //
 // Invariants:
-//   1. A session is Parked::blocked exactly while it has a wait here, except while retry() runs its command. Its id
+//   1. A session is Parked::blocked or deferred exactly while it has a wait here, except while retry() runs its command. Its id
 //      identifies the wait.
 //   2. A wait ends once. Either the feature ends it, or on_cancel is called.
 //   3. Timeouts use the steady clock, and also expire while clients are paused.
 //
-// Not here: clients whose next request has not started (CLIENT PAUSE, eviction, a full output buffer).
+// Not here: CLIENT PAUSE, and clients that wait for eviction or for a full output buffer.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -38,6 +39,7 @@ enum class WaitReason : std::uint8_t {
     keys,              // BLPOP, XREAD BLOCK and the like
     acknowledgements,  // WAIT, WAITAOF
     migration,         // MIGRATE
+    locked_keys,       // a request that has not started, for a MIGRATE of its keys
     slot_order,        // CLUSTER SETSLOT, for the replicas
     state_file,        // a command that has taken effect, for nodes.conf or sentinel.conf
     shutdown,          // SHUTDOWN, for the replicas
@@ -65,6 +67,9 @@ class Waiters {
 
     // Replaces the session's current wait, if it has one. The command must be allowed to block (Caller::deny_blocking).
     void suspend(Session& session, WaitOptions options);
+    // Suspends a client whose request has not started. Timeouts, CLIENT UNBLOCK and role changes do not apply.
+    void defer(Session& session, WaitReason reason);
+    void readmit_all(WaitReason reason);
     // Ends the wait with a reply. Does nothing if the session is not waiting.
     void reply(std::uint64_t session_id, absl::FunctionRef<void(Reply&)> write);
     // Runs the command again. Returns true if it called keep_waiting(); otherwise the wait has ended.

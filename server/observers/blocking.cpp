@@ -104,12 +104,27 @@ void Blocking::note_due_looks() {
     }
 }
 
+void Blocking::postpone(Session& session) {
+    Waiters::keep_waiting(session);
+    postponed_.push_back(session.id);
+}
+
+void Blocking::note_postponed() {
+    for (const std::uint64_t id : std::exchange(postponed_, {})) {
+        const auto found = waiters_.find(id);
+        if (found == waiters_.end()) continue;
+        for (Queues::value_type* queue : found->second->queues) mark(*queue);
+    }
+}
+
 // ---- Serving ----
 
 void Blocking::serve() {
     if (pause_.active()) return;
     if (!looks_.empty()) [[unlikely]]
         note_due_looks();
+    if (!postponed_.empty()) [[unlikely]]
+        note_postponed();
     while (!ready_.empty()) {
         const std::vector<KeptKeySpot> round = std::exchange(ready_, {});
         for (const KeptKeySpot& spot : round) {

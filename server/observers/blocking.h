@@ -66,6 +66,8 @@ class Blocking final : public Blocker {
     [[nodiscard]] bool has_ready() const { return !ready_.empty(); }
     // Runs the commands of those who wait for keys that are ready.
     void serve();
+    // During serve(): the session's command may not run yet. The next serve() tries it again.
+    void postpone(Session& session);
 
     // When serve() must run although no key has changed, by the steady clock.
     [[nodiscard]] std::int64_t next_look_us() const;
@@ -103,6 +105,7 @@ class Blocking final : public Blocker {
     void enlist(Waiter& waiter, const KeySpot& spot);
     void look_at(Waiter& waiter, std::int64_t moment_us);
     void note_due_looks();
+    void note_postponed();
     void serve_key(const KeySpot& spot);
     [[nodiscard]] static Waiter* next_for(const Queue& queue, std::uint64_t behind_ticket, const Entry* entry);
     void run_again(Waiter& waiter);
@@ -119,6 +122,7 @@ class Blocking final : public Blocker {
     Queues queues_;
     Moments looks_;
     std::vector<KeptKeySpot> ready_;
+    std::vector<std::uint64_t> postponed_;  // session ids
 };
 
 }  // namespace keel

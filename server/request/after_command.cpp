@@ -10,7 +10,6 @@
 #include "server/observers/watches.h"
 #include "server/replication/replicator.h"
 #include "server/storage/command_stream.h"
-#include "server/storage/migrations.h"
 #include "server/storage/snapshots.h"
 
 namespace keel {
@@ -35,8 +34,7 @@ bool AfterCommand::drain_all(const Call* call, int db) {
     const bool waited_for = blocking_ != nullptr && blocking_->any();
     const bool watched = watches_ != nullptr && watches_->any();
     const bool cached = tracking_ != nullptr && (tracking_->any() || tracking_->key_count() != 0);
-    const bool sent = migrations_ != nullptr && migrations_->any_in_flight();
-    if (wanted == 0 && !waited_for && !watched && !cached && !sent) [[likely]] {
+    if (wanted == 0 && !waited_for && !watched && !cached) [[likely]] {
         effects.clear();
         return false;
     }
@@ -45,7 +43,6 @@ bool AfterCommand::drain_all(const Call* call, int db) {
     if (watched) watches_->note(effects);
     if (cached) tracking_->note(effects);
     if (waited_for) blocking_->note(effects);
-    if (sent) migrations_->note(effects);
     clear_after_telling(effects);
     stats_.loop.record_ns += CycleClock::ns(CycleClock::ticks() - started);
     return true;

@@ -15,7 +15,6 @@ class Blocking;
 class CommandStream;
 struct Call;
 class KeyEventSink;
-class Migrations;
 class Replicator;
 class Snapshots;
 class Tracking;
@@ -34,7 +33,6 @@ class AfterCommand {
     void set_blocking(Blocking* blocking) { blocking_ = blocking; }
     void set_watches(Watches* watches) { watches_ = watches; }
     void set_tracking(Tracking* tracking) { tracking_ = tracking; }
-    void set_migrations(Migrations* migrations) { migrations_ = migrations; }
 
     // What `call` did in the database `db`; null: keys went by themselves (expiry, eviction). Whether there was
     // somebody to tell, but for the log.
@@ -55,7 +53,6 @@ class AfterCommand {
     Blocking* blocking_ = nullptr;
     Watches* watches_ = nullptr;
     Tracking* tracking_ = nullptr;
-    Migrations* migrations_ = nullptr;
 };
 
 }  // namespace keel

@@ -123,7 +123,7 @@ template <auto... kGates>
     // A stranger learns nothing, not even which commands exist: whether he is known comes before all else.
     return ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
                &Dispatcher::gate_protected, &Dispatcher::gate_queueable, &Dispatcher::gate_permitted,
-               &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk, &Dispatcher::gate_subscribed,
+               &Dispatcher::gate_migrating, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk, &Dispatcher::gate_subscribed,
                &Dispatcher::gate_loading, &Dispatcher::gate_replica, &Dispatcher::gate_paused>(session, call);
 }
 
@@ -189,6 +189,19 @@ Dispatcher::Verdict Dispatcher::check_rights(Session& session, Call& call) {
     if (permitted) [[likely]]
         return Verdict::pass;
     return refuse(std::move(permitted).error());
+}
+
+// Before the slot check: a key that is still locked must not be redirected either.
+Dispatcher::Verdict Dispatcher::gate_migrating(Session& session, Call& call) {
+    if (!server_.migrations.has_locks()) [[likely]]
+        return Verdict::pass;
+    return check_migrating(session, call);
+}
+
+[[gnu::cold, gnu::noinline]] Dispatcher::Verdict Dispatcher::check_migrating(Session& session, Call& call) {
+    if (!server_.migrations.defer(session, call)) return Verdict::pass;
+    if (session.asking == Asking::current_request) session.asking = Asking::no;  // that was for the previous request
+    return Verdict::park;
 }
 
 Dispatcher::Verdict Dispatcher::gate_slot(Session& session, Call& call) {
@@ -508,9 +521,13 @@ Ran Dispatcher::execute(Session& session, Call& call) {
 }
 
 void Dispatcher::execute_again(Session& session, Call& call) {
+    if (server_.migrations.has_locks() && server_.migrations.conflicts(session, call)) [[unlikely]]
+        return server_.blocking.postpone(session);
     resume_reply(session);
     begin_laps();
-    if (const Status permitted = permit(session, call, acl::Where::toplevel); permitted) [[likely]] {
+    Status permitted = permit(session, call, acl::Where::toplevel);
+    if (permitted && server_.cluster) permitted = server_.cluster->router().check_again(session, call);
+    if (permitted) [[likely]] {
         server_.pubsub.begin_answer(session);
         run<Time::again>(cx_, session, call);
         server_.pubsub.end_answer();
@@ -597,6 +614,7 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
             error = refuse_exec(session, error);
     } else if (session.in_transaction())
         session.transaction->aborted = true;
+    if (!session.in_transaction()) session.asking = Asking::no;
     session.reply.error(error);
     server_.stats.count_error(error.text());
     if (call.command != nullptr) ++call.command->stats.rejected;

@@ -109,6 +109,7 @@ class Dispatcher final : public Executor {
     Verdict gate_protected(Session& session, Call& call);
     Verdict gate_queueable(Session& session, Call& call);
     Verdict gate_permitted(Session& session, Call& call);
+    Verdict gate_migrating(Session& session, Call& call);
     Verdict gate_slot(Session& session, Call& call);
     Verdict gate_memory(Session& session, Call& call);
     Verdict gate_disk(Session& session, Call& call);
@@ -120,6 +121,7 @@ class Dispatcher final : public Executor {
     // What a gate asks when its first question does not let the request pass.
     Verdict check_protected(Session& session, Call& call);
     Verdict check_rights(Session& session, Call& call);
+    Verdict check_migrating(Session& session, Call& call);
     Verdict check_slot(Session& session, Call& call);
     Verdict check_memory(Session& session, Call& call);
     Verdict check_disk(Session& session, Call& call);

@@ -62,6 +62,8 @@ class Runner {
     }
     // Whether it is the session that a script's commands run in.
     [[nodiscard]] bool is_own(const Session& session) const { return &session == &session_; }
+    // The database that the running script has selected.
+    [[nodiscard]] int selected_db() const { return session_.db_index; }
     // It has run so long that others are answered meanwhile.
     [[nodiscard]] bool busy() const { return busy_; }
     // One runs that has changed the data set: ended now, it would leave its work half done.

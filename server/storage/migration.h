@@ -5,22 +5,17 @@
 //
 //     greeting -AUTH, SELECT answered-> sending -every key settled-> done
 //
-//     a key:   waiting -dump-> sent -OK, nobody touched it-> moved: removed here
-//                 ^             | |-OK, touched since ------> waiting again, with REPLACE, up to kMostRounds
-//                 |             | |-OK, removed here since -> taken back: DEL
-//                 `-------------' `-error, or kMostRounds --> stays here; the first error is the reply
+//     a key:   waiting -dump-> sent -OK-> stored -WAIT answered, if the target has voters-> moved: removed here
+//                                `-error-> stays here; the first error is the reply
 //
-// Always true:
-//   1. A key is removed here only in the moment its target's OK is read, and only if its value is the one that was
-//   sent.
-//   2. Before AUTH and SELECT were answered well no key is sent: none lands in another database.
+// Invariants:
+//   1. A key is removed here only after the target has acknowledged it. If both servers have voters, a majority of the
+//      target's voters must have it.
+//   2. No key is sent before AUTH and SELECT have succeeded, so none lands in another database.
 //   3. Values are dumped one at a time, as far as there is room to send them: a migration of many keys holds about
 //      kRoomBytes and one value.
-//   4. What another client did to a key while it was on its way wins: a key that it removed is removed there, too; a
-//   key
-//      that changes faster than it can be sent stays here (then the target has an older copy, and the error says so).
 //
-// With COPY a key is sent as it is when its turn comes, and that is all.
+// The caller keeps clients from modifying the keys meanwhile. With COPY no key is removed.
 #pragma once
 
 #include <cstdint>
@@ -45,6 +40,7 @@ struct MigrateRequest {
     bool replace = false;
     bool login = false;
     bool asks = false;  // in a cluster: the target does not own the slot yet
+    bool has_voters = false;  // this server has: the target is asked whether it has, too
     std::string user;  // empty: AUTH with a password alone
     std::string password;
     std::vector<std::string> keys;  // each once
@@ -60,22 +56,14 @@ class MigrationSource {
         bool absolute = false;
     };
     virtual ~MigrationSource() = default;
-    // The value and what is left of its life; nothing if there is none. From now on the key is watched, if `watched`.
-    virtual Result<std::optional<Dumped>> dump(std::size_t key, bool watched) = 0;
-    // Whether another migration has it on its way: it has to wait.
-    [[nodiscard]] virtual bool taken(std::size_t key) const = 0;
-    // Whether it was changed (also: removed by somebody) since it was dumped.
-    [[nodiscard]] virtual bool touched(std::size_t key) const = 0;
-    [[nodiscard]] virtual bool there(std::size_t key) const = 0;
-    // Removes it, and tells all who care.
+    // The value and its remaining TTL; nothing if the key has expired or was evicted.
+    virtual Result<std::optional<Dumped>> dump(std::size_t key) = 0;
+    // Removes the key if it still exists, with all effects of DEL.
     virtual void remove(std::size_t key) = 0;
-    // It is watched no more.
-    virtual void let_go(std::size_t key) = 0;
 };
 
 class Migration {
   public:
-    static constexpr int kMostRounds = 8;
     static constexpr std::size_t kRoomBytes = 256 * 1024;
 
     explicit Migration(MigrateRequest request);
@@ -83,32 +71,33 @@ class Migration {
     [[nodiscard]] const MigrateRequest& request() const { return request_; }
     // What to send first. Again after a connection was lost before anything was heard on it (restart()).
     [[nodiscard]] std::string greeting();
-    void restart(MigrationSource& source);
+    void restart();
     // Appends what can be sent now, as long as fewer than kRoomBytes wait to be sent, of which `unsent` are there.
     void pump(MigrationSource& source, std::size_t unsent, std::string& out);
     // The target's next reply. An error: it is one that nobody asked for.
     Status on_reply(MigrationSource& source, const ReplyValue& reply);
 
-    [[nodiscard]] bool done() const { return expected_.empty() && (failed_ || (greeted_ && waiting_.empty())); }
-    // Whether the target owes a reply.
-    [[nodiscard]] bool expects() const { return !expected_.empty(); }
+    [[nodiscard]] bool done() const { return expected_.empty() && (failed_ || (greeted_ && next_key_ == request_.keys.size())); }
     // The client's reply, when done: nothing means OK.
     [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
 
   private:
     struct Expected {
-        enum class Kind : std::uint8_t { auth, select, restore, del } kind;
+        enum class Kind : std::uint8_t { auth, info, select, restore, wait } kind;
         std::size_t key = 0;
     };
     void note_error(std::string text);
-    void restored(MigrationSource& source, std::size_t key);
-    void take_back(std::size_t key, std::string& out);
+    // Records an error unless the reply is a status.
+    bool expect_ok(const ReplyValue& reply);
+    void on_info(const ReplyValue& reply);
+    void on_wait(MigrationSource& source, const ReplyValue& reply);
+    void send_key(MigrationSource& source, std::size_t key, std::string& out);
 
     MigrateRequest request_;
-    std::vector<int> rounds_;          // how often each key was sent
-    std::deque<std::size_t> waiting_;  // keys to be sent, in this order
+    std::size_t next_key_ = 0;         // the first that was not sent
     std::deque<Expected> expected_;    // replies, in this order
-    std::string urgent_;               // to be sent before more keys
+    std::int64_t required_acks_ = 0;   // replicas of the target that form a majority with it
+    std::vector<std::size_t> stored_;  // keys that wait for these replicas
     bool greeted_ = false;
     bool failed_ = false;  // the greeting was refused
     std::optional<std::string> error_;

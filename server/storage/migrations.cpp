@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/storage/migrations.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <chrono>
 #include <limits>
 #include <thread>
+#include <unordered_set>
 #include <utility>
 
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
-#include "protocol/base/words.h"
 #include "protocol/resp/reply_reader.h"
 #include "server/core/executor.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
 #include "server/core/waiters.h"
 #include "server/net/dialer.h"
 #include "server/net/poller.h"
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/migration_quorum.h"
+#include "server/storage/migration_write_set.h"
 
 namespace keel {
 
@@ -35,6 +38,7 @@ constexpr ReplyLimits kReplyLimits{.max_depth = 4, .max_line_bytes = 16 * 1024, 
 constexpr Bytes kNotConnected = "IOERR error or timeout connecting to the client";
 constexpr Bytes kNotWritten = "IOERR error or timeout writing to target instance";
 constexpr Bytes kNotRead = "IOERR error or timeout reading to target instance";
+constexpr Bytes kNotCommitted = "NOREPLICAS The keys were moved, but a majority of voters has not acknowledged their deletion";
 
 }  // namespace
 
@@ -43,27 +47,35 @@ class Migrations::Job final : public MigrationSource {
     // `inside`: of a command whose effects are its own.
     Job(Migrations& home, MigrateRequest request, std::uint64_t session_id, bool inside = false)
         : session_id(session_id), inside_(inside), home_(home), deps_(home.deps_), migration_(std::move(request)) {
+        locked_.insert(request_().keys.begin(), request_().keys.end());
         link_ = home_.kept_link(target());
         reused_ = link_ != nullptr;
         if (!reused_) link_ = home_.new_link(request_());
         greet();
     }
-    ~Job() override { let_all_go(); }
 
-    // Goes on as far as it can; true: it has come to its end.
-    bool look();
+    // Goes on as far as it can; true: the transfer has come to its end.
+    bool transfer();
+    [[nodiscard]] bool is_transferring() const { return link_ != nullptr; }
+    [[nodiscard]] bool has_removed() const { return has_removed_; }
+    // After the transfer. A voter that lacked the deletions would serve the old values after a failover, so clients must not
+    // be redirected to write to the target's copy before a majority has them.
+    [[nodiscard]] bool must_commit() const { return has_removed_ && request_().asks && request_().has_voters; }
+    // True: a majority has the deletions.
+    bool commit();
+    [[nodiscard]] bool is_overdue() const { return deps_.clock.steady_us() >= deadline_us_; }
+
+    [[nodiscard]] int db_index() const { return request_().from_db; }
+    [[nodiscard]] bool locks(Bytes key) const { return locked_.contains(key); }
     [[nodiscard]] std::int64_t next_look_us() const;
     [[nodiscard]] const std::optional<std::string>& error() const { return io_error_ ? io_error_ : migration_.error(); }
+    bool fail(Bytes why);
 
-    std::uint64_t session_id;  // 0: it has gone
+    std::uint64_t session_id;  // 0: it has gone, or has its reply
 
     // MigrationSource
-    Result<std::optional<Dumped>> dump(std::size_t key, bool watched) override;
-    [[nodiscard]] bool taken(std::size_t key) const override;
-    [[nodiscard]] bool touched(std::size_t key) const override;
-    [[nodiscard]] bool there(std::size_t key) const override { return entry(key) != nullptr; }
+    Result<std::optional<Dumped>> dump(std::size_t key) override;
     void remove(std::size_t key) override;
-    void let_go(std::size_t key) override;
 
   private:
     [[nodiscard]] const MigrateRequest& request_() const { return migration_.request(); }
@@ -74,22 +86,22 @@ class Migrations::Job final : public MigrationSource {
     [[nodiscard]] Bytes name(std::size_t key) const { return request_().keys[key]; }
     [[nodiscard]] Database& db() const { return deps_.keyspace.db(request_().from_db); }
     [[nodiscard]] Entry* entry(std::size_t key) const { return db().peek(Key{name(key)}); }
-    [[nodiscard]] KeySpot spot(std::size_t key) const { return {request_().from_db, name(key)}; }
-    [[nodiscard]] bool waits_for_target() const;
+    bool look();
     void greet();
     bool read_replies();
     bool ended();
-    bool fail(Bytes why);
-    void let_all_go();
 
     const bool inside_;
     Migrations& home_;
     const StorageDependencies& deps_;
     Migration migration_;
-    std::unique_ptr<OutgoingLink> link_;
+    std::unordered_set<Bytes, BytesHash> locked_;  // views into the request
+    std::unique_ptr<OutgoingLink> link_;  // null after the transfer
     ReplyReader reader_{kReplyLimits};
     bool reused_ = false;
     bool heard_ = false;  // on this connection
+    bool has_removed_ = false;
+    std::optional<std::uint64_t> commit_offset_;
     std::uint64_t progress_ = 0;
     std::int64_t deadline_us_ = 0;
     std::optional<std::string> io_error_;
@@ -101,6 +113,21 @@ void Migrations::Job::greet() {
     link_->send(migration_.greeting());
     progress_ = link_->progress();
     deadline_us_ = deps_.clock.steady_us() + request_().timeout_ms * 1000;
+}
+
+bool Migrations::Job::transfer() {
+    if (!look()) return false;
+    link_.reset();
+    return true;
+}
+
+bool Migrations::Job::commit() {
+    KEEL_CHECK(!is_transferring());
+    if (!commit_offset_) {
+        commit_offset_ = home_.quorum_.request_acks();
+        deadline_us_ = deps_.clock.steady_us() + request_().timeout_ms * 1000;
+    }
+    return home_.quorum_.majority_has(*commit_offset_);
 }
 
 bool Migrations::Job::look() {
@@ -118,7 +145,7 @@ bool Migrations::Job::look() {
     const std::uint64_t progress = link_->progress();
     if (progress != progress_ || sent) deadline_us_ = now_us + request_().timeout_ms * 1000;
     progress_ = progress;
-    if (!waits_for_target() || now_us < deadline_us_) return false;
+    if (now_us < deadline_us_) return false;
     if (link_->state() != OutgoingLink::State::open) return fail(kNotConnected);
     return fail(link_->unsent() > 0 ? kNotWritten : kNotRead);
 }
@@ -142,11 +169,11 @@ bool Migrations::Job::read_replies() {
 
 // The connection is gone. One that was kept may have been closed by the target just when it was needed again.
 bool Migrations::Job::ended() {
-    log_verbose("MIGRATE to {}:{}: {}", request_().host, request_().port, link_->error());
+    log_verbose("MIGRATE lost its connection to {}:{}: {}", request_().host, request_().port, link_->error());
     if (link_->unresolved()) return fail(kNotConnected);
     if (!reused_ || heard_) return fail(link_->was_open() && link_->unsent() == 0 ? kNotRead : kNotWritten);
     reused_ = false;
-    migration_.restart(*this);
+    migration_.restart();
     reader_.reset();
     link_ = home_.new_link(request_());
     greet();
@@ -158,21 +185,15 @@ bool Migrations::Job::fail(Bytes why) {
     return true;
 }
 
-// Not while it waits for keys that another migration has on their way.
-bool Migrations::Job::waits_for_target() const {
-    return link_->state() != OutgoingLink::State::open || link_->unsent() > 0 || migration_.expects();
-}
-
 std::int64_t Migrations::Job::next_look_us() const {
-    const std::int64_t now_us = deps_.clock.steady_us();
+    if (!is_transferring()) return session_id != 0 ? deadline_us_ : kNeverUs;
     const bool resolving = link_->state() == OutgoingLink::State::resolving;
-    const std::int64_t until_us = waits_for_target() ? deadline_us_ : now_us + kKeepUs;
-    return resolving ? std::min(until_us, now_us + kLookAgainUs) : until_us;
+    return resolving ? std::min(deadline_us_, deps_.clock.steady_us() + kLookAgainUs) : deadline_us_;
 }
 
 // ---- Keys ----
 
-Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t key, bool watched) {
+Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t key) {
     const Entry* found = entry(key);
     if (found == nullptr) return std::optional<Dumped>{};
     KEEL_TRY(std::string payload, rdb::dump_value(found->value(), deps_.settings));
@@ -184,33 +205,15 @@ Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t
     const std::int64_t ttl = deadline == kNoDeadline ? 0
                              : absolute              ? deadline
                                                      : std::max<std::int64_t>(deadline - deps_.keyspace.now(), 1);
-    if (watched) home_.in_flight_.emplace(KeptKeySpot{spot(key).db, std::string{name(key)}}, InFlight{this, false});
     return std::optional{Dumped{std::move(payload), ttl, absolute}};
-}
-
-bool Migrations::Job::taken(std::size_t key) const { return home_.in_flight_.contains(spot(key)); }
-
-bool Migrations::Job::touched(std::size_t key) const {
-    const auto found = home_.in_flight_.find(spot(key));
-    return found == home_.in_flight_.end() || found->second.touched;
-}
-
-void Migrations::Job::let_go(std::size_t key) {
-    const auto found = home_.in_flight_.find(spot(key));
-    if (found == home_.in_flight_.end() || found->second.job != this) return;
-    home_.in_flight_.erase(found);
-    home_.news_ = true;  // somebody may wait for it
-}
-
-void Migrations::Job::let_all_go() {
-    std::erase_if(home_.in_flight_, [this](const auto& one) { return one.second.job == this; });
-    home_.news_ = true;
 }
 
 // A large value is freed in the background whatever the settings say: nobody is to wait for a migration.
 void Migrations::Job::remove(std::size_t key) {
+    if (entry(key) == nullptr) return;
     const Key found{deps_.effects.keep(name(key))};
     db().erase(found, db().peek(found), true);
+    has_removed_ = true;
     deps_.effects.changed(request_().from_db, found.text, events::kDel);
     deps_.effects.replicate_as(request_().from_db, {"DEL", found.text});
     if (!inside_) deps_.executor.drain_effects();
@@ -218,83 +221,81 @@ void Migrations::Job::remove(std::size_t key) {
 
 // ---- All of them ----
 
-Migrations::Migrations(const StorageDependencies& deps) : deps_(deps) {}
+Migrations::Migrations(const StorageDependencies& deps, MigrationQuorum& quorum) : deps_(deps), quorum_(quorum) {}
 
-Migrations::~Migrations() { jobs_.clear(); }  // they look at the others while they end
+Migrations::~Migrations() = default;
+
+Migrations::Job& Migrations::add(std::unique_ptr<Job> job) {
+    has_locks_ = news_ = true;
+    return *jobs_.emplace_back(std::move(job));
+}
 
 void Migrations::begin(Context& cx, MigrateRequest request) {
+    // The primary's stream cannot wait for locks.
+    KEEL_CHECK(!deps_.role.is_replica);
     Session& session = session_of(cx);
+    request.has_voters = quorum_.has_voters();
     std::size_t bytes = sizeof(Job);
     for (const std::string& key : request.keys) bytes += sizeof(std::string) + key.size();
-    Job& job = *jobs_.emplace_back(std::make_unique<Job>(*this, std::move(request), session.id));
+    Job& job = add(std::make_unique<Job>(*this, std::move(request), session.id));
     // MIGRATE's timeout restarts with every sign of progress, so the job keeps it.
     deps_.waiters.suspend(session, {.reason = WaitReason::migration,
                                       .memory_bytes = bytes,
                                       .timeout_reply = [](Reply& out) { out.error(Error{std::string{kNotRead}}); },
                                       .on_cancel = [this, &job](bool disconnected) { on_cancel(job, disconnected); }});
-    news_ = true;
 }
 
 void Migrations::on_cancel(Job& job, bool disconnected) {
     job.session_id = 0;
-    if (!disconnected) std::erase_if(jobs_, [&job](const auto& one) { return one.get() == &job; });
+    if (disconnected || !job.is_transferring()) return;
+    std::erase_if(jobs_, [&job](const auto& one) { return one.get() == &job; });
+    on_unlocked();
 }
 
 void Migrations::abort_all() {
     KEEL_CHECK(!deps_.waiters.any(WaitReason::migration));
     jobs_.clear();
+    on_unlocked();
 }
 
 Status Migrations::run_inside(Context& cx, MigrateRequest request) {
-    for (const std::string& key : request.keys) {
-        if (in_flight_.contains(KeySpot{request.from_db, key}))
-            return Error{fmt::format("ERR key {} is on its way to another server", quoted(key))};
-    }
-    Job job{*this, std::move(request), 0, true};
-    while (!job.look()) {
+    request.has_voters = !deps_.role.is_replica && quorum_.has_voters();
+    auto job = std::make_unique<Job>(*this, std::move(request), 0, true);
+    while (!job->transfer()) {
         std::this_thread::sleep_for(kInsideEvery);
         deps_.poller.poll_nested();
     }
-    if (job.error()) return Error{*job.error()};
+    const std::optional<std::string> error = job->error();
+    if (job->must_commit()) add(std::move(job));  // the deletions are replicated after the outer command
+    if (error) return Error{*error};
     cx.reply().ok();
     return {};
 }
 
-void Migrations::note(const Effects& effects) {
-    for (const Change& change : effects.changes()) {
-        if (!change.touches) continue;
-        // A key that came to its end by itself does so at the target; one that was evicted is well off there.
-        if (change.event.name == events::kExpired.name || change.event.name == events::kEvicted.name) continue;
-        const auto found = in_flight_.find(KeySpot{change.db, change.key});
-        if (found != in_flight_.end()) found->second.touched = true;
-    }
-    const auto touch_all = [this](int db) {
-        for (auto& [spot, one] : in_flight_) one.touched = one.touched || db == -1 || spot.db == db;
-    };
-    for (const int db : effects.flushed_databases()) touch_all(db);
-    for (const Effects::Swap& swap : effects.swaps()) {
-        touch_all(swap.a);
-        touch_all(swap.b);
-    }
-}
+bool Migrations::is_paused() const { return deps_.pause.active() || deps_.loading.active(); }
 
 void Migrations::look_at_all() {
-    if (deps_.pause.active()) return;
-    if (!news_ && deps_.clock.steady_us() < next_look_us()) return;
-    news_ = false;
+    if (is_paused()) return;
+    const bool has_work = std::exchange(news_, false) || deps_.clock.steady_us() >= next_look_us();
     for (std::size_t i = 0; i < jobs_.size();) {
-        if (!jobs_[i]->look()) {
+        Job& job = *jobs_[i];
+        if (job.is_transferring() && has_work && job.transfer()) on_unlocked();
+        if (job.is_transferring()) {
             ++i;
-            continue;
+        } else if (job.must_commit() && !job.commit()) {
+            if (job.session_id != 0 && job.is_overdue() && job.fail(kNotCommitted)) answer(job);
+            ++i;
+        } else {
+            const std::unique_ptr<Job> done = std::move(jobs_[i]);
+            jobs_.erase(jobs_.begin() + static_cast<std::ptrdiff_t>(i));
+            on_unlocked();  // first, so that the waiting requests run before a pipelined MIGRATE
+            answer(*done);
         }
-        const std::unique_ptr<Job> job = std::move(jobs_[i]);
-        jobs_.erase(jobs_.begin() + static_cast<std::ptrdiff_t>(i));
-        answer(*job);
     }
 }
 
-void Migrations::answer(const Job& job) {
-    Session* const session = deps_.clients.find(job.session_id);
+void Migrations::answer(Job& job) {
+    Session* const session = deps_.clients.find(std::exchange(job.session_id, 0));
     if (session == nullptr) return;
     const std::uint64_t reply_at = session->output_end();
     deps_.waiters.reply(session->id, [&job](Reply& out) {
@@ -303,14 +304,49 @@ void Migrations::answer(const Job& job) {
         else
             out.ok();
     });
+    if (job.has_removed()) session->written_to = deps_.stream.position();  // WAIT covers the deletions
     deps_.append_log.bind(*session, reply_at);  // that the keys are gone here is to hold, too
 }
 
 std::int64_t Migrations::next_look_us() const {
-    if (jobs_.empty() || deps_.pause.active()) return kNeverUs;
+    if (jobs_.empty() || is_paused()) return kNeverUs;
     std::int64_t next = deps_.clock.steady_us() + (news_ ? 0 : kKeepUs);
     for (const auto& job : jobs_) next = std::min(next, job->next_look_us());
     return next;
+}
+
+// ---- Requests that wait ----
+
+bool Migrations::is_transferring() const {
+    return std::any_of(jobs_.begin(), jobs_.end(), [](const auto& job) { return job->is_transferring(); });
+}
+
+bool Migrations::conflicts(const WriteSet& writes, int db) const {
+    return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) {
+        if (writes.is_unbounded && job->is_transferring()) return true;
+        if (!writes.changes_database && job->db_index() != db) return false;
+        return std::any_of(writes.keys.begin(), writes.keys.end(), [&job](Bytes key) { return job->locks(key); });
+    });
+}
+
+bool Migrations::conflicts(Session& session, const Call& call) const {
+    return conflicts(write_set_of(deps_.scripting, session, call), session.db_index);
+}
+
+bool Migrations::defer(Session& session, const Call& call) {
+    const WriteSet writes = write_set_of(deps_.scripting, session, call);
+    // Overlapping migrations must not starve a request that waits for all of them.
+    const bool yields = writes.has_migrate && has_unbounded_waiter_;
+    if (!yields && !conflicts(writes, session.db_index)) return false;
+    if (writes.is_unbounded && is_transferring()) has_unbounded_waiter_ = true;
+    deps_.waiters.defer(session, WaitReason::locked_keys);
+    return true;
+}
+
+void Migrations::on_unlocked() {
+    has_locks_ = !jobs_.empty();
+    has_unbounded_waiter_ = false;
+    deps_.waiters.readmit_all(WaitReason::locked_keys);
 }
 
 // ---- Connections ----

@@ -3,17 +3,19 @@
 // All MIGRATEs under way: who waits for which, over which connection, until when, and which keys are on their way. What
 // is sent, and what replies mean, is migration.h's.
 //
-//     begin() parks the client ─> settle(), each turn: replies read, keys removed, more sent ─> answer, client goes on
-//                                        ^ news_        ^ touched
-//                    OutgoingLink ───────'              '─── note(): what commands changed meanwhile
+//     begin() suspends the client ─> transferring ─────────────────────────────> reply; the keys are unlocked
+//                                    settle(): send, read,    `─> committing ─'
+//                                    remove acknowledged keys     a cluster with voters: until a majority has the deletions
 //
-// Always true:
+// Redis blocks all clients during MIGRATE. Here only requests that may modify its keys wait, and then run as if they had
+// arrived after it. Reads are served from the source's copy until it is removed.
+//
+// Invariants:
 //   1. Keys are removed in settle() alone, between commands: never while a command, or a script that runs for long, is
 //      at work. While clients are paused nothing is (data stands still then). Only a MIGRATE inside of a transaction or a
 //      script is one piece with its neighbours: run_inside() keeps all clients waiting until the target has answered.
-//   2. in_flight_ has each key that was sent for good and not acknowledged yet, once: two migrations do not have the
-//   same
-//      key on its way.
+//   2. No client modifies a locked key, or is redirected to the target to modify it. It can only expire or be evicted,
+//      and the target's copy is valid in both cases.
 //   3. A client that goes leaves its migration to come to its end: what the target has, is removed here.
 //      CLIENT UNBLOCK and a role change stop it like a timeout: no key is removed after the reply.
 //   4. A connection serves one migration at a time. It waits kKeepUs for the next one to the same target with the same
@@ -26,23 +28,23 @@
 #include <optional>
 #include <string>
 #include <tuple>
-#include <unordered_map>
 #include <vector>
 
 #include "datatypes/command/context.h"
-#include "datatypes/command/effects.h"
-#include "server/session/key_spot.h"
 #include "server/storage/migration.h"
 
 namespace keel {
 
+struct Call;
+class MigrationQuorum;
 class OutgoingLink;
 class Session;
 struct StorageDependencies;
+struct WriteSet;
 
 class Migrations {
   public:
-    explicit Migrations(const StorageDependencies& deps);
+    Migrations(const StorageDependencies& deps, MigrationQuorum& quorum);
     ~Migrations();
 
     // Parks the caller of `cx` until it has its answer. The keys are there.
@@ -50,20 +52,24 @@ class Migrations {
     // From beginning to end, before it returns. The keys are there.
     Status run_inside(Context& cx, MigrateRequest request);
 
-    [[nodiscard]] bool any_in_flight() const { return !in_flight_.empty(); }
-    // Notes which keys on their way are not what was sent any more. O(changes), but O(keys on their way) after a flush
-    // or a swap.
-    void note(const Effects& effects);
+    [[nodiscard]] bool has_locks() const { return has_locks_; }
+    // A target may have a copy of a key that has not been removed here yet.
+    [[nodiscard]] bool is_transferring() const;
+    // Whether the request may modify a locked key.
+    [[nodiscard]] bool conflicts(Session& session, const Call& call) const;
+    // Suspends the client if its request has to wait. It is admitted again when a migration ends.
+    [[nodiscard]] bool defer(Session& session, const Call& call);
+
     // Goes on with whatever has news, or whose time is over. Once a turn.
     void settle() {
-        if (!jobs_.empty()) [[unlikely]]
+        if (has_locks_) [[unlikely]]
             look_at_all();
     }
     // When settle() has something to do even without news, by the steady clock.
     [[nodiscard]] std::int64_t next_look_us() const;
     // Ends connections that were not used for long; now and then.
     void cron();
-    // Stops the migrations whose client has disconnected. No client may be waiting. Keys that the target has not acknowledged stay here.
+    // Stops all migrations. No client may be waiting for one. Keys that the target has not acknowledged stay here.
     void abort_all();
 
     // For INFO: connections, in use or kept.
@@ -79,13 +85,13 @@ class Migrations {
         std::unique_ptr<OutgoingLink> link;
         std::int64_t since_us;
     };
-    struct InFlight {
-        const Job* job;
-        bool touched;
-    };
 
     void look_at_all();
-    void answer(const Job& job);
+    [[nodiscard]] bool is_paused() const;
+    [[nodiscard]] bool conflicts(const WriteSet& writes, int db) const;
+    Job& add(std::unique_ptr<Job> job);
+    void on_unlocked();
+    void answer(Job& job);
     void on_cancel(Job& job, bool disconnected);
     std::unique_ptr<OutgoingLink> kept_link(const Target& target);
     std::unique_ptr<OutgoingLink> new_link(const MigrateRequest& request);
@@ -93,9 +99,11 @@ class Migrations {
     void keep(const Target& target, std::unique_ptr<OutgoingLink> link);
 
     const StorageDependencies& deps_;
+    MigrationQuorum& quorum_;
     std::vector<std::unique_ptr<Job>> jobs_;  // a handful: looked at one by one
-    std::unordered_map<KeptKeySpot, InFlight, KeySpotHash, KeySpotEqual> in_flight_;
     std::vector<Kept> kept_;
+    bool has_locks_ = false;             // !jobs_.empty(), in one load
+    bool has_unbounded_waiter_ = false;  // a request waits for all transfers
     bool news_ = false;
 };
 

@@ -214,8 +214,8 @@ def test_to_itself(server, c):
     assert migrate(c, server, "k", db=5) == "OK"
     c("SELECT", "5")
     assert c("GET", "k") == b"v"
-    assert migrate(c, server, "k", db=5).startswith("ERR Target instance replied with error: BUSYKEY")
-    assert "was changed each of the 8 times" in migrate(c, server, "k", "REPLACE", db=5)
+    for options in ((), ("REPLACE",)):  # its own RESTORE waits for the key
+        assert migrate(c, server, "k", *options, db=5, timeout=100).code == "IOERR"
     assert c("GET", "k") == b"v"
     c("DEL", "k"), c("SELECT", "0")
 
@@ -444,54 +444,6 @@ def in_flight(server, listener, key, *options):
 
 
 @keel_only
-@pytest.mark.parametrize("change", [("SET", "k", "other"), ("APPEND", "k", "x"), ("PEXPIRE", "k", "90000")])
-def test_a_key_that_is_changed_meanwhile_is_sent_again(server, c, listener, change):
-    c("SET", "k", "v")
-    context, client, first = in_flight(server, listener, "k")
-    with contextlib.closing(client.socket):
-        c(*change)
-        listener.say(b"+OK\r\n")
-        second = listener.expect("RESTORE", "K")
-        assert second[4:] == [b"REPLACE"] and first[4:] == []
-        assert second[2:4] != first[2:4]
-        assert c("EXISTS", "k") == 1
-        listener.say(b"+OK\r\n")
-        assert client.read() == "OK"
-        assert c("EXISTS", "k") == 0
-
-
-@keel_only
-def test_a_key_that_changes_all_the_time_stays(server, c, listener):
-    c("SET", "k", "0")
-    context, client, _ = in_flight(server, listener, "k")
-    with contextlib.closing(client.socket):
-        rounds = 1
-        while True:
-            c("INCR", "k")
-            listener.say(b"+OK\r\n")
-            if rounds == 8:
-                break
-            listener.expect("RESTORE", "K")
-            rounds += 1
-        reply = client.read()
-        assert isinstance(reply, Error) and 'key "k" was changed each of the 8 times' in reply
-        assert c("GET", "k") == b"8"
-
-
-@keel_only
-@pytest.mark.parametrize("change", [("DEL", "k"), ("FLUSHALL",), ("RENAME", "k", "l"), ("SWAPDB", "0", "1")])
-def test_a_key_that_is_removed_meanwhile_is_removed_there(server, c, listener, change):
-    c("SET", "k", "v")
-    context, client, _ = in_flight(server, listener, "k")
-    with contextlib.closing(client.socket):
-        c(*change)
-        listener.say(b"+OK\r\n")
-        assert listener.expect("DEL")[1:] == [b"k"]
-        listener.say(b":1\r\n")
-        assert client.read() == "OK"
-
-
-@keel_only
 def test_a_key_that_comes_to_its_end_meanwhile(server, c, listener):
     c("SET", "k", "v", "PX", "3000")
     context, client, sent = in_flight(server, listener, "k")
@@ -501,24 +453,6 @@ def test_a_key_that_comes_to_its_end_meanwhile(server, c, listener):
         listener.say(b"+OK\r\n")
         assert client.read() == "OK"
         assert listener.got == b""
-
-
-@keel_only
-def test_two_migrations_of_one_key(server, c, listener):
-    c("SET", "k", "v")
-    context, first, _ = in_flight(server, listener, "k")
-    with contextlib.closing(first.socket), migrating(server, listener, "k") as second:
-        one = listener.peer
-        listener.accept().expect("SELECT")
-        listener.say(b"+OK\r\n")
-        listener.peer.settimeout(0.2)
-        with pytest.raises(TimeoutError):
-            listener.request()  # it waits for the first one
-        one.sendall(b"+OK\r\n")
-        assert first.read() == "OK"
-        assert second.read() == "OK"  # nothing was left to do
-        assert c("EXISTS", "k") == 0
-        one.close()
 
 
 @keel_only
@@ -610,11 +544,8 @@ def test_while_others_write(server, c, t, target):
     while time.monotonic() < end:
         for key in c("KEYS", "n:*"):
             reply = migrate(c, target, key)
-            there = t("GETDEL", key)
-            if reply == "OK":
-                moved[key] = moved.get(key, 0) + int(there)
-            else:
-                assert "was changed each" in reply, reply
+            assert reply == "OK"
+            moved[key] = moved.get(key, 0) + int(t("GETDEL", key))
     stop.set()
     for thread in threads:
         thread.join()
