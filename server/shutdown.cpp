@@ -61,8 +61,8 @@ void Shutdown::on_signal(int signal) {
     const bool interrupt = signal == SIGINT;
     if (must_finish_script()) {
         log_warning(
-            "Received {} while a script runs that has written, or is part of a transaction: the server ends when that "
-            "has ended. SHUTDOWN NOSAVE ends both at once.",
+            "Received {} during a script that has written or is part of a transaction: the server will shut down when "
+            "the script ends. SHUTDOWN NOSAVE exits immediately.",
             interrupt ? "SIGINT" : "SIGTERM");
         deferred_signal_ = signal;
         return;
@@ -79,8 +79,7 @@ void Shutdown::on_signal(int signal) {
     }
     const auto before = std::exchange(refused_signal_, std::nullopt);
     const std::int64_t began_us = server_.clock.steady_us();
-    log_warning("{} {} scheduling shutdown...", before ? "Once more for" : "Received",
-                interrupt ? "SIGINT" : "SIGTERM");
+    log_warning("{} {} scheduling shutdown...", before ? "Retrying for" : "Received", interrupt ? "SIGINT" : "SIGTERM");
     // A signal does not change the options of a shutdown in progress.
     const Status status = this->request(waiting_ && !request.now ? *waiting_ : request);
     if (waiting_) waiting_signal_ = signal;
@@ -98,11 +97,11 @@ void Shutdown::refuse_signal(int signal, std::int64_t pause_us, std::int64_t too
     pause_us = std::clamp(pause_us, std::min(10 * took_us, kLongestRetryUs), kLongestRetryUs);
     refused_signal_ = {.signal = signal, .retry_us = now_us + pause_us, .pause_us = pause_us};
     log_warning(
-        "The server goes on, and tries again in {} s to save and end. SHUTDOWN ABORT keeps it running, SHUTDOWN NOSAVE "
-        "ends "
-        "it without what is not on the disk.",
+        "The server keeps running and retries the shutdown in {} s. SHUTDOWN ABORT cancels the shutdown; SHUTDOWN "
+        "NOSAVE exits and discards unsaved data.",
         (pause_us + 999'999) / 1'000'000);
-    notify_supervisor(server_.settings.process, "STATUS=Asked to stop, but the data can't be saved now: see the log\n");
+    notify_supervisor(server_.settings.process,
+                      "STATUS=Shutdown requested, but the data can't be saved: see the log\n");
 }
 
 // Clients' writes wait meanwhile, so that there is an end to it.
@@ -129,14 +128,16 @@ void Shutdown::end_when_replicas_have_all() {
     if (!waiting_) return;
     const bool lag = server_.replicator.replicas_lag();
     if (lag && server_.clock.steady_us() < timeout_us_) return;
-    if (lag) log_warning("Some replicas have not got all writes.");
+    if (lag)
+        log_warning(
+            "shutdown-timeout has passed: shutting down although some replicas have not acknowledged all writes.");
     ShutdownRequest request = *waiting_;
     request.now = true;
     if (const Status status = this->request(request); !status) {
         const std::optional<int> signal = waiting_signal_;
         abort();
         if (signal) refuse_signal(*signal, kFirstRetryUs, 0);
-        log_warning("The server goes on: {}", status.error().text());
+        log_warning("Shutdown failed, the server keeps running: {}", status.error().text());
     }
 }
 
@@ -165,7 +166,7 @@ Status Shutdown::request(const ShutdownRequest& request) {
     if (waits_for_replicas(request)) return {};
     if (server_.loading.active() ||
         !server_.replicator.has_data()) {  // what is on the disk is more than what is in memory
-        log_warning("The data is not loaded: nothing is saved.");
+        log_warning("The dataset is not loaded: exiting without saving.");
         stop();
         return {};
     }

@@ -29,7 +29,8 @@ Status copy_beginning(ReadFile& from, AppendFile& to, std::uint64_t bytes) {
     while (bytes > 0) {
         KEEL_TRY(const std::size_t got,
                  from.read(std::span{piece}.first(std::min<std::uint64_t>(bytes, piece.size()))));
-        if (got == 0) return Error{fmt::format("Can't read {}: it became shorter", from.path())};
+        if (got == 0)
+            return Error{fmt::format("Can't read {}: the file was truncated while it was being read", from.path())};
         KEEL_TRY(append_all(to, Bytes{piece}.substr(0, got)));
         bytes -= got;
     }

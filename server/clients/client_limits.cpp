@@ -98,7 +98,7 @@ void ClientLimits::limit_large_unauthenticated(Connection& connection) {
     if (oldest == nullptr) return;
     connection_of(*oldest).large_unknown = false;
     if (!counts(connection_of(*oldest))) return;
-    log_verbose("Closing a client that has not authenticated, as many hold large requests that are unfinished: {}",
+    log_verbose("Closing an unauthenticated client: too many of them have large incomplete requests: {}",
                 client_log_line(*oldest, deps_.clock.wall_ms()));
     deps_.sessions.close(*oldest);
 }
@@ -165,7 +165,7 @@ void ClientLimits::cron(std::int64_t now_ms) {
         if (session.closing) continue;
         check_output(connection);
         if (is_overdue(connection, now_ms)) {
-            log_verbose("Closing a client that has not authenticated, nor finished what it began: {}",
+            log_verbose("Closing an unauthenticated client: its TLS handshake, request or reply timed out: {}",
                         client_log_line(session, deps_.clock.wall_ms()));
             deps_.sessions.close(session);
             continue;

@@ -41,8 +41,8 @@ Status clear_place(const std::string& path, const sockaddr_un& address) {
     }
     if (!S_ISSOCK(there.st_mode)) {
         return Error{
-            fmt::format("Failed opening Unix socket: {} is there already, and is no socket. Remove it, or give "
-                        "'unixsocket' another path.",
+            fmt::format("Failed opening Unix socket: {} exists and is not a socket. Remove it, or set 'unixsocket' to "
+                        "another path.",
                         path)};
     }
     const Socket probe;
@@ -53,10 +53,9 @@ Status clear_place(const std::string& path, const sockaddr_un& address) {
         return {};
     }
     if (connected == 0 || errno == EAGAIN || errno == EPROTOTYPE) {
-        return Error{
-            fmt::format("Failed opening Unix socket: another server listens at {}. Stop it, or give "
-                        "'unixsocket' another path.",
-                        path)};
+        return Error{fmt::format(
+            "Failed opening Unix socket: another server listens at {}. Stop it, or set 'unixsocket' to another path.",
+            path)};
     }
     return failed("connect", path);
 }

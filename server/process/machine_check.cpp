@@ -33,8 +33,8 @@ std::string first_word(const char* path) {
 
 std::string overcommit_problem() {
     if (first_word("/proc/sys/vm/overcommit_memory") != "0") return {};
-    return "overcommit_memory is set to 0! When memory is short, saving in the background can fail. To allow it, set "
-           "'vm.overcommit_memory = 1' in /etc/sysctl.conf, and for now run 'sysctl vm.overcommit_memory=1'.";
+    return "overcommit_memory is set to 0! The fork for a background save or a full resynchronization can fail when "
+           "memory is low. Add 'vm.overcommit_memory = 1' to /etc/sysctl.conf and run 'sysctl vm.overcommit_memory=1'.";
 }
 
 std::string huge_pages_problem() {
@@ -56,9 +56,9 @@ std::string clock_problem() {
     const std::string source = first_word("/sys/devices/system/clocksource/clocksource0/current_clocksource");
     if (source != "xen" && source != "hpet" && source != "acpi_pm" && source != "jiffies") return {};
     return fmt::format(
-        "The clock source '{}' needs a system call or more for each look at the time. If "
-        "/sys/devices/system/clocksource/clocksource0/available_clocksource lists tsc, write that into "
-        "current_clocksource beside it.",
+        "The clock source '{}' is slow: each read of the time needs a system call. If "
+        "/sys/devices/system/clocksource/clocksource0/available_clocksource lists tsc, write tsc to "
+        "current_clocksource in the same directory.",
         source);
 }
 
@@ -109,13 +109,13 @@ bool test_memory(Bytes megabytes) {
     const auto wanted = parse_integer(megabytes);
     if (!wanted || *wanted <= 0 || *wanted > kMost) {
         fmt::print(stderr,
-                   "How much memory is to be tested, in megabytes? For example: keel-server --test-memory 4096\n");
+                   "Specify the amount of memory to test in megabytes, for example: keel-server --test-memory 4096\n");
         return false;
     }
     const std::size_t bytes = static_cast<std::size_t>(*wanted) << 20;
     void* const mapped = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (mapped == MAP_FAILED) {
-        fmt::print(stderr, "Can't get {} megabytes to test: {}\n", *wanted, std::strerror(errno));
+        fmt::print(stderr, "Can't allocate {} megabytes to test: {}\n", *wanted, std::strerror(errno));
         return false;
     }
     const std::span memory{static_cast<volatile std::uint64_t*>(mapped), bytes / sizeof(std::uint64_t)};
@@ -128,11 +128,9 @@ bool test_memory(Bytes megabytes) {
     }
     ::munmap(mapped, bytes);
     if (changed == 0)
-        fmt::print(
-            "This memory passed the test. Only a test without an operating system, such as memtest86+, reaches all of "
-            "it.\n");
+        fmt::print("This memory passed the test. To test all physical memory, boot a tool such as memtest86+.\n");
     else
-        fmt::print("{} words did not keep what was written to them: this machine's memory is broken.\n", changed);
+        fmt::print("Memory errors in {} words: this machine's memory is faulty.\n", changed);
     return changed == 0;
 }
 

@@ -36,7 +36,7 @@ Status write_pid_file(const std::string& path) {
     Status written;
     const std::string line = our_line();
     if (!is_process_id(beginning_of(fd))) {
-        written = Error{"the file is there already, and holds no process id"};
+        written = Error{"the file exists and does not contain a process ID"};
     } else if (::ftruncate(fd, 0) != 0 ||
                ::pwrite(fd, line.data(), line.size(), 0) != static_cast<ssize_t>(line.size())) {
         written = last_error();

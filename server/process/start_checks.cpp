@@ -20,8 +20,8 @@ namespace keel {
 namespace {
 
 Error not_in_this_build(Bytes directive, Bytes what) {
-    return Error{
-        fmt::format("'{}' is set, but this version of keel has no {} yet: take the directive out.", directive, what)};
+    return Error{fmt::format("'{}' is set, but this version of keel does not support {}. Remove the directive.",
+                             directive, what)};
 }
 
 }  // namespace
@@ -44,11 +44,11 @@ void warn_of_directory(const SettingsView& settings) {
     if (settings.snapshot.save.empty() || ::faccessat(AT_FDCWD, ".", W_OK | X_OK, AT_EACCESS) == 0) return;
     const int failure = errno;
     log_warning(
-        "WARNING: no file can be made in '{}' ({}), so that saving will fail. {}, or choose another directory with "
+        "WARNING: the directory '{}' is not writable ({}), so saving will fail. {}, or choose another directory with "
         "'dir'.",
         settings.process.directory, std::strerror(failure),
-        failure == EROFS ? "Under systemd, name it in ReadWritePaths= of the service (systemctl edit)"
-                         : "Give the server's user the right to write there");
+        failure == EROFS ? "Under systemd, add it to ReadWritePaths= of the service (systemctl edit)"
+                         : "Give the server's user write permission");
 }
 
 }  // namespace keel

@@ -50,13 +50,13 @@ bool AppendLog::prefers_log(aof::Manifest& manifest) {
     auto has = there ? manifest.snapshot_has(*there) : std::nullopt;
     if (!has && there && folder().covers_snapshot(*there)) has = Has::less;
     if (has == Has::more) {
-        log_notice("The AOF was off when {} was saved: the snapshot is loaded, and a new AOF begins with it", path);
+        log_notice("The AOF was disabled when {} was saved: loading the snapshot and creating a new AOF from it", path);
         return false;
     }
     if (!has) {
         log_warning(
-            "{} is not read: the data comes from the AOF, which has not noted this snapshot as newer. "
-            "The next save will keep it as {}.unread. To load it instead, start with `appendonly no`, then CONFIG SET "
+            "{} is not loaded: the data comes from the AOF, whose manifest does not record this snapshot as newer. The "
+            "next save will keep it as {}.unread. To load it instead, start with `appendonly no`, then run CONFIG SET "
             "appendonly yes.",
             path, path);
         deps_.snapshots.set_unread();
@@ -84,7 +84,7 @@ void AppendLog::name_other_logs() {
     std::erase(found, folder().manifest_path());  // which lists nothing
     std::sort(found.begin(), found.end());
     for (const std::string& path : found) {
-        log_warning("The AOF {} is not read: `appenddirname` and `appendfilename` name {}", path,
+        log_warning("The AOF {} is not loaded: `appenddirname` and `appendfilename` select {}", path,
                     folder().manifest_path());
     }
 }
@@ -98,7 +98,7 @@ void AppendLog::name_unread_log() {
     const auto snapshot = snapshot_there();
     const auto has = snapshot ? manifest->snapshot_has(*snapshot) : std::nullopt;
     if (has == Has::more || has == Has::same) return;
-    log_warning("The AOF {} is not read, as `appendonly` is no, and may have more than the snapshot",
+    log_warning("The AOF {} is not loaded because `appendonly` is no. It may contain writes that the snapshot lacks",
                 there.manifest_path());
     unread_ = true;
 }
@@ -116,15 +116,14 @@ Status AppendLog::keep_unread_log() {
         if (!kept) {
             for (const std::string& name : names) static_cast<void>(files_.remove(name));
             return Error{
-                fmt::format("The AOF in {} was not read at the start, and a new one would replace it. It can't be kept "
-                            "under another "
-                            "name, so move it away first: {}",
+                fmt::format("The AOF in {} was not loaded at startup, and a new one would replace it. It can't be kept "
+                            "under another name, so move it away first: {}",
                             there.path(), kept.error().text())};
         }
         names.push_back(*kept);
     }
     for (const std::string& name : names)
-        log_warning("The AOF is written anew. A file of the old one, which was not read at the start, is {}", name);
+        log_warning("Creating a new AOF. A file of the old AOF, which was not loaded at startup, is kept as {}", name);
     unread_ = false;
     return {};
 }
@@ -137,7 +136,7 @@ void AppendLog::note_newer_snapshot(std::uint64_t fingerprint) {
     if (has_all()) {
         // Before it has its name, so that a crash leaves no snapshot that nobody knows.
         if (const Status noted = folder().cover_snapshot(fingerprint); !noted)
-            log_warning("A snapshot can't be noted beside the AOF: {}", noted.error().text());
+            log_warning("Can't record the new snapshot in the AOF directory: {}", noted.error().text());
         return;
     }
     const aof::KnownSnapshot snapshot{.fingerprint = fingerprint, .has = Has::more};
@@ -153,8 +152,8 @@ void AppendLog::note_newer_snapshot(std::uint64_t fingerprint) {
     if (!ours && !lock.take(there.path(), Patience::none)) return;  // the log is another server's
     if (const Status noted = there.note_snapshot(snapshot); !noted) {
         log_warning(
-            "The AOF, which is off, can't note that the snapshot is newer. "
-            "A start with `appendonly yes` would load the AOF: {}",
+            "Can't record in the manifest of the disabled AOF that the snapshot is newer. A start with `appendonly "
+            "yes` would load the older AOF: {}",
             noted.error().text());
     }
 }

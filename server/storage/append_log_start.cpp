@@ -37,9 +37,9 @@ namespace keel {
 
 namespace {
 
-constexpr ErrorText kNoLog{"ERR The append only file is off, and none is there"};
+constexpr ErrorText kNoLog{"ERR The append only file is disabled and does not exist"};
 constexpr ErrorText kCannotLoad{"ERR Error trying to load the append only file, check server logs."};
-constexpr ErrorText kBeginning{"ERR The append only file has no base yet"};
+constexpr ErrorText kBeginning{"ERR The initial rewrite of the append only file has not finished"};
 constexpr ErrorText kDiskFails{"ERR The append only file can't be written now"};
 constexpr std::uint64_t kMaxLoggedFailures = 100;
 
@@ -166,7 +166,7 @@ Status AppendLog::begin_with_file(const std::string& snapshot) {
     KEEL_TRY(prepare());
     end_rewrite();
     if (const Status closed = parts_->log.close(); !closed)
-        log_verbose("The end of the old AOF was not written, nor is it needed: {}", closed.error().text());
+        log_verbose("Could not flush the old AOF, which is being replaced: {}", closed.error().text());
     set_on(false);
     deps_.held_replies.release_held();  // offsets begin anew
     const std::string temporary = parts_->log.folder().temporary_base(getpid());
@@ -184,7 +184,7 @@ Status AppendLog::reload() {
     const Status closed = parts_->log.close();
     set_on(false);
     if (!closed) {  // closed it is all the same: cron() begins it anew
-        log_warning("The end of the AOF could not be written, the AOF is begun anew: {}", closed.error().text());
+        log_warning("Could not flush the AOF; it will be rewritten: {}", closed.error().text());
         deps_.held_replies.refuse_held(closed.error());
         return kDiskFails;
     }

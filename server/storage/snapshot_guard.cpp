@@ -31,7 +31,7 @@ Status SnapshotGuard::lock(const std::string& path, Patience patience) {
         case LockOutcome::no_file: return {};
         case LockOutcome::unsupported:
             if (!std::exchange(warned_, true)) {
-                log_warning("{} can't be locked ({}): see to it that no second server saves there", path,
+                log_warning("{} can't be locked ({}): make sure that no other server saves to this file", path,
                             lock_.reason());
             }
             return {};
@@ -41,7 +41,8 @@ Status SnapshotGuard::lock(const std::string& path, Patience patience) {
 }
 
 Status SnapshotGuard::refuse(const std::string& path) {
-    const std::string why = fmt::format("Another server saves its data to {}, and the last to save would win", path);
+    const std::string why =
+        fmt::format("Another server saves its data to {}, and the two would overwrite each other's snapshots", path);
     if (deps_.config.names_directory())
         return Error{fmt::format("{}: give this server a `dir` or `dbfilename` of its own", why)};
     if (!std::exchange(warned_, true)) log_warning("{}. Give each a `dir` of its own, or set `save \"\"`.", why);
@@ -62,7 +63,7 @@ rdb::BeforeName SnapshotGuard::before_name(const std::string& path) const {
         KEEL_TRY(const bool there, files_.exists(path));
         if (unread && there) {
             KEEL_TRY(const std::string kept, set_aside(files_, path, "unread"));
-            log_warning("{} is written anew. The file that was there at the start, and was not read, is {}", path,
+            log_warning("Saving a new {}. The previous file, which was not loaded at startup, is kept as {}", path,
                         kept);
         }
         KEEL_TRY(const std::uint64_t fingerprint, rdb::fingerprint(files_, temporary));

@@ -1146,7 +1146,7 @@ def test_a_log_that_is_off_is_loaded_from_its_folder(start):
     server = start()
     with server.client() as c:
         assert c("SET", "k", "1") == "OK"
-        assert c("DEBUG", "LOADAOF") == Error("ERR The append only file is off, and none is there")
+        assert c("DEBUG", "LOADAOF") == Error("ERR The append only file is disabled and does not exist")
         assert c("GET", "k") == b"1"
         data.fill(c)
         before = c("DEBUG", "DIGEST")

@@ -249,9 +249,9 @@ def test_a_directory_that_takes_no_files_is_named_at_the_start(start, tmp_path):
     for folder in (tmp_path, *list(tmp_path.parents)[:2]):
         os.chmod(folder, 0o755)
     server = start({"dir": str(tmp_path), "save": "900 1"}, nobody=True)
-    server.wait_log("WARNING: no file can be made in '%s' .Permission denied., so that saving will fail" % tmp_path)
+    server.wait_log("WARNING: the directory '%s' is not writable .Permission denied., so saving will fail" % tmp_path)
     server.kill(signal.SIGKILL)  # it would not end without saving
-    assert "no file can be made" not in start({"save": "900 1"}, nobody=True).log()
+    assert "is not writable" not in start({"save": "900 1"}, nobody=True).log()
 
 
 @keel_only

@@ -101,7 +101,7 @@ def test_an_end_while_data_is_loaded_saves_nothing(start, how, kind):
     assert server.wait_exit() == 0
     with pytest.raises((Closed, OSError, EOFError)):
         c("PING")
-    assert "nothing is saved" in server.log() and server.size("dump.rdb") == snapshot
+    assert "exiting without saving" in server.log() and server.size("dump.rdb") == snapshot
     for name, size in before.items():
         assert os.path.getsize(os.path.join(folder, name)) == size
     with open(server.config_file, "a") as f:

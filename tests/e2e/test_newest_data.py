@@ -56,7 +56,7 @@ def test_saved_while_the_aof_was_off(start, save):
     again(server)  # from now on the AOF has more
     with server.client() as c:
         assert c("MGET", "old", "new", "newest") == [b"1", b"1", b"1"]
-    assert "is not read" not in server.log()
+    assert "is not loaded" not in server.log()
 
 
 def change_with_the_aof_off(c):
@@ -113,7 +113,7 @@ def test_saved_while_the_aof_was_off_from_the_start(start):
         c("SET", "old", "1")
     stopped(server)
     restarted(server, "no")
-    assert "is not read" not in server.log()
+    assert "is not loaded" not in server.log()
     with server.client() as c:
         c("SET", "new", "1")
     stopped(server)
@@ -132,13 +132,13 @@ def test_a_start_that_forgot_the_aof_can_be_corrected(start, older):
         c("SET", "k", "1")
     stopped(server, signal.SIGKILL)
     restarted(server, "no")
-    assert "The AOF %s is not read" % server.file(MANIFEST) in server.log()
+    assert "The AOF %s is not loaded" % server.file(MANIFEST) in server.log()
     with server.client() as c:
         assert c("DBSIZE") == 0
         c("SET", "meanwhile", "1")
     stopped(server)
     restarted(server, "yes")
-    assert "%s is not read" % server.file("dump.rdb") in server.log()
+    assert "%s is not loaded" % server.file("dump.rdb") in server.log()
     with server.client() as c:
         assert c("KEYS", "*") == [b"k"] and c("SAVE") == "OK"
     assert snapshots(server) == ["dump.rdb", "dump.rdb.unread"]
@@ -156,7 +156,7 @@ def test_a_backup_beside_an_aof_is_named_and_kept(start):
     again(server)
     with server.client() as c:
         assert c("KEYS", "*") == [b"k"]
-        assert "%s is not read" % server.file("dump.rdb") in server.log()
+        assert "%s is not loaded" % server.file("dump.rdb") in server.log()
         bgsave(server, c)
         assert c("SAVE") == "OK"
     assert snapshots(server) == ["dump.rdb", "dump.rdb.unread"]
@@ -178,7 +178,7 @@ def test_its_own_snapshots_are_written_over(start):
         stopped(server, signal.SIGKILL if round == 1 else signal.SIGTERM)
         again(server)
     assert snapshots(server) == ["dump.rdb"]
-    assert "is not read" not in server.log()
+    assert "is not loaded" not in server.log()
 
 
 @pytest.mark.parametrize("changed", ["appendfilename", "appenddirname"])
@@ -189,7 +189,7 @@ def test_another_name_for_the_aof(start, changed):
     stopped(server)
     server.args = ["--" + changed, "other"]
     again(server)
-    assert "The AOF %s is not read" % server.file(MANIFEST) in server.log()
+    assert "The AOF %s is not loaded" % server.file(MANIFEST) in server.log()
     stopped(server)
     server.args = []
     again(server)
@@ -207,7 +207,7 @@ def test_an_aof_that_was_not_read_is_kept_when_another_begins(start):
         assert c("CONFIG", "SET", "appendonly", "yes") == "OK"
         wait_for(lambda: persistence(server)["aof_last_bgrewrite_status"] == "ok" and
                  persistence(server)["aof_rewrite_in_progress"] == "0")
-    kept = re.findall(r"A file of the old one, which was not read at the start, is (\S+)", server.log())
+    kept = re.findall(r"A file of the old AOF, which was not loaded at startup, is kept as (\S+)", server.log())
     assert any(b"SET\r\n$1\r\nk\r\n$1\r\n1" in open(path, "rb").read() for path in kept)
 
 
@@ -260,7 +260,7 @@ def test_the_aof_has_more_from_its_first_write_on(start):
         assert c("CONFIG", "SET", "appendfsync", "always") == "OK" and c("SET", "precious", "2") == "OK"
     stopped(server, signal.SIGKILL)
     restarted(server, "no")
-    assert "The AOF %s is not read" % server.file(MANIFEST) in server.log()
+    assert "The AOF %s is not loaded" % server.file(MANIFEST) in server.log()
     with server.client() as c:
         c("SET", "meanwhile", "1")
     stopped(server)
@@ -280,7 +280,7 @@ def test_a_backup_that_cannot_be_read_is_kept(start):
     os.chmod(server.file("dump.rdb"), 0o600)
     again(server)
     with server.client() as c:
-        assert "%s is not read" % server.file("dump.rdb") in server.log()
+        assert "%s is not loaded" % server.file("dump.rdb") in server.log()
         assert c("SAVE") == "OK"
     with open(server.file("dump.rdb.unread")) as f:
         assert f.read() == "a backup of root's"

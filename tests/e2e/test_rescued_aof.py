@@ -278,6 +278,6 @@ def test_a_cut_aof_does_not_outrank_the_snapshot(start):
     again(server)
     with server.client() as c:
         assert c("DBSIZE") == 50
-        assert "%s is not read" % server.file("dump.rdb") in server.log()
+        assert "%s is not loaded" % server.file("dump.rdb") in server.log()
         assert c("SAVE") == "OK"
     assert os.path.exists(server.file("dump.rdb.unread"))

@@ -29,7 +29,7 @@ def test_sigterm_waits_for_a_script_that_has_written(start):
         server.kill()
         assert c.read() == [b"1", b"1"], "it ran to its end"
     assert server.wait_exit() == 0
-    assert "a script runs that has written" in server.log()
+    assert "during a script that has written" in server.log()
 
 
 @keel_only
@@ -197,7 +197,7 @@ def test_a_signal_that_was_refused_is_obeyed_later(start, sig):
     with server.client() as c:
         c("SET", "k", "v")
         server.kill(sig)
-        server.wait_log(r"tries again in \d+ s to save and end")
+        server.wait_log(r"retries the shutdown in \d+ s")
         assert c("GET", "k") == b"v" and c("SET", "l", "w") == "OK"
         os.rmdir(server.file("dump.rdb"))
     assert server.wait_exit() == 0
@@ -226,7 +226,7 @@ def test_a_signal_that_was_refused_can_be_taken_back(start):
     with server.client() as c:
         c("SET", "k", "v")
         server.kill()
-        server.wait_log(r"tries again in \d+ s to save and end")
+        server.wait_log(r"retries the shutdown in \d+ s")
         assert c("SHUTDOWN", "ABORT") == "OK" and c("SHUTDOWN", "ABORT").code == "ERR"
         os.rmdir(server.file("dump.rdb"))
         time.sleep(1.3)

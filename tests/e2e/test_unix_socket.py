@@ -56,7 +56,7 @@ def test_an_old_server_leaves_the_new_ones_socket_and_pid_file(start, tmp_path):
 def test_a_path_that_is_no_socket_is_left_alone(start, tmp_path, what):
     path = tmp_path / "precious"
     path.write_text("data") if what == "file" else path.mkdir()
-    assert "is no socket" in refused(start, unixsocket=str(path))
+    assert "is not a socket" in refused(start, unixsocket=str(path))
     assert path.exists() and (what == "folder" or path.read_text() == "data")
 
 
@@ -85,7 +85,7 @@ def test_a_pid_file_that_holds_something_else_is_left_alone(start, tmp_path):
     path = tmp_path / "notes"
     path.write_text("my notes\n")
     server = start({"pidfile": str(path)})
-    server.wait_log("Failed to write PID file '%s': the file is there already, and holds no process id" % path)
+    server.wait_log("Failed to write PID file '%s': the file exists and does not contain a process ID" % path)
     server.kill()
     server.wait_exit()
     assert path.read_text() == "my notes\n"

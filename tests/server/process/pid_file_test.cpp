@@ -44,7 +44,7 @@ TEST_CASE("pid file: is written over another process id only, and removed only i
     CHECK(file.text() == ours);
 
     file.put("some notes\n");
-    CHECK(write_pid_file(file.path).error().text() == "the file is there already, and holds no process id");
+    CHECK(write_pid_file(file.path).error().text() == "the file exists and does not contain a process ID");
     remove_pid_file(file.path);
     CHECK(file.text() == "some notes\n");
 }
