@@ -26,6 +26,21 @@ Status out_of(std::int64_t least, std::uint64_t most) {
     return Error{fmt::format("argument must be between {} and {} inclusive", least, most)};
 }
 
+// An upper limit that is only that of the field's type is left out.
+std::string range_text(Range range, bool is_size) {
+    const auto text = [is_size](std::uint64_t n) { return is_size ? memory_text(n) : std::to_string(n); };
+    if (range.least == kMinInt) return "may be negative";
+    const std::string least =
+        range.least < 0 ? std::to_string(range.least) : text(static_cast<std::uint64_t>(range.least));
+    return range.most >= kMaxInt ? least + " or more" : least + " to " + text(range.most);
+}
+
+std::string value_list(std::span<const Named<std::uint8_t>> values) {
+    std::vector<Bytes> names;
+    for (const auto& value : values) names.push_back(value.word);
+    return joined(names, ", ");
+}
+
 class YesNo final : public Kind {
   public:
     explicit YesNo(Field<bool> field) : field_(field) {}
@@ -35,6 +50,7 @@ class YesNo final : public Kind {
         field_.edit(settings) = yes;
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "yes, no"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return field_.read(settings) ? "yes" : "no";
     }
@@ -55,6 +71,7 @@ class Integer final : public Kind {
         field_.edit(settings) = static_cast<T>(*value);
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "integer, " + range_text(range_, false); }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return fmt::format("{}", field_.read(settings));
     }
@@ -77,6 +94,9 @@ class Octal final : public Kind {
         }
         field_.edit(settings) = static_cast<std::uint32_t>(value);
         return {};
+    }
+    [[nodiscard]] std::string accepted_values() const override {
+        return fmt::format("octal, {:o} to {:o}", range_.least, range_.most);
     }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return fmt::format("{:o}", field_.read(settings));
@@ -103,6 +123,7 @@ class MemorySize final : public Kind {
         field_.edit(settings) = static_cast<T>(*value);
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "size, " + range_text(range_, true); }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return fmt::format("{}", field_.read(settings));
     }
@@ -140,6 +161,7 @@ class MemoryOrPercent final : public Kind {
         field_.edit(settings) = value;
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "size, or percentage of maxmemory"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         const BytesOrPercent& value = field_.read(settings);
         return value.percent != 0 ? fmt::format("{}%", value.percent) : fmt::format("{}", value.bytes);
@@ -160,6 +182,7 @@ class Text final : public Kind {
         field_.edit(settings) = words[0];
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "string"; }
     [[nodiscard]] std::string text(const Settings& settings) const override { return field_.read(settings); }
     [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
         return {quoted(field_.read(settings))};
@@ -183,6 +206,9 @@ class AnyOf final : public Kind {
         }
         field_.edit(settings) = bits;
         return {};
+    }
+    [[nodiscard]] std::string accepted_values() const override {
+        return fmt::format("{}, or any of {}", words_[0].word, value_list(words_.subspan(1)));
     }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         std::uint8_t bits = field_.read(settings);
@@ -258,6 +284,8 @@ std::string ChoiceKind::text(const Settings& settings) const {
     }
     return {};
 }
+
+std::string ChoiceKind::accepted_values() const { return value_list(words_); }
 
 std::string file_word(Bytes word) {
     const auto plain = [](char c) { return c > ' ' && c < 0x7f && c != '"' && c != '\'' && c != '\\'; };

@@ -3,7 +3,7 @@
 // A parameter: a name the operator may say, the field it stands for, and what may be said. Rows are written with
 // the makers below and read aloud:
 //
-//     integer("hz", at<&Process::hz>, {0, kMaxInt}, {}, "How often a second the periodic work runs.")
+//     integer("hz", at<&Process::hz>, {0, kMaxInt}, {}, "Runs of periodic background tasks per second.")
 //
 //     name, aliases | Kind: words <-> field | flags | check of our own | help
 //
@@ -94,6 +94,8 @@ class Kind {
     virtual Status set(Settings& settings, std::span<const std::string> words, Origin origin) const = 0;
     // As CONFIG GET shows it.
     [[nodiscard]] virtual std::string text(const Settings& settings) const = 0;
+    // The type and range of the accepted values, for the configuration reference.
+    [[nodiscard]] virtual std::string accepted_values() const = 0;
     // What follows the name in a file, ready quoted. Several entries are several lines; none: leave it out.
     [[nodiscard]] virtual std::vector<std::string> file_values(const Settings& settings) const;
 };
@@ -127,6 +129,7 @@ class Parameter {
     Status set_text(Settings& settings, Bytes value) const;
 
     [[nodiscard]] std::string text(const Settings& settings) const { return kind_->text(settings); }
+    [[nodiscard]] std::string accepted_values() const { return kind_->accepted_values(); }
     [[nodiscard]] std::string default_text() const;
     [[nodiscard]] bool is_default(const Settings& settings) const;
     [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const {
@@ -196,6 +199,7 @@ class ChoiceKind : public Kind {
   public:
     Status set(Settings& settings, std::span<const std::string> words, Origin origin) const final;
     [[nodiscard]] std::string text(const Settings& settings) const final;
+    [[nodiscard]] std::string accepted_values() const final;
 
   protected:
     void add(Bytes word, std::uint8_t value) { words_.push_back({word, value}); }

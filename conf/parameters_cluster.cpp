@@ -26,9 +26,10 @@ constexpr Named<std::uint8_t> kSlotStats[] = {{"no", 0},
 
 void add_membership(Rows& rows) {
     rows.push_back(
-        yes_no("cluster-enabled", clu<&Cluster::enabled>, ParameterFlag::immutable, "Be a node of a cluster."));
+        yes_no("cluster-enabled", clu<&Cluster::enabled>, ParameterFlag::immutable, "Run in cluster mode."));
     rows.push_back(string("cluster-config-file", clu<&Cluster::config_file>, ParameterFlag::immutable,
-                          "File in which the node keeps what it knows of the cluster.")
+                          "File in which the node stores the cluster state. The node rewrites it; do not edit it. "
+                          "Nodes that share a directory need different names.")
                        .checked(checks::cluster_file));
     rows.push_back(choice("cluster-config-save-behavior", clu<&Cluster::config_save>, kSaveBehavior,
                           ParameterFlag::ignored,
@@ -36,76 +37,81 @@ void add_membership(Rows& rows) {
     rows.push_back(integer("cluster-databases", clu<&Cluster::databases>, {1, kMaxInt}, ParameterFlag::immutable,
                            "Number of databases in cluster mode."));
     rows.push_back(integer("cluster-port", clu<&Cluster::bus_port>, kPort, ParameterFlag::immutable,
-                           "Port of the cluster bus; 0 port + 10000."));
+                           "Port of the cluster bus. 0 uses the client port plus 10000."));
     rows.push_back(yes_no("cluster-bus-port-protected-mode", clu<&Cluster::bus_protected_mode>, {},
-                          "Refuse to run in cluster mode unless tls-cluster authenticates the bus."));
-    rows.push_back(integer("cluster-node-timeout", clu<&Cluster::node_timeout_ms>, {0, kMaxLong}, {},
-                           "Milliseconds of silence after which a node is suspected."));
+                          "Refuse to run in cluster mode unless tls-cluster authenticates the cluster bus."));
+    rows.push_back(
+        integer("cluster-node-timeout", clu<&Cluster::node_timeout_ms>, {0, kMaxLong}, {},
+                "Milliseconds for which a node must be unreachable to be flagged as possibly failing (PFAIL)."));
     rows.push_back(integer("cluster-ping-interval", clu<&Cluster::ping_interval_ms>, {0, kMaxLong},
-                           ParameterFlag::hidden, "For tests: milliseconds between pings."));
+                           ParameterFlag::hidden, "For tests: milliseconds between cluster bus pings."));
     rows.push_back(integer("cluster-message-gossip-perc", clu<&Cluster::gossip_percent>, {1, 100},
-                           ParameterFlag::hidden, "Share of nodes named in a ping."));
+                           ParameterFlag::hidden, "Percentage of the known nodes in the gossip section of a ping."));
     rows.push_back(integer("cluster-blacklist-ttl", clu<&Cluster::blacklist_ttl_s>, {0, kMaxLong}, {},
-                           "Seconds for which a forgotten node stays forgotten."));
+                           "Seconds for which gossip cannot add a node again after CLUSTER FORGET."));
     rows.push_back(memory("cluster-link-sendbuf-limit", clu<&Cluster::link_send_limit_bytes>, {0, kMaxUlong}, {},
-                          "Unsent bytes on a bus link above which published messages are dropped; 0: 64mb."));
+                          "Send buffer size of a cluster bus link above which Pub/Sub messages for that link are "
+                          "dropped. The link stays open. 0 means 64mb."));
 }
 
 void add_failover(Rows& rows) {
     rows.push_back(integer("cluster-replica-validity-factor", clu<&Cluster::replica_validity_factor>, {0, kMaxInt}, {},
-                           "How old, in node timeouts, the data of a new primary may be; 0 any.")
+                           "A replica does not start an automatic failover if its link to the primary has been down "
+                           "for more than about this many node timeouts. 0 disables the check.")
                        .also("cluster-slave-validity-factor"));
     rows.push_back(yes_no("cluster-replica-no-failover", clu<&Cluster::replica_no_failover>, {},
-                          "This replica never takes over by itself.")
+                          "Prevent automatic failover to this replica. CLUSTER FAILOVER still works.")
                        .also("cluster-slave-no-failover"));
     rows.push_back(integer("cluster-manual-failover-timeout", clu<&Cluster::manual_failover_timeout_ms>, {1, kMaxInt},
-                           {}, "Milliseconds a manual failover may take."));
+                           {}, "Milliseconds after which a manual failover is aborted."));
     rows.push_back(integer("cluster-migration-barrier", clu<&Cluster::migration_barrier>, {0, kMaxInt}, {},
-                           "Replicas a primary keeps before one moves to another."));
+                           "Number of working replicas that a primary must keep when one of them migrates to a primary "
+                           "without replicas."));
     rows.push_back(yes_no("cluster-allow-replica-migration", clu<&Cluster::allow_replica_migration>, {},
-                          "Replicas move to primaries that have none."));
+                          "Let replicas migrate automatically to primaries that have none."));
     rows.push_back(yes_no("cluster-require-full-coverage", clu<&Cluster::require_full_coverage>, {},
-                          "Stop answering when a slot has no owner."));
+                          "Return CLUSTERDOWN for all keys while any hash slot is not served."));
     rows.push_back(yes_no("cluster-allow-reads-when-down", clu<&Cluster::allow_reads_when_down>, {},
-                          "Answer reads while the cluster is down."));
+                          "Serve reads for this node's slots while the cluster is down."));
     rows.push_back(yes_no("cluster-allow-pubsubshard-when-down", clu<&Cluster::allow_pubsubshard_when_down>, {},
-                          "Sharded pub/sub works while the cluster is down."));
+                          "Serve sharded Pub/Sub for this node's slots while the cluster is down."));
 }
 
 void add_announcement(Rows& rows) {
     rows.push_back(string("cluster-announce-ip", clu<&Cluster::announce_ip>, ParameterFlag::lenient,
-                          "Address that others are told.")
+                          "Address announced to other nodes and to clients, for use behind NAT.")
                        .checked(checks::announced_address));
     rows.push_back(integer("cluster-announce-port", clu<&Cluster::announce_port>, kPort, {},
-                           "Port that others are told; 0 our own."));
+                           "Client port announced to other nodes and to clients. 0 announces port."));
     rows.push_back(integer("cluster-announce-tls-port", clu<&Cluster::announce_tls_port>, kPort, {},
-                           "TLS port that others are told; 0 our own."));
+                           "TLS port announced to other nodes and to clients. 0 announces tls-port."));
     rows.push_back(integer("cluster-announce-bus-port", clu<&Cluster::announce_bus_port>, kPort, {},
-                           "Bus port that others are told; 0 our own."));
-    rows.push_back(
-        string("cluster-announce-hostname", clu<&Cluster::announce_hostname>, {}, "Host name that clients are told.")
-            .checked(checks::host_name));
-    rows.push_back(
-        string("cluster-announce-human-nodename", clu<&Cluster::announce_nodename>, {}, "Name of this node in logs.")
-            .checked(checks::node_name));
+                           "Cluster bus port announced to other nodes. 0 announces the listening port."));
+    rows.push_back(string("cluster-announce-hostname", clu<&Cluster::announce_hostname>, {},
+                          "Host name announced to clients; see cluster-preferred-endpoint-type.")
+                       .checked(checks::host_name));
+    rows.push_back(string("cluster-announce-human-nodename", clu<&Cluster::announce_nodename>, {},
+                          "Readable name of this node in the logs of the cluster.")
+                       .checked(checks::node_name));
     rows.push_back(string("cluster-announce-client-ipv4", clu<&Cluster::announce_client_ipv4>, {},
-                          "Address that IPv4 clients are told.")
+                          "Address announced to IPv4 clients, if it differs from the one that nodes use.")
                        .checked(checks::ipv4));
     rows.push_back(string("cluster-announce-client-ipv6", clu<&Cluster::announce_client_ipv6>, {},
-                          "Address that IPv6 clients are told.")
+                          "Address announced to IPv6 clients, if it differs from the one that nodes use.")
                        .checked(checks::ipv6));
     rows.push_back(integer("cluster-announce-client-port", clu<&Cluster::announce_client_port>, kPort, {},
-                           "Port that clients are told; 0 as others."));
+                           "Port announced to clients. 0 uses the port announced to nodes."));
     rows.push_back(integer("cluster-announce-client-tls-port", clu<&Cluster::announce_client_tls_port>, kPort, {},
-                           "TLS port that clients are told; 0 as others."));
+                           "TLS port announced to clients. 0 uses the TLS port announced to nodes."));
     rows.push_back(choice("cluster-preferred-endpoint-type", clu<&Cluster::preferred_endpoint>, kEndpoints, {},
-                          "What a redirect names: address, host name, or nothing."));
+                          "Endpoint in MOVED and ASK redirections and in CLUSTER SLOTS. With unknown-endpoint, clients "
+                          "reuse the host that they connected to."));
 }
 
 void add_slots(Rows& rows) {
     rows.push_back(any_of("cluster-slot-stats-enabled", clu<&Cluster::slot_stats>, kSlotStats,
                           ParameterFlag::multi_word,
-                          "Metrics of CLUSTER SLOT-STATS besides the key count: no, yes, or any of cpu and net.")
+                          "Metrics that CLUSTER SLOT-STATS collects besides the key count. yes means cpu and net.")
                        .ignoring("mem", "Memory is not counted per slot."));
     rows.push_back(integer("cluster-slot-migration-log-max-len", clu<&Cluster::slot_migration_log_entries>,
                            {0, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));

@@ -20,18 +20,25 @@ constexpr Named<EvictionPolicy> kPolicies[] = {
     {"volatile-lrm", EvictionPolicy::volatile_lrm},       {"allkeys-lrm", EvictionPolicy::allkeys_lrm}};
 
 void add_memory(Rows& rows) {
+    rows.push_back(memory("maxmemory", memory_of<&Memory::max_bytes>, {0, kMaxUlong}, {},
+                          "Memory limit. When it is reached, keys are evicted or writes are refused, according to "
+                          "maxmemory-policy. 0 means no limit."));
+    rows.push_back(choice(
+        "maxmemory-policy", memory_of<&Memory::policy>, kPolicies, {},
+        "Eviction policy. noeviction refuses writes instead. The allkeys policies choose among all keys, the volatile "
+        "policies among keys with a TTL. LRM (least recently modified) is LRU that counts only write commands."));
     rows.push_back(
-        memory("maxmemory", memory_of<&Memory::max_bytes>, {0, kMaxUlong}, {}, "Memory for data; 0 unlimited."));
-    rows.push_back(choice("maxmemory-policy", memory_of<&Memory::policy>, kPolicies, {},
-                          "What is evicted when maxmemory is reached."));
-    rows.push_back(integer("maxmemory-samples", memory_of<&Memory::samples>, {1, kMaxInt}, {},
-                           "Keys looked at for one eviction."));
+        integer("maxmemory-samples", memory_of<&Memory::samples>, {1, kMaxInt}, {},
+                "Number of keys sampled for each eviction. More samples are more accurate and use more CPU time."));
     rows.push_back(integer("maxmemory-eviction-tenacity", memory_of<&Memory::eviction_tenacity>, {0, 100}, {},
-                           "How long evictions may hold up commands: 0 hardly, 100 as long as it takes."));
-    rows.push_back(integer("lfu-log-factor", memory_of<&Memory::lfu_log_factor>, {0, kMaxInt}, {},
-                           "How slowly the use counter of a key grows."));
-    rows.push_back(integer("lfu-decay-time", memory_of<&Memory::lfu_decay_minutes>, {0, kMaxInt}, {},
-                           "Minutes after which the use counter of a key falls by one."));
+                           "How much time eviction may take in one event-loop iteration: 0 for the lowest latency, 100 "
+                           "for no time limit."));
+    rows.push_back(
+        integer("lfu-log-factor", memory_of<&Memory::lfu_log_factor>, {0, kMaxInt}, {},
+                "Logarithmic factor of the LFU counter. With a higher value, the counter grows more slowly."));
+    rows.push_back(
+        integer("lfu-decay-time", memory_of<&Memory::lfu_decay_minutes>, {0, kMaxInt}, {},
+                "Idle minutes after which the LFU counter of a key decreases by one. 0 disables the decay."));
     rows.push_back(integer("active-expire-effort", memory_of<&Memory::active_expire_effort>, {1, 10},
                            ParameterFlag::ignored, "Keys are indexed by expiry time, not sampled."));
     rows.push_back(yes_no("lazyfree-lazy-eviction", memory_of<&Memory::lazy_eviction>, {},
@@ -39,49 +46,52 @@ void add_memory(Rows& rows) {
     rows.push_back(
         yes_no("lazyfree-lazy-expire", memory_of<&Memory::lazy_expire>, {}, "Free expired values in the background."));
     rows.push_back(yes_no("lazyfree-lazy-server-del", memory_of<&Memory::lazy_server_del>, {},
-                          "Free replaced values in the background."));
+                          "Free overwritten values in the background."));
     rows.push_back(yes_no("lazyfree-lazy-user-del", memory_of<&Memory::lazy_user_del>, {},
-                          "DEL frees in the background, as UNLINK does."));
+                          "Make DEL free values in the background, like UNLINK."));
     rows.push_back(yes_no("lazyfree-lazy-user-flush", memory_of<&Memory::lazy_user_flush>, {},
-                          "FLUSHALL and FLUSHDB free in the background."));
+                          "Make FLUSHALL and FLUSHDB asynchronous by default."));
     rows.push_back(yes_no("jemalloc-bg-thread", memory_of<&Memory::jemalloc_bg_thread>, {},
-                          "Let the allocator give memory back in the background."));
+                          "Let a jemalloc background thread return unused memory to the operating system."));
 }
 
 void add_encodings(Rows& rows) {
     rows.push_back(integer("hash-max-listpack-entries", encoding<&Encodings::hash_max_listpack_entries>, {0, kMaxLong},
-                           {}, "Fields up to which a hash is packed.")
+                           {}, "Maximum number of fields of a hash in listpack encoding.")
                        .also("hash-max-ziplist-entries"));
     rows.push_back(memory("hash-max-listpack-value", encoding<&Encodings::hash_max_listpack_value_bytes>, {0, kMaxLong},
-                          {}, "Longest field or value of a packed hash.")
+                          {}, "Maximum length of a field or value of a hash in listpack encoding.")
                        .also("hash-max-ziplist-value"));
     rows.push_back(integer("list-max-listpack-size", encoding<&Encodings::list_max_listpack_size>, {kMinInt, kMaxInt},
-                           {}, "Node of a list: elements, or -1 to -5 for 4, 8, 16, 32, 64 KB.")
+                           {},
+                           "Size limit of a list node: a number of elements, or -1 to -5 for 4, 8, 16, 32 or 64 KiB.")
                        .also("list-max-ziplist-size"));
     rows.push_back(integer("list-compress-depth", encoding<&Encodings::list_compress_depth>, {0, kMaxInt}, {},
-                           "Nodes at either end of a list that stay uncompressed; 0 compresses none."));
+                           "Number of nodes at each end of a list that stay uncompressed. 0 disables compression."));
     rows.push_back(integer("set-max-intset-entries", encoding<&Encodings::set_max_intset_entries>, {0, kMaxLong}, {},
-                           "Members up to which a set of integers is packed."));
+                           "Maximum number of members of an integer set in intset encoding."));
     rows.push_back(integer("set-max-listpack-entries", encoding<&Encodings::set_max_listpack_entries>, {0, kMaxLong},
-                           {}, "Members up to which a set is packed."));
+                           {}, "Maximum number of members of a set in listpack encoding."));
     rows.push_back(memory("set-max-listpack-value", encoding<&Encodings::set_max_listpack_value_bytes>, {0, kMaxLong},
-                          {}, "Longest member of a packed set."));
+                          {}, "Maximum length of a member of a set in listpack encoding."));
     rows.push_back(integer("zset-max-listpack-entries", encoding<&Encodings::zset_max_listpack_entries>, {0, kMaxLong},
-                           {}, "Members up to which a sorted set is packed.")
+                           {}, "Maximum number of members of a sorted set in listpack encoding.")
                        .also("zset-max-ziplist-entries"));
     rows.push_back(memory("zset-max-listpack-value", encoding<&Encodings::zset_max_listpack_value_bytes>, {0, kMaxLong},
-                          {}, "Longest member of a packed sorted set.")
+                          {}, "Maximum length of a member of a sorted set in listpack encoding.")
                        .also("zset-max-ziplist-value"));
     rows.push_back(memory("hll-sparse-max-bytes", encoding<&Encodings::hll_sparse_max_bytes>, {0, kMaxLong}, {},
-                          "Size up to which a HyperLogLog is sparse."));
+                          "Maximum size of a HyperLogLog in sparse encoding."));
     rows.push_back(memory("stream-node-max-bytes", encoding<&Encodings::stream_node_max_bytes>, {0, kMaxLong}, {},
-                          "Size of a node of a stream; 0 unlimited."));
+                          "Maximum size of a stream node. 0 means no limit."));
     rows.push_back(integer("stream-node-max-entries", encoding<&Encodings::stream_node_max_entries>, {0, kMaxLong}, {},
-                           "Entries of a node of a stream; 0 unlimited."));
-    rows.push_back(integer("stream-idmp-duration", encoding<&Encodings::stream_idmp_duration_s>, {1, 86400}, {},
-                           "Seconds for which a new stream keeps the idempotent IDs of XADD IDMP."));
-    rows.push_back(integer("stream-idmp-maxsize", encoding<&Encodings::stream_idmp_max_entries>, {1, 10000}, {},
-                           "Idempotent IDs that a new stream keeps for each producer."));
+                           "Maximum number of entries in a stream node. 0 means no limit."));
+    rows.push_back(integer(
+        "stream-idmp-duration", encoding<&Encodings::stream_idmp_duration_s>, {1, 86400}, {},
+        "Seconds for which a new stream keeps the idempotent IDs of XADD IDMP. XCFGSET changes it for one stream."));
+    rows.push_back(integer(
+        "stream-idmp-maxsize", encoding<&Encodings::stream_idmp_max_entries>, {1, 10000}, {},
+        "Number of idempotent IDs that a new stream keeps for each producer. XCFGSET changes it for one stream."));
 }
 
 }  // namespace

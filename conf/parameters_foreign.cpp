@@ -15,7 +15,7 @@ void add_threads(Rows& rows) {
                           {ParameterFlag::ignored, ParameterFlag::immutable}, "I/O threads always read."));
     rows.push_back(integer("events-per-io-thread", theirs<&Foreign::events_per_io_thread>, {0, kMaxInt},
                            {ParameterFlag::ignored, ParameterFlag::hidden},
-                           "I/O threads work as soon as several clients are served at once."));
+                           "I/O threads are used whenever several clients are ready at once."));
     rows.push_back(integer("prefetch-batch-max-size", theirs<&Foreign::prefetch_batch_max_size>, {0, 128},
                            ParameterFlag::ignored, "The prefetch batch size is fixed."));
     rows.push_back(integer("min-io-threads-avoid-copy-reply", theirs<&Foreign::min_io_threads_avoid_copy_reply>,

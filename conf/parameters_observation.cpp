@@ -19,45 +19,55 @@ constexpr auto debug = field<&Settings::debug, Member>;
 
 void add_scripting(Rows& rows) {
     rows.push_back(integer("busy-reply-threshold", scripting<&Scripting::busy_reply_ms>, {0, kMaxLong}, {},
-                           "Milliseconds after which other clients are told that a script is running.")
+                           "Milliseconds that a script may run before other clients get BUSY errors and can kill it.")
                        .also("lua-time-limit"));
     rows.push_back(yes_no("lua-enable-insecure-api", scripting<&Scripting::insecure_api>, ParameterFlag::hidden,
-                          "Let scripts use loadstring, getfenv and the like.")
+                          "Allow scripts to use deprecated Lua functions such as getfenv and setfenv.")
                        .also("lua-enable-deprecated-api"));
 }
 
 void add_command_log(Rows& rows) {
-    rows.push_back(integer("slowlog-log-slower-than", logged<&CommandLog::slower_than_us>, {-1, kMaxLong}, {},
-                           "Microseconds from which a command is logged as slow; -1 none.")
-                       .also("commandlog-execution-slower-than"));
+    rows.push_back(
+        integer("slowlog-log-slower-than", logged<&CommandLog::slower_than_us>, {-1, kMaxLong}, {},
+                "Execution time in microseconds at which a command enters the slow log. -1 disables the log.")
+            .also("commandlog-execution-slower-than"));
     rows.push_back(integer("slowlog-max-len", logged<&CommandLog::slow_max_entries>, {0, kMaxLong}, {},
-                           "Slow commands that are kept.")
+                           "Maximum number of entries in the slow log.")
                        .also("commandlog-slow-execution-max-len"));
     rows.push_back(integer("slowlog-entry-max-argc", logged<&CommandLog::entry_max_arguments>, {2, kMaxInt}, {},
-                           "Arguments kept in an entry of SLOWLOG or COMMANDLOG."));
+                           "Maximum number of arguments kept in a SLOWLOG or COMMANDLOG entry."));
     rows.push_back(memory("slowlog-entry-max-string-len", logged<&CommandLog::entry_max_string_bytes>, {1, kMaxLong},
-                          {}, "Bytes kept of each argument in an entry of SLOWLOG or COMMANDLOG."));
+                          {}, "Maximum length kept of each argument in a SLOWLOG or COMMANDLOG entry."));
     rows.push_back(memory("commandlog-request-larger-than", logged<&CommandLog::request_larger_than_bytes>,
-                          {-1, kMaxLong}, {}, "Bytes from which a request is logged as large; -1 none."));
+                          {-1, kMaxLong}, {},
+                          "Request size at which a command enters the large-request log. -1 disables the log."));
     rows.push_back(integer("commandlog-large-request-max-len", logged<&CommandLog::large_request_max_entries>,
-                           {0, kMaxLong}, {}, "Large requests that are kept."));
+                           {0, kMaxLong}, {}, "Maximum number of entries in the large-request log."));
     rows.push_back(memory("commandlog-reply-larger-than", logged<&CommandLog::reply_larger_than_bytes>, {-1, kMaxLong},
-                          {}, "Bytes from which a reply is logged as large; -1 none."));
+                          {}, "Reply size at which a command enters the large-reply log. -1 disables the log."));
     rows.push_back(integer("commandlog-large-reply-max-len", logged<&CommandLog::large_reply_max_entries>,
-                           {0, kMaxLong}, {}, "Large replies that are kept."));
+                           {0, kMaxLong}, {}, "Maximum number of entries in the large-reply log."));
 }
 
 void add_latency(Rows& rows) {
-    rows.push_back(integer("latency-monitor-threshold", latency<&Latency::monitor_threshold_ms>, {0, kMaxLong}, {},
-                           "Milliseconds from which an event is remembered by LATENCY; 0 none."));
-    rows.push_back(yes_no("latency-tracking", latency<&Latency::tracking>, {}, "Keep a histogram of each command."));
-    rows.push_back(latency_percentiles(ParameterFlag::multi_word, "Percentiles that INFO latencystats shows."));
-    rows.push_back(notify_events({}, "Classes of keyspace events that are published."));
+    rows.push_back(
+        integer("latency-monitor-threshold", latency<&Latency::monitor_threshold_ms>, {0, kMaxLong}, {},
+                "Duration in milliseconds at which the latency monitor records an event. 0 disables the monitor."));
+    rows.push_back(yes_no("latency-tracking", latency<&Latency::tracking>, {},
+                          "Keep a latency histogram for each command, for INFO latencystats and LATENCY HISTOGRAM."));
+    rows.push_back(latency_percentiles(ParameterFlag::multi_word, "Percentiles that INFO latencystats reports."));
+    rows.push_back(notify_events(
+        {},
+        "Keyspace notifications to publish. Channels: K keyspace, E keyevent. Classes: g generic, $ string, l list, s "
+        "set, h hash, z sorted set, t stream, x expired, e evicted, m key miss, n new key, o overwritten, c type "
+        "changed; A stands for g$lshztxe. With h, the letters S, T, I and V enable four kinds of channels that also "
+        "name the hash fields. The classes d (module) and a (array) have no events in keel."));
 }
 
 void add_debug(Rows& rows) {
     rows.push_back(integer("watchdog-period", debug<&Debug::watchdog_period_ms>, {0, kMaxInt}, ParameterFlag::hidden,
-                           "For debugging: milliseconds of standstill after which the stack is logged; 0 never."));
+                           "For debugging: log a stack trace when the event loop stalls for this many milliseconds. 0 "
+                           "disables the watchdog."));
     rows.push_back(yes_no("enable-debug-assert", debug<&Debug::enable_assert>,
                           {ParameterFlag::ignored, ParameterFlag::hidden, ParameterFlag::immutable},
                           "Assertions are selected at build time."));

@@ -31,55 +31,71 @@ constexpr Named<Aof::Fsync> kFsync[] = {
     {"everysec", Aof::Fsync::everysec}, {"always", Aof::Fsync::always}, {"no", Aof::Fsync::no}};
 
 void add_snapshot(Rows& rows) {
+    rows.push_back(save_points(ParameterFlag::multi_word,
+                               "Save points. A snapshot is saved when, for one pair, at least that many seconds have "
+                               "passed and that many changes were made. \"\" disables automatic snapshots."));
     rows.push_back(
-        save_points(ParameterFlag::multi_word, "Save after so many seconds if so many changes were made; \"\" never."));
-    rows.push_back(string("dbfilename", snapshot<&Snapshot::file>, ParameterFlag::guarded, "Name of the snapshot file.")
-                       .checked(checks::rdb_file_name));
-    rows.push_back(yes_no("rdbcompression", snapshot<&Snapshot::compression>, {}, "Compress strings in snapshots."));
+        string("dbfilename", snapshot<&Snapshot::file>, ParameterFlag::guarded, "Name of the RDB snapshot file in dir.")
+            .checked(checks::rdb_file_name));
+    rows.push_back(
+        yes_no("rdbcompression", snapshot<&Snapshot::compression>, {}, "Compress strings in snapshots with LZF."));
     rows.push_back(yes_no("rdbchecksum", snapshot<&Snapshot::checksum>, ParameterFlag::immutable,
-                          "Close snapshots with a checksum, and check it."));
+                          "Write a CRC-64 checksum at the end of snapshots, and verify it when loading."));
     rows.push_back(yes_no("stop-writes-on-bgsave-error", snapshot<&Snapshot::stop_writes_on_error>, {},
-                          "Refuse writes after a failed save."));
-    rows.push_back(yes_no("rdb-save-incremental-fsync", snapshot<&Snapshot::incremental_fsync>, {},
-                          "Sync a snapshot while it is written."));
+                          "Refuse writes while save points are configured and the last background save has failed."));
+    rows.push_back(
+        yes_no("rdb-save-incremental-fsync", snapshot<&Snapshot::incremental_fsync>, {},
+               "Flush a snapshot to disk incrementally while it is written, to avoid a latency spike at the end."));
     rows.push_back(yes_no("rdb-del-sync-files", snapshot<&Snapshot::delete_sync_files>, ParameterFlag::ignored,
                           "Without persistence, the files of a full sync are always deleted."));
     rows.push_back(choice("sanitize-dump-payload", snapshot<&Snapshot::sanitize_payload>, kSanitize,
                           ParameterFlag::ignored, "Loaded values are always validated."));
     rows.push_back(choice("rdb-version-check", snapshot<&Snapshot::version_check>, kVersionCheck, {},
-                          "Refuse snapshots newer than we know, or try them."));
+                          "strict rejects an RDB version that keel does not know; relaxed tries to load it."));
     rows.push_back(choice("rdb-compatible-with", snapshot<&Snapshot::compatible_with>, kCompatibleWith, {},
-                          "Who shall be able to read snapshots and DUMP."));
+                          "Which servers must be able to read snapshots and DUMP payloads. oldest selects the oldest "
+                          "RDB version that can hold the data."));
     rows.push_back(integer("rdb-key-save-delay", snapshot<&Snapshot::key_save_delay_us>, {kMinInt, kMaxInt},
-                           ParameterFlag::hidden, "For tests: microseconds after each saved key."));
+                           ParameterFlag::hidden, "For tests: microseconds to sleep after each saved key."));
     rows.push_back(integer("key-load-delay", snapshot<&Snapshot::key_load_delay_us>, {kMinInt, kMaxInt},
-                           ParameterFlag::hidden, "For tests: microseconds after each loaded key."));
+                           ParameterFlag::hidden, "For tests: microseconds to sleep after each loaded key."));
     rows.push_back(integer("loading-process-events-interval-bytes", snapshot<&Snapshot::load_events_interval_bytes>,
-                           {1024, kMaxInt}, ParameterFlag::hidden, "Bytes loaded between two looks at the clients."));
+                           {1024, kMaxInt}, ParameterFlag::hidden,
+                           "Bytes of data to load before clients are served again."));
 }
 
 void add_aof(Rows& rows) {
-    rows.push_back(yes_no("appendonly", aof<&Aof::enabled>, ParameterFlag::not_loading, "Log every change."));
     rows.push_back(
-        string("appendfilename", aof<&Aof::file>, ParameterFlag::immutable, "First part of the names of the log files.")
+        yes_no("appendonly", aof<&Aof::enabled>, ParameterFlag::not_loading,
+               "Enable the append-only file (AOF). appendfsync determines how many writes a power failure can lose."));
+    rows.push_back(
+        string("appendfilename", aof<&Aof::file>, ParameterFlag::immutable, "Prefix of the AOF file names.")
             .checked(checks::aof_file_name));
     rows.push_back(string("appenddirname", aof<&Aof::directory>, ParameterFlag::immutable,
-                          "Directory of the log files, inside dir.")
+                          "Name of the AOF directory in dir.")
                        .checked(checks::aof_directory_name));
-    rows.push_back(choice("appendfsync", aof<&Aof::fsync>, kFsync, {}, "When the log is forced to disk."));
+    rows.push_back(choice("appendfsync", aof<&Aof::fsync>, kFsync, {},
+                          "When the AOF is fsynced. always: before a write is acknowledged. everysec: every second; a "
+                          "power failure loses about the last two seconds of writes. no: when the kernel flushes."));
     rows.push_back(yes_no("no-appendfsync-on-rewrite", aof<&Aof::no_fsync_on_rewrite>, {},
-                          "Do not force the log to disk while a child writes."));
-    rows.push_back(integer("auto-aof-rewrite-percentage", aof<&Aof::rewrite_percentage>, {0, kMaxInt}, {},
-                           "Growth in percent that starts a rewrite; 0 never."));
+                          "Skip AOF fsyncs while a child process saves or rewrites. A power failure during that time "
+                          "can lose as much as with appendfsync no."));
+    rows.push_back(integer(
+        "auto-aof-rewrite-percentage", aof<&Aof::rewrite_percentage>, {0, kMaxInt}, {},
+        "Growth of the AOF since the last rewrite, in percent, that starts a rewrite. 0 disables automatic rewrites."));
     rows.push_back(memory("auto-aof-rewrite-min-size", aof<&Aof::rewrite_min_bytes>, {0, kMaxLong}, {},
-                          "Size below which no rewrite starts by itself."));
-    rows.push_back(yes_no("aof-load-truncated", aof<&Aof::load_truncated>, {}, "Load a log whose end is cut off."));
-    rows.push_back(yes_no("aof-use-rdb-preamble", aof<&Aof::rdb_preamble>, {}, "Rewrites begin with a snapshot."));
-    rows.push_back(yes_no("aof-timestamp-enabled", aof<&Aof::timestamps>, {}, "Note the time in the log."));
+                          "Minimum AOF size for an automatic rewrite."));
+    rows.push_back(yes_no("aof-load-truncated", aof<&Aof::load_truncated>, {},
+                          "Load an AOF whose last command is incomplete, and remove that command. With no, the server "
+                          "refuses to start."));
+    rows.push_back(yes_no("aof-use-rdb-preamble", aof<&Aof::rdb_preamble>, {},
+                          "Write the AOF base file in RDB format instead of as commands."));
+    rows.push_back(yes_no("aof-timestamp-enabled", aof<&Aof::timestamps>, {},
+                          "Write timestamp annotations to the AOF, for point-in-time recovery with keel-check-aof."));
     rows.push_back(yes_no("aof-rewrite-incremental-fsync", aof<&Aof::rewrite_incremental_fsync>, {},
-                          "Sync a rewrite while it is written."));
+                          "Flush the base file to disk incrementally during an AOF rewrite."));
     rows.push_back(yes_no("aof-disable-auto-gc", aof<&Aof::disable_auto_gc>, ParameterFlag::hidden,
-                          "For tests: keep log files that are no longer needed."));
+                          "For tests: keep obsolete AOF files."));
 }
 
 }  // namespace

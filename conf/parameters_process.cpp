@@ -67,68 +67,77 @@ void keep_hz_in_bounds(Settings& settings) { settings.process.hz = std::clamp(se
 
 void add_process(Rows& rows) {
     rows.push_back(yes_no("daemonize", process<&Process::daemonize>, ParameterFlag::immutable,
-                          "Leave the terminal and run in the background."));
+                          "Detach from the terminal and run in the background."));
     rows.push_back(choice("supervised", process<&Process::supervised>, kSupervised, ParameterFlag::immutable,
-                          "Who watches the process, and is told when it is ready."));
+                          "Service manager to notify when the server is ready. auto detects it from the environment."));
     rows.push_back(string("pidfile", process<&Process::pid_file>, ParameterFlag::immutable,
-                          "File that holds the process id while we run."));
+                          "File that holds the process ID while the server runs."));
     rows.push_back(string("dir", process<&Process::directory>, {ParameterFlag::guarded, ParameterFlag::not_loading},
-                          "Working directory: data files live here.")
+                          "Working directory. Snapshots, the AOF, the voter file and nodes.conf are written here.")
                        .checked(checks::directory));
     rows.push_back(integer("databases", process<&Process::databases>, {1, kMaxInt}, ParameterFlag::immutable,
-                           "Number of databases that SELECT reaches."));
-    rows.push_back(
-        integer("hz", process<&Process::hz>, {0, kMaxInt}, {}, "How often a second periodic work runs (1 to 500).")
-            .adjusted(keep_hz_in_bounds));
+                           "Number of databases outside cluster mode."));
+    rows.push_back(integer("hz", process<&Process::hz>, {0, kMaxInt}, {},
+                           "Runs of periodic background tasks per second. The value is clamped to the range 1 to 500.")
+                       .adjusted(keep_hz_in_bounds));
     rows.push_back(yes_no("dynamic-hz", process<&Process::dynamic_hz>, ParameterFlag::ignored,
                           "Periodic work always runs at the rate of hz."));
     rows.push_back(yes_no("always-show-logo", process<&Process::always_show_logo>, ParameterFlag::immutable,
-                          "Show the start banner in a log file too."));
+                          "Print the startup banner even when the log does not go to a terminal."));
     rows.push_back(yes_no("set-proc-title", process<&Process::set_title>, ParameterFlag::immutable,
-                          "Show port and mode in the process list."));
-    rows.push_back(string("proc-title-template", process<&Process::title_template>, {}, "What the process list shows.")
+                          "Set the process title from proc-title-template."));
+    rows.push_back(string("proc-title-template", process<&Process::title_template>, {},
+                          "Process title. Variables: {title}, {listen-addr}, {server-mode}, {port}, {tls-port}, "
+                          "{unixsocket} and {config-file}.")
                        .checked(checks::title_template));
     rows.push_back(string("locale-collate", process<&Process::collate>, {},
-                          "Locale that SORT ALPHA compares by; empty: from the environment."));
-    rows.push_back(
-        string("availability-zone", process<&Process::availability_zone>, {}, "Where we run, told to clients."));
+                          "Locale for SORT ALPHA. If unset, it comes from the environment."));
+    rows.push_back(string("availability-zone", process<&Process::availability_zone>, {},
+                          "Availability zone that the server reports to clients."));
     rows.push_back(yes_no("activerehashing", process<&Process::active_rehashing>, ParameterFlag::ignored,
                           "Hash tables are resized one segment at a time, during writes."));
     rows.push_back(string("hash-seed", process<&Process::hash_seed>, ParameterFlag::immutable,
-                          "Seed of the hash secret, for repeatable tests. Empty: a random secret."));
+                          "Seed of the hash function, for repeatable tests. If unset, the seed is random. A client "
+                          "that knows the seed can choose colliding keys."));
     rows.push_back(yes_no("import-mode", process<&Process::import_mode>, {},
-                          "Data is being copied in: nothing expires or is evicted by itself."));
+                          "Suspend expiry and eviction while a tool copies data into this primary."));
 }
 
 void add_system(Rows& rows) {
     rows.push_back(integer("shutdown-timeout", process<&Process::shutdown_timeout_s>, {0, kMaxInt}, {},
-                           "Seconds a shutdown waits for lagging replicas."));
+                           "Maximum seconds that a shutdown waits for lagging replicas."));
     rows.push_back(any_of("shutdown-on-sigint", process<&Process::shutdown_on_sigint>, kShutdownFlags,
-                          ParameterFlag::multi_word, "What SIGINT does: save, nosave, now, force.")
+                          ParameterFlag::multi_word,
+                          "SHUTDOWN options that SIGINT uses. default saves a snapshot if save points are configured.")
                        .ignoring("safe", kNoShutdownFailover)
                        .ignoring("failover", kNoShutdownFailover)
                        .checked(checks::shutdown_flags));
     rows.push_back(any_of("shutdown-on-sigterm", process<&Process::shutdown_on_sigterm>, kShutdownFlags,
-                          ParameterFlag::multi_word, "What SIGTERM does: save, nosave, now, force.")
+                          ParameterFlag::multi_word,
+                          "SHUTDOWN options that SIGTERM uses. default saves a snapshot if save points are configured.")
                        .ignoring("safe", kNoShutdownFailover)
                        .ignoring("failover", kNoShutdownFailover)
                        .checked(checks::shutdown_flags));
     rows.push_back(choice("oom-score-adj", process<&Process::oom_score_adjust>, kOomScore, {},
-                          "Tell the kernel whom to kill first when memory runs out."));
-    rows.push_back(oom_score_values(ParameterFlag::multi_word, "Scores of a primary, a replica and a saving child."));
+                          "Whether to set the score for the kernel's OOM killer from oom-score-adj-values. relative "
+                          "(or yes) adds them to the score at startup; absolute uses them as they are."));
+    rows.push_back(
+        oom_score_values(ParameterFlag::multi_word, "OOM scores of a primary, a replica and a forked child process."));
     rows.push_back(yes_no("disable-thp", process<&Process::disable_thp>, ParameterFlag::immutable,
-                          "Ask the kernel for no transparent huge pages."));
+                          "Disable transparent huge pages for this process. They increase latency and copy-on-write "
+                          "memory after a fork."));
     rows.push_back(string("server-cpulist", process<&Process::server_cpus>, ParameterFlag::immutable,
-                          "CPUs of the main thread and the I/O threads, as in 0,2,4-6 or 0-7:2.")
+                          "CPU affinity of the main thread and the I/O threads, for example 0,2,4-6 or 0-7:2. List one "
+                          "CPU for each thread.")
                        .also("server_cpulist"));
     rows.push_back(string("bio-cpulist", process<&Process::background_cpus>, ParameterFlag::immutable,
-                          "CPUs of the threads for lazy freeing and AOF syncs.")
+                          "CPU affinity of the threads for lazy freeing and AOF fsync.")
                        .also("bio_cpulist"));
     rows.push_back(string("aof-rewrite-cpulist", process<&Process::aof_rewrite_cpus>, ParameterFlag::immutable,
-                          "Processors of a child that rewrites the AOF.")
+                          "CPU affinity of the AOF rewrite process.")
                        .also("aof_rewrite_cpulist"));
     rows.push_back(string("bgsave-cpulist", process<&Process::snapshot_cpus>, ParameterFlag::immutable,
-                          "Processors of a child that saves.")
+                          "CPU affinity of the BGSAVE process.")
                        .also("bgsave_cpulist"));
     rows.push_back(string("ignore-warnings", process<&Process::ignored_warnings>, ParameterFlag::ignored,
                           "No system warning prevents startup."));
@@ -136,40 +145,44 @@ void add_system(Rows& rows) {
 
 void add_logging(Rows& rows) {
     rows.push_back(
-        choice("loglevel", logging<&Logging::level>, kLogLevels, {}, "The least important line that is logged."));
+        choice("loglevel", logging<&Logging::level>, kLogLevels, {}, "Minimum severity of logged messages."));
     rows.push_back(string("logfile", logging<&Logging::file>, ParameterFlag::immutable,
-                          "Where the log goes; empty: standard output."));
+                          "Path of the log file. If unset, the log goes to standard output."));
     rows.push_back(choice("log-format", logging<&Logging::format>, kLogFormats, {},
-                          "The form of the log: legacy, logfmt (key=value pairs) or json."));
+                          "Format of log lines. logfmt writes key=value pairs."));
+    rows.push_back(choice("log-timestamp-format", logging<&Logging::timestamp>, kLogTimestamps, {},
+                          "Format of the timestamps in the log."));
     rows.push_back(
-        choice("log-timestamp-format", logging<&Logging::timestamp>, kLogTimestamps, {}, "How a line shows the time."));
-    rows.push_back(yes_no("syslog-enabled", logging<&Logging::syslog>, ParameterFlag::immutable, "Log to syslog too."));
+        yes_no("syslog-enabled", logging<&Logging::syslog>, ParameterFlag::immutable, "Also log to syslog."));
     rows.push_back(
-        string("syslog-ident", logging<&Logging::syslog_ident>, ParameterFlag::immutable, "Our name in syslog."));
+        string("syslog-ident", logging<&Logging::syslog_ident>, ParameterFlag::immutable, "Program name in syslog."));
     rows.push_back(choice("syslog-facility", logging<&Logging::syslog_facility>, kFacilities, ParameterFlag::immutable,
-                          "Our facility in syslog."));
-    rows.push_back(
-        yes_no("crash-log-enabled", logging<&Logging::crash_log>, {}, "Write a report when the process crashes."));
+                          "Syslog facility."));
+    rows.push_back(yes_no("crash-log-enabled", logging<&Logging::crash_log>, {},
+                          "Write a crash report to the log when the process crashes."));
     rows.push_back(yes_no("crash-memcheck-enabled", logging<&Logging::crash_memcheck>, ParameterFlag::ignored,
                           "Crash reports include no memory test; use --test-memory."));
-    rows.push_back(yes_no("hide-user-data-from-log", logging<&Logging::hide_user_data>, {},
-                          "Keep keys and values out of the log."));
+    rows.push_back(
+        yes_no("hide-user-data-from-log", logging<&Logging::hide_user_data>, {},
+               "Omit user data, such as keys, values and client names, from the log and from crash reports."));
 }
 
 void add_access(Rows& rows) {
     rows.push_back(string("requirepass", acl<&Acl::require_pass>, ParameterFlag::sensitive,
-                          "Password of the user `default`; empty: none."));
-    rows.push_back(
-        string("aclfile", acl<&Acl::file>, ParameterFlag::immutable, "File with the users, instead of `user` lines."));
+                          "Password of the default user."));
+    rows.push_back(string("aclfile", acl<&Acl::file>, ParameterFlag::immutable,
+                          "File that defines the ACL users. Cannot be combined with user directives."));
     rows.push_back(choice("acl-pubsub-default", acl<&Acl::pubsub_all_channels>, kPubsubDefault, {},
-                          "Channels that a fresh user may use."));
-    rows.push_back(integer("acllog-max-len", acl<&Acl::log_max_entries>, {0, kMaxLong}, {}, "Entries of ACL LOG."));
-    rows.push_back(choice("enable-protected-configs", acl<&Acl::protected_configs>, kProtected,
-                          ParameterFlag::immutable, "Who may CONFIG SET dir and dbfilename."));
+                          "Pub/Sub channel permissions of new users."));
+    rows.push_back(integer("acllog-max-len", acl<&Acl::log_max_entries>, {0, kMaxLong}, {},
+                           "Maximum number of entries in ACL LOG."));
+    rows.push_back(choice(
+        "enable-protected-configs", acl<&Acl::protected_configs>, kProtected, ParameterFlag::immutable,
+        "Allow CONFIG SET for dir and dbfilename. local allows it only on loopback and Unix socket connections."));
     rows.push_back(choice("enable-debug-command", acl<&Acl::debug_command>, kProtected, ParameterFlag::immutable,
-                          "Who may use DEBUG."));
+                          "Allow the DEBUG command. local allows it only on loopback and Unix socket connections."));
     rows.push_back(choice("enable-module-command", acl<&Acl::module_command>, kProtected, ParameterFlag::immutable,
-                          "Who may use MODULE."));
+                          "Allow the MODULE command. local allows it only on loopback and Unix socket connections."));
 }
 
 }  // namespace

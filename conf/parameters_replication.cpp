@@ -25,23 +25,25 @@ constexpr Named<Replication::PropagationError> kPropagationError[] = {
     {"panic-on-replicas", Replication::PropagationError::panic_on_replicas}};
 
 void add_replica(Rows& rows) {
+    rows.push_back(replica_of({ParameterFlag::immutable, ParameterFlag::multi_word},
+                              "Replicate from the given primary. Use the REPLICAOF command to change it at run time.")
+                       .also("slaveof"));
+    rows.push_back(string("masterauth", repl<&Replication::primary_auth>, ParameterFlag::sensitive,
+                          "Password with which this server authenticates to its primary and to other voters.")
+                       .also("primaryauth"));
+    rows.push_back(string("masteruser", repl<&Replication::primary_user>, ParameterFlag::sensitive,
+                          "ACL user for masterauth. If unset, the default user.")
+                       .also("primaryuser"));
     rows.push_back(
-        replica_of({ParameterFlag::immutable, ParameterFlag::multi_word}, "The primary we follow: host and port.")
-            .also("slaveof"));
+        yes_no(
+            "replica-serve-stale-data", repl<&Replication::serve_stale_data>, {},
+            "Keep serving reads while the link to the primary is down. With no, the replica returns MASTERDOWN errors.")
+            .also("slave-serve-stale-data"));
     rows.push_back(
-        string("masterauth", repl<&Replication::primary_auth>, ParameterFlag::sensitive, "Password for the primary.")
-            .also("primaryauth"));
-    rows.push_back(
-        string("masteruser", repl<&Replication::primary_user>, ParameterFlag::sensitive, "ACL user for the primary.")
-            .also("primaryuser"));
-    rows.push_back(yes_no("replica-serve-stale-data", repl<&Replication::serve_stale_data>, {},
-                          "Answer while the link to the primary is down.")
-                       .also("slave-serve-stale-data"));
-    rows.push_back(
-        yes_no("replica-read-only", repl<&Replication::read_only>, {}, "A replica refuses writes of clients.")
+        yes_no("replica-read-only", repl<&Replication::read_only>, {}, "Refuse writes from clients on a replica.")
             .also("slave-read-only"));
     rows.push_back(yes_no("replica-ignore-maxmemory", repl<&Replication::ignore_maxmemory>, {},
-                          "A replica leaves eviction to its primary.")
+                          "Do not evict keys on a replica: it receives the evictions of its primary.")
                        .also("slave-ignore-maxmemory"));
     rows.push_back(yes_no("replica-lazy-flush", repl<&Replication::lazy_flush>, ParameterFlag::ignored,
                           "A full sync always frees the old data in the background.")
@@ -50,66 +52,84 @@ void add_replica(Rows& rows) {
                           ParameterFlag::ignored,
                           "A replica always keeps applying the replication stream after a disk error."));
     rows.push_back(integer("replica-priority", repl<&Replication::priority>, {0, kMaxInt}, {},
-                           "Rank in a failover, the lowest first; 0 never.")
+                           "Failover priority; lower values are preferred and 0 prevents promotion. keel's Sentinel "
+                           "prefers the replica with the newest data and uses the priority to break ties.")
                        .also("slave-priority"));
-    rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {}, "Sentinels show this replica."));
-    rows.push_back(string("replica-announce-ip", repl<&Replication::announce_ip>, ParameterFlag::lenient,
-                          "Address that others are told.")
-                       .checked(checks::announced_address)
-                       .also("slave-announce-ip"));
+    rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {},
+                          "Include this replica in the replies of SENTINEL REPLICAS."));
+    rows.push_back(
+        string("replica-announce-ip", repl<&Replication::announce_ip>, ParameterFlag::lenient,
+               "Address that this server announces to its primary, to voters and to Sentinels, for use behind NAT.")
+            .checked(checks::announced_address)
+            .also("slave-announce-ip"));
     rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {},
-                           "Port that others are told; 0 our own.")
+                           "Port that is announced with replica-announce-ip. 0 announces the listening port.")
                        .also("slave-announce-port"));
     rows.push_back(choice("repl-diskless-load", repl<&Replication::diskless_load>, kDisklessLoad,
                           {ParameterFlag::ignored, ParameterFlag::not_loading},
                           "A replica always writes the snapshot to a temporary file before loading it."));
     rows.push_back(memory("replica-full-sync-buffer-limit", repl<&Replication::full_sync_buffer_limit_bytes>,
-                          {0, kMaxLong}, {}, "Stream kept by a replica during a full sync; 0 as its output limit."));
+                          {0, kMaxLong}, {},
+                          "Maximum size of the replication stream that a replica buffers during a full "
+                          "resynchronization. 0 uses the hard limit of client-output-buffer-limit replica."));
     rows.push_back(integer("replica-keep-data-time", repl<&Replication::keep_data_s>, {0, kMaxInt}, {},
-                           "Seconds for which a replica keeps its data when its primary has restarted without any."));
+                           "Seconds for which a replica keeps its data, and can be promoted, after its primary has "
+                           "restarted empty. 0 resynchronizes immediately."));
 }
 
 void add_primary(Rows& rows) {
     rows.push_back(
-        yes_no("repl-diskless-sync", repl<&Replication::diskless_sync>, {}, "Send a full sync without a file."));
+        yes_no("repl-diskless-sync", repl<&Replication::diskless_sync>, {},
+               "Send the snapshot of a full resynchronization directly to the replicas, without writing a file."));
     rows.push_back(integer("repl-diskless-sync-delay", repl<&Replication::diskless_sync_delay_s>, {0, kMaxInt}, {},
-                           "Seconds to wait for more replicas before a full sync."));
-    rows.push_back(integer("repl-diskless-sync-max-replicas", repl<&Replication::diskless_sync_max_replicas>,
-                           {0, kMaxInt}, {}, "Replicas that end the wait; 0 any number waits."));
+                           "Seconds to wait for more replicas, which then share one diskless snapshot."));
+    rows.push_back(integer(
+        "repl-diskless-sync-max-replicas", repl<&Replication::diskless_sync_max_replicas>, {0, kMaxInt}, {},
+        "Number of waiting replicas that ends repl-diskless-sync-delay early. 0 always waits for the full delay."));
     rows.push_back(yes_no("dual-channel-replication-enabled", repl<&Replication::dual_channel>, {},
-                          "Full sync and stream on two links (Valkey)."));
+                          "Transfer the snapshot of a full resynchronization over a second connection, with Valkey's "
+                          "protocol. Not needed between keel servers."));
     rows.push_back(yes_no("repl-rdb-channel", repl<&Replication::rdb_channel>, ParameterFlag::hidden,
-                          "Full sync and stream on two links (Redis)."));
+                          "Transfer the snapshot of a full resynchronization over a second connection, with the "
+                          "protocol of Redis 8. Not needed between keel servers."));
     rows.push_back(yes_no("repl-disable-tcp-nodelay", repl<&Replication::disable_tcp_nodelay>, {},
-                          "Fewer, larger packets to replicas, a little later."));
+                          "Turn off TCP_NODELAY on links to replicas: fewer packets, more replication lag."));
     rows.push_back(integer("repl-timeout", repl<&Replication::timeout_s>, {1, kMaxInt}, {},
-                           "Seconds of silence after which a link is dead."));
+                           "Seconds without traffic after which either side closes a replication link."));
     rows.push_back(integer("repl-ping-replica-period", repl<&Replication::ping_period_s>, {1, kMaxInt}, {},
-                           "Seconds between pings to replicas.")
+                           "Seconds between the pings that a primary sends to its replicas.")
                        .also("repl-ping-slave-period"));
     rows.push_back(memory("repl-backlog-size", repl<&Replication::backlog_bytes>, {1, kMaxLong}, {},
-                          "Stream kept for replicas that come back."));
+                          "Size of the replication backlog. A replica that has missed fewer bytes than this reconnects "
+                          "with a partial resynchronization."));
     rows.push_back(integer("repl-backlog-ttl", repl<&Replication::backlog_ttl_s>, {0, kMaxLong}, {},
-                           "Seconds after which the backlog is freed when no replica is left; 0 never."));
+                           "Seconds without replicas after which a primary frees the backlog. 0 keeps it."));
     rows.push_back(integer("min-replicas-to-write", repl<&Replication::min_replicas_to_write>, {0, kMaxInt}, {},
-                           "Replicas that must follow closely, or writes are refused.")
+                           "Refuse writes unless this many replicas are connected with a lag of at most "
+                           "min-replicas-max-lag. 0 disables the check.")
                        .also("min-slaves-to-write"));
     rows.push_back(integer("min-replicas-max-lag", repl<&Replication::min_replicas_max_lag_s>, {0, kMaxInt}, {},
-                           "Seconds of lag up to which a replica follows closely.")
+                           "Maximum seconds since a replica's last acknowledgement for it to count toward "
+                           "min-replicas-to-write. 0 disables the check.")
                        .also("min-slaves-max-lag"));
     rows.push_back(integer("min-sentinels-to-write", repl<&Replication::min_sentinels_to_write>, {0, 100}, {},
-                           "Sentinels that must say that this server is the primary, or writes are refused."));
+                           "Refuse writes unless this many Sentinels currently name this server as the primary. Limits "
+                           "the writes lost in a network partition. 0 disables the check."));
     rows.push_back(integer("min-sentinels-max-lag", repl<&Replication::min_sentinels_max_lag_s>, {3, kMaxInt}, {},
-                           "Seconds for which it counts that a Sentinel said so."));
+                           "Seconds for which a Sentinel's last message counts toward min-sentinels-to-write."));
     rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError, {},
-                          "What happens when a replicated command, or one in the AOF, fails."));
+                          "What happens when a command from the primary or in the AOF fails. ignore: the failure is "
+                          "logged; a replica resynchronizes, and the AOF loader skips the command. panic-on-replicas: "
+                          "a replica exits instead. panic: in addition, such an AOF is not loaded."));
 }
 
 void add_voters(Rows& rows) {
     rows.push_back(integer("consistency-voters", repl<&Replication::consistency_voters>, {0, 9}, {},
-                           "Servers whose majority decides who leads: what it confirmed stays. 0 as Redis."));
-    rows.push_back(integer("consistency-replace-time", repl<&Replication::voter_replace_s>, {0, kMaxInt}, {},
-                           "Seconds after which another replica takes the place of a voter that is away; 0 never."));
+                           "Number of voting servers. A write acknowledged by a majority of them (see WAIT) survives "
+                           "failover. 0 disables voting."));
+    rows.push_back(
+        integer("consistency-replace-time", repl<&Replication::voter_replace_s>, {0, kMaxInt}, {},
+                "Seconds after which another replica replaces an unreachable voter. 0 disables this timeout."));
 }
 
 }  // namespace

@@ -50,6 +50,7 @@ class SavePoints final : public Kind {
         field = std::move(points);
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "pairs of seconds and changes"; }
     [[nodiscard]] std::string text(const Settings& settings) const override { return joined(pairs(settings), " "); }
     [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
         auto lines = pairs(settings);
@@ -86,6 +87,7 @@ class OutputLimits final : public Kind {
         return {};
     }
     // Clients know the class of replicas by its old name here.
+    [[nodiscard]] std::string accepted_values() const override { return "class, hard limit, soft limit, seconds"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         const Clients& clients = settings.clients;
         return fmt::format("{} {} {}", shown("normal", clients.normal_output), shown("slave", clients.replica_output),
@@ -126,6 +128,7 @@ class OomScoreValues final : public Kind {
         settings.process.oom_score_values = values;
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "three integers, -2000 to 2000"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         const auto& [primary, replica, child] = settings.process.oom_score_values;
         return fmt::format("{} {} {}", primary, replica, child);
@@ -169,6 +172,7 @@ class NotifyEvents final : public Kind {
         settings.notifications.keyspace_events = flags;
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "letters"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return notify_text(settings.notifications.keyspace_events);
     }
@@ -196,6 +200,7 @@ class BindAddresses final : public Kind {
         settings.network.bind.assign(words.begin(), words.end());
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return fmt::format("up to {} addresses", kMost); }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         return joined(settings.network.bind, " ");
     }
@@ -222,6 +227,7 @@ class ReplicaOf final : public Kind {
         replication.primary_port = static_cast<std::int32_t>(*port);
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "host and port"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         const Replication& replication = settings.replication;
         if (replication.primary_host.empty()) return {};
@@ -249,6 +255,7 @@ class LatencyPercentiles final : public Kind {
         settings.latency.percentiles = std::move(values);
         return {};
     }
+    [[nodiscard]] std::string accepted_values() const override { return "numbers, 0 to 100"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         std::string out;
         for (const double value : settings.latency.percentiles) {

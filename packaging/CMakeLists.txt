@@ -5,7 +5,7 @@ include(GNUInstallDirs)
 # name must also have a row in the tables, which tells it from the first word of a sentence.
 file(GLOB tables CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/conf/parameters_*.cpp ${PROJECT_SOURCE_DIR}/conf/special_kinds.cpp)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${tables} ${PROJECT_SOURCE_DIR}/conf/keel.conf)
-set(row "([(]|return {)\"[a-z][a-z0-9-]+\",")
+set(row "([(]|return {|  )\"[a-z][a-z0-9-]+\",")
 set(rows)
 foreach(table ${tables})
   file(STRINGS ${table} lines REGEX "${row}")

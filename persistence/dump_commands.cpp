@@ -150,7 +150,7 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .group = Group::generic,
          .since = "2.6.0",
          .complexity = "O(N) where N is the size of the value",
-         .summary = "Returns a value as bytes that RESTORE takes.",
+         .summary = "Serializes the value of a key for RESTORE.",
          .syntax = "key",
          .tips = kVarying},
         {.name = "restore",
@@ -162,7 +162,7 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .group = Group::generic,
          .since = "2.6.0",
          .complexity = "O(N) where N is the size of the value; O(N*log(N)) for sorted sets that come in no order",
-         .summary = "Makes a key of what DUMP returned.",
+         .summary = "Creates a key from a DUMP payload.",
          .syntax = "key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
                    "[FREQ frequency:integer]"},
         {.name = "restore-asking",
@@ -174,7 +174,7 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .group = Group::server,
          .since = "3.0.0",
          .complexity = "O(N) where N is the size of the value; O(N*log(N)) for sorted sets that come in no order",
-         .summary = "RESTORE of a key whose slot is on its way to this node, as MIGRATE sends it.",
+         .summary = "Restores a key into a slot that this node is importing. Used by MIGRATE.",
          .syntax = "key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
                    "[FREQ frequency:integer]",
          .internal = true},

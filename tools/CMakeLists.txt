@@ -8,9 +8,9 @@ endforeach()
 add_library(keel_bench_slow_disk MODULE EXCLUDE_FROM_ALL bench_load/slow_disk.cpp)
 target_link_libraries(keel_bench_slow_disk PRIVATE ${CMAKE_DL_LIBS})
 
-# docs/reference/commands.md, from the rows of the code. Built only when asked for by name.
-add_executable(keel-commands-table EXCLUDE_FROM_ALL commands_table.cpp commands_page.cpp)
-target_link_libraries(keel-commands-table PRIVATE ${KEEL_LEFT})
+# Generates commands.md and configuration.md in docs/reference. Built only when asked for by name.
+add_executable(keel-reference EXCLUDE_FROM_ALL reference_main.cpp commands_page.cpp configuration_page.cpp)
+target_link_libraries(keel-reference PRIVATE ${KEEL_LEFT})
 
 # Checks append-only logs, and cuts a bad end off; checks snapshots, and says what is in them.
 set(check_rdb check_rdb/checker.cpp check_rdb/inventory.cpp)

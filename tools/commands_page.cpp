@@ -18,14 +18,20 @@ namespace keel {
 
 namespace {
 
-constexpr Bytes kHead =
-    "# Commands\n\n"
-    "Every command that keel knows, by group, made from the rows in the code: "
-    "`build/release/tools/keel-commands-table`\n"
-    "prints this page. Arity counts the command's own words; a negative one means \"at least\". COMMAND DOCS tells\n"
-    "the same to clients.\n";
+constexpr Bytes kHead = R"(# Commands
 
-// In a cell of a table a bar ends the cell.
+All commands that keel implements, by group. `COMMAND DOCS` returns the same information to clients.
+
+- **Arity** is the number of arguments, including the command name. A negative number means "at least".
+- **Flags** are those of `COMMAND INFO`.
+- **Since** is the version of Redis or Valkey that introduced the command.
+
+See also [Differences from Redis](differences.md) and [Error codes](errors.md).
+
+<!-- Generated from the command definitions by keel-reference (CONTRIBUTING.md). Do not edit. -->
+)";
+
+// An unescaped bar would end the table cell.
 std::string escaped(Bytes text) {
     std::string out;
     for (const char c : text) {
@@ -56,7 +62,7 @@ std::string line_of(const Command& command) {
 
 std::string commands_page() {
     RealMachine machine;
-    Config config{machine, "keel-commands-table"};
+    Config config{machine, "keel-reference"};
     const SystemClock clock;
     const Server server{config, clock, {}};
     std::map<std::string, std::map<std::string, std::string>> groups;  // group -> name -> line
@@ -73,10 +79,10 @@ std::string commands_page() {
     sentinel.registry.each([&](const Command& command) {
         if (command.spec().group == Group::sentinel) add(command);
     });
-    std::string out = fmt::format("{}\n{} commands, subcommands counted one by one.\n", kHead, count);
+    std::string out = fmt::format("{}\nThere are {} commands, counting each subcommand.\n", kHead, count);
     for (const auto& [group, lines] : groups) {
         out += fmt::format(
-            "\n## {}\n\n| command | arity | flags | since | what it does |\n| --- | --- | --- | --- | --- |\n", group);
+            "\n## {}\n\n| command | arity | flags | since | summary |\n| --- | --- | --- | --- | --- |\n", group);
         for (const auto& [name, line] : lines) out += line;
     }
     return out;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// docs/reference/commands.md, made from the rows of all commands.
+// Generates docs/reference/commands.md from the command definitions.
 #pragma once
 
 #include <string>

@@ -75,7 +75,7 @@ constexpr CommandSpec kDatabaseRows[] = {
      .group = Group::server,
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Counts the keys of the database.",
+     .summary = "Returns the number of keys in the selected database.",
      .tips = kSizeTips},
     {.name = "flushdb",
      .run = flushdb,
@@ -85,7 +85,7 @@ constexpr CommandSpec kDatabaseRows[] = {
      .group = Group::server,
      .since = "1.0.0",
      .complexity = "O(1) when freed in the background, else O(N) where N is the number of keys in the database",
-     .summary = "Removes all keys from the database.",
+     .summary = "Removes all keys from the selected database.",
      .syntax = "[ASYNC|SYNC]",
      .tips = kFlushTips},
     {.name = "flushall",
@@ -107,7 +107,7 @@ constexpr CommandSpec kDatabaseRows[] = {
      .group = Group::server,
      .since = "4.0.0",
      .complexity = "O(N) where N is the number of clients that watch or wait for keys of either database",
-     .summary = "Exchanges two databases: clients of one see the keys of the other.",
+     .summary = "Swaps the contents of two databases.",
      .syntax = "index1:integer index2:integer"},
 };
 

@@ -158,7 +158,7 @@ constexpr CommandSpec setter(Bytes name, Handler run, Bytes since, Bytes summary
             .categories = Category::keyspace,
             .keys = one_key(Use::rw | Use::update),
             .since = since,
-            .complexity = "O(log N) where N is the number of keys that have a deadline",
+            .complexity = "O(log N) where N is the number of keys with a TTL",
             .summary = summary,
             .syntax = syntax};
 }
@@ -182,17 +182,17 @@ constexpr CommandSpec time_dependent(CommandSpec row) {
 }
 
 constexpr CommandSpec kExpireRows[] = {
-    setter("expire", expire, "1.0.0", "Lets a key expire after some seconds.", "key seconds:integer [NX|XX|GT|LT]"),
-    setter("pexpire", pexpire, "2.6.0", "Lets a key expire after some milliseconds.",
+    setter("expire", expire, "1.0.0", "Sets the TTL of a key in seconds.", "key seconds:integer [NX|XX|GT|LT]"),
+    setter("pexpire", pexpire, "2.6.0", "Sets the TTL of a key in milliseconds.",
            "key milliseconds:integer [NX|XX|GT|LT]"),
-    setter("expireat", expireat, "1.2.0", "Lets a key expire at a Unix time in seconds.",
+    setter("expireat", expireat, "1.2.0", "Sets the expiry time of a key as a Unix time in seconds.",
            "key unix-time-seconds:unix-time [NX|XX|GT|LT]"),
-    setter("pexpireat", pexpireat, "2.6.0", "Lets a key expire at a Unix time in milliseconds.",
+    setter("pexpireat", pexpireat, "2.6.0", "Sets the expiry time of a key as a Unix time in milliseconds.",
            "key unix-time-milliseconds:unix-time [NX|XX|GT|LT]"),
-    time_dependent(getter("ttl", ttl, "1.0.0", "Says in how many seconds a key expires.")),
-    time_dependent(getter("pttl", pttl, "2.6.0", "Says in how many milliseconds a key expires.")),
-    getter("expiretime", expiretime, "7.0.0", "Says at which Unix time in seconds a key expires."),
-    getter("pexpiretime", pexpiretime, "7.0.0", "Says at which Unix time in milliseconds a key expires."),
+    time_dependent(getter("ttl", ttl, "1.0.0", "Returns the remaining TTL of a key in seconds.")),
+    time_dependent(getter("pttl", pttl, "2.6.0", "Returns the remaining TTL of a key in milliseconds.")),
+    getter("expiretime", expiretime, "7.0.0", "Returns the expiry time of a key as a Unix time in seconds."),
+    getter("pexpiretime", pexpiretime, "7.0.0", "Returns the expiry time of a key as a Unix time in milliseconds."),
     {.name = "persist",
      .run = persist,
      .arity = exactly(2),
@@ -200,8 +200,8 @@ constexpr CommandSpec kExpireRows[] = {
      .categories = Category::keyspace,
      .keys = one_key(Use::rw | Use::update),
      .since = "2.2.0",
-     .complexity = "O(log N) where N is the number of keys that have a deadline",
-     .summary = "Takes the deadline from a key, which then stays.",
+     .complexity = "O(log N) where N is the number of keys with a TTL",
+     .summary = "Removes the TTL of a key.",
      .syntax = "key"},
 };
 

@@ -100,10 +100,10 @@ constexpr CommandSpec about_key(Bytes name, Handler run, Bytes since, Bytes summ
 }
 
 constexpr CommandSpec kSubcommands[] = {
-    about_key("encoding", encoding, "2.2.3", "Names the form in which the value of a key is held."),
-    about_key("freq", freq, "4.0.0", "Says how often a key was used of late, on a logarithmic scale."),
-    about_key("idletime", idletime, "2.2.3", "Says for how many seconds a key was not used."),
-    about_key("refcount", refcount, "2.2.3", "Says how many refer to the value of a key."),
+    about_key("encoding", encoding, "2.2.3", "Returns the internal encoding of a value."),
+    about_key("freq", freq, "4.0.0", "Returns the logarithmic LFU access counter of a key."),
+    about_key("idletime", idletime, "2.2.3", "Returns the seconds since a key was last accessed."),
+    about_key("refcount", refcount, "2.2.3", "Returns the reference count of a value."),
     help_row(Group::generic, "6.2.0"),
 };
 
@@ -112,7 +112,7 @@ constexpr CommandSpec kObjectRows[] = {
      .arity = at_least(2),
      .since = "2.2.3",
      .complexity = "Depends on the subcommand.",
-     .summary = "Tells how values are held and used; a container of subcommands.",
+     .summary = "A container for commands that inspect the encoding and use of keys.",
      .subcommands = kSubcommands},
 };
 

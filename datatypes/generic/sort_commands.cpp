@@ -221,7 +221,7 @@ constexpr CommandSpec kSortRows[] = {
      .find_keys = keys_of_sort,
      .since = "1.0.0",
      .complexity = kComplexity,
-     .summary = "Shows or stores the elements of a list, set or sorted set in order.",
+     .summary = "Sorts the elements of a list, set or sorted set, and returns or stores them.",
      .syntax = "key [BY pattern:pattern] [LIMIT offset:integer count:integer] "
                "[GET pattern:pattern [GET pattern:pattern ...]] order=[ASC|DESC] sorting=[ALPHA] "
                "[STORE destination:key]"},
@@ -234,7 +234,7 @@ constexpr CommandSpec kSortRows[] = {
      .find_keys = keys_of_sort_ro,
      .since = "7.0.0",
      .complexity = kComplexity,
-     .summary = "Shows the elements of a list, set or sorted set in order.",
+     .summary = "Sorts and returns the elements of a list, set or sorted set. Read-only variant of SORT.",
      .syntax = "key [BY pattern:pattern] [LIMIT offset:integer count:integer] "
                "[GET pattern:pattern [GET pattern:pattern ...]] order=[ASC|DESC] sorting=[ALPHA]"},
 };

@@ -100,10 +100,11 @@ constexpr CommandSpec row(Bytes name, Handler run, Bytes since, Bytes summary, B
 }
 
 constexpr CommandSpec kCounterRows[] = {
-    row("hincrby", hincrby, "2.0.0", "Adds a number to the integer in a field. No field counts as 0.",
+    row("hincrby", hincrby, "2.0.0", "Increments the integer in a hash field. A missing field counts as 0.",
         "key field increment:integer"),
     row("hincrbyfloat", hincrbyfloat, "2.6.0",
-        "Adds a floating-point number to the number in a field. No field counts as 0.", "key field increment:double"),
+        "Increments the number in a hash field by a floating-point amount. A missing field counts as 0.", "key field "
+        "increment:double"),
 };
 
 }  // namespace

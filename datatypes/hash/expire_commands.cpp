@@ -210,7 +210,7 @@ constexpr CommandSpec base(Bytes name, Handler run, int words, Flag flags, Use u
             .keys = one_key(use),
             .group = Group::hash,
             .since = "7.4.0",
-            .complexity = "O(N log M) where N is the number of fields named and M that of fields with a deadline",
+            .complexity = "O(N log M) where N is the number of fields named and M that of fields with a TTL",
             .summary = summary,
             .syntax = syntax};
 }
@@ -229,22 +229,22 @@ constexpr CommandSpec time_dependent(CommandSpec row) {
 }
 
 constexpr CommandSpec kExpireRows[] = {
-    setter("hexpire", hexpire, "Lets fields of a hash expire after some seconds.",
+    setter("hexpire", hexpire, "Sets the TTL of hash fields in seconds.",
            "key seconds:integer condition=[NX|XX|GT|LT] fields=(FIELDS numfields:integer field [field ...])"),
-    setter("hpexpire", hpexpire, "Lets fields of a hash expire after some milliseconds.",
+    setter("hpexpire", hpexpire, "Sets the TTL of hash fields in milliseconds.",
            "key milliseconds:integer condition=[NX|XX|GT|LT] fields=(FIELDS numfields:integer field [field ...])"),
     setter(
-        "hexpireat", hexpireat, "Lets fields of a hash expire at a Unix time in seconds.",
+        "hexpireat", hexpireat, "Sets the expiry time of hash fields as a Unix time in seconds.",
         "key unix-time-seconds:unix-time condition=[NX|XX|GT|LT] fields=(FIELDS numfields:integer field [field ...])"),
-    setter("hpexpireat", hpexpireat, "Lets fields of a hash expire at a Unix time in milliseconds.",
+    setter("hpexpireat", hpexpireat, "Sets the expiry time of hash fields as a Unix time in milliseconds.",
            "key unix-time-milliseconds:unix-time condition=[NX|XX|GT|LT] "
            "fields=(FIELDS numfields:integer field [field ...])"),
-    time_dependent(getter("httl", httl, "Says in how many seconds fields of a hash expire.")),
-    time_dependent(getter("hpttl", hpttl, "Says in how many milliseconds fields of a hash expire.")),
-    getter("hexpiretime", hexpiretime, "Says at which Unix time in seconds fields of a hash expire."),
-    getter("hpexpiretime", hpexpiretime, "Says at which Unix time in milliseconds fields of a hash expire."),
+    time_dependent(getter("httl", httl, "Returns the remaining TTL of hash fields in seconds.")),
+    time_dependent(getter("hpttl", hpttl, "Returns the remaining TTL of hash fields in milliseconds.")),
+    getter("hexpiretime", hexpiretime, "Returns the expiry time of hash fields as a Unix time in seconds."),
+    getter("hpexpiretime", hpexpiretime, "Returns the expiry time of hash fields as a Unix time in milliseconds."),
     base("hpersist", hpersist, 5, Flag::write | Flag::fast, Use::rw | Use::update,
-         "Takes the deadlines of fields of a hash away.", "key fields=(FIELDS numfields:integer field [field ...])"),
+         "Removes the TTL of hash fields.", "key fields=(FIELDS numfields:integer field [field ...])"),
 };
 
 }  // namespace

@@ -306,14 +306,14 @@ constexpr CommandSpec row(Bytes name, Handler run, int words, Flag flags, Use us
 
 constexpr CommandSpec kExpiringRows[] = {
     row("hgetdel", hgetdel, 5, Flag::write | Flag::fast, Use::rw | Use::access | Use::erase,
-        "Returns the values of fields of a hash and removes the fields.",
+        "Returns the values of hash fields and deletes the fields.",
         "key fields=(FIELDS numfields:integer field [field ...])"),
     row("hgetex", hgetex, 5, Flag::write | Flag::fast, Use::change,
-        "Returns the values of fields of a hash and sets, or ends, their time to live.",
+        "Returns the values of hash fields and optionally sets or removes their TTL.",
         "key expiration=[EX seconds:integer|PX milliseconds:integer|EXAT unix-time-seconds:unix-time|"
         "PXAT unix-time-milliseconds:unix-time|PERSIST] fields=(FIELDS numfields:integer field [field ...])"),
     row("hsetex", hsetex, 6, Flag::write | Flag::denyoom | Flag::fast, Use::rw | Use::update,
-        "Sets fields of a hash with a time to live, if all or none of them are there.",
+        "Sets hash fields and their TTL, optionally only if all or none of them exist.",
         "key key-condition=[NX|XX] fields-condition=[FNX|FXX] expiration=[EX seconds:integer|PX milliseconds:integer|"
         "EXAT unix-time-seconds:unix-time|PXAT unix-time-milliseconds:unix-time|KEEPTTL] "
         "fields=(FIELDS numfields:integer field value [field value ...])"),

@@ -333,10 +333,10 @@ constexpr CommandSpec kWalkRows[] = {
     row("hvals", hvals, exactly(2), "2.0.0", "O(N) where N is the number of fields",
         "Returns the values of all fields of a hash.", "key", kAnyOrder),
     row("hscan", hscan, at_least(3), "2.8.0", "O(1) for a call, O(N) for all calls until the cursor is 0 again",
-        "Goes over the fields of a hash, some at a time.",
+        "Iterates over the fields of a hash with a cursor.",
         "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]", kVarying),
     row("hrandfield", hrandfield, at_least(2), "6.2.0", "O(N) where N is the number of fields returned",
-        "Returns a field, or some, of a hash by chance.", "key options=[count:integer [WITHVALUES]]", kVarying),
+        "Returns one or more random fields of a hash.", "key options=[count:integer [WITHVALUES]]", kVarying),
 };
 
 }  // namespace

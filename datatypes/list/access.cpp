@@ -137,7 +137,7 @@ constexpr CommandSpec kAccessRows[] = {
      .group = Group::list,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of nodes between the element and the nearer end, O(1) for the ends",
-     .summary = "Returns the element at an index.",
+     .summary = "Returns the list element at an index.",
      .syntax = "key index:integer"},
     {.name = "lrange",
      .run = lrange,
@@ -149,7 +149,7 @@ constexpr CommandSpec kAccessRows[] = {
      .since = "1.0.0",
      .complexity =
          "O(S+N) where S is the distance in nodes from the nearer end to start and N the number of elements returned",
-     .summary = "Returns the elements from one index to another.",
+     .summary = "Returns the list elements in a range of indexes.",
      .syntax = "key start:integer stop:integer"},
     {.name = "lset",
      .run = lset,
@@ -160,7 +160,7 @@ constexpr CommandSpec kAccessRows[] = {
      .group = Group::list,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of nodes between the element and the nearer end, O(1) for the ends",
-     .summary = "Puts another element in the place of the one at an index.",
+     .summary = "Replaces the list element at an index.",
      .syntax = "key index:integer element"},
     {.name = "ltrim",
      .run = ltrim,
@@ -171,7 +171,7 @@ constexpr CommandSpec kAccessRows[] = {
      .group = Group::list,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of nodes removed",
-     .summary = "Removes all elements but those from one index to another.",
+     .summary = "Trims a list to a range of indexes.",
      .syntax = "key start:integer stop:integer"},
 };
 

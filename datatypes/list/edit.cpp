@@ -83,7 +83,7 @@ constexpr CommandSpec kEditRows[] = {
      .group = Group::list,
      .since = "2.2.0",
      .complexity = "O(N) where N is the number of elements in front of the pivot",
-     .summary = "Inserts an element before or after another.",
+     .summary = "Inserts an element into a list, before or after a pivot element.",
      .syntax = "key where=(BEFORE|AFTER) pivot element"},
     {.name = "lrem",
      .run = lrem,
@@ -94,7 +94,7 @@ constexpr CommandSpec kEditRows[] = {
      .group = Group::list,
      .since = "1.0.0",
      .complexity = "O(N) where N is the length of the list",
-     .summary = "Removes elements that are equal to one.",
+     .summary = "Removes occurrences of an element from a list.",
      .syntax = "key count:integer element"},
 };
 

@@ -191,7 +191,7 @@ constexpr CommandSpec kBatchRows[] = {
      .group = Group::list,
      .since = "8.10.0",
      .complexity = "O(N) for N elements moved",
-     .summary = "Moves several elements from one list to another, and waits until there are enough.",
+     .summary = "Moves several elements from one list to another. Blocks until the source has enough.",
      .syntax = "source:key destination:key wherefrom=(LEFT|RIGHT) whereto=(LEFT|RIGHT) timeout:double "
                "how-many=[selector=(COUNT count:integer|EXACTLY exactly:integer) ordering=(OBO|BULK)]"},
 };

@@ -132,9 +132,9 @@ constexpr CommandSpec blocking_pop_row(Bytes name, Handler run, Bytes summary) {
 
 constexpr CommandSpec kMultiRows[] = {
     blocking_pop_row("blpop", blpop,
-                     "Takes the first element of the first list that has one, and waits until one does."),
+                     "Pops the head of the first non-empty list. Blocks while all are empty."),
     blocking_pop_row("brpop", brpop,
-                     "Takes the last element of the first list that has one, and waits until one does."),
+                     "Pops the tail of the first non-empty list. Blocks while all are empty."),
     {.name = "lmpop",
      .run = lmpop,
      .arity = at_least(4),
@@ -144,7 +144,7 @@ constexpr CommandSpec kMultiRows[] = {
      .group = Group::list,
      .since = "7.0.0",
      .complexity = "O(N+M) where N is the number of keys and M the number of elements returned",
-     .summary = "Takes elements from the first list that has any.",
+     .summary = "Pops elements from the first non-empty list.",
      .syntax = "numkeys key [key ...] where=(LEFT|RIGHT) [COUNT count:integer]"},
     {.name = "blmpop",
      .run = blmpop,
@@ -155,7 +155,7 @@ constexpr CommandSpec kMultiRows[] = {
      .group = Group::list,
      .since = "7.0.0",
      .complexity = "O(N+M) where N is the number of keys and M the number of elements returned",
-     .summary = "Takes elements from the first list that has any, and waits until one does.",
+     .summary = "Pops elements from the first non-empty list. Blocks while all are empty.",
      .syntax = "timeout:double numkeys key [key ...] where=(LEFT|RIGHT) [COUNT count:integer]"},
 };
 

@@ -99,12 +99,12 @@ constexpr CommandSpec pop_row(Bytes name, Handler run, Bytes summary) {
 }
 
 constexpr CommandSpec kPushRows[] = {
-    push_row("lpush", lpush, "1.0.0", "Adds elements at the head of a list, one after the other."),
-    push_row("rpush", rpush, "1.0.0", "Adds elements at the tail of a list."),
-    push_row("lpushx", lpushx, "2.2.0", "Adds elements at the head of a list that exists."),
-    push_row("rpushx", rpushx, "2.2.0", "Adds elements at the tail of a list that exists."),
-    pop_row("lpop", lpop, "Takes elements from the head of a list and returns them."),
-    pop_row("rpop", rpop, "Takes elements from the tail of a list and returns them."),
+    push_row("lpush", lpush, "1.0.0", "Pushes elements onto the head of a list. Creates the key if needed."),
+    push_row("rpush", rpush, "1.0.0", "Pushes elements onto the tail of a list. Creates the key if needed."),
+    push_row("lpushx", lpushx, "2.2.0", "Pushes elements onto the head of a list only if it exists."),
+    push_row("rpushx", rpushx, "2.2.0", "Pushes elements onto the tail of a list only if it exists."),
+    pop_row("lpop", lpop, "Removes and returns elements from the head of a list."),
+    pop_row("rpop", rpop, "Removes and returns elements from the tail of a list."),
     {.name = "llen",
      .run = llen,
      .arity = exactly(2),

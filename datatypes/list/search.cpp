@@ -114,7 +114,7 @@ constexpr CommandSpec kSearchRows[] = {
      .group = Group::list,
      .since = "6.0.6",
      .complexity = "O(N) where N is the number of elements looked at: all, or up to MAXLEN",
-     .summary = "Returns the index of an element, or the indices of several that are equal to it.",
+     .summary = "Returns the indexes of matching elements in a list.",
      .syntax = "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]"},
 };
 

@@ -263,7 +263,7 @@ constexpr CommandSpec kClaimRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(log N) for each id, where N is the number of ids pending in the group",
-     .summary = "Makes a consumer the owner of ids that others have pending.",
+     .summary = "Transfers pending entries to a consumer.",
      .syntax = "key group consumer min-idle-time id [id ...] [IDLE ms:integer] "
                "[TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid]",
      .tips = kVarying},
@@ -276,7 +276,7 @@ constexpr CommandSpec kClaimRows[] = {
      .group = keel::Group::stream,
      .since = "6.2.0",
      .complexity = "O(N) where N is the number of ids looked at",
-     .summary = "Makes a consumer the owner of ids that others have had pending for long.",
+     .summary = "Scans for idle pending entries and transfers them to a consumer.",
      .syntax = "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]",
      .tips = kVarying},
 };

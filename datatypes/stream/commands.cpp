@@ -231,8 +231,8 @@ constexpr CommandSpec kRows[] = {
      .keys = one_key(Use::rw | Use::update).noted("update and not insert as it may trim"),
      .group = keel::Group::stream,
      .since = "5.0.0",
-     .complexity = "O(1) to add an entry, O(N) to trim, where N is the number of entries that go",
-     .summary = "Adds an entry to a stream, which is made if there is none.",
+     .complexity = "O(1) to add an entry, O(N) to trim, where N is the number of entries removed",
+     .summary = "Appends an entry to a stream. Creates the key if needed.",
      .syntax = "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] "
                "[idempotency=(IDMP producer-id idempotent-id|IDMPAUTO producer-id)] trim=[strategy=(MAXLEN|MINID) "
                "operator=[=|~] threshold "
@@ -269,7 +269,7 @@ constexpr CommandSpec kRows[] = {
      .group = keel::Group::stream,
      .since = "8.2.0",
      .complexity = "O(1) for each id",
-     .summary = "Deletes entries of a stream, with or without what consumer groups have pending of them.",
+     .summary = "Deletes entries of a stream, with control over their references in consumer groups.",
      .syntax = "key [KEEPREF|DELREF|ACKED] IDS numids:integer id [id ...]"},
     {.name = "xtrim",
      .run = xtrim,
@@ -279,8 +279,8 @@ constexpr CommandSpec kRows[] = {
      .keys = one_key(Use::rw | Use::erase),
      .group = keel::Group::stream,
      .since = "5.0.0",
-     .complexity = "O(N) where N is the number of entries that go; whole blocks of them go at once",
-     .summary = "Removes entries from the front of a stream.",
+     .complexity = "O(N) where N is the number of entries removed; whole nodes are removed at once",
+     .summary = "Removes the oldest entries of a stream.",
      .syntax = "key trim=(strategy=(MAXLEN|MINID) operator=[=|~] threshold [LIMIT count:integer] "
                "[KEEPREF|DELREF|ACKED])",
      .tips = kVarying},
@@ -293,7 +293,7 @@ constexpr CommandSpec kRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Sets the last id of a stream and its counters: for replication and restoring.",
+     .summary = "Sets the last ID and the counters of a stream. Used by replication and the AOF.",
      .syntax = "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]"},
 };
 

@@ -170,16 +170,16 @@ constexpr CommandSpec on_group(Bytes name, Handler run, Arity arity, Flag flags,
 
 constexpr CommandSpec kGroupSubcommands[] = {
     on_group("create", create, at_least(5), Flag::write | Flag::denyoom, Use::rw | Use::insert, "5.0.0",
-             "Makes a consumer group.", "key group id-selector=(id|$) [MKSTREAM] [ENTRIESREAD entries-read:integer]"),
+             "Creates a consumer group.", "key group id-selector=(id|$) [MKSTREAM] [ENTRIESREAD entries-read:integer]"),
     on_group("setid", setid, at_least(5), Flag::write, Use::rw | Use::update, "5.0.0",
-             "Sets the last id that a consumer group was given.",
+             "Sets the last delivered ID of a consumer group.",
              "key group id-selector=(id|$) [ENTRIESREAD entries-read:integer]"),
     on_group("destroy", destroy, exactly(4), Flag::write, Use::rw | Use::erase, "5.0.0", "Removes a consumer group.",
              "key group"),
     on_group("createconsumer", create_consumer, exactly(5), Flag::write | Flag::denyoom, Use::rw | Use::insert, "6.2.0",
-             "Makes a consumer in a group.", "key group consumer"),
+             "Creates a consumer in a group.", "key group consumer"),
     on_group("delconsumer", delete_consumer, exactly(5), Flag::write, Use::rw | Use::erase, "5.0.0",
-             "Removes a consumer of a group, with all it has pending.", "key group consumer"),
+             "Removes a consumer and its pending entries from a group.", "key group consumer"),
     help_row(keel::Group::stream),
 };
 

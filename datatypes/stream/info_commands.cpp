@@ -225,9 +225,9 @@ constexpr CommandSpec about(Bytes name, Handler run, Arity arity, Bytes summary,
 }
 
 constexpr CommandSpec kInfoSubcommands[] = {
-    about("consumers", info_consumers, exactly(4), "Tells of the consumers of a group.", "key group", kVarying),
-    about("groups", info_groups, exactly(3), "Tells of the consumer groups of a stream.", "key"),
-    about("stream", info_stream, at_least(3), "Tells of a stream.", "key [FULL [COUNT count:integer]]"),
+    about("consumers", info_consumers, exactly(4), "Lists the consumers of a group.", "key group", kVarying),
+    about("groups", info_groups, exactly(3), "Lists the consumer groups of a stream.", "key"),
+    about("stream", info_stream, at_least(3), "Returns the metadata of a stream.", "key [FULL [COUNT count:integer]]"),
     help_row(keel::Group::stream),
 };
 

@@ -176,7 +176,7 @@ constexpr CommandSpec kPendingRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(1) for each id",
-     .summary = "Acknowledges entries: they are no longer pending in the group.",
+     .summary = "Acknowledges entries, removing them from the group's pending entries list.",
      .syntax = "key group id [id ...]"},
     {.name = "xackdel",
      .run = xackdel,
@@ -198,7 +198,7 @@ constexpr CommandSpec kPendingRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(N) where N is the number of entries looked at; O(consumers) without a range",
-     .summary = "Tells what the consumers of a group have pending.",
+     .summary = "Returns the pending entries of a consumer group, or a summary of them.",
      .syntax = "key group filters=[[IDLE min-idle-time:integer] start end count:integer [consumer]]",
      .tips = kVarying},
 };

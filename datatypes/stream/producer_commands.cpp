@@ -114,8 +114,8 @@ constexpr CommandSpec kProducerRows[] = {
      .keys = one_key(Use::rw | Use::update),
      .group = keel::Group::stream,
      .since = "8.6.0",
-     .complexity = "O(1); O(N) where N is the number of messages that are forgotten, if a limit changes",
-     .summary = "Sets for how long, and how many, messages of producers are remembered, so that none comes twice.",
+     .complexity = "O(1); if a limit changes, O(N) where N is the number of idempotent IDs removed",
+     .summary = "Sets how long, and how many, idempotent IDs a stream keeps for XADD IDMP.",
      .syntax = "key [IDMP-DURATION duration:integer] [IDMP-MAXSIZE maxsize:integer]"},
     {.name = "xidmprecord",
      .run = xidmprecord,
@@ -125,8 +125,8 @@ constexpr CommandSpec kProducerRows[] = {
      .keys = one_key(Use::rw | Use::update),
      .group = keel::Group::stream,
      .since = "8.6.2",
-     .complexity = "O(log N) where N is the number of messages that are remembered",
-     .summary = "Remembers which entry a producer's message became: for replication and restoring.",
+     .complexity = "O(log N) where N is the number of idempotent IDs kept",
+     .summary = "Records the entry ID of an idempotent message. Used by replication and the AOF.",
      .syntax = "key producer-id idempotent-id stream-id"},
 };
 

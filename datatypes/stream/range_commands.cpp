@@ -76,9 +76,9 @@ constexpr CommandSpec ranges(Bytes name, Handler run, Bytes summary, Bytes synta
 }
 
 constexpr CommandSpec kRangeRows[] = {
-    ranges("xrange", xrange, "Returns the entries of a stream with ids of a range.",
+    ranges("xrange", xrange, "Returns the entries of a stream in a range of IDs.",
            "key start end [COUNT count:integer]"),
-    ranges("xrevrange", xrevrange, "Returns the entries of a stream with ids of a range, the last one first.",
+    ranges("xrevrange", xrevrange, "Returns the entries of a stream in a range of IDs, newest first.",
            "key end start [COUNT count:integer]"),
 };
 

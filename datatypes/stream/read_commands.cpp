@@ -396,7 +396,7 @@ constexpr CommandSpec kReadRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(N) for each stream, where N is the number of entries returned",
-     .summary = "Returns the entries of streams with ids above those given, or waits for them.",
+     .summary = "Returns the entries of streams after the given IDs. Optionally blocks until there are any.",
      .syntax = "[COUNT count:integer] [BLOCK milliseconds:integer] streams=(STREAMS key [key ...] id [id ...])"},
     {.name = "xreadgroup",
      .run = xreadgroup,
@@ -408,8 +408,7 @@ constexpr CommandSpec kReadRows[] = {
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(N) for each stream, where N is the number of entries returned",
-     .summary = "Returns entries of streams that no consumer of the group was given, or waits for them; or those that "
-                "this consumer has pending.",
+     .summary = "Delivers new entries to a consumer of a group, or returns its pending entries. Optionally blocks.",
      .syntax = "group-block=(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] "
                "[CLAIM min-idle-time:integer] [NOACK] "
                "streams=(STREAMS key [key ...] id [id ...])"},

@@ -264,7 +264,7 @@ constexpr CommandSpec kBitfieldRows[] = {
      .group = Group::bitmap,
      .since = "3.2.0",
      .complexity = "O(1) for each number",
-     .summary = "Reads, sets and adds to numbers of any width inside of the string at a key.",
+     .summary = "Gets, sets and increments integers of arbitrary bit width in a string.",
      .syntax = "key [" KEEL_FIELD_OPERATION " [" KEEL_FIELD_OPERATION " ...]]"},
     {.name = "bitfield_ro",
      .run = bitfield_ro,
@@ -275,7 +275,7 @@ constexpr CommandSpec kBitfieldRows[] = {
      .group = Group::bitmap,
      .since = "6.0.0",
      .complexity = "O(1) for each number",
-     .summary = "Reads numbers of any width inside of the string at a key.",
+     .summary = "Gets integers of arbitrary bit width from a string. Read-only variant of BITFIELD.",
      .syntax = "key [GET get-block=(encoding offset:integer) [GET get-block=(encoding offset:integer) ...]]"},
 };
 

@@ -287,7 +287,7 @@ constexpr CommandSpec kBoundedCounterRows[] = {
      .group = Group::string,
      .since = "8.8.0",
      .complexity = "O(1)",
-     .summary = "Adds to the number at a key within bounds, and sets its time to live. No key counts as 0.",
+     .summary = "Increments a number within bounds and optionally sets its TTL. A missing key counts as 0.",
      .syntax = "key increment=[BYFLOAT float:double|BYINT integer:integer] [LBOUND lowerbound] [UBOUND upperbound] "
                "[SATURATE] expiration=[EX seconds:integer|PX milliseconds:integer|EXAT unix-time-seconds:unix-time|"
                "PXAT unix-time-milliseconds:unix-time|PERSIST] [ENX] condition=[NX|XX]"},

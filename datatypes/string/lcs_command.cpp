@@ -120,7 +120,7 @@ constexpr CommandSpec kLcsRows[] = {
      .group = Group::string,
      .since = "7.0.0",
      .complexity = "O(N*M) where N and M are the lengths of the two strings",
-     .summary = "Returns the longest subsequence that the strings at two keys share, its length, or where it lies.",
+     .summary = "Returns the longest common subsequence of two strings, its length, or the matching ranges.",
      .syntax = "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]"},
 };
 

@@ -321,10 +321,11 @@ constexpr CommandSpec kCombineRows[] = {
         "zinter", zinter, "6.2.0", kInterComplexity, "Returns the intersection of several sorted sets.",
         "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)] "
         "[WITHSCORES]"),
-    showing("zdiff", zdiff, "6.2.0", kDiffComplexity, "Returns the members of a sorted set that several others lack.",
+    showing("zdiff", zdiff, "6.2.0", kDiffComplexity, "Returns the difference between the first sorted set and the "
+            "others.",
             "numkeys key [key ...] [WITHSCORES]"),
     showing("zintercard", zintercard, "7.0.0", "O(N*K) where N is the size of the smallest input and K their number",
-            "Counts the members that several sorted sets have in common.",
+            "Returns the cardinality of the intersection of sorted sets.",
             "numkeys key [key ...] [LIMIT limit:integer]"),
     storing("zunionstore", zunionstore, "2.0.0", kUnionComplexity,
             "Stores the union of several sorted sets under a key.",
@@ -335,7 +336,7 @@ constexpr CommandSpec kCombineRows[] = {
             "destination:key numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
             "[AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)]"),
     storing("zdiffstore", zdiffstore, "6.2.0", kDiffComplexity,
-            "Stores the members of a sorted set that several others lack under a key.",
+            "Stores the difference between the first sorted set and the others in a key.",
             "destination:key numkeys key [key ...]"),
 };
 

@@ -72,8 +72,7 @@ constexpr CommandSpec kRows[] = {
      .group = Group::sorted_set,
      .since = "1.2.0",
      .complexity = "O(log(N)) for each member, where N is the size of the sorted set",
-     .summary = "Adds members with scores to a sorted set, or gives new scores to members that are there. The key is "
-                "made if there is none.",
+     .summary = "Adds members to a sorted set or updates their scores. Creates the key if needed.",
      .syntax = "key condition=[NX|XX] comparison=[GT|LT] [CH] [INCR] score:double member [score:double member ...]"},
     {.name = "zincrby",
      .run = zincrby,
@@ -84,7 +83,7 @@ constexpr CommandSpec kRows[] = {
      .group = Group::sorted_set,
      .since = "1.2.0",
      .complexity = "O(log(N)) where N is the size of the sorted set",
-     .summary = "Adds a number to the score of a member of a sorted set, which is made if it is not there.",
+     .summary = "Increments the score of a sorted set member. Adds the member if needed.",
      .syntax = "key increment:integer member"},
 };
 

@@ -125,14 +125,13 @@ constexpr CommandSpec kGeoRows[] = {
      .since = "3.2.0",
      .complexity = "O(log(N)) for each member, where N is the size of the sorted set",
      .summary =
-         "Adds members with positions to a sorted set, or gives new positions to members that are there. The key "
-         "is made if there is none.",
+         "Adds members to a geospatial index or updates their coordinates. Creates the key if needed.",
      .syntax = "key condition=[NX|XX] change=[CH] longitude:double latitude:double member "
                "[longitude:double latitude:double member ...]"},
-    reading("geodist", geodist, at_least(4), "O(1)", "Returns how far two members are from each other.",
+    reading("geodist", geodist, at_least(4), "O(1)", "Returns the distance between two members.",
             "key member1 member2 unit=[M|KM|FT|MI]"),
     reading("geohash", geohash, at_least(2), "O(1) for each member",
-            "Returns the positions of members as geohash texts.", "key [member [member ...]]"),
+            "Returns the coordinates of members as geohash strings.", "key [member [member ...]]"),
     reading("geopos", geopos, at_least(2), "O(1) for each member", "Returns the longitudes and latitudes of members.",
             "key [member [member ...]]"),
 };

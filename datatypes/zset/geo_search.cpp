@@ -466,7 +466,7 @@ constexpr CommandSpec storing(CommandSpec spec) {
 
 constexpr CommandSpec kGeoSearchRows[] = {
     row("geosearch", geosearch, at_least(7), "6.2.0",
-        "Returns the members of a sorted set whose positions lie in a circle, a box or a polygon.",
+        "Returns the members of a geospatial index inside a circle, box or polygon.",
         "key " KEEL_GEO_WHERE KEEL_GEO_ORDER KEEL_GEO_COUNT KEEL_GEO_SHOWN),
     {.name = "geosearchstore",
      .run = geosearchstore,
@@ -477,24 +477,23 @@ constexpr CommandSpec kGeoSearchRows[] = {
      .group = Group::geo,
      .since = "6.2.0",
      .complexity = kSearchComplexity,
-     .summary = "Stores the members of a sorted set whose positions lie in a circle, a box or a polygon under another "
-                "key.",
+     .summary = "Stores the members of a geospatial index inside a circle, box or polygon in another key.",
      .syntax = "destination:key source:key " KEEL_GEO_WHERE KEEL_GEO_ORDER KEEL_GEO_COUNT " [STOREDIST]"},
     older(storing<Center::position>(
               row("georadius", georadius, at_least(6), "3.2.0",
-                  "Returns the members of a sorted set whose positions are near another, or stores them.",
+                  "Returns or stores the members within a radius of a coordinate.",
                   KEEL_GEO_AROUND KEEL_GEO_STORE)),
           "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument"),
     older(row("georadius_ro", georadius_ro, at_least(6), "3.2.10",
-              "Returns the members of a sorted set whose positions are near another.", KEEL_GEO_AROUND),
+              "Returns the members within a radius of a coordinate.", KEEL_GEO_AROUND),
           "`GEOSEARCH` with the `BYRADIUS` argument"),
     older(storing<Center::member>(
               row("georadiusbymember", georadiusbymember, at_least(5), "3.2.0",
-                  "Returns the members of a sorted set whose positions are near that of one of them, or stores them.",
+                  "Returns or stores the members within a radius of another member.",
                   KEEL_GEO_AROUND_MEMBER KEEL_GEO_STORE)),
           "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments"),
     older(row("georadiusbymember_ro", georadiusbymember_ro, at_least(5), "3.2.10",
-              "Returns the members of a sorted set whose positions are near that of one of them.",
+              "Returns the members within a radius of another member.",
               KEEL_GEO_AROUND_MEMBER),
           "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments"),
 };

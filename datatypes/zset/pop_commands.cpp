@@ -211,7 +211,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "5.0.0",
      .complexity = "O(M*log(N)) where N is the size of the sorted set and M the number of members taken",
-     .summary = "Takes the members with the lowest scores out of a sorted set and returns them.",
+     .summary = "Removes and returns the lowest-scoring members of a sorted set.",
      .syntax = "key [count:integer]"},
     {.name = "zpopmax",
      .run = zpopmax,
@@ -222,7 +222,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "5.0.0",
      .complexity = "O(M*log(N)) where N is the size of the sorted set and M the number of members taken",
-     .summary = "Takes the members with the highest scores out of a sorted set and returns them.",
+     .summary = "Removes and returns the highest-scoring members of a sorted set.",
      .syntax = "key [count:integer]"},
     {.name = "zmpop",
      .run = zmpop,
@@ -233,7 +233,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "7.0.0",
      .complexity = kManyComplexity,
-     .summary = "Takes members from an end of the first of several sorted sets that has some, and returns them.",
+     .summary = "Pops the lowest- or highest-scoring members of the first non-empty sorted set.",
      .syntax = "numkeys key [key ...] where=(MIN|MAX) [COUNT count:integer]"},
     {.name = "bzpopmin",
      .run = bzpopmin,
@@ -245,8 +245,7 @@ constexpr CommandSpec kPopRows[] = {
      .since = "5.0.0",
      .complexity = "O(log(N)) where N is the size of the sorted set",
      .summary =
-         "Takes the member with the lowest score out of the first of several sorted sets that has some, or waits "
-         "for one.",
+         "Pops the lowest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
      .syntax = "key [key ...] timeout:double"},
     {.name = "bzpopmax",
      .run = bzpopmax,
@@ -258,8 +257,7 @@ constexpr CommandSpec kPopRows[] = {
      .since = "5.0.0",
      .complexity = "O(log(N)) where N is the size of the sorted set",
      .summary =
-         "Takes the member with the highest score out of the first of several sorted sets that has some, or waits "
-         "for one.",
+         "Pops the highest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
      .syntax = "key [key ...] timeout:double"},
     {.name = "bzmpop",
      .run = bzmpop,
@@ -270,7 +268,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "7.0.0",
      .complexity = kManyComplexity,
-     .summary = "Takes members from an end of the first of several sorted sets that has some, or waits for one.",
+     .summary = "Pops members from the first non-empty sorted set. Blocks while all are empty.",
      .syntax = "timeout:double numkeys key [key ...] where=(MIN|MAX) [COUNT count:integer]"},
 };
 

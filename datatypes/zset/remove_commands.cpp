@@ -87,7 +87,7 @@ constexpr CommandSpec kRemoveRows[] = {
      .group = Group::sorted_set,
      .since = "1.2.0",
      .complexity = "O(M*log(N)) where N is the size of the sorted set and M the number of members named",
-     .summary = "Removes members from a sorted set. A set that has none left is deleted.",
+     .summary = "Removes members from a sorted set. Deletes the key if no member remains.",
      .syntax = "key member [member ...]"},
     {.name = "zremrangebyrank",
      .run = zremrangebyrank,
@@ -120,7 +120,7 @@ constexpr CommandSpec kRemoveRows[] = {
      .group = Group::sorted_set,
      .since = "2.8.9",
      .complexity = kRangeRemovalComplexity,
-     .summary = "Removes the members of a sorted set that lie in a range, if all have the same score.",
+     .summary = "Removes the members of a sorted set in a lexicographic range.",
      .syntax = "key min max"},
 };
 

@@ -123,7 +123,7 @@ std::span<const CommandSpec> DebugCommands::rows() {
          .group = Group::server,
          .since = "1.0.0",
          .complexity = "Depends on subcommand.",
-         .summary = "Looks inside the server, and provokes what should not happen.",
+         .summary = "Inspects internal state and injects faults, for tests.",
          .syntax = "subcommand [argument [argument ...]]",
          .internal = true},
     };

@@ -241,7 +241,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .group = Group::server,
          .since = "8.6.0",
          .complexity = "O(1)",
-         .summary = "Begins to watch which keys take most time and bytes.",
+         .summary = "Starts tracking the CPU time and network traffic of keys.",
          .syntax = "METRICS metrics=(count:integer [CPU] [NET]) [COUNT k:integer] [DURATION seconds:integer] "
                    "[SAMPLE ratio:integer] [SLOTS slots=(count:integer slot:integer [slot:integer ...])]"},
         {.name = "stop",
@@ -251,7 +251,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .group = Group::server,
          .since = "8.6.0",
          .complexity = "O(1)",
-         .summary = "Ends the watch over keys; its figures stay."},
+         .summary = "Stops hot key tracking and keeps the results."},
         {.name = "get",
          .run = method<&C::get>,
          .arity = exactly(2),
@@ -259,7 +259,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .group = Group::server,
          .since = "8.6.0",
          .complexity = "O(1)",
-         .summary = "Shows the keys that took most time and bytes."},
+         .summary = "Returns the keys that used the most CPU time and network traffic."},
         {.name = "reset",
          .run = method<&C::reset>,
          .arity = exactly(2),
@@ -267,7 +267,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .group = Group::server,
          .since = "8.6.0",
          .complexity = "O(1)",
-         .summary = "Forgets the figures of the last watch over keys."},
+         .summary = "Discards the results of hot key tracking."},
         help_row(Group::server, "8.6.1"),
     };
     static constexpr CommandSpec kRows[] = {
@@ -276,7 +276,7 @@ std::span<const CommandSpec> HotKeyCommands::rows() {
          .group = Group::server,
          .since = "8.6.0",
          .complexity = "Depends on subcommand.",
-         .summary = "Commands about the keys that take most time and bytes.",
+         .summary = "A container for hot key tracking commands.",
          .subcommands = kSubcommands},
     };
     return kRows;

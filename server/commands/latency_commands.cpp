@@ -114,29 +114,34 @@ std::span<const CommandSpec> LatencyCommands::rows() {
     static constexpr Flag kFlags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale;
     static constexpr CommandSpec kSubcommands[] = {
         {.name = "latest", .run = method<&C::latest>, .arity = exactly(2), .flags = kFlags, .group = Group::server,
-         .since = "2.8.13", .complexity = "O(1)", .summary = "Shows the last sample and the worst of every event.",
+         .since = "2.8.13", .complexity = "O(1)",
+         .summary = "Returns the latest and the maximum latency of every event.",
          .tips = kShown},
         {.name = "history", .run = method<&C::history>, .arity = exactly(3), .flags = kFlags, .group = Group::server,
-         .since = "2.8.13", .complexity = "O(1)", .summary = "Shows the samples of an event with their times.",
+         .since = "2.8.13", .complexity = "O(1)", .summary = "Returns the timestamped latency samples of an event.",
          .syntax = "event", .tips = kShown},
         {.name = "graph", .run = method<&C::graph>, .arity = exactly(3), .flags = kFlags, .group = Group::server,
-         .since = "2.8.13", .complexity = "O(1)", .summary = "Draws the samples of an event.", .syntax = "event",
+         .since = "2.8.13", .complexity = "O(1)", .summary = "Returns a text graph of an event's latency samples.",
+         .syntax = "event",
          .tips = kShown},
         {.name = "doctor", .run = method<&C::doctor>, .arity = exactly(2), .flags = kFlags, .group = Group::server,
-         .since = "2.8.13", .complexity = "O(1)", .summary = "Says what the samples mean and what to do.",
+         .since = "2.8.13", .complexity = "O(1)", .summary = "Returns an analysis of the latency samples, with advice.",
          .tips = kShown},
         {.name = "reset", .run = method<&C::reset>, .arity = at_least(2), .flags = kFlags, .group = Group::server,
-         .since = "2.8.13", .complexity = "O(1)", .summary = "Forgets the samples of some events, or of all.",
+         .since = "2.8.13", .complexity = "O(1)",
+         .summary = "Clears the latency samples of the given events, or of all.",
          .syntax = "[event [event ...]]", .tips = kReset},
         {.name = "histogram", .run = method<&C::histogram>, .arity = at_least(2), .flags = kFlags,
          .group = Group::server, .since = "7.0.0",
          .complexity = "O(N) where N is the number of commands with latency information being retrieved.",
-         .summary = "Shows how long the calls of commands took.", .syntax = "[command [command ...]]", .tips = kShown},
+         .summary = "Returns cumulative latency histograms of commands.", .syntax = "[command [command ...]]",
+         .tips = kShown},
         help_row(Group::server, "2.8.13"),
     };
     static constexpr CommandSpec kRows[] = {
         {.name = "latency", .arity = at_least(2), .group = Group::server, .since = "2.8.13",
-         .complexity = "Depends on subcommand.", .summary = "Commands about latency.", .subcommands = kSubcommands},
+         .complexity = "Depends on subcommand.", .summary = "A container for latency monitor commands.",
+         .subcommands = kSubcommands},
     };
     return kRows;
 }

@@ -61,16 +61,18 @@ std::span<const CommandSpec> ObservationCommands::rows() {
     static constexpr CommandSpec kRows[] = {
         {.name = "info", .run = method<&C::info>, .arity = at_least(1),
          .flags = Flag::loading | Flag::stale | Flag::sentinel, .categories = Category::dangerous, .group = Group::server,
-         .since = "1.0.0", .complexity = "O(1)", .summary = "Tells figures about the server, by sections.",
+         .since = "1.0.0", .complexity = "O(1)", .summary = "Returns server state and statistics, by section.",
          .syntax = "[section [section ...]]", .tips = kInfoTips},
         {.name = "time", .run = method<&C::time>, .arity = exactly(1), .flags = Flag::loading | Flag::stale | Flag::fast,
-         .group = Group::server, .since = "2.6.0", .complexity = "O(1)", .summary = "Tells the server's time.",
+         .group = Group::server, .since = "2.6.0", .complexity = "O(1)",
+         .summary = "Returns the server's Unix time in seconds and microseconds.",
          .tips = kTimeTips},
         {.name = "monitor", .run = method<&C::monitor>, .arity = exactly(1),
          .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale, .group = Group::server, .since = "1.0.0",
-         .complexity = "O(1)", .summary = "Shows this connection every command as it runs."},
+         .complexity = "O(1)", .summary = "Streams the commands that the server executes to this connection."},
         {.name = "lolwut", .run = method<&C::lolwut>, .arity = at_least(1), .flags = Flag::readonly | Flag::fast,
-         .group = Group::server, .since = "5.0.0", .complexity = "O(1)", .summary = "Draws a picture, and tells the version.",
+         .group = Group::server, .since = "5.0.0", .complexity = "O(1)",
+         .summary = "Returns a picture and the server version.",
          .syntax = "[VERSION version:integer] [columns:integer [rows:integer]]"},
     };
     return kRows;

@@ -47,7 +47,7 @@ std::span<const CommandSpec> ProcessCommands::rows() {
          .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::no_multi | Flag::sentinel | Flag::allow_busy,
          .group = Group::server, .since = "1.0.0",
          .complexity = "O(N) when saving, where N is the total number of keys in all databases, otherwise O(1)",
-         .summary = "Ends the server.", .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
+         .summary = "Shuts the server down.", .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
     };
     return kRows;
 }

@@ -152,7 +152,7 @@ std::span<const CommandSpec> TransactionCommands::rows() {
          .group = Group::transactions,
          .since = "2.0.0",
          .complexity = "O(N), when N is the number of queued commands",
-         .summary = "Gives the transaction up."},
+         .summary = "Discards the queued commands of the transaction."},
         {.name = "watch",
          .run = method<&C::watch>,
          .arity = at_least(2),
@@ -162,7 +162,7 @@ std::span<const CommandSpec> TransactionCommands::rows() {
          .group = Group::transactions,
          .since = "2.2.0",
          .complexity = "O(1) for every key.",
-         .summary = "Lets the next transaction run only if nobody changes these keys before.",
+         .summary = "Makes the next EXEC fail if any of the keys is modified first.",
          .syntax = "key [key ...]"},
         {.name = "unwatch",
          .run = method<&C::unwatch>,
@@ -172,7 +172,7 @@ std::span<const CommandSpec> TransactionCommands::rows() {
          .group = Group::transactions,
          .since = "2.2.0",
          .complexity = "O(1)",
-         .summary = "Watches no key any more."},
+         .summary = "Stops watching all keys."},
     };
     return kRows;
 }

@@ -68,7 +68,8 @@ def test_a_mutable_setting_that_is_only_copied_has_a_config_set_hook(usage):
 def test_the_manual_and_keel_conf_list_exactly_the_ignored_settings():
     manual = read_text("docs/reference/configuration.md")
     section = manual.split("## Ignored settings")[1].split("\n## ")[0]
-    assert set(re.findall(r"`([\w-]+)`", "".join(re.findall(r"^\|(.*?)\|", section, re.M)))) == IGNORED
+    listed = set(re.findall(r"`([\w-]+)`", "".join(re.findall(r"^\|(.*?)\|", section, re.M))))
+    assert listed - setting_usage.aliases() == IGNORED
     for setting in SETTINGS:
         for value in setting.ignored_values:
             assert "`%s %s`" % (setting.name, value) in manual

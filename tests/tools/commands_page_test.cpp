@@ -5,10 +5,10 @@
 #include <fstream>
 #include <iterator>
 
-TEST_CASE("docs/reference/commands.md is what the rows of the commands say") {
+TEST_CASE("command reference: matches the command definitions") {
     std::ifstream file{KEEL_SOURCE_DIR "/docs/reference/commands.md"};
-    const std::string found{std::istreambuf_iterator<char>{file}, {}};
-    REQUIRE_FALSE(found.empty());
-    INFO("write it anew: keel-commands-table > docs/reference/commands.md");
-    CHECK(found == keel::commands_page());
+    const std::string page{std::istreambuf_iterator<char>{file}, {}};
+    INFO("To regenerate: cmake --build BUILD --target keel-reference && BUILD/tools/keel-reference docs/reference");
+    const bool is_current = page == keel::commands_page();
+    CHECK(is_current);
 }
