@@ -253,7 +253,9 @@ Dispatcher::Verdict Dispatcher::gate_queueable(Session& session, Call& call) {
 // Whether the command waits for room, or is refused for want of it. What is queued takes memory, too. A script that
 // says nothing of itself may write: it is let in without room, and then refused single commands (Runner::prepare).
 Dispatcher::Need Dispatcher::need_of_memory(const Session& session, const Call& call) const {
-    if (session.in_transaction() && !call.command->is(Flag::unqueued)) return Need::must;
+    // Administrative commands are exempt: Sentinel demotes a primary with a transaction.
+    if (session.in_transaction() && !call.command->is(Flag::unqueued) && !call.command->is(Flag::admin))
+        return Need::must;
     const Flag flags = wanted_flags(session, call);
     if (has(flags, Flag::denyoom)) return Need::must;
     return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
