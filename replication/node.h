@@ -99,6 +99,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
 
     // This server started as primary, and without data: a replica that has some may want to keep it.
     void note_empty_start() { began_empty_ = true; }
+    [[nodiscard]] bool began_empty() const { return began_empty_; }
     // What a keel replica is told: via(), that, and where to go (send_replicas_to()).
     [[nodiscard]] std::string greeting(const Replica& replica);
     // Keel replicas of this server follow that one from now on. They hear of it when they come back.

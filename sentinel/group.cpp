@@ -6,13 +6,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/check.h"
+
 namespace keel::sentinel {
 
-Bytes kind_name(Watched::Kind kind) {
+Bytes kind_name(Instance::Kind kind) {
     switch (kind) {
-        case Watched::Kind::primary: return "master";
-        case Watched::Kind::replica: return "slave";
-        case Watched::Kind::sentinel: return "sentinel";
+        case Instance::Kind::primary: return "master";
+        case Instance::Kind::replica: return "slave";
+        case Instance::Kind::sentinel: return "sentinel";
     }
     return {};
 }
@@ -23,7 +25,7 @@ std::string with_port(const repl::Address& address) {
                  : fmt::format("{}:{}", address.host, address.port);
 }
 
-Group::Group(std::string name, const repl::Address& primary, const GroupSettings& settings, Common& common, Host& host,
+Group::Group(std::string name, const SavedGroup& saved, const GroupSettings& settings, Common& common, Host& host,
              const Clock& clock, Random& random)
     : name_(std::move(name)),
       settings_(settings),
@@ -31,119 +33,202 @@ Group::Group(std::string name, const repl::Address& primary, const GroupSettings
       host_(host),
       clock_(clock),
       random_(random),
-      primary_(make(Watched::Kind::primary, primary)) {}
-
-Group::~Group() {
-    each([this](const Watched& watched) { host_.forget(watched); });
+      primary_(make(Instance::Kind::primary, host.known_as(saved.primary))),
+      lineage_(saved.histories),
+      config_epoch_(saved.config_epoch),
+      own_vote_{{}, saved.leader_epoch} {
+    common_.epoch = std::max({common_.epoch, saved.config_epoch, saved.leader_epoch});
+    for (const repl::Address& replica : saved.replicas) add_replica(host_.known_as(replica));
+    for (const auto& [id, written] : saved.sentinels) {
+        const repl::Address address = host_.known_as(written);
+        const bool is_duplicate = id == common_.id || sentinel_with(id) != nullptr || sentinel_at(address) != nullptr;
+        if (address.host.empty() || is_duplicate || sentinels_.size() >= kMaxSentinels) continue;
+        sentinels_.push_back(make(Instance::Kind::sentinel, address, id));
+        sentinels_.back()->was_reached = true;
+    }
+    check_invariants();
 }
 
-// "slave 10.0.0.1:6380 10.0.0.1 6380 @ group 10.0.0.1 6379": the words that clients and scripts read.
-void Group::tell(Host::Level level, const std::string& event, const Watched& about, const std::string& more) {
+Group::~Group() {
+    each([this](const Instance& instance) { host_.forget(instance); });
+}
+
+SavedGroup Group::saved() const {
+    SavedGroup out{current(), config_epoch_, own_vote_.epoch, {}, {}, lineage_.ids()};
+    for (const auto& replica : replicas_)  // the old primary takes the place of the promoted replica
+        out.replicas.push_back(replica->address == out.primary ? primary_->address : replica->address);
+    for (const auto& sentinel : sentinels_) {
+        if (sentinel->was_reached) out.sentinels.emplace_back(sentinel->id, sentinel->address);
+    }
+    return out;
+}
+
+void Group::check_invariants() const {
+    KEEL_CHECK(config_epoch_ <= common_.epoch && own_vote_.epoch <= common_.epoch);
+    KEEL_CHECK(failover_epoch_ <= own_vote_.epoch);
+    if (state_ != State::none) KEEL_CHECK((state_ == State::reconf_replicas) == (config_epoch_ >= failover_epoch_));
+    const auto selected = std::count_if(replicas_.begin(), replicas_.end(),
+                                        [this](const auto& replica) { return replica.get() == promoted_; });
+    KEEL_CHECK(selected == (state_ >= State::wait_promotion ? 1 : 0) && (selected == 1) == (promoted_ != nullptr));
+    KEEL_CHECK(handover_ == Handover::none || (is_forced_ && promoted_ != nullptr));
+    KEEL_CHECK(!is_odown_ || primary_->is_sdown);
+    KEEL_CHECK((diverged_us_ != 0) == (primary_data_ >= PrimaryData::undecided));
+    KEEL_CHECK(primary_->kind == Instance::Kind::primary);
+    for (const auto& replica : replicas_) {
+        KEEL_CHECK(replica->kind == Instance::Kind::replica);
+        KEEL_CHECK(replica->reconf == Instance::Reconf::none || state_ == State::reconf_replicas);
+    }
+}
+
+// Clients and scripts parse the text: "slave 10.0.0.1:6380 10.0.0.1 6380 @ group 10.0.0.1 6379".
+void Group::emit_event(Host::Level level, const std::string& event, const Instance& about, const std::string& more) {
     const repl::Address at = host_.shown(about.address);
     std::string text;
-    if (about.kind == Watched::Kind::primary) {
+    if (about.kind == Instance::Kind::primary) {
         text = fmt::format("master {} {} {}", name_, at.host, at.port);
     } else {
         const repl::Address primary = host_.shown(primary_->address);
         text = fmt::format("{} {} {} {} @ {} {} {}", kind_name(about.kind), about.id.empty() ? with_port(at) : about.id,
                            at.host, at.port, name_, primary.host, primary.port);
     }
-    host_.tell(level, name_, event, more.empty() ? text : text + " " + more);
+    host_.emit_event(level, name_, event, more.empty() ? text : text + " " + more);
 }
 
-void Group::see_epoch(std::uint64_t epoch) {
+void Group::update_current_epoch(std::uint64_t epoch) {
     if (epoch <= common_.epoch) return;
     common_.epoch = epoch;
     host_.save();
-    host_.tell(Host::Level::warning, name_, "+new-epoch", std::to_string(epoch));
+    host_.emit_event(Host::Level::warning, name_, "+new-epoch", std::to_string(epoch));
+}
+
+void Group::set_config_epoch(std::uint64_t epoch) {
+    KEEL_CHECK(epoch > config_epoch_ && epoch <= common_.epoch);
+    config_epoch_ = epoch;
 }
 
 const repl::Address& Group::current() const {
-    if (state_ != State::moving) return primary_->address;
-    const auto promoted = std::find_if(replicas_.begin(), replicas_.end(),
-                                       [this](const auto& replica) { return replica->number == promoted_; });
-    return promoted == replicas_.end() ? primary_->address : (*promoted)->address;
+    return state_ == State::reconf_replicas ? promoted_->address : primary_->address;
 }
 
 std::size_t Group::usable_sentinels() const {
-    const auto usable = [](const auto& sentinel) { return sentinel->is_connected && !sentinel->is_down; };
+    const auto usable = [](const auto& sentinel) { return sentinel->is_connected && !sentinel->is_sdown; };
     return 1 + static_cast<std::size_t>(std::count_if(sentinels_.begin(), sentinels_.end(), usable));
 }
 
-void Group::on_connected(Watched& watched) {
-    watched.is_connected = true;
-    watched.connected_us = clock_.steady_us();
-    if (watched.kind == Watched::Kind::sentinel && failures_ > 0) failures_ = 0;  // it has a vote
-    watched.pinged_us = watched.info_asked_us = watched.greeted_us = 0;
-    ask(watched);
-    if (watched.kind != Watched::Kind::sentinel && settings_.has_user) ask_for_rights(watched);
+// A pending PING stays pending: a proxy may accept connections for a dead server.
+void Group::on_connected(Instance& instance) {
+    instance.is_connected = true;
+    instance.connected_us = clock_.steady_us();
+    instance.has_answered_info = false;
+    if (instance.kind == Instance::Kind::sentinel) failed_attempts_ = 0;  // its vote may decide the next election
+    instance.ping_sent_us = instance.info_sent_us = 0;
+    send_periodic_requests(instance);
+    if (instance.kind != Instance::Kind::sentinel && settings_.has_user) probe_permissions(instance);
 }
 
-// A PING that was not answered stays so: something may take connections for a server that is gone.
-void Group::on_lost(Watched& watched) { watched.is_connected = false; }
+// ---- Hello messages
+
+void Group::send_hello(Instance& instance) {
+    if (!instance.is_connected) return;
+    // The Sentinels of another group with the same name would adopt this configuration.
+    if (instance.kind != Instance::Kind::sentinel && (!instance.has_answered_info || may_be_foreign(instance))) return;
+    // While writes are paused, PUBLISH blocks the connection that the failover needs.
+    if (&instance == primary_.get() && promoted_ != nullptr && instance.report.is_primary) return;
+    instance.hello_sent_us = clock_.steady_us();
+    const Hello hello{host_.own_address(instance), common_.id,   common_.epoch, name_,
+                      host_.shown(current()),      config_epoch_};
+    common_.announced.insert(fmt::format("{} {}", hello.from.host, hello.from.port));
+    host_.send(instance, RequestKind::hello, {"PUBLISH", std::string{kHelloChannel}, hello.text()});
+}
+
+void Group::broadcast_hello() {
+    each([this](Instance& instance) {
+        if (!instance.awaits_demotion) send_hello(instance);
+    });
+}
+
+// Whether an unknown Sentinel that names this primary monitors this group, and not another one with the same name.
+bool Group::is_own_primary(const repl::Address& named) const {
+    if (lineage_.ids().empty()) return true;
+    // A lone server that restarted empty has no history that could be compared.
+    if (replicas_.empty() && before_reset_.replicas.empty() && !is_foreign(*primary_)) return true;
+    bool is_own = false;
+    each([&](const Instance& server) {
+        if (server.kind == Instance::Kind::sentinel || is_foreign(server)) return;
+        const ServerReport& report = server.report;
+        const bool is_verified =
+            server.has_current_report() && (lineage_.includes(report) || server.served_as_primary());
+        if (server.address == named && (is_verified || !server.is_connected)) is_own = true;
+        if (is_verified && report.link_up && host_.known_as(report.primary) == named) is_own = true;
+    });
+    return is_own;
+}
 
 void Group::on_hello(const Hello& hello) {
+    constexpr std::int64_t kLogPeriodUs = 60 * kSecondUs;
+    const std::int64_t now_us = clock_.steady_us();
     const repl::Address from = host_.known_as(hello.from);
     const repl::Address primary = host_.known_as(hello.primary);
     if (from.host.empty() || primary.host.empty()) return;
-    know_sentinel(from, hello.id);
-    const Watched* const sender = sentinel_with(hello.id);
-    if (sender == nullptr) return;  // there are too many
-    sentinel_with(hello.id)->heard_us = clock_.steady_us();
-    see_epoch(hello.epoch);
-    if (hello.primary_epoch == config_epoch_ && primary != current()) return end_tie(hello);
+    if (sentinel_with(hello.id) == nullptr && !is_own_primary(primary)) {
+        const bool is_logged = ignored_hello_logged_us_ != 0 && now_us - ignored_hello_logged_us_ < kLogPeriodUs;
+        if (is_logged || is_member(primary)) return;
+        ignored_hello_logged_us_ = now_us;
+        return host_.log(fmt::format(
+            "Ignoring Sentinel {}: its primary {} is not known to share the replication history of {}. If it monitors "
+            "another group with this name, rename one of them. Otherwise run SENTINEL REMOVE and SENTINEL MONITOR here",
+            label(from), label(primary), name_));
+    }
+    discover_sentinel(from, hello.id);
+    Instance* const sender = sentinel_with(hello.id);
+    if (sender == nullptr) return;  // the limit is reached
+    sender->hello_received_us = now_us;
+    update_current_epoch(std::max(hello.epoch, hello.primary_epoch));
+    if (hello.primary_epoch == config_epoch_ && primary != current()) return break_epoch_tie(hello);
     if (hello.primary_epoch <= config_epoch_) return;
-    config_epoch_ = hello.primary_epoch;
-    state_ = State::none;  // what this one was about is out of date
-    promoted_ = 0;
+    if (state_ != State::none) {
+        host_.log(fmt::format("Failover of {} in epoch {} canceled: Sentinel {} announced primary {} in epoch {}",
+                              name_, failover_epoch_, label(from), label(primary), hello.primary_epoch));
+        set_state(State::none);
+    }
+    set_config_epoch(hello.primary_epoch);
     const repl::Address old = primary_->address;
     if (primary == old) {
         host_.save();
         return;
     }
-    tell(Host::Level::warning, "+config-update-from", *sender);
-    const repl::Address from_shown = host_.shown(old);
-    const repl::Address to_shown = host_.shown(primary);
-    host_.tell(Host::Level::warning, name_, "+switch-master",
-               fmt::format("{} {} {} {} {}", name_, from_shown.host, from_shown.port, to_shown.host, to_shown.port));
-    switch_to(primary);
-    host_.tell_clients(name_, false, old, primary);
-    greet_all();
+    emit_event(Host::Level::warning, "+config-update-from", *sender);
+    switch_primary(primary);
+    host_.run_reconfig_script(name_, false, old, primary);
+    broadcast_hello();
 }
 
-void Group::greet_all() {
-    each([this](Watched& watched) {
-        if (watched.is_connected) greet(watched);
-    });
-}
-
-// Two failovers in one epoch: an operator's, which needs no votes, and another one. One of the two primaries gets an epoch of its
-// own, and wins.
-void Group::end_tie(const Hello& hello) {
+// SENTINEL FAILOVER needs no votes, so two failovers can share an epoch. The Sentinel with the greater id moves its
+// configuration to a new epoch. A failover that has yet to promote a replica ends the tie with its own epoch.
+void Group::break_epoch_tie(const Hello& hello) {
     if (config_epoch_ == 0 || common_.id < hello.id) return;
-    host_.note(fmt::format("{} has two primaries in epoch {}: {} stays", name_, config_epoch_,
-                           with_port(host_.shown(current()))));
-    config_epoch_ = common_.epoch + 1;
-    see_epoch(config_epoch_);
+    if (state_ != State::none && state_ != State::reconf_replicas) return;
+    host_.log(fmt::format("Two failovers of {} used epoch {}; keeping primary {} in a new epoch", name_, config_epoch_,
+                          label(current())));
+    update_current_epoch(common_.epoch + 1);
+    set_config_epoch(common_.epoch);
+    host_.save();
 }
 
-void Group::tick(bool acts) {
-    each([this](Watched& watched) {
-        ask(watched);
-        reconnect_if_silent(watched);
+void Group::tick(bool is_tilted) {
+    each([this](Instance& instance) {
+        send_periodic_requests(instance);
+        reconnect_if_silent(instance);
     });
-    if (!acts) return;
-    each([this](Watched& watched) { judge(watched); });
-    judge_primary();
-    if (is_worth_a_try()) begin_failover(false);
-    step();
-    ask_opinions(false);
-    std::vector<std::uint64_t> numbers;
-    numbers.reserve(replicas_.size());
-    for (const auto& replica : replicas_) numbers.push_back(replica->number);
-    for (const std::uint64_t number : numbers) {
-        if (Watched* const replica = find(number)) look_after(*replica);
-    }
+    if (is_tilted) return;
+    check_primary_data();
+    each([this](Instance& instance) { check_sdown(instance); });
+    check_odown();
+    start_failover_if_needed();
+    advance_failover();
+    ask_other_sentinels(false);
+    repair_replicas();
+    check_invariants();
 }
 
 }  // namespace keel::sentinel

@@ -14,7 +14,7 @@ namespace keel::sentinel {
 namespace {
 
 constexpr std::size_t kLongest = 1024;
-constexpr std::int64_t kMostEpoch = std::int64_t{1} << 62;
+constexpr std::int64_t kMaxEpoch = std::int64_t{1} << 62;
 
 bool is_word(Bytes text) {
     return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c != '\x7f'; });
@@ -30,7 +30,7 @@ bool read_address(Bytes host, Bytes port, repl::Address& out) {
 bool read_epoch(Bytes text, std::uint64_t& out) {
     const std::int64_t number = parse_integer(text).value_or(-1);
     out = static_cast<std::uint64_t>(number);
-    return number >= 0 && number < kMostEpoch;
+    return number >= 0 && number < kMaxEpoch;
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What Sentinels say to each other through the servers that they watch, every two seconds on the channel
-// __sentinel__:hello, in the words of Redis:
+// The hello message, which a Sentinel publishes every two seconds on the channel __sentinel__:hello of each server and
+// sends to the other Sentinels. The format is that of Redis:
 //
 //     <ip>,<port>,<id>,<current epoch>,<group>,<primary's ip>,<primary's port>,<configuration epoch>
 #pragma once
@@ -18,18 +18,18 @@ namespace keel::sentinel {
 struct Hello {
     repl::Address from;
     std::string id;
-    std::uint64_t epoch = 0;  // the greatest that it has seen
+    std::uint64_t epoch = 0;  // the sender's current epoch
     std::string group;
     repl::Address primary;
-    std::uint64_t primary_epoch = 0;  // of the failover that made it one
+    std::uint64_t primary_epoch = 0;  // the configuration epoch
 
     [[nodiscard]] std::string text() const;
-    // Nothing if it has another form: anybody may publish there.
+    // Returns nothing for a malformed message. Any client can publish one.
     [[nodiscard]] static std::optional<Hello> parse(Bytes text);
 };
 
-// No epoch is so much greater than all that were seen: it would leave none for the next failover.
-inline constexpr std::uint64_t kMostEpochs = std::uint64_t{1} << 32;
+// A message that raises the epoch by more is ignored, so that no client can exhaust the epochs.
+inline constexpr std::uint64_t kMaxEpochStep = std::uint64_t{1} << 32;
 
 inline constexpr Bytes kHelloChannel = "__sentinel__:hello";
 

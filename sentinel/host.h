@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What the rules of a Sentinel need of the process around them, or of the simulator.
+// What the Sentinel state machine needs from its environment. The server and the simulator implement it.
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "sentinel/watched.h"
+#include "sentinel/instance.h"
 
 namespace keel::sentinel {
 
@@ -16,32 +16,30 @@ class Host {
     enum class Level : std::uint8_t { verbose, notice, warning };
 
     virtual ~Host() = default;
-    // Keeps a connection to it from now on: Sentinel::on_connected(), on_lost().
-    virtual void watch(const std::string& group, const Watched& watched) = 0;
-    virtual void forget(const Watched& watched) = 0;
-    // Its connection begins anew.
-    virtual void reconnect(const Watched& watched) = 0;
+    // Keeps a connection to the instance, and calls Sentinel::on_connected() and on_lost().
+    virtual void watch(const std::string& group, const Instance& instance) = 0;
+    virtual void forget(const Instance& instance) = 0;
+    virtual void reconnect(const Instance& instance) = 0;
     // Sentinel::on_answer() follows, unless the connection is lost.
-    virtual void send(const Watched& to, Question question, std::vector<std::string> words) = 0;
-    // Where others reach this Sentinel, as seen from there.
-    [[nodiscard]] virtual repl::Address own_address(const Watched& seen_from) const = 0;
+    virtual void send(const Instance& to, RequestKind request, std::vector<std::string> arguments) = 0;
+    // The address that this Sentinel announces to the instance.
+    [[nodiscard]] virtual repl::Address own_address(const Instance& seen_from) const = 0;
 
-    // A server has one address here, though others may call it by name and by number. Without a host: it can't be used.
+    // The canonical form of a reported name or address. The host is empty if it can't be used.
     [[nodiscard]] virtual repl::Address known_as(const repl::Address& address) const { return address; }
-    // As clients, servers and other Sentinels are told.
+    // The form that is announced to clients, servers and other Sentinels.
     [[nodiscard]] virtual repl::Address shown(const repl::Address& address) const { return address; }
 
-    // For subscribers and the log; from `warning` on for the notification script of the group, too.
-    virtual void tell(Level level, const std::string& group, const std::string& event, const std::string& text) = 0;
-    // For the log alone.
-    virtual void note(const std::string& text) = 0;
-    // The primary of a group has changed: for the script that reconfigures clients.
-    virtual void tell_clients(const std::string& group, bool is_leader, const repl::Address& from,
-                              const repl::Address& to) = 0;
+    // Logs and publishes an event. A warning also runs the group's notification script.
+    virtual void emit_event(Level level, const std::string& group, const std::string& event,
+                            const std::string& text) = 0;
+    virtual void log(const std::string& text) = 0;
+    virtual void run_reconfig_script(const std::string& group, bool is_leader, const repl::Address& from,
+                                     const repl::Address& to) = 0;
 
-    // What this Sentinel knows has changed. The number is for saved().
+    // Starts saving the state, and returns a ticket for saved().
     virtual std::uint64_t save() = 0;
-    // What there was then is on the disk, or can't be written.
+    // Whether that state is on disk, or can't be written.
     [[nodiscard]] virtual bool saved(std::uint64_t save) const = 0;
 };
 

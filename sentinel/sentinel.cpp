@@ -13,9 +13,9 @@ Sentinel::Sentinel(std::string id, Host& host, const Clock& clock, Random& rando
     common_.id = std::move(id);
 }
 
-Group* Sentinel::monitor(const std::string& name, const repl::Address& primary, const GroupSettings& settings) {
+Group* Sentinel::monitor(const std::string& name, const SavedGroup& saved, const GroupSettings& settings) {
     if (groups_.contains(name)) return nullptr;
-    auto made = std::make_unique<Group>(name, primary, settings, common_, host_, clock_, random_);
+    auto made = std::make_unique<Group>(name, saved, settings, common_, host_, clock_, random_);
     return groups_.emplace(name, std::move(made)).first->second.get();
 }
 
@@ -27,10 +27,10 @@ Group* Sentinel::find(const std::string& name) {
 }
 
 template <class Act>
-void Sentinel::with(const std::string& name, std::uint64_t watched, const Act& act) {
+void Sentinel::with(const std::string& name, std::uint64_t instance, const Act& act) {
     Group* const group = find(name);
     if (group == nullptr) return;
-    if (Watched* const found = group->find(watched)) act(*group, *found);
+    if (Instance* const found = group->find(instance)) act(*group, *found);
 }
 
 bool Sentinel::move(const repl::Address& from, const repl::Address& to) {
@@ -42,28 +42,34 @@ bool Sentinel::move(const repl::Address& from, const repl::Address& to) {
     return is_primary;
 }
 
-void Sentinel::on_connected(const std::string& name, std::uint64_t watched) {
-    with(name, watched, [](Group& group, Watched& found) { group.on_connected(found); });
+bool Sentinel::are_distinct_servers(const repl::Address& a, const repl::Address& b) const {
+    return std::any_of(groups_.begin(), groups_.end(), [&](const auto& entry) {
+        return entry.second->server_at(a) != nullptr && entry.second->server_at(b) != nullptr;
+    });
 }
 
-void Sentinel::on_lost(const std::string& name, std::uint64_t watched) {
-    with(name, watched, [](Group& group, Watched& found) { group.on_lost(found); });
+void Sentinel::on_connected(const std::string& name, std::uint64_t instance) {
+    with(name, instance, [](Group& group, Instance& found) { group.on_connected(found); });
 }
 
-void Sentinel::on_answer(const std::string& name, std::uint64_t watched, Question question, const Answer& answer) {
-    with(name, watched, [&](Group& group, Watched& found) { group.on_answer(found, question, answer); });
+void Sentinel::on_lost(const std::string& name, std::uint64_t instance) {
+    with(name, instance, [](Group&, Instance& found) { found.is_connected = false; });
+}
+
+void Sentinel::on_answer(const std::string& name, std::uint64_t instance, RequestKind request, const Answer& answer) {
+    with(name, instance, [&](Group& group, Instance& found) { group.on_answer(found, request, answer); });
 }
 
 void Sentinel::on_hello(Bytes text) {
     const auto hello = Hello::parse(text);
     if (!hello) return;
     if (hello->id == common_.id) return on_own_id(*hello);
-    if (std::max(hello->epoch, hello->primary_epoch) > common_.epoch + kMostEpochs) return;
+    if (std::max(hello->epoch, hello->primary_epoch) > common_.epoch + kMaxEpochStep) return;
     if (Group* const group = find(hello->group)) group->on_hello(*hello);
 }
 
-// Its own words come back from each server. Words that it never said are of a Sentinel whose file is a copy of this one's: the two
-// would count as one. The one that began later takes another id.
+// This Sentinel receives its own hellos. One from an address that it never announced means that its file was copied, and the
+// two would count as one. The Sentinel that started later takes a new id.
 void Sentinel::on_own_id(const Hello& hello) {
     constexpr std::int64_t kNewUs = 60 * kSecondUs;
     constexpr std::int64_t kPatienceUs = 10 * kSecondUs;
@@ -73,27 +79,28 @@ void Sentinel::on_own_id(const Hello& hello) {
     if (now_us - started_us_ > kNewUs && now_us - twin_us_ < kPatienceUs) return;
     twin_us_ = 0;
     for (char& c : common_.id) c = "0123456789abcdef"[random_.below(16)];
-    host_.tell(Host::Level::warning, {}, "+new-id",
-               fmt::format("{} {} {} has the id of this Sentinel, which is {} now", hello.id, hello.from.host,
-                           hello.from.port, common_.id));
+    host_.emit_event(Host::Level::warning, {}, "+new-id",
+                     fmt::format("{} {} {} #duplicate Sentinel id; this Sentinel now uses {}", hello.id,
+                                 hello.from.host, hello.from.port, common_.id));
     host_.save();
 }
 
-Sentinel::Opinion Sentinel::opinion(const repl::Address& primary, std::uint64_t epoch, const std::string& candidate) {
+Sentinel::DownReply Sentinel::handle_is_primary_down(const repl::Address& primary, std::uint64_t epoch,
+                                                     const std::string& candidate) {
     const repl::Address known = host_.known_as(primary);
     for (const auto& [name, group] : groups_) {
         if (group->primary().address != known) continue;
-        const bool is_down = group->primary().is_down && !is_tilted();
-        const bool wants_vote = candidate != "*" && epoch <= common_.epoch + kMostEpochs;
+        const bool is_down = group->primary().is_sdown && !is_tilted();
+        const bool wants_vote = candidate != "*" && epoch <= common_.epoch + kMaxEpochStep;
         return {is_down, wants_vote ? group->vote(epoch, candidate) : Group::Vote{}};
     }
     return {};
 }
 
-std::int64_t Sentinel::pause_us() const {
-    const bool is_hasty = std::any_of(groups_.begin(), groups_.end(),
-                                      [](const auto& one) { return one.second->state() != Group::State::none; });
-    return is_hasty ? kHastyTickUs : kTickUs;
+std::int64_t Sentinel::tick_interval_us() const {
+    const bool has_failover = std::any_of(groups_.begin(), groups_.end(),
+                                          [](const auto& one) { return one.second->state() != Group::State::none; });
+    return has_failover ? kFailoverTickUs : kTickUs;
 }
 
 void Sentinel::tick() {
@@ -102,12 +109,12 @@ void Sentinel::tick() {
     if (before_us != 0 && now_us - before_us > common_.times.tilt_trigger_ms * kMsUs) {
         tilted_us_ = now_us;
         ++tilt_count_;
-        host_.tell(Host::Level::warning, {}, "+tilt", "#tilt mode entered");
+        host_.emit_event(Host::Level::warning, {}, "+tilt", "#tilt mode entered");
     } else if (tilted_us_ != 0 && now_us - tilted_us_ >= common_.times.tilt_ms * kMsUs) {
         tilted_us_ = 0;
-        host_.tell(Host::Level::warning, {}, "-tilt", "#tilt mode exited");
+        host_.emit_event(Host::Level::warning, {}, "-tilt", "#tilt mode exited");
     }
-    for (const auto& [name, group] : groups_) group->tick(!is_tilted());
+    for (const auto& [name, group] : groups_) group->tick(is_tilted());
 }
 
 }  // namespace keel::sentinel

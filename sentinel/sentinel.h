@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A Sentinel: watches groups of a primary and its replicas, and replaces primaries that are down (group.h).
+// A Sentinel: monitors groups of a primary and its replicas, and fails over primaries that are down (group.h).
 //
-// After a pause of this process nobody is judged for a moment: what others said in the meantime has still to be read.
+// After the process has stalled it is in TILT mode, and draws no conclusions until it has read the pending replies.
 #pragma once
 
 #include <map>
@@ -20,8 +20,8 @@ class Sentinel {
 
     Sentinel(std::string id, Host& host, const Clock& clock, Random& random);
 
-    // Null: there is a group of that name.
-    Group* monitor(const std::string& name, const repl::Address& primary, const GroupSettings& settings);
+    // Returns null if the name is in use.
+    Group* monitor(const std::string& name, const SavedGroup& saved, const GroupSettings& settings);
     bool remove(const std::string& name);
     [[nodiscard]] Group* find(const std::string& name);
     [[nodiscard]] const Groups& groups() const { return groups_; }
@@ -30,35 +30,35 @@ class Sentinel {
     void restore_epoch(std::uint64_t epoch) { common_.epoch = std::max(common_.epoch, epoch); }
     [[nodiscard]] Times& times() { return common_.times; }
 
-    // A server or a Sentinel has another address now.
-    // Returns true if it is the primary of a group.
+    // The host name of a member resolves to another address. Returns whether it is the primary of a group.
     bool move(const repl::Address& from, const repl::Address& to);
+    // Whether one group has a server at each of the addresses.
+    [[nodiscard]] bool are_distinct_servers(const repl::Address& a, const repl::Address& b) const;
 
     // `group`: as Host::watch() named it.
-    void on_connected(const std::string& group, std::uint64_t watched);
-    void on_lost(const std::string& group, std::uint64_t watched);
-    void on_answer(const std::string& group, std::uint64_t watched, Question question, const Answer& answer);
-    // On the channel, or by PUBLISH to this Sentinel.
+    void on_connected(const std::string& group, std::uint64_t instance);
+    void on_lost(const std::string& group, std::uint64_t instance);
+    void on_answer(const std::string& group, std::uint64_t instance, RequestKind request, const Answer& answer);
+    // From the channel of a server, or published directly to this Sentinel.
     void on_hello(Bytes text);
 
     // SENTINEL IS-MASTER-DOWN-BY-ADDR. `candidate`: "*" asks for no vote.
-    struct Opinion {
+    struct DownReply {
         bool is_down = false;
         Group::Vote vote;
     };
-    [[nodiscard]] Opinion opinion(const repl::Address& primary, std::uint64_t epoch, const std::string& candidate);
+    [[nodiscard]] DownReply handle_is_primary_down(const repl::Address& primary, std::uint64_t epoch,
+                                                   const std::string& candidate);
 
     void tick();
-    // How long until the next one.
-    [[nodiscard]] std::int64_t pause_us() const;
-    // The process stood still a moment ago.
+    [[nodiscard]] std::int64_t tick_interval_us() const;
     [[nodiscard]] bool is_tilted() const { return tilted_us_ != 0; }
     [[nodiscard]] std::int64_t tilted_us() const { return tilted_us_; }  // since then
     [[nodiscard]] std::uint64_t tilt_count() const { return tilt_count_; }
 
   private:
     template <class Act>
-    void with(const std::string& group, std::uint64_t watched, const Act& act);
+    void with(const std::string& group, std::uint64_t instance, const Act& act);
     void on_own_id(const Hello& hello);
 
     Host& host_;
@@ -70,7 +70,7 @@ class Sentinel {
     std::int64_t ticked_us_ = 0;
     std::int64_t tilted_us_ = 0;
     std::uint64_t tilt_count_ = 0;
-    std::int64_t twin_us_ = 0;  // since then another Sentinel is heard that has this one's id
+    std::int64_t twin_us_ = 0;  // since then another Sentinel announces the same id
 };
 
 }  // namespace keel::sentinel

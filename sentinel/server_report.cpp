@@ -11,7 +11,7 @@ namespace keel::sentinel {
 
 namespace {
 
-constexpr std::size_t kMostReplicas = 1000;
+constexpr std::size_t kMaxReplicas = 1000;
 
 bool is_replica_line(Bytes name) {
     name.remove_prefix(std::min<std::size_t>(name.size(), 5));
@@ -35,10 +35,31 @@ repl::Address replica_in(Bytes text) {
     return out;
 }
 
-// keys=12,expires=0,avg_ttl=0
-std::uint64_t keys_in(Bytes text) {
-    static_cast<void>(repl::take_word(text, '='));
-    return static_cast<std::uint64_t>(std::max<std::int64_t>(parse_integer(repl::take_word(text, ',')).value_or(0), 0));
+void read_link_field(ServerReport& out, Bytes name, Bytes value) {
+    const std::int64_t number = parse_integer(value).value_or(0);
+    constexpr std::int64_t kMaxNumber = 1 << 30;
+    if (name == "role") out.is_primary = value == "master";
+    if (name == "master_host" && is_host(value)) out.primary.host = value;
+    if (name == "master_port") out.primary.port = port_of(value);
+    if (name == "master_link_status") out.link_up = value == "up";
+    if (name == "master_link_down_since_seconds") out.link_down_s = std::clamp<std::int64_t>(number, -1, kMaxNumber);
+    if (name == "slave_priority")
+        out.priority = static_cast<std::int32_t>(std::clamp<std::int64_t>(number, 0, kMaxNumber));
+    if (name == "replica_announced") out.announced = value != "0";
+    if (name.starts_with("slave") && is_replica_line(name) && out.replicas.size() < kMaxReplicas) {
+        const repl::Address replica = replica_in(value);
+        if (!replica.host.empty() && replica.port != 0) out.replicas.push_back(replica);
+    }
+}
+
+void read_history_field(ServerReport& out, Bytes name, Bytes value) {
+    const auto number = static_cast<std::uint64_t>(std::max<std::int64_t>(parse_integer(value).value_or(0), 0));
+    if (name == "slave_repl_offset" || (name == "master_repl_offset" && out.is_primary)) out.offset = number;
+    if (name == "second_repl_offset" && number > 0) out.replid2_offset = number - 1;
+    if (name == "master_replid") out.replid = value;
+    if (name == "master_replid2") out.replid2 = value;
+    if (name == "master_history_began_empty") out.began_empty = value == "1";
+    while (name == "master_replids" && !value.empty()) out.replids.emplace_back(repl::take_word(value, ','));
 }
 
 }  // namespace
@@ -53,35 +74,25 @@ bool is_host(Bytes text) {
 
 ServerReport ServerReport::read(Bytes info) {
     ServerReport out;
+    bool has_aof = false;
+    bool loaded_no_keys = false;
     while (!info.empty()) {
         Bytes value = repl::take_word(info, '\n');
         if (value.ends_with('\r')) value.remove_suffix(1);
         const Bytes name = repl::take_word(value, ':');
-        const std::int64_t number = parse_integer(value).value_or(0);
+        read_link_field(out, name, value);
+        read_history_field(out, name, value);
         if (name == "run_id") out.run_id = value;
-        if (name == "role") out.leads = value == "master";
-        if (name == "master_host" && is_host(value)) out.primary.host = value;
-        if (name == "master_port") out.primary.port = port_of(value);
-        if (name == "master_link_status") out.link_up = value == "up";
-        if (name == "master_link_down_since_seconds") out.link_down_s = number;
-        if (name == "slave_priority")
-            out.priority = static_cast<std::int32_t>(std::clamp<std::int64_t>(number, 0, 1 << 30));
-        if (name == "slave_repl_offset" || (name == "master_repl_offset" && out.leads))
-            out.offset = static_cast<std::uint64_t>(std::max<std::int64_t>(number, 0));
-        if (name == "second_repl_offset" && number > 0) out.shared_offset = static_cast<std::uint64_t>(number - 1);
-        if (name == "replica_announced") out.announced = value != "0";
-        if (name == "master_replid") out.history = value;
-        while (name == "master_replids" && !value.empty()) out.histories.emplace_back(repl::take_word(value, ','));
-        if (name == "keel_version") out.is_keel = true;
-        if (name == "aof_enabled") out.has_log = value == "1";
-        if (name == "master_replid2") out.earlier_history = value;
-        if (name.starts_with("db") && value.starts_with("keys=")) out.keys += keys_in(value);
-        if (name.starts_with("slave") && is_replica_line(name) && out.replicas.size() < kMostReplicas) {
-            const repl::Address replica = replica_in(value);
-            if (!replica.host.empty() && replica.port != 0) out.replicas.push_back(replica);
-        }
+        if (name == "loading") out.is_loading = value == "1";
+        if (name == "aof_enabled") has_aof = value == "1";
+        if (name == "rdb_last_load_keys_loaded") loaded_no_keys = value == "0";
+        if (name.starts_with("db") && value.starts_with("keys=") && !value.starts_with("keys=0")) out.has_keys = true;
+        if (name == "consistency_state") out.has_voters = value != "forming";
+        if (name.starts_with("consistency_voter") && value.find(",self=1") != Bytes::npos) out.is_voter = true;
     }
-    if (out.histories.empty()) out.histories = {out.history, out.earlier_history};
+    if (out.replids.empty()) out.replids = {out.replid, out.replid2};
+    // Redis does not count the keys that it loads from the commands of an AOF.
+    if (!out.has_keys || (out.is_primary && loaded_no_keys && !has_aof)) out.began_empty = true;
     return out;
 }
 

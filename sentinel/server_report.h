@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What a server says of itself in INFO, as far as a Sentinel wants to know.
+// The fields of a server's INFO reply that Sentinel uses.
 #pragma once
 
 #include <cstdint>
@@ -12,29 +12,30 @@
 
 namespace keel::sentinel {
 
-// A name or an address, as it may stand in a request, in a message of several parts and in a file.
+// Whether the text is a host name or IP address that is safe in a request, a hello message and sentinel.conf.
 [[nodiscard]] bool is_host(Bytes text);
 
 struct ServerReport {
     std::string run_id;
-    bool leads = false;
+    bool is_primary = false;
+    bool is_loading = false;              // the ids and `has_keys` do not describe its data yet
     std::vector<repl::Address> replicas;  // of a primary
     repl::Address primary;                // of a replica
     bool link_up = false;
     std::int64_t link_down_s = 0;
-    std::int32_t priority = 100;  // 0: it never leads
-    std::uint64_t offset = 0;
-    std::uint64_t shared_offset = 0;  // of a primary: up to there its data may be that of others; 0: none
+    std::int32_t priority = 100;  // 0: never promoted. Only replicas report it
     bool announced = true;
-    // The replication ids that its data goes by.
-    std::string history;
-    std::string earlier_history;
-    std::vector<std::string> histories;  // all of them that it tells, newest first
-    std::uint64_t keys = 0;
-    bool is_keel = false;
-    bool has_log = false;  // an AOF
+    std::uint64_t offset = 0;
+    std::string replid;
+    std::string replid2;
+    std::uint64_t replid2_offset = 0;  // where `replid2` ends
+    std::vector<std::string> replids;  // all that it reports, newest first
+    bool has_keys = false;
+    bool began_empty = false;  // it has no keys, or only keys written since it started without any
+    bool has_voters = false;   // `consistency-voters` is in effect
+    bool is_voter = false;
 
-    // Lines that say nothing useful are passed over.
+    // Ignores unknown and malformed lines.
     [[nodiscard]] static ServerReport read(Bytes info);
 };
 

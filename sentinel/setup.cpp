@@ -19,13 +19,13 @@ namespace keel::sentinel {
 namespace {
 
 constexpr Bytes kHistory = "# keel history ";
-constexpr Bytes kFollowers = "# keel followers ";
+constexpr Bytes kFollowers = "# keel followers ";  // written by earlier releases, and dropped
 
 constexpr ErrorText kNoGroup{"No such master with specified name."};
 constexpr ErrorText kBadTime{"negative or zero time parameter."};
 constexpr ErrorText kBadPort{"Invalid port number."};
 constexpr ErrorText kBadName{
-    "A master's name has no blanks, commas, quotes or control characters, and at most 200 characters."};
+    "A master's name must have at most 200 characters and no spaces, commas, quotes or control characters."};
 constexpr ErrorText kUnknown{"Unrecognized sentinel configuration statement."};
 
 bool is_plain(Bytes text, std::size_t most, Bytes others) {
@@ -39,7 +39,7 @@ std::optional<std::int64_t> number_of(Bytes text, std::int64_t least, std::int64
     return number && *number >= least && *number <= most ? number : std::nullopt;
 }
 
-constexpr std::int64_t kMostMs = std::numeric_limits<std::int32_t>::max();
+constexpr std::int64_t kMaxMs = std::numeric_limits<std::int32_t>::max();
 
 std::optional<repl::Address> address_of(const std::string& host, const std::string& port) {
     const auto number = number_of(port, 1, 65535);
@@ -132,7 +132,7 @@ Status Setup::read_group(Bytes what, GroupSetup& group, std::span<const std::str
     const std::string& value = values[0];
     if (values.size() > 1) return read_known(what, group, values, is_included);
     const auto time = [&](std::int64_t& field, std::int64_t least) -> Status {
-        const auto ms = number_of(value, least, kMostMs);
+        const auto ms = number_of(value, least, kMaxMs);
         if (!ms) return least == 0 ? Status{Error{"negative time parameter."}} : Status{kBadTime};
         field = *ms;
         group.said.insert(std::string{what});
@@ -143,12 +143,12 @@ Status Setup::read_group(Bytes what, GroupSetup& group, std::span<const std::str
     if (what == "master-reboot-down-after-period" || what == "primary-reboot-down-after-period")
         return time(group.settings.reboot_down_after_ms, 0);
     if (what == "parallel-syncs") {
-        const auto count = number_of(value, 0, kMostMs);
+        const auto count = number_of(value, 0, kMaxMs);
         if (!count) return Error{"Invalid number of parallel syncs."};
         group.settings.parallel_syncs = static_cast<std::size_t>(*count);
         group.said.insert(std::string{what});
     } else if (what == "replica-order") {
-        if (value != "newest" && value != "priority") return Error{"replica-order is newest or priority."};
+        if (value != "newest" && value != "priority") return Error{"replica-order must be 'newest' or 'priority'."};
         group.settings.priority_first = value == "priority";
         group.said.insert(std::string{what});
     } else if (what == "notification-script") {
@@ -165,7 +165,7 @@ Status Setup::read_group(Bytes what, GroupSetup& group, std::span<const std::str
     } else if (what == "config-epoch") {
         group.config_epoch = epoch_of(value);
     } else if (what == "leader-epoch") {
-        group.vote_epoch = epoch_of(value);
+        group.leader_epoch = epoch_of(value);
     } else {
         return kUnknown;
     }
@@ -173,7 +173,7 @@ Status Setup::read_group(Bytes what, GroupSetup& group, std::span<const std::str
 }
 
 Status Setup::read_monitor(GroupSetup& group, std::span<const std::string> values, bool is_included) {
-    const auto quorum = number_of(values[2], 1, kMostMs);
+    const auto quorum = number_of(values[2], 1, kMaxMs);
     if (!quorum) return Error{"Quorum must be 1 or greater."};
     const auto address = address_of(values[0], values[1]);
     if (!address) return is_host(values[0]) ? Status{kBadPort} : Status{Error{"Can't resolve instance hostname."}};
@@ -208,17 +208,12 @@ Status Setup::read_known(Bytes what, GroupSetup& group, std::span<const std::str
 void Setup::read_histories(Bytes text) {
     while (!text.empty()) {
         Bytes line = take_line(text);
-        const bool has_ids = line.starts_with(kHistory);
-        if (!has_ids && !line.starts_with(kFollowers)) continue;
-        line.remove_prefix(has_ids ? kHistory.size() : kFollowers.size());
+        if (!line.starts_with(kHistory)) continue;
+        line.remove_prefix(kHistory.size());
         GroupSetup* const group = find(std::string{repl::take_word(line, ' ')});
         while (group != nullptr && !line.empty()) {
             const Bytes word = repl::take_word(line, ' ');
-            if (has_ids && repl::is_id(word)) group->histories.emplace_back(word);
-            if (has_ids) continue;
-            const std::int64_t port = parse_integer(repl::take_word(line, ' ')).value_or(0);
-            if (is_host(word) && port > 0 && port <= 65535)
-                group->followers.push_back({std::string{word}, static_cast<std::int32_t>(port)});
+            if (repl::is_id(word)) group->histories.emplace_back(word);
         }
     }
 }
@@ -229,7 +224,7 @@ Status Setup::finish(Bytes product) const {
         if (!group->is_monitored)
             why = kNoGroup.text;
         else if (!resolves_names && !is_ip(group->primary.host))
-            why = "Can't resolve instance hostname. Names need the line 'sentinel resolve-hostnames yes'.";
+            why = "Can't resolve instance hostname. Host names require 'sentinel resolve-hostnames yes'.";
         if (!why.empty())
             return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\nReading {}\n>>> '{}'\n{}\n", product,
                                      group->place, group->first_line, why)};
@@ -302,7 +297,7 @@ std::vector<std::string> Setup::lines() const {
         add_address("monitor", group->primary, std::to_string(group->settings.quorum));
         add_settings(out, *group);
         out.add("config-epoch", {group->name, std::to_string(group->config_epoch)});
-        out.add("leader-epoch", {group->name, std::to_string(group->vote_epoch)});
+        out.add("leader-epoch", {group->name, std::to_string(group->leader_epoch)});
         for (const repl::Address& replica : group->replicas) add_address("known-replica", replica, {});
         for (const auto& [sentinel, at] : group->sentinels) add_address("known-sentinel", at, sentinel);
     }
@@ -324,10 +319,6 @@ std::string Setup::with_histories(Bytes text) const {
         if (group->histories.empty()) continue;
         (out += kHistory) += group->name;
         for (const std::string& history : group->histories) (out += ' ') += history;
-        out += '\n';
-        if (group->followers.empty()) continue;
-        (out += kFollowers) += group->name;
-        for (const repl::Address& at : group->followers) out += fmt::format(" {} {}", at.host, at.port);
         out += '\n';
     }
     return out;

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The lines `sentinel ...` of sentinel.conf: what the operator wants, and what a Sentinel remembers between two runs. Redis 7 and
-// Valkey read what is written here.
+// The `sentinel ...` lines of sentinel.conf: the operator's settings and the state that a Sentinel saves. Redis 7 and Valkey can
+// read the file.
 //
-//     sentinel monitor group 10.0.0.1 6379 2           <- the operator's; a failover changes the address
+//     sentinel monitor group 10.0.0.1 6379 2           <- a setting; a failover changes the address
 //     sentinel down-after-milliseconds group 1000
-//     sentinel known-replica group 10.0.0.2 6379       <- the Sentinel's own
-//     # keel history group 5d0c...                     <- replication ids of the group's data: a comment for the others
-//     # keel followers group 10.0.0.2 6379             <- replicas that were seen following: likewise
+//     sentinel known-replica group 10.0.0.2 6379       <- state
+//     # keel history group 5d0c...                     <- the group's replication ids, as a comment that Redis ignores
 //
 // Lines may come in any order.
 #pragma once
@@ -27,14 +26,13 @@
 
 namespace keel::sentinel {
 
-struct GroupSetup {
+struct GroupSetup : SavedGroup {
     std::string name;
     bool is_monitored = false;  // its `monitor` line has come
     bool is_included = false;   // from an included file
     std::string first_line;     // that named it, and where that stands
     std::string place;
 
-    repl::Address primary;
     GroupSettings settings;
     std::string user;  // for servers
     std::string password;
@@ -42,13 +40,6 @@ struct GroupSetup {
     std::string reconfig_script;
     std::map<std::string, std::string> renamed;  // commands, by their usual name in upper case
     std::set<std::string> said;                  // settings that are written even where they are the default
-
-    std::uint64_t config_epoch = 0;
-    std::uint64_t vote_epoch = 0;
-    std::vector<repl::Address> replicas;
-    std::vector<std::pair<std::string, repl::Address>> sentinels;
-    std::deque<std::string> histories;
-    std::vector<repl::Address> followers;
 };
 
 struct Setup {
@@ -64,11 +55,11 @@ struct Setup {
     std::set<std::string> said;
     std::vector<std::unique_ptr<GroupSetup>> groups;
 
-    // The words behind `sentinel`. `line`, `place`: for the errors of finish(). What an included file says of a group does not count
-    // beside what the main one says, where a Sentinel writes.
+    // Reads the arguments after `sentinel`. finish() uses `line` and `place` in errors. The main file, which Sentinel rewrites,
+    // overrides an included file's `monitor` line.
     Status read(std::span<const std::string> words, const std::string& line, const std::string& place,
                 bool is_included = false);
-    // The comments of a whole file.
+    // Reads the `# keel history` lines of a whole file.
     void read_histories(Bytes text);
     // Whether it is complete. The error names file, line and reason.
     Status finish(Bytes product) const;
@@ -77,7 +68,7 @@ struct Setup {
     [[nodiscard]] std::string with_histories(Bytes text) const;
 
     [[nodiscard]] GroupSetup* find(const std::string& name) const;
-    // Made if there is none.
+    // Creates the group if necessary.
     GroupSetup& group(const std::string& name);
 
   private:
@@ -89,7 +80,7 @@ struct Setup {
 
 // An address, not a name.
 [[nodiscard]] bool is_ip(const std::string& host);
-// A group can be called so: its name is part of messages whose parts are separated by blanks and commas.
+// The name appears in messages whose fields are separated by spaces and commas.
 [[nodiscard]] bool is_group_name(Bytes name);
 
 }  // namespace keel::sentinel

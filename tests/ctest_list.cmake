@@ -95,7 +95,8 @@ set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test
                   test_scripts test_sorted_sets test_unauthenticated)
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
-             test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover test_voters)
+             test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
+             test_sentinel_operations test_voters)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
@@ -103,7 +104,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_cluster_failover test_cluster_peers test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
-              test_sentinel test_sentinel_choice test_sentinel_failover test_unix_socket)
+              test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)

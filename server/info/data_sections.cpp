@@ -228,6 +228,7 @@ void replication(const Server& server, InfoText& out) {
     out.field("master_replid", history.id());
     out.field("master_replid2", before == nullptr ? std::string(40, '0') : before->id);
     out.field("master_replids", history.ids());
+    out.field("master_history_began_empty", node.began_empty() ? 1 : 0);
     out.field("master_repl_offset", history.offset());
     out.field("second_repl_offset", before == nullptr ? -1 : static_cast<std::int64_t>(history.first()) + 1);
     out.field("repl_backlog_active", backlog.active() ? 1 : 0);

@@ -23,7 +23,7 @@ void sentinel(const Server& server, InfoText& out) {
               (node.crashes.after_election ? 1 : 0) + (node.crashes.after_promotion ? 2 : 0));
     std::size_t number = 0;
     for (const auto& [name, group] : rules.groups()) {
-        const char* const status = group->is_down() ? "odown" : group->primary().is_down ? "sdown" : "ok";
+        const char* const status = group->is_odown() ? "odown" : group->primary().is_sdown ? "sdown" : "ok";
         const repl::Address at = node.shown(group->primary().address);
         out.field(fmt::format("master{}", number++),
                   fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", name, status, at.host, at.port,

@@ -4,19 +4,24 @@
 #include <algorithm>
 
 #include "sentinel/hello.h"
-#include "sentinel/watched.h"
+#include "sentinel/instance.h"
 
 namespace keel {
 
 void HeardSentinels::note(Bytes message, const std::string& here, const std::string& announced, std::int64_t now_us) {
-    constexpr std::size_t kMost = 100;
+    constexpr std::size_t kMaxIds = 100;
     const auto hello = sentinel::Hello::parse(message);
-    if (!hello || (heard_.size() >= kMost && !heard_.contains(hello->id))) return;
+    if (!hello) return;
     const std::string primary = sentinel::with_port(hello->primary);
-    if (primary == here || primary == announced)
-        heard_[hello->id] = now_us;
-    else
+    if (primary != here && primary != announced) {
         heard_.erase(hello->id);
+        return;
+    }
+    // A Sentinel that loses its file returns with a new id, so old ids accumulate.
+    if (heard_.size() >= kMaxIds && !heard_.contains(hello->id))
+        heard_.erase(std::min_element(heard_.begin(), heard_.end(),
+                                      [](const auto& a, const auto& b) { return a.second < b.second; }));
+    heard_[hello->id] = now_us;
 }
 
 std::size_t HeardSentinels::count(std::int64_t since_us) const {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Which Sentinels say that this server is the primary (`min-sentinels-to-write`). They publish it here every two seconds. A server
-// that is cut off, or wakes up after it was replaced, hears of none and refuses writes.
+// The Sentinels whose hello messages name this server as the primary, for `min-sentinels-to-write`. A server that is partitioned
+// or was replaced receives no such messages, and rejects writes.
 #pragma once
 
 #include <cstddef>

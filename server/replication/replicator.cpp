@@ -16,7 +16,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
-#include "sentinel/watched.h"
+#include "sentinel/instance.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/waiters.h"

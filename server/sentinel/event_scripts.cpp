@@ -18,9 +18,9 @@ namespace keel {
 
 namespace {
 
-constexpr std::size_t kMostJobs = 256;
-constexpr std::size_t kMostRunning = 16;
-constexpr int kMostTries = 10;
+constexpr std::size_t kMaxJobs = 256;
+constexpr std::size_t kMaxRunning = 16;
+constexpr int kMaxTries = 10;
 
 // In a group of its own, so that all that it starts can be ended with it.
 pid_t spawn(const std::vector<std::string>& words) {
@@ -52,7 +52,7 @@ pid_t spawn(const std::vector<std::string>& words) {
 }  // namespace
 
 void EventScripts::add(std::string lane, std::vector<std::string> words) {
-    if (jobs_.size() >= kMostJobs) {
+    if (jobs_.size() >= kMaxJobs) {
         const auto waits = [](const Job& job) { return job.child == 0; };
         const auto oldest = std::find_if(jobs_.begin(), jobs_.end(), waits);
         if (oldest != jobs_.end()) jobs_.erase(oldest);
@@ -75,7 +75,7 @@ void EventScripts::work(std::int64_t now_us) {
     std::vector<std::string> missing;
     std::erase_if(jobs_, [&](Job& job) {
         const bool waits = job.child == 0 && job.since_us <= now_us && !busy.contains(job.lane);
-        if (!waits || running_now >= kMostRunning) return false;
+        if (!waits || running_now >= kMaxRunning) return false;
         if (!begin(job, now_us)) {
             missing.push_back(job.words[0]);
             return true;
@@ -110,7 +110,7 @@ void EventScripts::collect(std::int64_t now_us) {
         const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
         const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
         job.child = 0;
-        if ((signal != 0 || code == 1) && job.tries < kMostTries) {
+        if ((signal != 0 || code == 1) && job.tries < kMaxTries) {
             job.since_us =
                 now_us + times_.script_retry_delay_ms * sentinel::kMsUs * (std::int64_t{1} << (job.tries - 1));
             return false;

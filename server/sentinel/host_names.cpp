@@ -10,7 +10,7 @@
 namespace keel {
 
 namespace {
-constexpr std::size_t kMostNames = 5000;  // they come from other servers
+constexpr std::size_t kMaxNames = 5000;  // they come from other servers
 }  // namespace
 
 HostNames::HostNames(boost::asio::io_context& context, const sentinel::Setup& setup, Moved moved,
@@ -21,13 +21,12 @@ repl::Address HostNames::known_as(const repl::Address& address) {
     if (address.host.empty() || sentinel::is_ip(address.host)) return address;
     if (!setup_.resolves_names) {
         if (!std::exchange(has_refused_, true))
-            log_warning("A server is called '{}': names are not used without `sentinel resolve-hostnames yes`",
-                        address.host);
+            log_warning("Ignoring host name '{}': host names require 'sentinel resolve-hostnames yes'", address.host);
         return {};
     }
-    if (names_.size() >= kMostNames && !names_.contains(address.host)) return {};
+    if (names_.size() >= kMaxNames && !names_.contains(address.host)) return {};
     Name& name = names_[address.host];
-    if (name.ports.size() < kMostNames) name.ports.insert(address.port);
+    if (name.ports.size() < kMaxNames) name.ports.insert(address.port);
     if (name.ip.empty()) return address;
     name.is_reported = true;
     by_address_.try_emplace({name.ip, address.port}, address.host);
@@ -95,7 +94,7 @@ void HostNames::on_found(const std::string& host, const Result<std::string>& fou
     if (name.ip == *found) return;
     const std::set<std::int32_t> ports = name.ports;
     if (const std::string before = std::exchange(name.last_ip, *found); !before.empty() && before != *found) {
-        log_notice("{} has another address now: {}, no longer {}", host, *found, before);
+        log_notice("Host name {} now resolves to {} instead of {}", host, *found, before);
         release_address(host);
         name.is_displaced = false;
         for (const std::int32_t port : ports) {

@@ -16,7 +16,7 @@
 
 namespace keel {
 
-using sentinel::Watched;
+using sentinel::Instance;
 
 namespace {
 
@@ -52,7 +52,7 @@ void SentinelCommands::answer_saved(Context& cx) {
     });
 }
 
-// PUBLISH __sentinel__:hello message: another Sentinel tells of itself.
+// PUBLISH __sentinel__:hello message: a hello sent directly by another Sentinel.
 Status SentinelCommands::publish(Context& cx) {
     if (cx.args.next<Bytes>() != sentinel::kHelloChannel) return kOnlyHello;
     node().rules().on_hello(cx.args.next<Bytes>());
@@ -70,7 +70,7 @@ Status SentinelCommands::role(Context& cx) {
     return {};
 }
 
-// ---- What is known
+// ---- Queries
 
 // SENTINEL PRIMARIES
 Status SentinelCommands::primaries(Context& cx) {
@@ -133,13 +133,13 @@ Status SentinelCommands::is_down(Context& cx) {
     const std::string candidate{cx.args.next<Bytes>()};
     const bool asks_for_vote = candidate != "*";
     const repl::Address at{host, static_cast<std::int32_t>(std::clamp<std::int64_t>(port, 0, 65535))};
-    const auto opinion =
-        node().rules().opinion(at, static_cast<std::uint64_t>(std::max<std::int64_t>(epoch, 0)), candidate);
-    const auto write = [opinion](Reply& out, const Status&) {
+    const auto result = node().rules().handle_is_primary_down(
+        at, static_cast<std::uint64_t>(std::max<std::int64_t>(epoch, 0)), candidate);
+    const auto write = [result](Reply& out, const Status&) {
         out.array(3);
-        out.integer(opinion.is_down ? 1 : 0);
-        out.bulk(opinion.vote.leader.empty() ? "*" : opinion.vote.leader);
-        out.integer(static_cast<std::int64_t>(opinion.vote.epoch));
+        out.integer(result.is_down ? 1 : 0);
+        out.bulk(result.vote.leader.empty() ? "*" : result.vote.leader);
+        out.integer(static_cast<std::int64_t>(result.vote.epoch));
     };
     if (asks_for_vote)
         node().answer_when_saved(cx, write);
@@ -174,7 +174,7 @@ Status SentinelCommands::info_cache(Context& cx) {
         if (found != nullptr && std::find(groups.begin(), groups.end(), found) == groups.end()) groups.push_back(found);
     }
     const std::int64_t now_us = deps_.clock.steady_us();
-    const auto write = [&](const Watched& server) {
+    const auto write = [&](const Instance& server) {
         cx.reply().array(2);
         cx.reply().integer(server.info_us == 0 ? 0 : (now_us - server.info_us) / 1000);
         if (server.info_us == 0)
@@ -222,17 +222,17 @@ Status SentinelCommands::pending_scripts(Context& cx) {
     return {};
 }
 
-// ---- What is to be done
+// ---- Actions
 
-// SENTINEL FAILOVER primary-name [COORDINATED]. A primary that is alive always hands over without a loss.
+// SENTINEL FAILOVER primary-name [COORDINATED]. The failover is coordinated whenever the primary can hand over.
 Status SentinelCommands::fail_over(Context& cx) {
     KEEL_TRY(sentinel::Group* const found, group(cx));
     if (cx.args.more() && !cx.args.accept("COORDINATED")) return errors::kSyntax;
     KEEL_TRY(cx.args.done());
     switch (found->fail_over()) {
-        case sentinel::Group::Begun::under_way: return kInProgress;
-        case sentinel::Group::Begun::no_replica: return kNoGoodReplica;
-        case sentinel::Group::Begun::yes: break;
+        case sentinel::Group::FailoverResult::in_progress: return kInProgress;
+        case sentinel::Group::FailoverResult::no_good_replica: return kNoGoodReplica;
+        case sentinel::Group::FailoverResult::started: break;
     }
     log_notice("Executing user requested FAILOVER of '{}'", found->name());
     cx.reply().ok();
@@ -279,7 +279,7 @@ Status SentinelCommands::forget(Context& cx) {
     const std::string host{cx.args.next<Bytes>()};
     const auto port = port_in(cx.args.next<Bytes>());
     if (!port) return Error{"ERR Invalid port number."};
-    if (!found->forget({host, *port})) return Error{"ERR No replica and no Sentinel of that master has this address"};
+    if (!found->forget({host, *port})) return Error{"ERR No such replica or Sentinel for that master"};
     answer_saved(cx);
     return {};
 }
@@ -329,7 +329,7 @@ Status SentinelCommands::simulate_failure(Context& cx) {
     return {};
 }
 
-// ---- Rows
+// ---- Command definitions
 
 namespace {
 

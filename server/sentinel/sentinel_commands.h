@@ -24,7 +24,7 @@ class SentinelCommands {
     Status publish(Context& cx);
     Status role(Context& cx);
 
-    // What is known
+    // Queries
     Status primaries(Context& cx);
     Status primary(Context& cx);
     Status replicas(Context& cx);
@@ -36,7 +36,7 @@ class SentinelCommands {
     Status my_id(Context& cx);
     Status pending_scripts(Context& cx);
 
-    // What is to be done
+    // Actions
     Status fail_over(Context& cx);
     Status monitor(Context& cx);
     Status remove(Context& cx);
@@ -55,7 +55,7 @@ class SentinelCommands {
     [[nodiscard]] Result<sentinel::Group*> group(Context& cx) const;
     Status config_set(Context& cx);
     void config_get(Context& cx);
-    // OK once all is on the disk.
+    // Replies OK when the state is saved.
     void answer_saved(Context& cx);
 
     const SentinelDependencies& deps_;

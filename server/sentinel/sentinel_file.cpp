@@ -23,9 +23,10 @@ StateFile::Hooks sentinel_file_hooks(Config& config, std::function<std::string(B
     const auto replace = [&machine](const std::string& path, Bytes text) { return machine.replace(path, text); };
     const auto log_change = [&config](const Status& status, bool failed_before) {
         if (!status && !failed_before)
-            log_warning("Sentinel was not able to save its state in {}: {}. It goes on with what it has in memory.",
-                        config.file(), status.error().text());
-        if (status && failed_before) log_notice("Sentinel's state is saved in {} again", config.file());
+            log_warning(
+                "Sentinel was not able to save its state in {}: {}. Continuing with the state in memory and retrying",
+                config.file(), status.error().text());
+        if (status && failed_before) log_notice("Sentinel saved its state in {} after earlier failures", config.file());
     };
     return {.read = read, .render = render, .replace = replace, .on_done = log_change};
 }

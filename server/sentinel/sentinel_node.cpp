@@ -26,7 +26,7 @@
 namespace keel {
 
 using sentinel::GroupSetup;
-using sentinel::Watched;
+using sentinel::Instance;
 
 SentinelNode::SentinelNode(const SentinelDependencies& deps, sentinel::Setup setup)
     : deps_(deps),
@@ -34,13 +34,14 @@ SentinelNode::SentinelNode(const SentinelDependencies& deps, sentinel::Setup set
       names_(
           deps.poller.context(), setup_,
           [this](const repl::Address& from, const repl::Address& to) { return rules_.move(from, to); },
-          [this](const repl::Address& a, const repl::Address& b) { return are_distinct_servers(a, b); }),
+          [this](const repl::Address& a, const repl::Address& b) { return rules_.are_distinct_servers(a, b); }),
       links_(*this),
       file_(deps.poller, deps.clock,
             sentinel_file_hooks(deps.config, [this](Bytes old_text) { return rewritten(old_text); })),
       rules_(setup_.id.empty() ? secret_hex(40) : setup_.id, *this, deps.clock, deps.random),
-      scripts_(rules_.times(),
-               [this](const std::string& event, const std::string& text) { tell(Level::warning, {}, event, text); }) {
+      scripts_(rules_.times(), [this](const std::string& event, const std::string& text) {
+          emit_event(Level::warning, {}, event, text);
+      }) {
     deps.config.own_lines(
         "sentinel", [this] { return setup_.lines(); }, true);
 }
@@ -65,14 +66,10 @@ Status SentinelNode::begin() {
 
 bool SentinelNode::monitor(const GroupSetup& setup) {
     if (setup_.find(setup.name) == nullptr) setup_.groups.push_back(std::make_unique<GroupSetup>(setup));
-    sentinel::Group* const group = rules_.monitor(setup.name, names_.known_as(setup.primary), setup.settings);
-    if (group == nullptr) return false;
-    group->restore_histories(setup.histories);
-    group->restore(setup.config_epoch, setup.vote_epoch, setup.replicas, setup.sentinels);
-    for (const repl::Address& follower : setup.followers) group->restore_follower(follower);
+    if (rules_.monitor(setup.name, setup, setup.settings) == nullptr) return false;
     const repl::Address at = shown(setup.primary);
-    tell(Level::warning, setup.name, "+monitor",
-         fmt::format("master {} {} {} quorum {}", setup.name, at.host, at.port, setup.settings.quorum));
+    emit_event(Level::warning, setup.name, "+monitor",
+               fmt::format("master {} {} {} quorum {}", setup.name, at.host, at.port, setup.settings.quorum));
     return true;
 }
 
@@ -80,7 +77,7 @@ void SentinelNode::remove(const std::string& name) {
     const sentinel::Group* const group = rules_.find(name);
     if (group == nullptr) return;
     const repl::Address at = shown(group->primary().address);
-    tell(Level::warning, name, "-monitor", fmt::format("master {} {} {}", name, at.host, at.port));
+    emit_event(Level::warning, name, "-monitor", fmt::format("master {} {} {}", name, at.host, at.port));
     rules_.remove(name);
     std::erase_if(setup_.groups, [&name](const auto& one) { return one->name == name; });
 }
@@ -105,18 +102,6 @@ void SentinelNode::work() {
     crash_if_wanted();
 }
 
-bool SentinelNode::are_distinct_servers(const repl::Address& a, const repl::Address& b) const {
-    return std::any_of(rules_.groups().begin(), rules_.groups().end(), [&](const auto& entry) {
-        const sentinel::Group& group = *entry.second;
-        const auto has_server = [&group](const repl::Address& address) {
-            return group.primary().address == address ||
-                   std::any_of(group.replicas().begin(), group.replicas().end(),
-                               [&address](const auto& replica) { return replica->address == address; });
-        };
-        return has_server(a) && has_server(b);
-    });
-}
-
 // A connection that works proves nothing: another member may have taken over the address.
 void SentinelNode::refresh_names(std::int64_t now_us) {
     if (!names_.is_refresh_due(now_us)) return;
@@ -128,13 +113,13 @@ void SentinelNode::refresh_names(std::int64_t now_us) {
     names_.refresh_reported(now_us);
 }
 
-// ---- Answers that wait for the disk
+// ---- Replies that wait for the disk
 
 void SentinelNode::answer_when_saved(Context& cx, Write write) {
     const std::uint64_t save = file_.requested();
     if (file_.done() == save || cx.caller->deny_blocking) return write(cx.reply(), file_.last());
     const auto answer = [this, save, write = std::move(write)](Reply& out) {
-        write(out, file_.done() < save ? Status{Error{"the disk does not answer"}} : file_.last());
+        write(out, file_.done() < save ? Status{Error{"timed out waiting for the disk"}} : file_.last());
     };
     const auto check = [this, save, answer](Session& session) {
         if (saved(save)) deps_.waiters.reply(session.id, answer);
@@ -144,46 +129,31 @@ void SentinelNode::answer_when_saved(Context& cx, Write write) {
 
 // ---- The file
 
-void SentinelNode::gather(GroupSetup& setup, const sentinel::Group& group) const {
-    const repl::Address& current = group.current();
-    setup.primary = names_.written(current);
-    setup.config_epoch = group.config_epoch();
-    setup.vote_epoch = group.vote_epoch();
-    setup.histories = group.histories();
-    setup.replicas.clear();
-    setup.sentinels.clear();
-    setup.followers.clear();
-    for (const auto& replica : group.replicas()) {
-        // While a failover ends, the old primary has the promoted replica's place.
-        const bool is_promoted = replica->address == current;
-        setup.replicas.push_back(names_.written(is_promoted ? group.primary().address : replica->address));
-        if (replica->has_followed) setup.followers.push_back(names_.written(replica->address));
-    }
-    for (const auto& other : group.sentinels()) {
-        if (sentinel::Group::is_lasting(*other))
-            setup.sentinels.emplace_back(other->id, names_.written(other->address));
-    }
-}
-
 std::string SentinelNode::rewritten(Bytes old_text) {
     setup_.id = rules_.id();
     setup_.epoch = rules_.epoch();
     for (const auto& setup : setup_.groups) {
-        if (const sentinel::Group* const group = rules_.find(setup->name)) gather(*setup, *group);
+        const sentinel::Group* const group = rules_.find(setup->name);
+        if (group == nullptr) continue;
+        sentinel::SavedGroup& saved = *setup;
+        saved = group->saved();
+        saved.primary = names_.written(saved.primary);
+        for (repl::Address& replica : saved.replicas) replica = names_.written(replica);
+        for (auto& [id, address] : saved.sentinels) address = names_.written(address);
     }
     return setup_.with_histories(deps_.config.rewritten(old_text));
 }
 
 // ---- Host
 
-void SentinelNode::watch(const std::string& group, const Watched& watched) {
-    names_.refresh(watched.address, deps_.clock.steady_us());
-    links_.watch(group, watched);
+void SentinelNode::watch(const std::string& group, const Instance& instance) {
+    names_.refresh(instance.address, deps_.clock.steady_us());
+    links_.watch(group, instance);
 }
 
 repl::Address SentinelNode::known_as(const repl::Address& address) const { return names_.known_as(address); }
 
-repl::Address SentinelNode::own_address(const Watched& seen_from) const {
+repl::Address SentinelNode::own_address(const Instance& seen_from) const {
     const sentinel::Setup& setup = setup_;
     const Tls& tls = deps_.settings.tls;
     std::int32_t port = setup.announce_port;
@@ -191,7 +161,8 @@ repl::Address SentinelNode::own_address(const Watched& seen_from) const {
     return {setup.announce_host.empty() ? links_.local_address(seen_from.number) : setup.announce_host, port};
 }
 
-void SentinelNode::tell(Level level, const std::string& group, const std::string& event, const std::string& text) {
+void SentinelNode::emit_event(Level level, const std::string& group, const std::string& event,
+                              const std::string& text) {
     switch (level) {
         case Level::verbose: log_verbose("{} {}", event, text); break;
         case Level::notice: log_notice("{} {}", event, text); break;
@@ -208,17 +179,17 @@ void SentinelNode::tell(Level level, const std::string& group, const std::string
     was_promoted_ = was_promoted_ || (crashes.after_promotion && event == "+promoted-slave");
 }
 
-// What it did is saved first.
+// The promotion is saved first.
 void SentinelNode::crash_if_wanted() {
     if (!was_promoted_ || file_.done() != file_.requested()) return;
     log_warning("Sentinel CRASH because of SENTINEL simulate-failure");
     ::_exit(99);
 }
 
-void SentinelNode::note(const std::string& text) { log_warning("{}", text); }
+void SentinelNode::log(const std::string& text) { log_warning("{}", text); }
 
-void SentinelNode::tell_clients(const std::string& group, bool is_leader, const repl::Address& from,
-                                const repl::Address& to) {
+void SentinelNode::run_reconfig_script(const std::string& group, bool is_leader, const repl::Address& from,
+                                       const repl::Address& to) {
     const GroupSetup* const setup = setup_.find(group);
     if (setup == nullptr || setup->reconfig_script.empty()) return;
     const repl::Address old = shown(from);
@@ -236,8 +207,8 @@ std::unique_ptr<OutgoingLink> SentinelNode::open(const repl::Address& address, s
     return deps_.dialer.connect(target, LinkPurpose::sentinel, std::move(news));
 }
 
-WatchLinks::Credentials SentinelNode::credentials(const std::string& group, Watched::Kind kind) const {
-    if (kind == Watched::Kind::sentinel) {
+WatchLinks::Credentials SentinelNode::credentials(const std::string& group, Instance::Kind kind) const {
+    if (kind == Instance::Kind::sentinel) {
         if (!setup_.password.empty()) return {setup_.user, setup_.password};
         return {{}, deps_.settings.acl.require_pass};  // as long as all Sentinels share it
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// This process as a Sentinel: gives the rules of sentinel/ their connections, file, scripts and subscribers.
+// This process as a Sentinel: provides the state machine in sentinel/ with connections, file, scripts and subscribers.
 //
 //     sentinel::Sentinel ─ Host ─> SentinelNode ─┬─ WatchLinks     servers, other Sentinels
 //          ^                                     ├─ StateFile      sentinel.conf
@@ -35,29 +35,29 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
     SentinelNode(const SentinelDependencies& deps, sentinel::Setup setup);
     ~SentinelNode() override;
 
-    // Begins to watch. An error: there is no file in which it could remember anything.
+    // Starts monitoring. Fails without a writable configuration file.
     [[nodiscard]] Status begin();
     // At shutdown: waits until sentinel.conf is saved.
     void end() { file_.drain(); }
-    // Once a turn.
+    // Once per event-loop iteration.
     void work();
-    [[nodiscard]] std::int64_t next_tick_us() const { return ticked_us_ + rules_.pause_us(); }
+    [[nodiscard]] std::int64_t next_tick_us() const { return ticked_us_ + rules_.tick_interval_us(); }
 
     // ---- For commands
 
     [[nodiscard]] sentinel::Sentinel& rules() { return rules_; }
     [[nodiscard]] const sentinel::Sentinel& rules() const { return rules_; }
-    // What the operator says; changes are saved with save().
+    // The settings. Call save() after a change.
     [[nodiscard]] sentinel::Setup& setup() { return setup_; }
     [[nodiscard]] const sentinel::Setup& setup() const { return setup_; }
     [[nodiscard]] const EventScripts& scripts() const { return scripts_; }
     [[nodiscard]] const WatchLinks& links() const { return links_; }
-    // Watches it from now on. False: there is a group of that name.
+    // Returns false if the name is in use.
     bool monitor(const sentinel::GroupSetup& setup);
     void remove(const std::string& group);
-    // Settings that the rules know, too.
+    // Passes changed settings to the state machine.
     void apply(const sentinel::GroupSetup& group);
-    // Answers once all is on the disk, or can't be written: `write` gets the outcome.
+    // Replies when the state is saved or saving has failed. `write` gets the outcome.
     using Write = std::function<void(Reply&, const Status&)>;
     void answer_when_saved(Context& cx, Write write);
     // SENTINEL SIMULATE-FAILURE
@@ -68,19 +68,19 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
 
     // ---- sentinel::Host
 
-    void watch(const std::string& group, const sentinel::Watched& watched) override;
-    void forget(const sentinel::Watched& watched) override { links_.forget(watched.number); }
-    void reconnect(const sentinel::Watched& watched) override { links_.reconnect(watched.number); }
-    void send(const sentinel::Watched& to, sentinel::Question question, std::vector<std::string> words) override {
-        links_.send(to.number, question, words);
+    void watch(const std::string& group, const sentinel::Instance& instance) override;
+    void forget(const sentinel::Instance& instance) override { links_.forget(instance.number); }
+    void reconnect(const sentinel::Instance& instance) override { links_.reconnect(instance.number); }
+    void send(const sentinel::Instance& to, sentinel::RequestKind request, std::vector<std::string> words) override {
+        links_.send(to.number, request, words);
     }
-    [[nodiscard]] repl::Address own_address(const sentinel::Watched& seen_from) const override;
+    [[nodiscard]] repl::Address own_address(const sentinel::Instance& seen_from) const override;
     [[nodiscard]] repl::Address known_as(const repl::Address& address) const override;
     [[nodiscard]] repl::Address shown(const repl::Address& address) const override { return names_.shown(address); }
-    void tell(Level level, const std::string& group, const std::string& event, const std::string& text) override;
-    void note(const std::string& text) override;
-    void tell_clients(const std::string& group, bool is_leader, const repl::Address& from,
-                      const repl::Address& to) override;
+    void emit_event(Level level, const std::string& group, const std::string& event, const std::string& text) override;
+    void log(const std::string& text) override;
+    void run_reconfig_script(const std::string& group, bool is_leader, const repl::Address& from,
+                             const repl::Address& to) override;
     std::uint64_t save() override { return file_.save(); }
     [[nodiscard]] bool saved(std::uint64_t save) const override { return file_.done() >= save || file_.is_stalled(); }
 
@@ -88,34 +88,31 @@ class SentinelNode final : public sentinel::Host, public WatchLinks::Owner {
 
     std::unique_ptr<OutgoingLink> open(const repl::Address& address, std::function<void()> news) override;
     [[nodiscard]] WatchLinks::Credentials credentials(const std::string& group,
-                                                      sentinel::Watched::Kind kind) const override;
+                                                      sentinel::Instance::Kind kind) const override;
     [[nodiscard]] std::string command_name(const std::string& group, const std::string& usual) const override;
     [[nodiscard]] std::string client_name(const char* what) const override;
     void on_connected(const std::string& group, std::uint64_t number) override { rules_.on_connected(group, number); }
     void on_lost(const std::string& group, std::uint64_t number) override { rules_.on_lost(group, number); }
-    void on_answer(const std::string& group, std::uint64_t number, sentinel::Question question,
+    void on_answer(const std::string& group, std::uint64_t number, sentinel::RequestKind request,
                    const sentinel::Answer& answer) override {
-        rules_.on_answer(group, number, question, answer);
+        rules_.on_answer(group, number, request, answer);
     }
     void on_message(const std::string& text) override { rules_.on_hello(text); }
 
   private:
-    // What is known now, in the form of the file.
-    void gather(sentinel::GroupSetup& setup, const sentinel::Group& group) const;
     [[nodiscard]] std::string rewritten(Bytes old_text);
     void crash_if_wanted();
     void refresh_names(std::int64_t now_us);
-    [[nodiscard]] bool are_distinct_servers(const repl::Address& a, const repl::Address& b) const;
 
     const SentinelDependencies& deps_;
     sentinel::Setup setup_;
-    mutable HostNames names_;  // asking for an address notes the name
+    mutable HostNames names_;  // resolving an address records the name
     WatchLinks links_;
     StateFile file_;
     sentinel::Sentinel rules_;
     EventScripts scripts_;
     std::int64_t ticked_us_ = 0;
-    bool was_promoted_ = false;  // a replica, by this one: crashes.after_promotion
+    bool was_promoted_ = false;  // for crashes.after_promotion
 };
 
 }  // namespace keel

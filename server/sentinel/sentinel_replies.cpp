@@ -8,7 +8,7 @@
 
 namespace keel {
 
-using sentinel::Watched;
+using sentinel::Instance;
 
 namespace {
 
@@ -34,33 +34,33 @@ class Fields {
 const char* state_text(sentinel::Group::State state) {
     switch (state) {
         case sentinel::Group::State::none: return "none";
-        case sentinel::Group::State::electing: return "wait_start";
-        case sentinel::Group::State::comparing: return "select_slave";
-        case sentinel::Group::State::promoting: return "wait_promotion";
-        case sentinel::Group::State::moving: return "reconf_slaves";
+        case sentinel::Group::State::wait_start: return "wait_start";
+        case sentinel::Group::State::select_replica: return "select_slave";
+        case sentinel::Group::State::wait_promotion: return "wait_promotion";
+        case sentinel::Group::State::reconf_replicas: return "reconf_slaves";
     }
     return "unknown";
 }
 
-std::string flags_of(const SentinelNode& node, const sentinel::Group& group, const Watched& watched) {
-    const bool is_primary = watched.kind == Watched::Kind::primary;
+std::string flags_of(const SentinelNode& node, const sentinel::Group& group, const Instance& instance) {
+    const bool is_primary = instance.kind == Instance::Kind::primary;
     std::string out;
     const auto add = [&out](bool holds, Bytes word) {
         if (holds) (out += out.empty() ? "" : ",") += word;
     };
-    add(watched.is_down, "s_down");
-    add(is_primary && group.is_down(), "o_down");
-    add(true, sentinel::kind_name(watched.kind));
-    add(!node.links().is_ready(watched.number) || watched.refusal.starts_with("NOAUTH"), "disconnected");
-    add(watched.kind == Watched::Kind::sentinel && watched.says_down, "master_down");
+    add(instance.is_sdown, "s_down");
+    add(is_primary && group.is_odown(), "o_down");
+    add(true, sentinel::kind_name(instance.kind));
+    add(!node.links().is_ready(instance.number) || instance.auth_error.starts_with("NOAUTH"), "disconnected");
+    add(instance.kind == Instance::Kind::sentinel && instance.reports_primary_down, "master_down");
     add(is_primary && group.state() != sentinel::Group::State::none, "failover_in_progress");
-    add(!is_primary && watched.number == group.promoted(), "promoted");
-    add(watched.turn == Watched::Turn::told, "reconf_sent");
-    add(watched.turn == Watched::Turn::syncs, "reconf_inprog");
-    add(watched.turn == Watched::Turn::done, "reconf_done");
+    add(&instance == group.promoted(), "promoted");
+    add(instance.reconf == Instance::Reconf::sent, "reconf_sent");
+    add(instance.reconf == Instance::Reconf::in_progress, "reconf_inprog");
+    add(instance.reconf == Instance::Reconf::done, "reconf_done");
     add(is_primary && group.is_forced(), "force_failover");
-    add(watched.was_told_to_end_script, "script_kill_sent");
-    add(is_primary && watched.loading_us != 0, "master_reboot");
+    add(instance.script_kill_sent, "script_kill_sent");
+    add(is_primary && instance.loading_us != 0, "master_reboot");
     return out;
 }
 
@@ -93,39 +93,39 @@ void add_replica(Fields& out, const SentinelNode& node, const sentinel::ServerRe
 
 }  // namespace
 
-void describe(Reply& reply, const SentinelNode& node, const sentinel::Group& group, const Watched& watched,
+void describe(Reply& reply, const SentinelNode& node, const sentinel::Group& group, const Instance& instance,
               std::int64_t now_us) {
-    const bool is_primary = watched.kind == Watched::Kind::primary;
-    const repl::Address at = node.shown(watched.address);
+    const bool is_primary = instance.kind == Instance::Kind::primary;
+    const repl::Address at = node.shown(instance.address);
     const auto since_ms = [now_us](std::int64_t then_us) { return then_us == 0 ? 0 : (now_us - then_us) / 1000; };
     Fields out{reply};
-    out.add("name", is_primary ? group.name() : watched.id.empty() ? sentinel::with_port(at) : watched.id);
+    out.add("name", is_primary ? group.name() : instance.id.empty() ? sentinel::with_port(at) : instance.id);
     out.add("ip", at.host);
     out.add("port", at.port);
-    out.add("runid", watched.id.empty() ? watched.report.run_id : watched.id);
-    out.add("flags", flags_of(node, group, watched));
-    out.add("link-pending-commands", static_cast<std::int64_t>(node.links().unanswered(watched.number)));
-    out.add("link-refcount", static_cast<std::int64_t>(node.links().sharers(watched.number)));
+    out.add("runid", instance.id.empty() ? instance.report.run_id : instance.id);
+    out.add("flags", flags_of(node, group, instance));
+    out.add("link-pending-commands", static_cast<std::int64_t>(node.links().unanswered(instance.number)));
+    out.add("link-refcount", static_cast<std::int64_t>(node.links().sharers(instance.number)));
     if (is_primary && group.state() != sentinel::Group::State::none)
         out.add("failover-state", state_text(group.state()));
-    out.add("last-ping-sent", since_ms(watched.unanswered_us));
-    out.add("last-ok-ping-reply", since_ms(watched.good_us));
-    out.add("last-ping-reply", since_ms(watched.replied_us));
-    if (watched.is_down) out.add("s-down-time", since_ms(watched.down_us));
-    if (is_primary && group.is_down()) out.add("o-down-time", since_ms(group.down_us()));
+    out.add("last-ping-sent", since_ms(instance.ping_pending_us));
+    out.add("last-ok-ping-reply", since_ms(instance.last_ok_reply_us));
+    out.add("last-ping-reply", since_ms(instance.last_reply_us));
+    if (instance.is_sdown) out.add("s-down-time", since_ms(instance.sdown_changed_us));
+    if (is_primary && group.is_odown()) out.add("o-down-time", since_ms(group.odown_us()));
     out.add("down-after-milliseconds", group.settings().down_after_ms);
-    if (watched.kind != Watched::Kind::sentinel) {
-        const bool leads = watched.info_us == 0 ? is_primary : watched.report.leads;
-        out.add("info-refresh", since_ms(watched.info_us));
-        out.add("role-reported", leads ? "master" : "slave");
-        out.add("role-reported-time", since_ms(watched.role_us));
+    if (instance.kind != Instance::Kind::sentinel) {
+        const bool reports_primary = instance.info_us == 0 ? is_primary : instance.report.is_primary;
+        out.add("info-refresh", since_ms(instance.info_us));
+        out.add("role-reported", reports_primary ? "master" : "slave");
+        out.add("role-reported-time", since_ms(instance.role_us));
     }
     if (is_primary) add_primary(out, node, group);
-    if (watched.kind == Watched::Kind::replica) add_replica(out, node, watched.report);
-    if (watched.kind == Watched::Kind::sentinel) {
-        out.add("last-hello-message", since_ms(watched.heard_us));
-        out.add("voted-leader", watched.vote.empty() ? "?" : watched.vote);
-        out.add("voted-leader-epoch", static_cast<std::int64_t>(watched.vote_epoch));
+    if (instance.kind == Instance::Kind::replica) add_replica(out, node, instance.report);
+    if (instance.kind == Instance::Kind::sentinel) {
+        out.add("last-hello-message", since_ms(instance.hello_received_us));
+        out.add("voted-leader", instance.leader.empty() ? "?" : instance.leader);
+        out.add("voted-leader-epoch", static_cast<std::int64_t>(instance.leader_epoch));
     }
     out.end();
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What clients are told of a server or a Sentinel that is watched, in the fields of Redis.
+// The reply that describes a monitored server or Sentinel, with the fields of Redis.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace keel {
 
 class SentinelNode;
 
-void describe(Reply& out, const SentinelNode& node, const sentinel::Group& group, const sentinel::Watched& watched,
+void describe(Reply& out, const SentinelNode& node, const sentinel::Group& group, const sentinel::Instance& instance,
               std::int64_t now_us);
 
 }  // namespace keel

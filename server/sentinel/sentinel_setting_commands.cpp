@@ -19,7 +19,7 @@
 namespace keel {
 
 using sentinel::GroupSetup;
-using sentinel::Watched;
+using sentinel::Instance;
 
 namespace {
 
@@ -127,11 +127,11 @@ Status SentinelCommands::set(Context& cx) {
     const bool has_new_login = changed.user != setup->user || changed.password != setup->password;
     *setup = std::move(changed);
     node().apply(*setup);
-    if (has_new_login) found->reconnect(Watched::Kind::primary);
+    if (has_new_login) found->reconnect(Instance::Kind::primary);
     const repl::Address at = node().shown(found->primary().address);
     for (const std::string& event : events)
-        node().tell(sentinel::Host::Level::warning, found->name(), "+set",
-                    fmt::format("master {} {} {} {}", found->name(), at.host, at.port, event));
+        node().emit_event(sentinel::Host::Level::warning, found->name(), "+set",
+                          fmt::format("master {} {} {} {}", found->name(), at.host, at.port, event));
     answer_saved(cx);
     return {};
 }
@@ -226,7 +226,7 @@ Status SentinelCommands::config_set(Context& cx) {
         has_new_login = has_new_login || option == "sentinel-user" || option == "sentinel-pass";
     }
     if (has_new_login) {
-        for (const auto& [name, group] : node().rules().groups()) group->reconnect(Watched::Kind::sentinel);
+        for (const auto& [name, group] : node().rules().groups()) group->reconnect(Instance::Kind::sentinel);
     }
     answer_saved(cx);
     return {};

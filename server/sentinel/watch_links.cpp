@@ -13,13 +13,13 @@
 namespace keel {
 
 using sentinel::Answer;
-using sentinel::Question;
-using sentinel::Watched;
+using sentinel::Instance;
+using sentinel::RequestKind;
 
 namespace {
 
-constexpr std::size_t kMostExpected = 200;  // for each group: no more is asked of one that does not answer
-constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
+constexpr std::size_t kMaxExpected = 200;  // pending replies per group
+constexpr std::size_t kMaxUnsent = std::size_t{1} << 20;
 constexpr std::int64_t kRetryUs = sentinel::kSecondUs / 2;
 constexpr std::int64_t kSilenceUs = 15 * sentinel::kSecondUs;  // own hellos come back every two seconds
 constexpr ReplyLimits kLimits{.max_depth = 8, .max_bytes = std::size_t{8} << 20};
@@ -44,24 +44,24 @@ const WatchLinks::Link* WatchLinks::find(std::uint64_t number) const {
     return found == links_.end() ? nullptr : found->second.get();
 }
 
-void WatchLinks::watch(const std::string& group, const Watched& watched) {
-    const Member member{group, watched.number};
-    if (watched.kind == Watched::Kind::sentinel) {
+void WatchLinks::watch(const std::string& group, const Instance& instance) {
+    const Member member{group, instance.number};
+    if (instance.kind == Instance::Kind::sentinel) {
         for (const auto& [number, link] : links_) {
-            if (link->id != watched.id || link->address != watched.address) continue;
+            if (link->id != instance.id || link->address != instance.address) continue;
             const std::shared_ptr<Link> shared = link;
             shared->members.push_back(member);
-            links_[watched.number] = shared;
-            return;  // work() tells whether it is open
+            links_[instance.number] = shared;
+            return;  // work() reports whether it is open
         }
     }
     auto link = std::make_shared<Link>();
-    link->address = watched.address;
-    link->kind = watched.kind;
-    link->id = watched.id;
+    link->address = instance.address;
+    link->kind = instance.kind;
+    link->id = instance.id;
     link->members.push_back(member);
     link->commands.reader = link->hello.reader = ReplyReader{kLimits};
-    links_[watched.number] = std::move(link);
+    links_[instance.number] = std::move(link);
 }
 
 void WatchLinks::forget(std::uint64_t number) {
@@ -75,16 +75,16 @@ void WatchLinks::reconnect(std::uint64_t number) {
     const auto found = links_.find(number);
     if (found == links_.end()) return;
     for (Connection* const connection : {&found->second->commands, &found->second->hello}) {
-        connection->link.reset();  // work() tells
+        connection->link.reset();  // work() reports the loss
         connection->begun_us = 0;
     }
 }
 
-// ---- Asking
+// ---- Requests
 
 void WatchLinks::ask(Link& link, Connection& connection, Expected expected, const std::vector<std::string>& words) {
     std::vector<std::string> said = words;
-    if (link.kind != Watched::Kind::sentinel) said[0] = owner_.command_name(link.members.front().group, words[0]);
+    if (link.kind != Instance::Kind::sentinel) said[0] = owner_.command_name(link.members.front().group, words[0]);
     const std::vector<Bytes> views{said.begin(), said.end()};
     std::string out;
     append_request(out, views);
@@ -92,23 +92,22 @@ void WatchLinks::ask(Link& link, Connection& connection, Expected expected, cons
     connection.expected.push_back(std::move(expected));
 }
 
-void WatchLinks::send(std::uint64_t number, Question question, const std::vector<std::string>& words) {
+void WatchLinks::send(std::uint64_t number, RequestKind request, const std::vector<std::string>& words) {
     const auto found = links_.find(number);
     if (found == links_.end() || !found->second->commands.takes()) return;
     Link& link = *found->second;
     Connection& commands = link.commands;
-    if (question == Question::ping && link.members.size() > 1) {
+    if (request == RequestKind::ping && link.members.size() > 1) {
         for (auto at = commands.expected.rbegin(); at != commands.expected.rend(); ++at) {
-            if (at->question != Question::ping || at->numbers.empty()) continue;
+            if (at->request != RequestKind::ping || at->numbers.empty()) continue;
             if (std::find(at->numbers.begin(), at->numbers.end(), number) == at->numbers.end())
                 at->numbers.push_back(number);
             return;
         }
     }
-    // One that does not read gets no more: its connection will end, or its answers will come.
-    if (commands.expected.size() >= kMostExpected * link.members.size() || commands.link->unsent() > kMostUnsent)
-        return;
-    ask(link, commands, {{number}, question}, words);
+    // Requests to a peer that does not read are dropped until it replies or the connection ends.
+    if (commands.expected.size() >= kMaxExpected * link.members.size() || commands.link->unsent() > kMaxUnsent) return;
+    ask(link, commands, {{number}, request}, words);
 }
 
 void WatchLinks::log_in(Link& link, Connection& connection, std::int64_t now_us) {
@@ -117,12 +116,12 @@ void WatchLinks::log_in(Link& link, Connection& connection, std::int64_t now_us)
     connection.login_us = now_us;
     std::vector<std::string> words{"AUTH", login.user, login.password};
     if (login.user.empty()) words.erase(words.begin() + 1);
-    ask(link, connection, {{link.members.front().number}, Question::order}, words);
+    ask(link, connection, {{link.members.front().number}, RequestKind::command}, words);
 }
 
 void WatchLinks::greet(Link& link, Connection& connection, const char* what, std::int64_t now_us) {
     log_in(link, connection, now_us);
-    ask(link, connection, {{}, Question::order}, {"CLIENT", "SETNAME", owner_.client_name(what)});
+    ask(link, connection, {{}, RequestKind::command}, {"CLIENT", "SETNAME", owner_.client_name(what)});
 }
 
 // ---- Connections
@@ -132,7 +131,7 @@ bool WatchLinks::keep_open(const std::shared_ptr<Link>& link, Connection& connec
     constexpr int kUnconfirmedMs = 1500;
     using State = OutgoingLink::State;
     if (connection.link != nullptr) {
-        // An attempt that gets no answer is made anew: the system would repeat it ever more seldom.
+        // An unanswered attempt is restarted, because the kernel's SYN retries back off.
         const std::int64_t patience_us = kRetryUs << (connection.failures % 3);
         const State state = connection.link->state();
         if (state == State::open) {
@@ -174,7 +173,7 @@ void WatchLinks::work(std::int64_t now_us) {
 void WatchLinks::look_at(const std::shared_ptr<Link>& link, std::int64_t now_us) {
     link->has_news = false;
     if (!link->members.empty()) look_at_commands(link, now_us);
-    if (!link->members.empty() && link->kind != Watched::Kind::sentinel) look_at_hello(link, now_us);
+    if (!link->members.empty() && link->kind != Instance::Kind::sentinel) look_at_hello(link, now_us);
 }
 
 void WatchLinks::look_at_commands(const std::shared_ptr<Link>& link, std::int64_t now_us) {
@@ -201,14 +200,14 @@ void WatchLinks::hand_out(const std::shared_ptr<Link>& link, const ReplyValue& v
     const Expected expected = std::move(link->commands.expected.front());
     link->commands.expected.pop_front();
     const Answer answer = answer_of(value);
-    // It has got a password meanwhile.
+    // The peer was given a password after the connection was opened.
     const bool is_refused = answer.is_error && answer.text.starts_with("NOAUTH");
     if (is_refused && !link->members.empty() && now_us - link->commands.login_us > sentinel::kSecondUs)
         log_in(*link, link->commands, now_us);
     const std::vector<Member> members = link->members;
     for (const Member& member : members) {
         if (std::find(expected.numbers.begin(), expected.numbers.end(), member.number) != expected.numbers.end())
-            owner_.on_answer(member.group, member.number, expected.question, answer);
+            owner_.on_answer(member.group, member.number, expected.request, answer);
     }
 }
 
@@ -220,7 +219,7 @@ void WatchLinks::look_at_hello(const std::shared_ptr<Link>& link, std::int64_t n
         return;
     }
     if (!was_open)
-        ask(*link, hello, {{link->members.front().number}, Question::rights},
+        ask(*link, hello, {{link->members.front().number}, RequestKind::acl_probe},
             {"SUBSCRIBE", std::string{sentinel::kHelloChannel}});
     read(hello, now_us, [&](const ReplyValue& value) {
         const auto& words = value.elements;
@@ -228,7 +227,7 @@ void WatchLinks::look_at_hello(const std::shared_ptr<Link>& link, std::int64_t n
         if (words.size() == 3 && words[0].text == "subscribe") link->is_subscribed = true;
         if (!value.is_error() || link->members.empty()) return;
         const Member member = link->members.front();
-        owner_.on_answer(member.group, member.number, Question::rights, answer_of(value));
+        owner_.on_answer(member.group, member.number, RequestKind::acl_probe, answer_of(value));
     });
     if (hello.link != nullptr && now_us - hello.heard_us > kSilenceUs) hello.link.reset();
 }
@@ -256,7 +255,7 @@ void WatchLinks::read(Connection& connection, std::int64_t now_us, const Take& t
 
 bool WatchLinks::is_ready(std::uint64_t number) const {
     const Link* const link = find(number);
-    return link != nullptr && link->commands.is_open && (link->kind == Watched::Kind::sentinel || link->is_subscribed);
+    return link != nullptr && link->commands.is_open && (link->kind == Instance::Kind::sentinel || link->is_subscribed);
 }
 
 std::size_t WatchLinks::unanswered(std::uint64_t number) const {

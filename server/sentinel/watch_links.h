@@ -7,7 +7,7 @@
 //     hello     AUTH, CLIENT SETNAME, SUBSCRIBE __sentinel__:hello     ──>  <── messages ─────────── Sentinel::on_hello()
 //
 // Invariants:
-//   1. A connection that ended begins anew within half a second: a primary that was replaced must learn of it at once.
+//   1. A closed connection is reopened within half a second, so that a replaced primary is demoted promptly.
 //   2. A PING that several groups want is sent once.
 //   3. A server that does not read, or sends without end, costs a bounded amount of memory.
 #pragma once
@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "protocol/resp/reply_reader.h"
-#include "sentinel/watched.h"
+#include "sentinel/instance.h"
 
 namespace keel {
 
@@ -33,18 +33,19 @@ class WatchLinks {
         std::string user;
         std::string password;  // empty: none
     };
-    // What the links need of the Sentinel around them.
+    // Implemented by SentinelNode.
     class Owner {
       public:
         virtual ~Owner() = default;
         // Null: not now (its name has no address yet, for instance). `news`: as OutgoingLink calls it.
         virtual std::unique_ptr<OutgoingLink> open(const repl::Address& address, std::function<void()> news) = 0;
-        [[nodiscard]] virtual Credentials credentials(const std::string& group, sentinel::Watched::Kind kind) const = 0;
+        [[nodiscard]] virtual Credentials credentials(const std::string& group,
+                                                      sentinel::Instance::Kind kind) const = 0;
         [[nodiscard]] virtual std::string command_name(const std::string& group, const std::string& usual) const = 0;
         [[nodiscard]] virtual std::string client_name(const char* what) const = 0;
         virtual void on_connected(const std::string& group, std::uint64_t number) = 0;
         virtual void on_lost(const std::string& group, std::uint64_t number) = 0;
-        virtual void on_answer(const std::string& group, std::uint64_t number, sentinel::Question question,
+        virtual void on_answer(const std::string& group, std::uint64_t number, sentinel::RequestKind request,
                                const sentinel::Answer& answer) = 0;
         virtual void on_message(const std::string& text) = 0;
     };
@@ -54,17 +55,17 @@ class WatchLinks {
     WatchLinks(const WatchLinks&) = delete;
     WatchLinks& operator=(const WatchLinks&) = delete;
 
-    void watch(const std::string& group, const sentinel::Watched& watched);
+    void watch(const std::string& group, const sentinel::Instance& instance);
     void forget(std::uint64_t number);
-    // Both connections begin anew, with the present login.
+    // Reopens both connections with the current credentials.
     void reconnect(std::uint64_t number);
-    void send(std::uint64_t number, sentinel::Question question, const std::vector<std::string>& words);
-    // Reads what has come, and opens what has ended. Once a turn.
+    void send(std::uint64_t number, sentinel::RequestKind request, const std::vector<std::string>& words);
+    // Reads replies and reopens closed connections. Once per event-loop iteration.
     void work(std::int64_t now_us);
 
     // ---- What clients are shown
 
-    // Both connections are open, and the server lets this Sentinel in.
+    // Both connections are open, and the subscription succeeded.
     [[nodiscard]] bool is_ready(std::uint64_t number) const;
     [[nodiscard]] std::size_t unanswered(std::uint64_t number) const;
     [[nodiscard]] std::size_t sharers(std::uint64_t number) const;
@@ -79,7 +80,7 @@ class WatchLinks {
     };
     struct Expected {
         std::vector<std::uint64_t> numbers;  // who asked
-        sentinel::Question question;
+        sentinel::RequestKind request;
     };
     struct Connection {
         std::unique_ptr<OutgoingLink> link;
@@ -94,7 +95,7 @@ class WatchLinks {
     };
     struct Link {
         repl::Address address;
-        sentinel::Watched::Kind kind;
+        sentinel::Instance::Kind kind;
         std::string id;  // of a Sentinel
         std::vector<Member> members;
         Connection commands;

@@ -291,7 +291,7 @@ def test_a_user_without_a_right_is_named_before_it_is_needed(start):
         assert c("ACL", "SETUSER", "watcher", "on", ">secret", "&*", "+@all", "-slaveof") == "OK"
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), config={
         "sentinel auth-user": "group watcher", "sentinel auth-pass": "group secret"})
-    sentinel.wait_log("refuses what a failover needs: NOPERM .*'slaveof'")
+    sentinel.wait_log("rejected a command that failover needs: NOPERM .*'slaveof'")
     assert replication(servers[0])["role"] == "master"
     assert "secret" not in sentinel.log()
 

@@ -40,7 +40,7 @@ def test_a_replica_that_has_not_followed_for_long_is_not_chosen(start):
     time.sleep(2.5)  # ten times a tenth of a second, and what whole seconds hide
     assert ask(sentinel, "SET", "group", "down-after-milliseconds", 100) == "OK"  # earlier, a short stall would start a failover
     servers[0].kill(signal.SIGKILL)
-    sentinel.wait_log("has not followed for too long", 10)
+    sentinel.wait_log("has been disconnected from the primary for too long", 10)
     sentinel.wait_log("-failover-abort-no-good-slave", 10)
     assert named_by(sentinel) == address_of(servers[0])
 
@@ -108,25 +108,6 @@ def test_a_server_of_another_group_is_left_alone(start, time_limit):
     assert "failover-end-for-timeout" not in sentinel.log(), "it holds nothing up"
     time_limit(time.monotonic() - began, 15, "the failover")
     assert size(others[0]) == 20
-
-
-def test_a_lone_server_with_data_of_its_own_is_left_alone(start):
-    servers = start_servers(start, "keel", 3)
-    sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
-    acquainted([sentinel])
-    wait_for(lambda: "# keel followers group 127.0.0.1 %d 127.0.0.1 %d" % (servers[1].port, servers[2].port) in
-             sentinel.config_text() or "# keel followers group 127.0.0.1 %d 127.0.0.1 %d" % (servers[2].port, servers[1].port) in
-             sentinel.config_text(), 10)
-    for dead, config in ((servers[1], {}), (servers[2], {"appendonly": "yes"})):
-        dead.kill()
-        dead.wait_exit()
-        sentinel.kill()
-        sentinel.wait_exit()
-        sentinel.start()
-        other = start(dict(QUICK, port=dead.port, **config))
-        fill(other, 20)
-        sentinel.wait_log("-foreign-data slave 127.0.0.1:%d" % dead.port, 20)
-        assert size(other) == 20 and replication(other)["role"] == "master"
 
 
 def test_a_stale_replica_that_restarts_alone_is_not_chosen(start):

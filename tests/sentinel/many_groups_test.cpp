@@ -28,16 +28,16 @@ class Town;
 class Watchman final : public Host {
   public:
     Watchman(Town& town, std::int32_t port);
-    void watch(const std::string& group, const Watched& watched) override {
-        links[watched.number] = {group, watched.address.port, false};
+    void watch(const std::string& group, const Instance& instance) override {
+        links[instance.number] = {group, instance.address.port, false};
     }
-    void forget(const Watched& watched) override { links.erase(watched.number); }
-    void reconnect(const Watched&) override {}
-    void send(const Watched& to, Question question, std::vector<std::string> words) override;
-    [[nodiscard]] repl::Address own_address(const Watched&) const override { return {"town", port}; }
-    void tell(Level, const std::string& group, const std::string& event, const std::string&) override;
-    void note(const std::string&) override {}
-    void tell_clients(const std::string&, bool, const repl::Address&, const repl::Address&) override {}
+    void forget(const Instance& instance) override { links.erase(instance.number); }
+    void reconnect(const Instance&) override {}
+    void send(const Instance& to, RequestKind request, std::vector<std::string> words) override;
+    [[nodiscard]] repl::Address own_address(const Instance&) const override { return {"town", port}; }
+    void emit_event(Level, const std::string& group, const std::string& event, const std::string&) override;
+    void log(const std::string&) override {}
+    void run_reconfig_script(const std::string&, bool, const repl::Address&, const repl::Address&) override {}
     std::uint64_t save() override { return 0; }
     [[nodiscard]] bool saved(std::uint64_t) const override { return true; }
 
@@ -61,7 +61,9 @@ class Town {
             for (int replica = 0; replica < 3; ++replica)
                 servers[primary + replica].primary = replica == 0 ? 0 : primary;
             const GroupSettings settings{.quorum = 3, .down_after_ms = 1000, .failover_timeout_ms = 20'000};
-            for (const auto& one : watchmen) one->rules.monitor(name_of(i), {"town", primary}, settings);
+            SavedGroup saved;
+            saved.primary = {"town", primary};
+            for (const auto& one : watchmen) one->rules.monitor(name_of(i), saved, settings);
         }
     }
 
@@ -128,14 +130,14 @@ class Town {
 Watchman::Watchman(Town& in, std::int32_t own_port)
     : town(in), port(own_port), rules(fmt::format("{:040x}", own_port), *this, in.clock, in.random) {}
 
-void Watchman::tell(Level, const std::string& group, const std::string& event, const std::string&) {
+void Watchman::emit_event(Level, const std::string& group, const std::string& event, const std::string&) {
     if (event != "+elected-leader") return;
-    const auto [at, fresh] = town.elected.emplace(std::pair{group, rules.find(group)->vote_epoch()}, port);
+    const auto [at, fresh] = town.elected.emplace(std::pair{group, rules.find(group)->leader_epoch()}, port);
     if (!fresh && at->second != port) ++town.double_elections;
 }
 
-void Watchman::send(const Watched& to, Question question, std::vector<std::string> words) {
-    town.post([this, number = to.number, at = to.address.port, question, words = std::move(words)] {
+void Watchman::send(const Instance& to, RequestKind request, std::vector<std::string> words) {
+    town.post([this, number = to.number, at = to.address.port, request, words = std::move(words)] {
         if (words[0] == "PUBLISH") {
             for (const auto& other : town.watchmen) {
                 if (at >= 1000 || other->port == at) other->rules.on_hello(words[2]);
@@ -144,10 +146,10 @@ void Watchman::send(const Watched& to, Question question, std::vector<std::strin
         }
         if (at >= 1000 && !town.servers[at].is_alive) return;
         const Answer reply = town.answer(at, words);
-        town.post([this, number, question, reply] {
+        town.post([this, number, request, reply] {
             const auto link = links.find(number);
             if (link != links.end() && link->second.is_open)
-                rules.on_answer(std::string{link->second.group}, number, question, reply);
+                rules.on_answer(std::string{link->second.group}, number, request, reply);
         });
     });
 }
@@ -157,8 +159,8 @@ Answer Town::answer(std::int32_t port, const std::vector<std::string>& words) {
     out.text = words[0] == "PING" ? "PONG" : "OK";
     if (words[0] == "SENTINEL") {
         const repl::Address primary{words[2], std::stoi(words[3])};
-        const auto opinion =
-            watchmen[static_cast<std::size_t>(port - 1)]->rules.opinion(primary, std::stoull(words[4]), words[5]);
+        const auto opinion = watchmen[static_cast<std::size_t>(port - 1)]->rules.handle_is_primary_down(
+            primary, std::stoull(words[4]), words[5]);
         out.all.resize(3);
         out.all[0].number = opinion.is_down ? 1 : 0;
         out.all[1].text = opinion.vote.leader.empty() ? "*" : opinion.vote.leader;
@@ -208,7 +210,7 @@ TEST_CASE("sentinel: one vote in an epoch, for the first that asks") {
     const std::string first(40, 'a');
     const std::string second(40, 'b');
     const auto vote = [&](std::uint64_t epoch, const std::string& candidate) {
-        const Group::Vote given = rules.opinion({"town", Town::port_of(0)}, epoch, candidate).vote;
+        const Group::Vote given = rules.handle_is_primary_down({"town", Town::port_of(0)}, epoch, candidate).vote;
         return std::pair{given.leader, given.epoch};
     };
     CHECK(vote(5, first) == std::pair{first, std::uint64_t{5}});

@@ -52,7 +52,7 @@ TEST_CASE("sentinel.conf: lines in any order, and all of them come back") {
     CHECK(group.password == "two words");
     CHECK(group.settings.priority_first);
     CHECK(group.settings.reboot_down_after_ms == 5);
-    CHECK(group.vote_epoch == 7);
+    CHECK(group.leader_epoch == 7);
     CHECK(setup.epoch == 9);
     std::vector<std::string> written = setup.lines();
     for (const std::string& line : lines)
@@ -86,11 +86,9 @@ TEST_CASE("sentinel.conf: histories are comments at the end, and replaced there"
     const std::string text = setup.with_histories("port 1\n# keel history g old\n# mine\n");
     CHECK(text == "port 1\n# mine\n# keel history g " + kOneId + " " + other + "\n");
     CHECK(setup.with_histories(text) == text);
-    setup.read_histories("# keel followers g 10.0.0.2 6380 bad;host 1 ::1 7000 10.0.0.3 99999 10.0.0.4\n");
-    CHECK(setup.find("g")->followers == std::vector<repl::Address>{{"10.0.0.2", 6380}, {"::1", 7000}});
-    const std::string more = setup.with_histories(text);
-    CHECK(more == text + "# keel followers g 10.0.0.2 6380 ::1 7000\n");
-    CHECK(setup.with_histories(more) == more);
+    const std::string released = text + "# keel followers g 10.0.0.2 6380 ::1 7000\n";  // no longer used
+    setup.read_histories(released.substr(text.size()));
+    CHECK(setup.with_histories(released) == text);
 }
 
 }  // namespace keel::sentinel

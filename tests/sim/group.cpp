@@ -266,7 +266,7 @@ bool Group::answer_sentinel(int number, const std::vector<std::string>& words, s
     const repl::Address primary{words[2], static_cast<std::int32_t>(*parse_integer(words[3]))};
     const auto epoch = static_cast<std::uint64_t>(*parse_integer(words[4]));
     SimSentinel& asked = *sentinels_[at - servers_.size()];
-    const auto opinion = asked.sentinel().opinion(primary, epoch, words[5]);
+    const auto opinion = asked.sentinel().handle_is_primary_down(primary, epoch, words[5]);
     if (!asked.has_saved_all()) return false;  // it will be asked again
     reply.all.resize(3);
     reply.all[0].number = opinion.is_down ? 1 : 0;
@@ -276,7 +276,7 @@ bool Group::answer_sentinel(int number, const std::vector<std::string>& words, s
 }
 
 void Group::note_elected(int number, const sentinel::Group& group) {
-    const std::uint64_t epoch = group.vote_epoch();
+    const std::uint64_t epoch = group.leader_epoch();
     const auto [at, fresh] = elected_.emplace(epoch, number);
     if (!fresh && at->second != number)
         fail(fmt::format("sentinels {} and {} were both elected in epoch {}", at->second, number, epoch));
@@ -320,7 +320,7 @@ bool Group::sentinels_agree() const {
     return std::all_of(sentinels_.begin(), sentinels_.end(), [port](const auto& sentinel) {
         const sentinel::Group* const group = sentinel->watched_group();
         return group != nullptr && group->primary().address.port == port &&
-               group->state() == sentinel::Group::State::none && !group->is_down();
+               group->state() == sentinel::Group::State::none && !group->is_odown();
     });
 }
 

@@ -28,7 +28,7 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "replication/promotion.h"
-#include "sentinel/watched.h"
+#include "sentinel/instance.h"
 #include "tests/sim/confirmed.h"
 
 namespace keel::sentinel {

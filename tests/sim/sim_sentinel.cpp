@@ -20,15 +20,13 @@ const sentinel::Group* SimSentinel::watched_group() const {
 void SimSentinel::start() {
     Saved saved;
     if (!group_.chance(4)) saved = saved_;  // else its file was lost
-    group_.trace(fmt::format("sentinel {} starts, primary {}", number_, saved.primary.port - 1));
+    group_.trace(fmt::format("sentinel {} starts, primary {}", number_, saved.group.primary.port - 1));
     links_.clear();
     sentinel_ = std::make_unique<sentinel::Sentinel>(id_, *this, group_.clock(), group_.random());
     const sentinel::GroupSettings settings{.quorum = 2, .down_after_ms = 1000, .failover_timeout_ms = 20'000};
-    sentinel::Group& group = *sentinel_->monitor("group", saved.primary, settings);
+    saved.group.leader_epoch = saved_.group.leader_epoch;
+    sentinel_->monitor("group", saved.group, settings);
     sentinel_->restore_epoch(saved.epoch);
-    group.restore(saved.config_epoch, std::max(saved.vote_epoch, saved_.vote_epoch), saved.replicas, saved.sentinels);
-    for (const repl::Address& follower : saved.followers) group.restore_follower(follower);
-    group.restore_histories(saved.histories);
 }
 
 void SimSentinel::crash() {
@@ -60,29 +58,29 @@ void SimSentinel::step() {
             sentinel_->on_lost("group", number);
         }
     }
-    if (now_us - ticked_us_ < sentinel_->pause_us()) return;
+    if (now_us - ticked_us_ < sentinel_->tick_interval_us()) return;
     ticked_us_ = now_us;
     sentinel_->tick();
 }
 
-void SimSentinel::answer(std::uint64_t watched, sentinel::Question question, const sentinel::Answer& answer) {
-    if (alive() && links_.contains(watched) && links_[watched].is_open)
-        sentinel_->on_answer("group", watched, question, answer);
+void SimSentinel::answer(std::uint64_t instance, sentinel::RequestKind request, const sentinel::Answer& answer) {
+    if (alive() && links_.contains(instance) && links_[instance].is_open)
+        sentinel_->on_answer("group", instance, request, answer);
 }
 
-void SimSentinel::send(const sentinel::Watched& to, sentinel::Question question, std::vector<std::string> words) {
+void SimSentinel::send(const sentinel::Instance& to, sentinel::RequestKind request, std::vector<std::string> words) {
     const int other = to.address.port - 1;
-    const std::uint64_t watched = to.number;
-    group_.carry(number_, other, [this, watched, question, other, words = std::move(words)] {
+    const std::uint64_t instance = to.number;
+    group_.carry(number_, other, [this, instance, request, other, words = std::move(words)] {
         sentinel::Answer reply;
         if (!group_.answer_sentinel(other, words, reply)) return;
-        group_.carry(other, number_, [this, watched, question, reply] { answer(watched, question, reply); });
+        group_.carry(other, number_, [this, instance, request, reply] { answer(instance, request, reply); });
     });
 }
 
-void SimSentinel::note(const std::string& text) { group_.trace(fmt::format("sentinel {}: {}", number_, text)); }
+void SimSentinel::log(const std::string& text) { group_.trace(fmt::format("sentinel {}: {}", number_, text)); }
 
-void SimSentinel::tell(Level, const std::string&, const std::string& event, const std::string& text) {
+void SimSentinel::emit_event(Level, const std::string&, const std::string& event, const std::string& text) {
     group_.trace(fmt::format("sentinel {}: {} {}", number_, event, text));
     // An operator's failover needs no votes, and so no epoch of its own.
     if (event == "+elected-leader" && !watched_group()->is_forced()) group_.note_elected(number_, *watched_group());
@@ -92,14 +90,7 @@ void SimSentinel::tell(Level, const std::string&, const std::string& event, cons
 std::uint64_t SimSentinel::save() {
     ++save_count_;
     if (!alive() || sentinel_->groups().empty()) return save_count_;
-    const sentinel::Group& group = *watched_group();
-    next_ = {
-        sentinel_->epoch(), group.config_epoch(), group.vote_epoch(), group.current(), group.histories(), {}, {}, {}};
-    for (const auto& replica : group.replicas()) {
-        next_.replicas.push_back(replica->address);
-        if (replica->has_followed) next_.followers.push_back(replica->address);
-    }
-    for (const auto& other : group.sentinels()) next_.sentinels.emplace_back(other->id, other->address);
+    next_ = {sentinel_->epoch(), watched_group()->saved()};
     if (saved_us_ == 0)
         saved_us_ = group_.clock().steady_us() + 1 + static_cast<std::int64_t>(group_.random().below(10'000));
     return save_count_;

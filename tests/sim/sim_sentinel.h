@@ -29,16 +29,16 @@ class SimSentinel final : public sentinel::Host {
     [[nodiscard]] bool has_saved_all() const { return saved_count_ == save_count_; }
 
     // sentinel::Host
-    void watch(const std::string&, const sentinel::Watched& watched) override {
-        links_[watched.number] = {watched.address.port - 1, false};
+    void watch(const std::string&, const sentinel::Instance& instance) override {
+        links_[instance.number] = {instance.address.port - 1, false};
     }
-    void forget(const sentinel::Watched& watched) override { links_.erase(watched.number); }
-    void reconnect(const sentinel::Watched&) override {}
-    void send(const sentinel::Watched& to, sentinel::Question question, std::vector<std::string> words) override;
-    [[nodiscard]] repl::Address own_address(const sentinel::Watched&) const override { return {"sim", number_ + 1}; }
-    void tell(Level level, const std::string& group, const std::string& event, const std::string& text) override;
-    void note(const std::string& text) override;
-    void tell_clients(const std::string&, bool, const repl::Address&, const repl::Address&) override {}
+    void forget(const sentinel::Instance& instance) override { links_.erase(instance.number); }
+    void reconnect(const sentinel::Instance&) override {}
+    void send(const sentinel::Instance& to, sentinel::RequestKind request, std::vector<std::string> words) override;
+    [[nodiscard]] repl::Address own_address(const sentinel::Instance&) const override { return {"sim", number_ + 1}; }
+    void emit_event(Level level, const std::string& group, const std::string& event, const std::string& text) override;
+    void log(const std::string& text) override;
+    void run_reconfig_script(const std::string&, bool, const repl::Address&, const repl::Address&) override {}
     std::uint64_t save() override;
     [[nodiscard]] bool saved(std::uint64_t save) const override { return save <= saved_count_; }
 
@@ -47,18 +47,12 @@ class SimSentinel final : public sentinel::Host {
         int to;
         bool is_open;
     };
-    // What its file says.
+    // The contents of sentinel.conf.
     struct Saved {
         std::uint64_t epoch = 0;
-        std::uint64_t config_epoch = 0;
-        std::uint64_t vote_epoch = 0;
-        repl::Address primary{"sim", 1};
-        std::deque<std::string> histories;
-        std::vector<repl::Address> replicas;
-        std::vector<std::pair<std::string, repl::Address>> sentinels;
-        std::vector<repl::Address> followers;
+        sentinel::SavedGroup group{{"sim", 1}, 0, 0, {}, {}, {}};
     };
-    void answer(std::uint64_t watched, sentinel::Question question, const sentinel::Answer& answer);
+    void answer(std::uint64_t instance, sentinel::RequestKind request, const sentinel::Answer& answer);
 
     Group& group_;
     const int number_;

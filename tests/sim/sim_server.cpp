@@ -152,6 +152,7 @@ std::string SimServer::info() const {
         if (replica->is_online()) out += fmt::format("slave{}:ip=sim,port={},state=online\r\n", count++, replica->port);
     }
     if (!is_redis_) out += fmt::format("keel_version:1\r\nmaster_replids:{}\r\n", history.ids());
+    out += fmt::format("master_history_began_empty:{}\r\n", node_->began_empty() ? 1 : 0);
     out += fmt::format("aof_enabled:{}\r\n", aof_ ? 1 : 0);
     out += fmt::format("master_replid:{}\r\nmaster_replid2:{}\r\nmaster_repl_offset:{}\r\n", history.id(),
                        before == nullptr ? std::string(40, '0') : before->id, history.offset());

@@ -1,0 +1,268 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Sentinel during routine operations: empty volumes, reused addresses, pre-stop hooks, and changes by hand."""
+import contextlib
+import os
+import shutil
+import signal
+
+import pytest
+
+from group import QUICK, linked, replication, together
+from keel import keel_only, stopped, wait_for
+from resp import Closed, Error
+from sentinels import acquainted, address_of, ask, binary, fields, named_by, replaced, start_sentinel, start_servers
+
+pytestmark = keel_only
+AOF = {"appendonly": "yes", "appendfsync": "always"}
+
+
+def call(server, *arguments):
+    """Retries, because Sentinel disconnects the clients of a server whose role it changes."""
+    for _ in range(3):
+        with contextlib.suppress(Closed, ConnectionError), server.client() as c:
+            return c(*arguments)
+    raise AssertionError("the server keeps closing connections")
+
+
+def filled_group(start, count=2, kind="keel", config=None, keys=100):
+    servers = start_servers(start, kind, count, config)
+    with servers[0].client() as c:
+        c.pipeline([["SET", "k%d" % i, i] for i in range(keys)])
+        assert c("WAIT", count - 1, 25000) == count - 1
+    return servers
+
+
+def monitor(start, servers, kind="keel", config=None):
+    sentinel = start_sentinel(start, kind, address_of(servers[0]), quorum=1, config=config)
+    acquainted([sentinel], len(servers) - 1)
+
+    def has_reports():
+        return all(fields(replica)["master-link-status"] == "ok" for replica in ask(sentinel, "REPLICAS", "group"))
+    wait_for(has_reports, 20)
+    return sentinel
+
+
+def shorten_periods(sentinel):
+    """A server with the wrong role is reconfigured after four publish periods."""
+    assert ask(sentinel, "DEBUG", "PUBLISH-PERIOD", 250, "INFO-PERIOD", 500) == "OK"
+
+
+def crash(server):
+    server.kill(signal.SIGKILL)
+    server.wait_exit()
+
+
+def restart(server, empty=False):
+    if empty:
+        for name in os.listdir(server.dir):
+            if name == "appendonlydir":
+                shutil.rmtree(server.file(name))
+            elif name.endswith(".rdb"):
+                os.unlink(server.file(name))
+    server.expect_exit = False
+    server.start()
+
+
+def wait_demoted(server, primary):
+    wait_for(lambda: replication(server).get("master_port") == str(primary.port), 30, 0.05, "the demotion")
+    linked(server)
+
+
+def primary_flags(sentinel):
+    return fields(ask(sentinel, "MASTER", "group"))["flags"]
+
+
+# --- Empty volumes ---
+def empty_replica_returns_first(start):
+    servers = filled_group(start, config=AOF)
+    sentinel = monitor(start, servers)
+    crash(servers[1])
+    crash(servers[0])
+    restart(servers[1], empty=True)
+    sentinel.wait_log(r"lacks the group's data|\+promoted-slave", 40)
+    assert named_by(sentinel) == address_of(servers[0])
+    return servers, sentinel
+
+
+def test_an_empty_replica_that_returns_first_is_not_promoted(start):
+    servers, _ = empty_replica_returns_first(start)
+    restart(servers[0])
+    together(*servers)
+    assert call(servers[1], "DBSIZE") == 100
+
+
+def test_the_operator_can_promote_an_empty_replica(start):
+    servers, sentinel = empty_replica_returns_first(start)
+    wait_for(lambda: ask(sentinel, "FAILOVER", "group") == "OK", 10)
+    assert replaced(servers, [sentinel], servers[0]) is servers[1]
+
+
+@pytest.mark.parametrize("config,writes", [(AOF, 1), (AOF, 500), (None, 500)], ids=["aof-1", "aof-500", "cache-500"])
+def test_a_primary_that_returns_empty_and_takes_writes_is_replaced_and_demoted(start, config, writes):
+    servers = filled_group(start, config=config)
+    sentinel = monitor(start, servers)
+    with stopped(sentinel):
+        crash(servers[0])
+        restart(servers[0], empty=True)
+        with servers[0].client() as c:
+            assert c.pipeline([["MSET"] + [x for i in range(writes) for x in ("new%d" % i, i)]]) == ["OK"]
+    assert replaced(servers, [sentinel], servers[0]) is servers[1]
+    wait_demoted(servers[0], servers[1])
+    assert [call(server, "DBSIZE") for server in servers] == [100, 100]
+
+
+def test_a_replaced_primary_that_returns_empty_and_takes_a_write_is_demoted(start):
+    servers = filled_group(start, config=AOF)
+    sentinel = monitor(start, servers)
+    shorten_periods(sentinel)
+    crash(servers[0])
+    replaced(servers, [sentinel], servers[0])
+    with stopped(sentinel):
+        restart(servers[0], empty=True)
+        assert call(servers[0], "SET", "new", 1) == "OK"
+    wait_demoted(servers[0], servers[1])
+    assert call(servers[0], "DBSIZE") == 100
+
+
+def test_a_cache_that_restarts_while_its_only_replica_is_dead_is_up(start):
+    servers = filled_group(start)
+    sentinel = monitor(start, servers)
+    crash(servers[1])
+    crash(servers[0])
+    restart(servers[0], empty=True)
+    replid = replication(servers[0])["master_replid"]
+    wait_for(lambda: replid in sentinel.config_text() and primary_flags(sentinel) == "master", 20)
+    restart(servers[1], empty=True)
+    acquainted([sentinel], 1)
+    assert named_by(sentinel) == address_of(servers[0])
+
+
+def test_a_server_and_its_sentinel_return_with_their_initial_configuration(start):
+    servers = filled_group(start, 3)
+    sentinels = [start_sentinel(start, "keel", address_of(servers[0])) for _ in range(3)]
+    acquainted(sentinels)
+    crash(servers[0])
+    crash(sentinels[0])
+    new = replaced(servers, sentinels[1:], servers[0])
+    restart(servers[0], empty=True)
+    sentinels[0] = start_sentinel(start, "keel", address_of(servers[0]), config={"port": sentinels[0].port})
+    assert replaced(servers, sentinels, servers[0]) is new
+    wait_demoted(servers[0], new)
+    acquainted(sentinels)
+    assert call(new, "DBSIZE") == 100
+
+
+# --- Reused addresses ---
+@pytest.mark.parametrize("dead", [2, 0], ids=["replica", "primary"])
+def test_a_replica_of_another_group_with_the_same_name_gets_a_members_address(start, dead):
+    servers = filled_group(start, 3)
+    sentinel = monitor(start, servers)
+    others = filled_group(start, 1, keys=7)
+    other_sentinel = monitor(start, others, config={"sentinel config-epoch": "group 5"})
+    crash(servers[dead])
+    alive = [server for server in servers if server is not servers[dead]]
+    primary = replaced(alive, [sentinel], None)
+    together(primary, *[server for server in alive if server is not primary])  # none connects to the dead address
+    others.append(start(dict(QUICK, port=servers[dead].port, replicaof="127.0.0.1 %d" % others[0].port)))
+    sentinel.wait_log(r"Ignoring Sentinel|\+config-update-from", 30)
+    assert "+config-update-from" not in sentinel.log()
+    sentinel.wait_log("-foreign-data", 30)
+    together(*others)
+    assert named_by(sentinel) == address_of(primary)
+    assert [call(server, "DBSIZE") for server in alive + others] == [100, 100, 7, 7]
+    assert named_by(other_sentinel) == address_of(others[0])
+    assert ask(sentinel, "SENTINELS", "group") == ask(other_sentinel, "SENTINELS", "group") == []
+
+
+def test_a_server_with_another_password_gets_the_primarys_address(start):
+    servers = filled_group(start)
+    sentinel = monitor(start, servers)
+    with stopped(sentinel):
+        crash(servers[0])
+        start({"port": servers[0].port, "requirepass": "other"})
+    assert replaced(servers, [sentinel], servers[0]) is servers[1]
+
+
+# --- Planned failovers ---
+def test_a_failover_succeeds_while_writes_are_paused(start):
+    servers = filled_group(start)
+    sentinel = monitor(start, servers, config={"sentinel down-after-milliseconds": "group 600000"})
+    with servers[0].client() as writer:
+        assert call(servers[0], "CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+        writer.send("SET", "paused", 1)
+        # The next hello message blocks Sentinel's connection.
+        wait_for(lambda: int(fields(ask(sentinel, "MASTER", "group"))["last-ping-sent"]) > 1000, 20)
+        assert ask(sentinel, "FAILOVER", "group") == "OK"
+        sentinel.wait_log(r"\+promoted-slave|-failover-abort", 30)
+        assert named_by(sentinel) == address_of(servers[1])
+        wait_for(lambda: replication(servers[0])["role"] == "slave", 20, what="the demotion, before the pause ends")
+        with pytest.raises((Closed, ConnectionError)):
+            writer.read()
+    assert call(servers[0], "CLIENT", "UNPAUSE") == "OK"
+    together(servers[1], servers[0])
+    assert call(servers[1], "DBSIZE") == 100
+
+
+def test_a_planned_failover_hands_over_to_a_replica_that_has_just_reconnected(start):
+    servers = filled_group(start, config=AOF)
+    crash(servers[1])
+    sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1, config={
+        "sentinel down-after-milliseconds": "group 600000", "sentinel known-replica": "group 127.0.0.1 %d" % servers[1].port})
+    assert ask(sentinel, "DEBUG", "INFO-PERIOD", 600000) == "OK"
+    wait_for(lambda: fields(ask(sentinel, "MASTER", "group"))["runid"], 20)  # the only report, which lists no replica
+    restart(servers[1])
+    linked(servers[1])
+    wait_for(lambda: ask(sentinel, "FAILOVER", "group") == "OK", 20)
+    replaced(servers, [sentinel], servers[0])
+    assert "FAILOVER requested" in servers[0].log()
+
+
+# --- Demotion ---
+@pytest.mark.parametrize("server_kind,sentinel_kind", [("keel", "keel"), ("keel", "redis"), ("redis", "keel")])
+def test_a_replaced_primary_at_maxmemory_is_demoted(start, server_kind, sentinel_kind):
+    servers = filled_group(start, kind=server_kind)
+    sentinel = monitor(start, servers, sentinel_kind)
+    shorten_periods(sentinel)
+    assert call(servers[0], "CONFIG", "SET", "maxmemory", 1) == "OK"
+    assert call(servers[0], "SET", "k", 1).code == "OOM"
+    with stopped(servers[0]):
+        replaced(servers, [sentinel], servers[0])
+    wait_demoted(servers[0], servers[1])
+
+
+# --- Candidates ---
+def test_a_replica_with_priority_zero_is_not_promoted_after_replicaof_no_one(start):
+    servers = filled_group(start, 3)
+    assert call(servers[1], "CONFIG", "SET", "replica-priority", 0) == "OK"
+    sentinel = monitor(start, servers)
+    assert ask(sentinel, "DEBUG", "INFO-PERIOD", 200, "PUBLISH-PERIOD", 600000) == "OK"  # postpones the repair
+    assert call(servers[1], "REPLICAOF", "NO", "ONE") == "OK"
+    wait_for(lambda: "master" in [fields(one)["role-reported"] for one in ask(sentinel, "REPLICAS", "group")], 20)
+    crash(servers[0])
+    assert replaced(servers, [sentinel], servers[0]) is servers[2]
+
+
+@pytest.mark.parametrize("replica_kind,sentinel_kind", [("keel", "keel"), ("redis", "keel")])
+def test_only_voters_are_promoted(start, replica_kind, sentinel_kind):
+    voters = filled_group(start, 3, config={"consistency-voters": 3})
+    wait_for(lambda: all(replication(voter)["consistency_state"] == "ready" for voter in voters), 20)
+    # Its priority makes it the first choice.
+    other = start(dict(QUICK, replicaof="127.0.0.1 %d" % voters[0].port, **{"replica-priority": 1}), binary=binary(replica_kind))
+    linked(other)
+    config = {"sentinel known-replica": "group 127.0.0.1 %d" % other.port, "sentinel replica-order": "group priority"}
+    sentinel = monitor(start, voters + [other], config=config)
+    crash(voters[0])
+    assert replaced(voters + [other], [sentinel], voters[0]) in voters
+    assert replication(other)["role"] == "slave"
+
+
+# --- min-sentinels-to-write ---
+def test_a_new_sentinel_counts_after_a_hundred_others(start):
+    server = start({"min-sentinels-to-write": 1, "min-sentinels-max-lag": 3})
+
+    def hello(number):
+        return ["PUBLISH", "__sentinel__:hello", "127.0.0.1,26379,%040x,0,group,127.0.0.1,%d,0" % (number, server.port)]
+    with server.client() as c:
+        c.pipeline([hello(number) for number in range(100)])
+        wait_for(lambda: isinstance(c("SET", "k", 1), Error), 10)
+        wait_for(lambda: c.pipeline([hello(100), ["SET", "k", 1]])[1] == "OK", 10, 0.1)
