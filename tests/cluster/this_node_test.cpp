@@ -282,3 +282,78 @@ TEST_CASE("cluster node: a vote that could not be saved does not keep the next o
     pair.host.saves = Saved::yes;
     CHECK(votes_in(4));
 }
+
+namespace {
+
+// A primary, two failed primaries, and their replicas '1' and '2' (of the first) and '3' (of the second).
+struct VotingPair : Pair {
+    explicit VotingPair(const std::string& vars = {})
+        : Pair(failed('d') + failed('e') + replica('1', 'd') + replica('2', 'd') + replica('3', 'e') + vars) {
+        for (const auto& [link, address] : host.opened) node.on_connected(link, "10.0.0.1");
+    }
+    static std::string failed(char id) { return std::string(kIdChars, id) + " :0@0 master,fail - 0 0 0 connected\n"; }
+    static std::string replica(char id, char primary) {
+        return std::string(kIdChars, id) + " 10.0.0.3:1@2 slave " + std::string(kIdChars, primary) +
+               " 0 0 0 connected\n";
+    }
+    bool votes_for(char candidate, std::uint64_t epoch) {
+        Message request = message(Kind::vote_request, std::string(kIdChars, candidate));
+        request.current_epoch = epoch;
+        host.sent.clear();
+        const auto link = static_cast<LinkId>(static_cast<unsigned char>(candidate));
+        node.on_accepted(link, "10.0.0.3", "10.0.0.1");
+        REQUIRE(hear(link, request));
+        return !host.sent.empty() && parse_message(host.sent.begin()->second.back())->kind == Kind::vote;
+    }
+};
+
+}  // namespace
+
+TEST_CASE("cluster node: a request that another shard has overtaken gets the vote of its epoch, once") {
+    VotingPair pair;
+    CHECK(pair.votes_for('3', 9));
+    CHECK(pair.votes_for('1', 7));
+    CHECK_FALSE(pair.votes_for('2', 7));
+    CHECK(pair.votes_for('1', 7));        // repeated
+    CHECK_FALSE(pair.votes_for('2', 6));  // its own shard has a later vote
+}
+
+TEST_CASE("cluster node: epochs whose votes are no longer known stay closed") {
+    SECTION("after a restart") {
+        VotingPair pair{"vars currentEpoch 7 lastVoteEpoch 7\n"};
+        CHECK(pair.votes_for('3', 9));
+        CHECK_FALSE(pair.votes_for('1', 7));
+        CHECK(pair.votes_for('1', 8));
+    }
+    SECTION("after the election timeout") {
+        VotingPair pair;
+        CHECK(pair.votes_for('1', 7));
+        pair.clock.advance_ms(5000);
+        pair.node.on_saved();
+        CHECK(pair.votes_for('3', 9));
+        CHECK_FALSE(pair.votes_for('2', 7));
+    }
+}
+
+TEST_CASE("cluster node: a manual failover does not rely on a pause that has ended") {
+    Pair pair;
+    pair.follow_other();
+    pair.node.on_connected(pair.host.last, "10.0.0.1");
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    pair.host.state = {.offset = 5, .is_empty = false, .has_synced = true, .is_link_up = true};
+    REQUIRE(pair.node.fail_over(ThisNode::FailoverKind::coordinated));
+    const auto announce = [&pair](std::uint64_t offset, bool is_paused) {
+        Message ping = pair.message(Kind::ping);
+        ping.offset = offset;
+        ping.is_paused = is_paused;
+        REQUIRE(pair.hear(1, ping));
+    };
+    const std::uint64_t epoch = pair.node.current_epoch();
+    announce(10, true);
+    announce(20, false);
+    pair.host.state.offset = 20;
+    pair.pass(300);
+    CHECK(pair.node.current_epoch() == epoch);
+    announce(20, true);
+    CHECK(pair.node.current_epoch() == epoch + 1);
+}
