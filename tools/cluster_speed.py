@@ -1,23 +1,30 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures clusters of three primaries and three replicas (`cluster-node-timeout 2000`), all nodes of one kind.
 
-    tools/bench cluster [--only get,set,killed] [--scale X] [--peer BINARY,BINARY...]
+    tools/bench cluster [--only get,set,killed,many,many-busy] [--scale X] [--peer BINARY,BINARY...]
 
 get, set  microseconds of a primary's processor for a request, in pipelines of 16; redis-benchmark sends them
 killed    seconds from SIGKILL of a primary until one of its keys can be written again, of a hundred
+
+With 30 primaries, 30 replicas and `cluster-node-timeout 15000`:
+
+many       seconds from SIGKILL of 10 primaries until every other node reports that all slots are served, of three tries
+many-busy  the same while two busy loops run on each core
 """
+import contextlib
 import os
 import random
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
-from typing import Dict, List
+from typing import Dict, Iterator, List
 
 from sentinel_speed import ask
 from side_by_side import times
 
-KINDS = ["get", "set", "killed"]
+KINDS = ["get", "set", "killed", "many", "many-busy"]
 GROUPS = 3
 PRIMARIES = 3
 BUS = 10000  # between a node's port for clients and that of its bus
@@ -31,24 +38,35 @@ def free_ports(count: int) -> List[int]:
 
 
 class Cluster:
-    def __init__(self, binary: str) -> None:
+    def __init__(self, binary: str, primaries: int = PRIMARIES, node_timeout_ms: int = 2000) -> None:
         self.binary = binary
+        self.node_timeout_ms = node_timeout_ms
         self.folder = tempfile.mkdtemp(prefix="keel-cluster-")
         self.processes: Dict[int, "subprocess.Popen[bytes]"] = {}
-        self.ports = free_ports(2 * PRIMARIES)
+        self.ports = free_ports(2 * primaries)
+        try:
+            self.create()
+        except BaseException:
+            self.stop()
+            raise
+
+    def create(self) -> None:
         for port in self.ports:
             self.start(port)
-        time.sleep(1)
+        while not all(ask(port, "PING").startswith("+PONG") for port in self.ports):
+            if any(process.poll() is not None for process in self.processes.values()):
+                raise RuntimeError("a node of %s did not start" % self.binary)
+            time.sleep(0.05)
         nodes = ["127.0.0.1:%d" % port for port in self.ports]
         subprocess.run(["redis-cli", "--cluster", "create", *nodes, "--cluster-replicas", "1", "--cluster-yes"],
-                       check=True, stdout=subprocess.DEVNULL, timeout=60)
+                       check=True, stdout=subprocess.DEVNULL, timeout=300)
         self.settle()
 
     def start(self, port: int) -> None:
         folder = os.path.join(self.folder, str(port))
         os.makedirs(folder, exist_ok=True)
         words = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--cluster-enabled", "yes",
-                 "--cluster-node-timeout", "2000", "--repl-diskless-sync-delay", "0", "--dir", folder]
+                 "--cluster-node-timeout", str(self.node_timeout_ms), "--repl-diskless-sync-delay", "0", "--dir", folder]
         self.processes[port] = subprocess.Popen([self.binary, *words], cwd=folder, stdout=subprocess.DEVNULL,
                                                 stderr=subprocess.DEVNULL)
 
@@ -60,7 +78,7 @@ class Cluster:
         while True:
             told = [ask(port, "CLUSTER", "INFO") + ask(port, "INFO", "replication") for port in self.ports]
             replicas = sum("master_link_status:up" in text for text in told)
-            if replicas == PRIMARIES and all("cluster_state:ok" in text for text in told):
+            if replicas == len(self.ports) // 2 and all("cluster_state:ok" in text for text in told):
                 return
             time.sleep(0.05)
 
@@ -110,9 +128,57 @@ def failovers(binary: str, tries: int) -> Dict[str, float]:
             "tries": float(len(figures))}
 
 
+@contextlib.contextmanager
+def busy_loops(count: int) -> Iterator[None]:
+    """Each ends on its own after five minutes, in case this process is killed."""
+    program = "import time\nend = time.monotonic() + 300\nwhile time.monotonic() < end: pass"
+    loops = [subprocess.Popen([sys.executable, "-c", program]) for _ in range(count)]
+    try:
+        yield
+    finally:
+        for loop in loops:
+            loop.kill()
+            loop.wait()
+
+
+def serves_without(port: int, dead: List[int]) -> bool:
+    """Whether the node is up, and knows a new owner for all slots of the dead nodes."""
+    lines = [line.split() for line in ask(port, "CLUSTER", "NODES").splitlines()]
+    owners = [int(words[1].split("@")[0].rsplit(":", 1)[1]) for words in lines if len(words) > 8]
+    return bool(owners) and not set(owners) & set(dead) and "cluster_state:ok" in ask(port, "CLUSTER", "INFO")
+
+
+def many_killed(binary: str, loops: int) -> float:
+    """Gives up after four minutes, and returns that time."""
+    cluster = Cluster(binary, primaries=30, node_timeout_ms=15000)
+    try:
+        time.sleep(15 + 5 * random.random())  # all nodes learn the roles of all others
+        dead = random.sample(cluster.primaries(), 10)
+        waiting = [port for port in cluster.ports if port not in dead]
+        with busy_loops(loops):
+            began = time.monotonic()
+            for port in dead:
+                cluster.processes[port].kill()
+            while waiting and time.monotonic() - began < 240:
+                if serves_without(waiting[-1], dead):
+                    waiting.pop()
+                else:
+                    time.sleep(0.05)
+            return time.monotonic() - began
+    finally:
+        cluster.stop()
+
+
+def mass_failovers(binary: str, loops: int, tries: int) -> Dict[str, float]:
+    figures = sorted(many_killed(binary, loops) for _ in range(max(1, tries)))
+    return {"median": figures[len(figures) // 2], "longest": figures[-1], "tries": float(len(figures))}
+
+
 def measure(binary: str, kind: str, scale: float) -> Dict[str, float]:
     if kind == "killed":
         return failovers(binary, int(100 * scale))
+    if kind in ("many", "many-busy"):
+        return mass_failovers(binary, 2 * len(os.sched_getaffinity(0)) if kind == "many-busy" else 0, int(3 * scale))
     cluster = Cluster(binary)
     try:
         load(cluster, "set", int(1_000_000 * scale))
@@ -128,5 +194,5 @@ def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Fig
         for name, binary in servers.items():
             results[kind][name] = measure(binary, kind, scale)
             figures = "  ".join("%s %.3f" % item for item in results[kind][name].items())
-            print("%-8s %-14s %s" % (kind, name, figures), flush=True)
+            print("%-9s %-14s %s" % (kind, name, figures), flush=True)
     return results
