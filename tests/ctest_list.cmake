@@ -82,6 +82,19 @@ add_cpu_test(sim.cluster $<TARGET_FILE:keel_cluster_sim> --seeds ${sim_seeds})
 add_cpu_test(sim.cluster.nine $<TARGET_FILE:keel_cluster_sim> --nodes 9 --seeds ${single_seeds})
 add_cpu_test(sim.cluster.single_faults $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 --seeds ${single_seeds})
 list(APPEND sim_tests sim.cluster sim.cluster.nine sim.cluster.single_faults)
+# Shards of three, without and with voters.
+math(EXPR shard_seeds "${sim_seeds} / 32")
+foreach(voters 0 1)
+  set(options --nodes 9 --replicas 2 --voters ${voters} --seeds ${shard_seeds})
+  add_cpu_test(sim.cluster.voters_${voters} $<TARGET_FILE:keel_cluster_sim> ${options})
+  add_cpu_test(sim.cluster.voters_${voters}.single_faults $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 ${options})
+  list(APPEND sim_tests sim.cluster.voters_${voters} sim.cluster.voters_${voters}.single_faults)
+endforeach()
+# 10 of 30 primaries die at once on a busy machine.
+math(EXPR mass_seeds "1 + ${sim_seeds} / 2000")
+add_cpu_test(sim.cluster.mass_failure $<TARGET_FILE:keel_cluster_sim> --mass 1 --busy 1 --nodes 60 --timeout 15000 --steps 1
+             --seeds ${mass_seeds})
+list(APPEND sim_tests sim.cluster.mass_failure)
 foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule})
   list(APPEND sim_tests sim.cluster.without.${rule})
@@ -106,7 +119,8 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
+set(e2e_newest test_cluster_membership test_cluster_shutdown
+               test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
