@@ -123,7 +123,7 @@ std::span<const CommandSpec> MigrateCommands::rows() {
          .group = Group::generic,
          .since = "2.6.0",
          .complexity = "O(N) where N is the size of the values; each is dumped here and restored at the target",
-         .summary = "Moves keys to another server, or copies them, while this one goes on serving.",
+         .summary = "Moves or copies keys to another server.",
          .syntax = "host port:integer key-or-empty-string=(key|\"\") destination-db:integer timeout:integer [COPY] "
                    "[REPLACE] authentication=[AUTH password|AUTH2 username password] [KEYS key [key ...]]",
          .tips = kVarying},

@@ -40,8 +40,8 @@ constexpr ErrorText kNoWaitaofHere{
     "not propagated."};
 constexpr ErrorText kNoLog{"ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."};
 constexpr ErrorText kVotersLackData{
-    "ERR The voters have restarted without data, and would replace that of this server. To go on with it, send CONFIG "
-    "SET consistency-voters 0 first."};
+    "ERR The voters have restarted without data, and would overwrite this server's data. To keep it, run CONFIG SET "
+    "consistency-voters 0 first."};
 constexpr ErrorText kFromReplica{"ERR Command is not valid when client is a replica."};
 constexpr ErrorText kReplicaofInCluster{"ERR REPLICAOF not allowed in cluster mode."};
 constexpr ErrorText kFailoverInCluster{
@@ -284,7 +284,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "5.0.0",
          .complexity = "O(1)",
-         .summary = "Makes the server a replica of another one, or a primary.",
+         .summary = "Makes the server a replica, or promotes it to primary.",
          .syntax = "(host port:integer|NO ONE)"},
         {.name = "slaveof",
          .run = method<&ReplicationCommands::replicaof>,
@@ -293,7 +293,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "1.0.0",
          .complexity = "O(1)",
-         .summary = "Makes the server a replica of another one, or a primary. The old name of REPLICAOF.",
+         .summary = "Makes the server a replica, or promotes it to primary. The old name of REPLICAOF.",
          .syntax = "(host port:integer|NO ONE)",
          .deprecated_since = "5.0.0",
          .replaced_by = "`REPLICAOF`"},
@@ -305,7 +305,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "2.8.12",
          .complexity = "O(1)",
-         .summary = "Returns the server's role in replication, and its links.",
+         .summary = "Returns the server's replication role, offset and links.",
          .syntax = {}},
         {.name = "replconf",
          .run = method<&ReplicationCommands::replconf>,
@@ -314,7 +314,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "3.0.0",
          .complexity = "O(1)",
-         .summary = "What a replica says of itself to its primary.",
+         .summary = "Configures a replication link or acknowledges an offset. Used by replicas.",
          .syntax = {},
          .internal = true},
         {.name = "psync",
@@ -323,8 +323,8 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .flags = kSync,
          .group = Group::server,
          .since = "2.8.0",
-         .complexity = "O(1), and O(N) in the background if all data has to be sent",
-         .summary = "Asks for the replication stream from a position on.",
+         .complexity = "O(1), and O(N) in the background for a full resynchronization",
+         .summary = "Requests a partial or full resynchronization. Used by replicas.",
          .syntax = "replicationid offset:integer"},
         {.name = "failover",
          .run = method<&ReplicationCommands::failover>,
@@ -333,7 +333,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "6.2.0",
          .complexity = "O(1)",
-         .summary = "Lets a replica that has all data lead, and follows it.",
+         .summary = "Promotes a replica once it has caught up, and makes this server its replica.",
          .syntax = "[TO host port:integer [FORCE]] [ABORT] [TIMEOUT milliseconds:integer]"},
         {.name = "wait",
          .run = method<&ReplicationCommands::wait>,
@@ -343,7 +343,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::generic,
          .since = "3.0.0",
          .complexity = "O(N) where N is the number of replicas",
-         .summary = "Waits until replicas have the client's writes, and returns how many have them.",
+         .summary = "Blocks until replicas acknowledge this client's writes, and returns how many did.",
          .syntax = "numreplicas:integer timeout:integer",
          .tips = kCountTips},
         {.name = "waitaof",
@@ -354,8 +354,8 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::generic,
          .since = "7.2.0",
          .complexity = "O(N) where N is the number of replicas",
-         .summary = "Waits until the client's writes are on the disk, here and on replicas, and returns how many disks "
-                    "have them.",
+         .summary = "Blocks until this client's writes are fsynced to the AOF locally and on replicas, and returns the "
+                    "counts.",
          .syntax = "numlocal:integer numreplicas:integer timeout:integer",
          .tips = kCountTips},
         {.name = "sync",
@@ -365,7 +365,7 @@ std::span<const CommandSpec> ReplicationCommands::rows() {
          .group = Group::server,
          .since = "1.0.0",
          .complexity = "O(N) in the background",
-         .summary = "Asks for all data, and the replication stream behind it.",
+         .summary = "Requests a full resynchronization and the replication stream. Used by replicas.",
          .syntax = {}},
     };
     return kRows;
