@@ -56,7 +56,7 @@ def exchange_replicas(step: Step) -> None:
         cluster.replicate(node, target)
 
 
-@action(lossless=False, when=lambda options: options.topology == "cluster" and options.persistence == "aof-always")
+@action(lossless=False, when=lambda options: options.topology == "cluster" and options.persistence == "aof-always", weight=4)
 def restart_replica_of_dead_primary(step: Step) -> None:
     """Kill a primary and its replica. Only the replica returns, and must take over with the data of its AOF."""
     shard, replica = step.any_replica()
