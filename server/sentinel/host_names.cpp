@@ -68,7 +68,20 @@ void HostNames::refresh_reported(std::int64_t now_us) {
 void HostNames::look_up(const std::string& host) {
     Name& name = names_[host];
     if (std::exchange(name.is_asked, true)) return;
-    lookup_.find(host, name.last_ip, [this, host](const Result<std::string>& ip) { on_found(host, ip); });
+    lookup_.find(host, name.last_ip, [this, host](const Result<std::string>& ip) {
+        on_found(host, ip);
+        replace_failed_names(names_[host].ip);
+    });
+}
+
+// A new member may have the address of one whose name no longer resolves. Clients and replicas need the name that does.
+void HostNames::replace_failed_names(const std::string& ip) {
+    for (auto& [address, owner] : by_address_) {
+        if (address.first != ip || !names_[owner].has_failed) continue;
+        for (const auto& [host, name] : names_) {
+            if (name.ip == ip && !name.has_failed && name.ports.contains(address.second)) owner = host;
+        }
+    }
 }
 
 // The members known by this name go by the name again, without a connection.

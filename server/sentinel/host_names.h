@@ -66,6 +66,7 @@ class HostNames {
 
     [[nodiscard]] std::string name_of(const repl::Address& address) const;
     void look_up(const std::string& host);
+    void replace_failed_names(const std::string& ip);
     void release_address(const std::string& host);
     void on_found(const std::string& host, const Result<std::string>& found);
 

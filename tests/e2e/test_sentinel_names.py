@@ -91,3 +91,22 @@ def test_a_replica_that_takes_the_address_of_the_dead_primary_is_promoted(start)
         move([replica], ADDRESSES[:1], ["%s:%d" % (ADDRESSES[1], port)])
     wait_for(lambda: named_by(sentinel) == (NAMES[1], port), 90, 0.05, "the promotion of the replica")
     assert replica.info("replication")["role"] == "master"
+
+
+def test_a_new_replica_at_the_address_of_a_removed_one_is_known_by_its_own_name(start):
+    port = free_port()
+    hosts = [PrivateHosts(*host_lines(ADDRESSES)) for _ in range(4)]
+    _, removed = (start_member(start, i, port, hosts[i]) for i in range(2))
+    sentinel = start_sentinel(start, "keel", (NAMES[0], port), quorum=1, surroundings=[hosts[-1]], config={
+        "sentinel resolve-hostnames": "yes", "sentinel announce-hostnames": "yes"})
+    acquainted([sentinel], 1)
+
+    removed.kill(signal.SIGKILL)
+    removed.wait_exit()
+    lines = host_lines([ADDRESSES[0], ADDRESSES[1], ADDRESSES[1]])
+    hosts[-1].change(lines[0], "#" + lines[1], lines[2])
+    added = start_member(start, 2, port, hosts[2])
+    with added.client() as c:
+        assert c("CONFIG", "SET", "bind", ADDRESSES[1]) == "OK"
+    run_id = added.info("server")["run_id"]
+    wait_for(lambda: run_ids(sentinel).get(NAMES[2]) == run_id, 30, 0.05, "the new replica under its own name")
