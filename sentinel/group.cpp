@@ -184,14 +184,19 @@ void Group::on_hello(const Hello& hello) {
     if (sender == nullptr) return;  // the limit is reached
     sender->hello_received_us = now_us;
     update_current_epoch(std::max(hello.epoch, hello.primary_epoch));
-    if (hello.primary_epoch == config_epoch_ && primary != current()) return break_epoch_tie(hello);
-    if (hello.primary_epoch <= config_epoch_) return;
+    // Before the first failover no epoch corrects a sentinel.conf that names a replica. That replica's report does.
+    const bool monitors_replica = config_epoch_ == 0 && state_ == State::none && primary_->has_current_report() &&
+                                  primary_->report.link_up && host_.known_as(primary_->report.primary) == primary;
+    if (hello.primary_epoch <= config_epoch_ && !monitors_replica) {
+        if (hello.primary_epoch == config_epoch_ && primary != current()) break_epoch_tie(hello);
+        return;
+    }
     if (state_ != State::none) {
         host_.log(fmt::format("Failover of {} in epoch {} canceled: Sentinel {} announced primary {} in epoch {}",
                               name_, failover_epoch_, label(from), label(primary), hello.primary_epoch));
         set_state(State::none);
     }
-    set_config_epoch(hello.primary_epoch);
+    if (hello.primary_epoch > config_epoch_) set_config_epoch(hello.primary_epoch);
     const repl::Address old = primary_->address;
     if (primary == old) {
         host_.save();

@@ -152,6 +152,14 @@ def test_a_server_and_its_sentinel_return_with_their_initial_configuration(start
     assert call(new, "DBSIZE") == 100
 
 
+def test_a_sentinel_that_is_configured_with_a_replica_adopts_the_primary(start):
+    servers = filled_group(start)
+    sentinels = [start_sentinel(start, "keel", address_of(server), quorum=2) for server in servers]
+    wait_for(lambda: named_by(sentinels[1]) == address_of(servers[0]), 20)
+    acquainted(sentinels, 1)
+    assert "+try-failover" not in sentinels[1].log()
+
+
 # --- Reused addresses ---
 @pytest.mark.parametrize("dead", [2, 0], ids=["replica", "primary"])
 def test_a_replica_of_another_group_with_the_same_name_gets_a_members_address(start, dead):
