@@ -2,10 +2,12 @@
 """Where settings and users come from: the file, files that it includes, the command line, an ACL file. What CONFIG REWRITE
 and ACL SAVE leave behind starts again, and an edit by hand counts."""
 import os
+import pathlib
 import re
 import signal
 import stat
 import subprocess
+import tempfile
 
 import pytest
 
@@ -14,6 +16,14 @@ from resp import Error
 
 WRONGPASS = Error("WRONGPASS invalid username-password pair or user is disabled.")
 as_root = pytest.mark.skipif(os.getuid() != 0, reason="takes root")
+
+
+@pytest.fixture
+def public_path():
+    """A directory that other users can reach. Each pytest process that starts makes the parent of tmp_path private again."""
+    with tempfile.TemporaryDirectory() as path:
+        os.chmod(path, 0o755)
+        yield pathlib.Path(path)
 
 
 def code(reply):
@@ -119,10 +129,8 @@ def test_a_requirepass_that_loses_its_effect_by_acl_load_is_told(start, tmp_path
 @keel_only
 @as_root
 @pytest.mark.parametrize("mode", [0o300, 0o600])
-def test_an_included_folder_that_may_not_be_read_ends_the_start(start, tmp_path, mode):
-    for folder in (tmp_path, *list(tmp_path.parents)[:2]):
-        os.chmod(folder, 0o755)
-    folder = tmp_path / "conf.d"
+def test_an_included_folder_that_may_not_be_read_ends_the_start(start, public_path, mode):
+    folder = public_path / "conf.d"
     folder.mkdir()
     write(folder / "password.conf", "requirepass secret\n")
     server = start({"include": "%s/*.conf" % folder}, nobody=True)
@@ -245,11 +253,9 @@ def test_a_mistake_on_the_command_line_is_named(start):
 
 @keel_only
 @as_root
-def test_a_directory_that_takes_no_files_is_named_at_the_start(start, tmp_path):
-    for folder in (tmp_path, *list(tmp_path.parents)[:2]):
-        os.chmod(folder, 0o755)
-    server = start({"dir": str(tmp_path), "save": "900 1"}, nobody=True)
-    server.wait_log("WARNING: the directory '%s' is not writable .Permission denied., so saving will fail" % tmp_path)
+def test_a_directory_that_takes_no_files_is_named_at_the_start(start, public_path):
+    server = start({"dir": str(public_path), "save": "900 1"}, nobody=True)
+    server.wait_log("WARNING: the directory '%s' is not writable .Permission denied., so saving will fail" % public_path)
     server.kill(signal.SIGKILL)  # it would not end without saving
     assert "is not writable" not in start({"save": "900 1"}, nobody=True).log()
 

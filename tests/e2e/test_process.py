@@ -321,12 +321,12 @@ def test_processors_of_the_threads_and_the_child(start):
                     "appendonly": "yes", "auto-aof-rewrite-percentage": "0"})
     process = "/proc/%d" % server.pid
     assert cpus_of(process) == first
-    names = {}
-    for task in os.listdir(process + "/task"):
-        with open(process + "/task/%s/comm" % task) as f:
-            names[f.read().strip()] = process + "/task/" + task
-    helper = [path for name, path in names.items() if name.startswith("bio_")]
-    assert len(helper) == 2, "for values and for the log: %r" % names
+
+    def helpers():
+        tasks = [process + "/task/" + task for task in os.listdir(process + "/task")]
+        named = [task for task in tasks if open(task + "/comm").read().startswith("bio_")]
+        return len(named) == 2 and named
+    helper = wait_for(helpers, what="the threads for lazy freeing and the AOF to set their names")
     wait_for(lambda: [cpus_of(path) for path in helper] == [second, second])
     with server.client() as c:
         c("MSET", *(word for i in range(20000) for word in (str(i), "v")))

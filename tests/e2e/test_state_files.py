@@ -24,7 +24,7 @@ def stalled(server, thread_name):
     def ptrace(request):
         return ctypes.CDLL(None).ptrace(request, thread, None, None)
     tasks = pathlib.Path("/proc/%d/task" % server.pid)
-    task = next(task for task in tasks.iterdir() if (task / "comm").read_text() == thread_name + "\n")
+    task, = wait_for(lambda: [task for task in tasks.iterdir() if (task / "comm").read_text() == thread_name + "\n"])
     thread = int(task.name)
     wait_for(lambda: (task / "stat").read_text().split()[2] == "S", 30)
     if ptrace(PTRACE_SEIZE) != 0:
