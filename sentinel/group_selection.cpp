@@ -34,6 +34,10 @@ const char* Group::disqualification(const Instance& replica, std::int64_t since_
         return nullptr;
     if (report.priority == 0) return "has priority 0";
     if (!report.is_voter && !replica.was_promoted && has_voters()) return "is not a voter";
+    // A planned failover must not replace a working primary with older data.
+    const bool primary_works =
+        primary.has_current_report() && primary.report.is_primary && !primary.is_sdown && !primary.is_loading();
+    if (is_forced && primary_works && !report.link_up) return "is not in sync with the primary";
     // The primary would copy its data on returning. Only the operator can decide that the primary will not return.
     const bool is_operators_choice = replica.was_promoted || (is_forced && primary.is_sdown);
     if (!lineage_.includes(report) && (report.began_empty || primary_data_ == PrimaryData::lost) &&

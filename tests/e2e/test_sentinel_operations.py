@@ -225,6 +225,20 @@ def test_a_planned_failover_hands_over_to_a_replica_that_has_just_reconnected(st
     assert "FAILOVER requested" in servers[0].log()
 
 
+def test_a_planned_failover_rejects_a_replica_that_waits_for_its_sync(start):
+    servers = filled_group(start, config=AOF)
+    sentinel = monitor(start, servers, config={"sentinel down-after-milliseconds": "group 600000"})
+    crash(servers[1])
+    assert call(servers[0], "CONFIG", "SET", "repl-diskless-sync-delay", 600, "repl-backlog-size", "16kb") == "OK"
+    for i in range(20):  # more than the backlog holds
+        assert call(servers[0], "SET", "big%d" % i, "x" * 100000) == "OK"
+    restart(servers[1])
+    run_id = servers[1].info("server")["run_id"]
+    wait_for(lambda: fields(ask(sentinel, "REPLICAS", "group")[0])["runid"] == run_id, 20)
+    assert ask(sentinel, "FAILOVER", "group") == Error("NOGOODSLAVE No suitable replica to promote")
+    assert call(servers[0], "CONFIG", "SET", "shutdown-timeout", 0) == "OK"
+
+
 # --- Demotion ---
 @pytest.mark.parametrize("server_kind,sentinel_kind", [("keel", "keel"), ("keel", "redis"), ("redis", "keel")])
 def test_a_replaced_primary_at_maxmemory_is_demoted(start, server_kind, sentinel_kind):
