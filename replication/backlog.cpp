@@ -10,10 +10,10 @@ namespace keel::repl {
 
 void Backlog::begin(std::uint64_t offset, std::uint64_t size) {
     constexpr std::uint64_t kLeast = 4096;
-    constexpr std::uint64_t kMost = 64 * 1024;
+    constexpr std::uint64_t kMax = 64 * 1024;
     blocks_.clear();
     // The header counts, so that an allocation fills its size class.
-    block_bytes_ = static_cast<std::size_t>(std::clamp(size / 8, kLeast, kMost)) - sizeof(Block) - 2;
+    block_bytes_ = static_cast<std::size_t>(std::clamp(size / 8, kLeast, kMax)) - sizeof(Block) - 2;
     first_ = end_ = offset;
     active_ = true;
 }

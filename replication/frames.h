@@ -22,7 +22,7 @@ enum class FrameKind : char { snapshot = 's', stream = 'c', end = 'e' };
 
 struct FrameHeader {
     static constexpr std::size_t kBytes = 5;
-    static constexpr std::size_t kMostContent = std::size_t{64} << 20;
+    static constexpr std::size_t kMaxContent = std::size_t{64} << 20;
 
     FrameKind kind;
     std::uint32_t size;

@@ -41,7 +41,7 @@ void History::begin(std::string id, std::uint64_t offset, std::uint64_t epoch) {
 
 void History::branch(std::string id, std::uint64_t epoch) {
     if (id == parts_.back().id) return;
-    if (parts_.size() == kMostParts) parts_.erase(parts_.begin());
+    if (parts_.size() == kMaxParts) parts_.erase(parts_.begin());
     parts_.push_back({std::move(id), offset_, epoch});
 }
 
@@ -52,19 +52,31 @@ void History::note_part(const std::string& id, std::uint64_t epoch, std::uint64_
     if (id != parts_.back().id) {
         parts_.back().first = offset_;
         parts_.insert(parts_.end() - 1, Part{id, first, epoch});
-        if (parts_.size() > kMostParts) parts_.erase(parts_.begin());
+        if (parts_.size() > kMaxParts) parts_.erase(parts_.begin());
     } else {
         parts_.back().first = first;
     }
 }
 
-bool History::contains(const Position& position) const {
+std::optional<std::uint64_t> History::end_of(const std::string& id) const {
     std::uint64_t end = offset_;
     for (auto part = parts_.rbegin(); part != parts_.rend(); ++part) {
-        if (part->id == position.id) return position.offset <= end;
+        if (part->id == id) return end;
         end = part->first;
     }
-    return false;
+    return std::nullopt;
+}
+
+bool History::contains(const Position& position) const {
+    const auto end = end_of(position.id);
+    return end && position.offset <= *end;
+}
+
+std::uint64_t History::common_offset(const History& other) const {
+    std::uint64_t common = 0;
+    for (const Part& part : parts_)
+        common = std::max(common, std::min(end_of(part.id).value_or(0), other.end_of(part.id).value_or(0)));
+    return common;
 }
 
 std::string History::text() const {
@@ -88,7 +100,7 @@ std::optional<History> History::parse(Bytes text, std::uint64_t offset) {
         part.id = take_word(one, ',');
         const bool good = is_id(part.id) && read_hex(take_word(one, ','), part.first) && read_hex(one, part.epoch);
         const std::uint64_t least = parts.empty() ? 0 : parts.back().first;
-        if (!good || part.first < least || part.first > offset || parts.size() == kMostParts) return std::nullopt;
+        if (!good || part.first < least || part.first > offset || parts.size() == kMaxParts) return std::nullopt;
         parts.push_back(std::move(part));
     }
     if (parts.empty()) return std::nullopt;

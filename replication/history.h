@@ -10,7 +10,7 @@
 // Invariants:
 //   1. An id and an offset name one state of the data, on every server that has them. A change of the data that is not
 //      in the stream begins a new history.
-//   2. The last part is the current one. At most kMostParts are kept.
+//   2. The last part is the current one. At most kMaxParts are kept.
 //
 // Not here: the bytes themselves (backlog.h).
 #pragma once
@@ -34,7 +34,7 @@ class History {
         std::uint64_t epoch = 0;  // grows with each new primary
         bool operator==(const Part&) const = default;
     };
-    static constexpr std::size_t kMostParts = 8;
+    static constexpr std::size_t kMaxParts = 8;
 
     explicit History(std::string id) { begin(std::move(id), 0); }
 
@@ -48,6 +48,8 @@ class History {
 
     // Whether our stream led through this position.
     [[nodiscard]] bool contains(const Position& position) const;
+    // The offset up to which this history and another are known to be the same; 0 if they have no id in common.
+    [[nodiscard]] std::uint64_t common_offset(const History& other) const;
     [[nodiscard]] Position position() const { return {id(), offset_}; }
     [[nodiscard]] const std::string& id() const { return parts_.back().id; }
     [[nodiscard]] std::uint64_t offset() const { return offset_; }
@@ -65,6 +67,9 @@ class History {
     [[nodiscard]] static std::optional<History> parse(Bytes text, std::uint64_t offset);
 
   private:
+    // Where the part with this id ends.
+    [[nodiscard]] std::optional<std::uint64_t> end_of(const std::string& id) const;
+
     std::vector<Part> parts_;
     std::uint64_t offset_ = 0;
 };

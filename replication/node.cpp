@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -35,31 +36,33 @@ void Node::follow(const Address& primary, bool takes_over) {
     voters_.withdraw();
     leads_when_idle_ = asked_to_lead_ = fetches_ = false;
     follows_ = true;
+    if (!takes_over) leaving_.clear();
     link_.follow(primary, takes_over);
     if (takes_over) link_.tick();  // at once: clients wait
 }
 
-void Node::lead() {
-    if (!follows_ && voters_.lacks_majority()) voters_.stand(false);  // voters may have promised another epoch
+void Node::promote(Election::Reason reason) {
+    if (!follows_ && voters_.lacks_majority()) voters_.campaign(reason);  // voters may be in a later epoch
     if (!follows_) return;
     link_.finish();
     leads_when_idle_ = link_.state() != ReplicaLink::State::idle;
     if (leads_when_idle_)
         log_notice("This server becomes primary as soon as what it has received is loaded and applied");
     else
-        stand_or_lead();
+        campaign_or_promote(reason);
 }
 
-void Node::stand_or_lead() {
+void Node::campaign_or_promote(Election::Reason reason) {
     leads_when_idle_ = false;
     if (voters_.has_list())
-        voters_.stand(false);
+        voters_.campaign(reason);
     else
         become_primary(history_.epoch() + 1);
 }
 
 // Replicas have to learn the new id. They come back, and go on without a snapshot.
 void Node::become_primary(std::uint64_t epoch) {
+    KEEL_CHECK(!link_.up() && !fetches_);
     leaving_.clear();  // replicas that come late stay here
     follows_ = leads_when_idle_ = false;
     diverged_from_.clear();
@@ -75,15 +78,16 @@ void Node::become_primary(std::uint64_t epoch) {
     log_notice("Setting secondary replication ID, valid up to offset: {}. New replication ID is {}",
                history_.first() + 1, history_.id());
     host_.on_leads();
-    tell_epoch();
+    write_epoch_record();
 }
 
-void Node::tell_epoch() {
+void Node::write_epoch_record() {
     write_record(fmt::format("epoch {:x} {:x} {}", history_.epoch(), history_.first(), history_.id()));
 }
 
 // A control record, which Redis' replicas take for a ping.
 void Node::write_record(const std::string& text) {
+    KEEL_CHECK(!follows_);
     std::string record;
     append_request(record, {"PING", fmt::format("{}{}", StreamReader::kRecord, text)});
     host_.tell_replicas(record);
@@ -99,6 +103,8 @@ void Node::on_record(Bytes text) {
         host_.on_new_id();
     } else if (kind == "voters") {
         voters_.on_list(text);
+    } else if (kind == "status") {
+        voters_.on_status(text);
     }
 }
 
@@ -134,7 +140,7 @@ void Node::break_history() {
     if (follows_) {
         on_diverged();
         replicas_.close_all();
-        return link_.restart("the data was changed by something else than the primary, so that all is fetched anew");
+        return link_.restart("the data was modified locally, so a full resynchronization follows");
     }
     began_empty_ = false;
     if (!known_) return;
@@ -177,22 +183,22 @@ void Node::restore_divergence(Bytes text) {
 // ---- Replicas of this server
 
 std::string Node::greeting(const Replica& replica) {
+    voters_.note_address(replica.voter, {replica.host, replica.port});
     std::string out;
     if (began_empty_ && !follows_ && history_.previous() == nullptr)
         out = fmt::format("began-empty:{} ", history_.id());
-    if (std::erase(leaving_, replica.node) > 0 && !voters_.has_list())
+    if (link_.was_up() && std::erase(leaving_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", leaving_to_.port, leaving_to_.host);
     return out + voters_.greeting() + via();
 }
 
-void Node::send_replicas_to(const Address& primary) {
-    const auto is_local = [](const std::string& host) { return host.starts_with("127.") || host == "::1"; };
+void Node::redirect_replicas(const Address& primary) {
     leaving_.clear();
     leaving_to_ = primary;
     for (const auto& replica : replicas_.all()) {
         const bool is_itself = replica->host == primary.host && replica->port == primary.port;
         // Another machine has an address for the new primary that this one does not know.
-        const bool reaches = !is_local(primary.host) || is_local(replica->host);
+        const bool reaches = !primary.is_loopback() || Address{replica->host}.is_loopback();
         if (replica->is_online() && !replica->node.empty() && !is_itself && reaches) leaving_.push_back(replica->node);
     }
 }
@@ -239,7 +245,7 @@ void Node::on_diverged() {
     voters_.note_loss();
 }
 
-void Node::go_on(const std::string& id) {
+void Node::resume(const std::string& id) {
     begin_backlog();
     if (id.empty() || id == history_.id()) return;
     history_.branch(id, history_.epoch());
@@ -275,9 +281,13 @@ void Node::on_applied(const AppliedPart& part) {
 // ---- Time
 
 void Node::tick() {
+    KEEL_CHECK(!backlog_.active() || backlog_.end() == history_.offset());
+    KEEL_CHECK(follows_ || !link_.up());
     link_.tick();
-    if (leads_when_idle_ && link_.state() == ReplicaLink::State::idle) stand_or_lead();
+    if (leads_when_idle_ && link_.state() == ReplicaLink::State::idle) campaign_or_promote(Election::Reason::requested);
     voters_.tick();
+    // A voter whose link is up assumes that there is a primary, and refuses a pre-vote.
+    if (follows_ && voters_.has_list() && !has_primary_link()) replicas_.close_voters();
     replicas_.tick(!follows_);
     if (!follows_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
     const std::int64_t now_us = clock_.steady_us();

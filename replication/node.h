@@ -12,7 +12,7 @@
 //   1. While the history is known, its position names the data exactly. What changes data without the stream ends it.
 //   2. A server that becomes primary gives its history a new id, so that it never shares one with a server that goes on
 //      differently.
-//   3. In a group with voters it becomes primary only with a majority's promises (node_voters.cpp).
+//   3. In a group with voters it becomes primary only with a majority's votes (node_voters.cpp).
 #pragma once
 
 #include <cstdint>
@@ -50,6 +50,10 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         [[nodiscard]] virtual bool may_connect() const { return true; }
         // Where the link to the primary leads; empty: there is none.
         [[nodiscard]] virtual std::string primary_ip() const { return {}; }
+        // Cluster mode: the primary that the cluster has assigned to this replica.
+        [[nodiscard]] virtual std::optional<Address> assigned_primary() const { return std::nullopt; }
+        // Takes a new voter id that belongs to no group, durably.
+        [[nodiscard]] virtual Status reset_voter_identity() { return {}; }
     };
 
     Node(Host& host, StreamTarget& data, const Identity& identity, const SettingsView& settings, const Clock& clock,
@@ -60,9 +64,11 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // `takes_over`: it is a replica that is asked to lead.
     void follow(const Address& primary, bool takes_over = false);
     // Takes effect at once, or when a snapshot that is being loaded is there as a whole.
-    void lead();
+    void lead() { promote(Election::Reason::requested); }
     // The same for a server that was primary when it ended: in a group with voters it asks first whether another one is.
     void lead_again();
+    // `consistency-voters` was switched on or off. `was_candidate`: this server was trying to become primary.
+    void on_voters_switched(bool was_candidate);
     [[nodiscard]] bool follows() const { return follows_; }
     // lead() would take effect at once, with all data.
     [[nodiscard]] bool can_lead_now() const;
@@ -100,11 +106,10 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // This server started as primary, and without data: a replica that has some may want to keep it.
     void note_empty_start() { began_empty_ = true; }
     [[nodiscard]] bool began_empty() const { return began_empty_; }
-    // What a keel replica is told: via(), that, and where to go (send_replicas_to()).
+    // What a keel replica is told: via(), that, and where to go (redirect_replicas()).
     [[nodiscard]] std::string greeting(const Replica& replica);
-    // Keel replicas of this server follow that one from now on. They hear of it when they come back.
-    void send_replicas_to(const Address& primary);
-    void keep_replicas() { leaving_.clear(); }
+    // FAILOVER: keel replicas are sent to the new primary when they reconnect, while this server replicates from it.
+    void redirect_replicas(const Address& primary);
     // This server and those that it follows, for a replica that looks out for rings: "via:<run id>,<run id>".
     [[nodiscard]] std::string via() const;
     // The reply to PSYNC if it is refused; nothing: it is under way.
@@ -142,7 +147,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
 
   private:
     [[nodiscard]] std::optional<Position> position() const override;
-    void go_on(const std::string& id) override;
+    void resume(const std::string& id) override;
     void on_diverged() override;
     [[nodiscard]] Bytes diverged_from() const override { return diverged_from_; }
     void on_applied(const AppliedPart& part) override;
@@ -155,11 +160,12 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // node_voters.cpp: ReplicaLink::Owner,
     [[nodiscard]] std::vector<std::string> abilities() const override;
     bool accepts(Bytes greeting) override;
-    bool moves(Bytes greeting);
+    bool follow_redirect(Bytes greeting);
+    void change_group(const Address& assigned);
     [[nodiscard]] std::optional<std::uint64_t> confirmed_epoch() const override { return voters_.confirmed_epoch(); }
     // ... and VoterGroup::Member
     [[nodiscard]] bool leads() const override { return !follows_; }
-    [[nodiscard]] bool hears_primary() const override { return follows_ && !fetches_ && link_.up(); }
+    [[nodiscard]] bool has_primary_link() const override { return follows_ && !fetches_ && link_.up(); }
     [[nodiscard]] bool is_loading() const override;
     [[nodiscard]] bool leave_primary() override;
     void fetch_from(const Address& voter, const LogEnd& end) override;
@@ -170,13 +176,17 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void write_record(const std::string& text) override;
     void reconnect(std::int64_t in_us) override { link_.retry_in(in_us); }
     [[nodiscard]] const Address& primary() const override { return link_.primary(); }
+    [[nodiscard]] bool replicates_from(const Address& primary) const override {
+        return follows_ && !fetches_ && link_.is_enabled() && link_.primary() == primary;
+    }
     void on_leaderless() override { voters_.note_leaderless(); }
-    void lead_soon() override { asked_to_lead_ = true; }
+    void campaign_soon() override { asked_to_lead_ = true; }
 
-    void stand_or_lead();
+    void promote(Election::Reason reason);
+    void campaign_or_promote(Election::Reason reason);
     void become_primary(std::uint64_t epoch);
     void begin_backlog();
-    void tell_epoch();
+    void write_epoch_record();
 
     Host& host_;
     const SettingsView& settings_;

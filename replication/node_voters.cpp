@@ -21,7 +21,14 @@ void Node::join_voters(VoterRecord record, const std::optional<Place>& loaded) {
 void Node::lead_again() {
     if (!voters_.has_list()) return;
     follows_ = true;
-    voters_.stand(true);
+    voters_.campaign(Election::Reason::no_primary);
+}
+
+void Node::on_voters_switched(bool was_candidate) {
+    if (!follows_) return;
+    if (!was_candidate) return follow(Address{link_.primary()});  // the handshake reports it to the primary
+    fetches_ = false;
+    lead();
 }
 
 std::int64_t Node::count_confirmed(std::uint64_t offset, bool on_disk) const {
@@ -31,10 +38,10 @@ std::int64_t Node::count_confirmed(std::uint64_t offset, bool on_disk) const {
 void Node::send() {
     if (asked_to_lead_) {
         asked_to_lead_ = false;
-        log_notice("The primary hands its role over to this server");
-        lead();
+        log_notice("FAILOVER: the primary requests an election");
+        promote(Election::Reason::handover);
     }
-    if (voters_.promotion().active()) voters_.look();
+    if (voters_.election().active()) voters_.poll_election();
     replicas_.send();
 }
 
@@ -48,31 +55,45 @@ std::vector<std::string> Node::abilities() const {
     return out;
 }
 
-// The primary has handed its role over.
-bool Node::moves(Bytes greeting) {
+// The primary has handed its role over. A replica that was pointed at it since then stays.
+bool Node::follow_redirect(Bytes greeting) {
     constexpr Bytes kWord = "moved:";
     const std::size_t at = greeting.find(kWord);
-    if (at == Bytes::npos) return false;
+    if (at == Bytes::npos || !link_.was_up()) return false;
     greeting.remove_prefix(at + kWord.size());
     Bytes word = take_word(greeting, ' ');
     const auto port = parse_integer(take_word(word, ','));
     if (!port || *port <= 0 || *port > 65535 || word.empty()) return false;
     const Address primary{std::string{word}, static_cast<std::int32_t>(*port)};
-    log_notice("The primary has handed its role over to {}:{}: this replica follows that one", primary.host,
-               primary.port);
-    host_.follow_by_itself(primary);
+    log_notice("The primary has failed over to {}:{}: replicating from it", primary.host, primary.port);
+    host_.switch_primary(primary);
     return true;
+}
+
+// The cluster decides which shard a replica belongs to, and so which group.
+void Node::change_group(const Address& assigned) {
+    if (assigned != link_.primary()) return host_.switch_primary(assigned);
+    if (link_.keeps_old_data()) return;
+    if (const Status reset = host_.reset_voter_identity(); !reset)
+        return link_.refuse(fmt::format("cannot leave the previous group of voters: {}", reset.error().text()));
+    log_notice("The primary {}:{} is not in this server's group of voters: leaving that group", assigned.host,
+               assigned.port);
+    follow(assigned);
 }
 
 bool Node::accepts(Bytes greeting) {
     if (fetches_) {  // it may have ended since it promised, and have less
         const bool has_all = VoterGroup::end_in(greeting) >= fetched_end_;
-        if (!has_all) link_.refuse("this voter has less data than it promised");
+        if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
         return has_all;
     }
-    if (voters_.follows_other(greeting) || moves(greeting)) return false;
-    const auto objection = voters_.objection(greeting);
-    if (objection) link_.refuse("the primary can't be followed: " + *objection);
+    if (const auto assigned = host_.assigned_primary(); assigned && voters_.is_from_other_group(greeting)) {
+        change_group(*assigned);
+        return false;
+    }
+    if (voters_.follow_named_primary(greeting) || follow_redirect(greeting)) return false;
+    const auto objection = voters_.accept_primary(greeting);
+    if (objection) link_.refuse("cannot replicate from this primary: " + *objection);
     return !objection;
 }
 
@@ -85,6 +106,7 @@ bool Node::is_loading() const { return link_.state() == ReplicaLink::State::load
 bool Node::leave_primary() {
     if (!follows_) return true;
     if (is_loading()) return false;
+    fetches_ = false;
     link_.stop();
     return true;
 }
@@ -93,7 +115,7 @@ void Node::fetch_from(const Address& voter, const LogEnd& end) {
     if (follows_)
         follow(voter);
     else
-        host_.follow_by_itself(voter);
+        host_.switch_primary(voter);
     fetches_ = true;
     fetched_end_ = end;
     link_.retry_in(0);
@@ -111,7 +133,7 @@ void Node::lead_epoch(std::uint64_t epoch) {
 void Node::raise_epoch(std::uint64_t epoch) {
     history_.note_part(history_.id(), epoch, history_.first());
     host_.on_new_id();
-    tell_epoch();
+    write_epoch_record();
 }
 
 }  // namespace keel::repl

@@ -18,6 +18,7 @@ struct Position {
 struct Address {
     std::string host;
     std::int32_t port = 0;
+    [[nodiscard]] bool is_loopback() const { return host.starts_with("127.") || host == "::1"; }
     bool operator==(const Address&) const = default;
 };
 

@@ -11,6 +11,7 @@
 #include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -22,7 +23,7 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000;
-constexpr std::size_t kLongestLine = 16 * 1024;
+constexpr std::size_t kMaxLine = 16 * 1024;
 constexpr std::size_t kMarkBytes = 40;
 constexpr std::size_t kIdBytes = 40;
 
@@ -57,6 +58,7 @@ void ReplicaLink::follow(const Address& primary, bool takes_over) {
     stop();
     primary_ = primary;
     asks_takeover_ = takes_over;
+    is_takeover_unanswered_ = false;
     takeover_refusal_.clear();
     follows_ = true;
     is_familiar_ = false;
@@ -125,10 +127,10 @@ void ReplicaLink::forget_stored() {
 
 // Invariant 4.
 std::int64_t ReplicaLink::full_retry_us() {
-    constexpr int kMostDoublings = 6;
-    constexpr std::int64_t kMostSeconds = 60;
-    const int doublings = std::min(full_failures_++, kMostDoublings);
-    const std::int64_t most = std::min<std::int64_t>(std::int64_t{1} << doublings, kMostSeconds) * kSecond;
+    constexpr int kMaxDoublings = 6;
+    constexpr std::int64_t kMaxSeconds = 60;
+    const int doublings = std::min(full_failures_++, kMaxDoublings);
+    const std::int64_t most = std::min<std::int64_t>(std::int64_t{1} << doublings, kMaxSeconds) * kSecond;
     return most / 2 + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(most / 2)));
 }
 
@@ -192,6 +194,7 @@ void ReplicaLink::on_connected() {
 }
 
 void ReplicaLink::on_lost(Bytes why) {
+    is_takeover_unanswered_ = false;
     if (state_ == State::idle || !connected_) {
         if (state_ == State::connecting) fail(fmt::format("can't connect: {}", why));
         return;
@@ -242,7 +245,7 @@ std::size_t ReplicaLink::step(Bytes input, std::size_t most) {
 std::size_t ReplicaLink::take_line(Bytes input) {
     const std::size_t newline = input.find('\n');
     if (newline == Bytes::npos) {
-        if (input.size() > kLongestLine) fail("what answers there is no Redis server");
+        if (input.size() > kMaxLine) fail("the peer is not a Redis server");
         return 0;
     }
     Bytes line = input.substr(0, newline);
@@ -253,7 +256,7 @@ std::size_t ReplicaLink::take_line(Bytes input) {
 
 void ReplicaLink::on_line(Bytes line) {
     if (line[0] != '+' && line[0] != '-') {
-        return fail(fmt::format("what answers there is no Redis server: it says {}", quoted(line.substr(0, 64))));
+        return fail(fmt::format("the peer is not a Redis server: it sent {}", quoted(line.substr(0, 64))));
     }
     if (expected_.empty()) return fail(fmt::format("unexpected reply: {}", quoted(line.substr(0, 64))));
     const Reply reply = expected_.front();
@@ -276,14 +279,18 @@ void ReplicaLink::on_line(Bytes line) {
 void ReplicaLink::on_ping(Bytes line) {
     const bool alive = line[0] == '+' || line.starts_with("-NOAUTH") || line.starts_with("-NOPERM") ||
                        line.starts_with("-ERR operation not permitted") || line.starts_with("-MISCONF");
-    if (!alive) return fail(fmt::format("Error reply to PING from master: '{}'", line));
-    if (keeps_since_us_ == 0) log_notice("Master replied to PING, replication can continue...");
+    // A primary that restarted at a new address answers LOADING until it has reached its voters, which it may know
+    // only by old addresses. So a voter introduces itself before it disconnects.
+    ping_error_ = alive ? "" : fmt::format("Error reply to PING from master: '{}'", line);
+    if (!alive && (!line.starts_with("-LOADING") || owner_.abilities().empty())) return fail(ping_error_);
+    if (alive && keeps_since_us_ == 0) log_notice("Master replied to PING, replication can continue...");
     greeting_.clear();
     denial_.clear();
     introduce();
 }
 
 void ReplicaLink::introduce() {
+    KEEL_CHECK(state_ == State::greeting);
     const Replication& settings = settings_.replication;
     std::string out;
     state_ = State::introducing;
@@ -294,12 +301,12 @@ void ReplicaLink::introduce() {
     };
     configure({"REPLCONF", "listening-port", integer_text(own_port())});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
-    configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "keel-rdb14", "capa",
-               "node:" + identity_.node});
+    // At most ten arguments each: a primary closes the connection of an unauthenticated client that sends more.
+    configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + identity_.node});
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
-    configure({"REPLCONF", "version", identity_.version});
+    configure({"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "version", identity_.version});
     host_.send(out);
 }
 
@@ -341,22 +348,25 @@ bool ReplicaLink::keeps_old_data() {
     const std::int64_t left_us = keeps_since_us_ + time_us - now_us;
     if (left_us <= 0) {
         if (time_us > 0)
-            log_warning("Nobody has promoted this replica: it gives its data up, as its primary has none of it");
+            log_warning(
+                "This replica was not promoted within `replica-keep-data-time`: replacing its data with the primary's");
         return false;
     }
     // A server that voters let lead takes their data over.
     const Bytes leaves = owner_.abilities().empty() ? Bytes{} : Bytes{"CONFIG SET consistency-voters 0 and "};
     last_error_ = fmt::format(
-        "the primary restarted without data. This replica keeps what it has for {} s more (`replica-keep-data-time`): "
-        "send it {}REPLICAOF NO ONE to go on with that",
+        "the primary restarted without data. This replica keeps its data for another {} s (`replica-keep-data-time`): "
+        "send it {}REPLICAOF NO ONE to promote it with that data",
         (left_us + kSecond - 1) / kSecond, leaves);
-    if (begins) log_warning("The link to the primary {}:{} waits: {}", primary_.host, primary_.port, last_error_);
+    if (begins)
+        log_warning("Postponing synchronization with the primary {}:{}: {}", primary_.host, primary_.port, last_error_);
     host_.disconnect();
     go_idle(kSecond);
     return true;
 }
 
 void ReplicaLink::on_greeted() {
+    if (!ping_error_.empty()) return fail(ping_error_);
     // A voter has to know whom it follows. Others need no right to REPLCONF.
     if (!denial_.empty() && greeting_.empty() && !owner_.abilities().empty()) return on_refused(denial_);
     if (!owner_.accepts(greeting_) || keeps_old_data()) return;
@@ -373,6 +383,7 @@ void ReplicaLink::on_greeted() {
         log_notice("Partial resynchronization not possible (no cached master)");
         append_request(out, {"PSYNC", "?", "-1"});
     }
+    is_takeover_unanswered_ = asks_takeover_;
     expected_.assign(1, Reply::psync);
     state_ = State::asking;
     host_.send(out);
@@ -388,7 +399,7 @@ void ReplicaLink::on_psync(Bytes line) {
     if (answer == "+CONTINUE") {
         if (!id.empty() && !is_id(id)) return fail(fmt::format("bad reply to PSYNC: {}", quoted(line.substr(0, 80))));
         log_notice("Successful partial resynchronization with master.");
-        owner_.go_on(std::string{id});
+        owner_.resume(std::string{id});
         return begin_streaming(reader_.database());
     }
     if (answer == "+DUALCHANNELSYNC" && settings_.replication.dual_channel) return begin_second({});
@@ -403,6 +414,7 @@ void ReplicaLink::on_psync(Bytes line) {
 }
 
 void ReplicaLink::begin_snapshot() {
+    KEEL_CHECK(state_ == State::asking && stored_bytes_ == 0);
     form_ = Form::unknown;
     snapshot_verified_ = false;
     snapshot_bytes_ = snapshot_total_ = 0;
@@ -429,7 +441,7 @@ void ReplicaLink::read_above(Bytes line) {
 void ReplicaLink::on_refused(Bytes line) {
     if (std::exchange(asks_takeover_, false)) {
         // It leads already: the answer to an earlier request was lost.
-        if (line.find("can't be sent to a master") != Bytes::npos) return on_lost("it leads already");
+        if (line.find("can't be sent to a master") != Bytes::npos) return on_lost("it is already primary");
         takeover_refusal_ = line;
     }
     if (line.starts_with("-NOMASTERLINK")) owner_.on_leaderless();
@@ -444,10 +456,10 @@ void ReplicaLink::on_refused(Bytes line) {
     }
     constexpr std::int64_t kRecent = 10 * kSecond;
     if (line.starts_with("-NOMASTERLINK") && clock_.steady_us() - asked_by_primary_us_ < kRecent)
-        return fail("the primary follows this server, so that none of the two leads. Send REPLICAOF NO ONE to one");
+        return fail("the primary follows this server, so neither is a primary. Send REPLICAOF NO ONE to one");
     const bool unknown = line.starts_with("-NOAUTH") || line.starts_with("-NOPERM");
-    fail(fmt::format("the primary refuses for now: {}{}", line,
-                     unknown ? " (`masterauth` and `masteruser` say who this replica is there)" : ""));
+    fail(fmt::format("the primary refused to synchronize: {}{}", line,
+                     unknown ? " (check `masterauth` and `masteruser`)" : ""));
 }
 
 // ---- A full synchronisation
@@ -455,7 +467,7 @@ void ReplicaLink::on_refused(Bytes line) {
 std::size_t ReplicaLink::take_header(Bytes input) {
     const std::size_t newline = input.find('\n');
     if (newline == Bytes::npos) {
-        if (input.size() > kLongestLine) fail("the primary sends no snapshot where one should begin");
+        if (input.size() > kMaxLine) fail("expected a snapshot header from the primary");
         return 0;
     }
     Bytes line = input.substr(0, newline);
@@ -471,7 +483,7 @@ std::size_t ReplicaLink::take_header(Bytes input) {
         form_ = Form::sized;
         snapshot_total_ = static_cast<std::uint64_t>(size);
     } else {
-        fail(fmt::format("the primary sends no snapshot where one should begin, but {}", quoted(line.substr(0, 64))));
+        fail(fmt::format("expected a snapshot header from the primary, got {}", quoted(line.substr(0, 64))));
         return 0;
     }
     log_notice("MASTER <-> REPLICA sync: receiving a snapshot{}",
@@ -510,8 +522,8 @@ std::size_t ReplicaLink::take_frame(Bytes input) {
     const FrameHeader header = FrameHeader::decode(input);
     const bool known = header.kind == FrameKind::snapshot || header.kind == FrameKind::stream ||
                        (header.kind == FrameKind::end && header.size == sizeof(std::uint64_t));
-    if (!known || header.size > FrameHeader::kMostContent) {
-        fail("the snapshot comes in frames, and one of them is damaged");
+    if (!known || header.size > FrameHeader::kMaxContent) {
+        fail("corrupt snapshot frame");
         return 0;
     }
     frame_ = static_cast<char>(header.kind);
@@ -535,17 +547,17 @@ std::size_t ReplicaLink::take_frame_content(Bytes input) {
     if (load_le<std::uint64_t>(frame_end_.data()) == snapshot_bytes_) {
         received_all();
     } else {
-        fail("the snapshot has another size than the primary sent");
+        fail("the size of the snapshot differs from the size that the primary reported");
     }
     return taken;
 }
 
 void ReplicaLink::received_all() {
+    KEEL_CHECK(state_ == State::receiving);
     tail_.clear();
     end_second();
     state_ = State::loading;
-    log_notice("MASTER <-> REPLICA sync: {} bytes received. Loading the new data takes the place of the old",
-               snapshot_bytes_);
+    log_notice("MASTER <-> REPLICA sync: {} bytes received. Loading the snapshot", snapshot_bytes_);
     host_.load(snapshot_position_);
 }
 
@@ -562,6 +574,7 @@ void ReplicaLink::on_loaded(const Status& loaded, int db) {
 }
 
 void ReplicaLink::begin_streaming(int db) {
+    KEEL_CHECK(state_ == State::asking || state_ == State::loading);
     state_ = State::streaming;
     is_familiar_ = true;
     was_up_ = true;
@@ -590,8 +603,8 @@ std::size_t ReplicaLink::keep_stream(Bytes bytes) {
     const bool beside_snapshot = state_ == State::receiving && second_.phase == Second::Phase::none;
     if (beside_snapshot && stored_bytes_ + bytes.size() > most_stored() && !std::exchange(stopped_stream_, true)) {
         log_notice(
-            "The primary keeps the stream until the snapshot is here: {} bytes of it are stored, as "
-            "`replica-full-sync-buffer-limit` allows",
+            "`replica-full-sync-buffer-limit` reached with {} bytes: the primary buffers the replication stream until "
+            "the snapshot is complete",
             stored_bytes_);
         std::string out;
         append_request(out, {"REPLCONF", "keel-stream", "stop"});
@@ -659,7 +672,7 @@ void ReplicaLink::on_diverged(const Status& why) {
     ++failed_commands_;
     owner_.on_diverged();
     const std::string text{why.error().text()};
-    fail(fmt::format("what the primary sent can't be applied here, so all data is fetched anew: {}", text));
+    fail(fmt::format("a replicated command failed, so a full resynchronization follows: {}", text));
     retry_us_ = clock_.steady_us() + full_retry_us();
     back_off();
 }
@@ -719,9 +732,9 @@ void ReplicaLink::tick() {
     // A primary that has still to make the snapshot may show signs of life on either connection.
     const std::int64_t heard_us = has_second ? std::max(heard_us_, second_.heard_us) : heard_us_;
     if ((listens || state_ == State::connecting) && now_us - heard_us > patience_us)
-        return fail(fmt::format("nothing was heard for {} s (`repl-timeout`)", settings_.replication.timeout_s));
+        return fail(fmt::format("no data received for {} s (`repl-timeout`)", settings_.replication.timeout_s));
     if (has_second && now_us - second_.heard_us > patience_us)
-        return fail("nothing was heard on the connection for the snapshot (`repl-timeout`)");
+        return fail("no data received on the snapshot connection (`repl-timeout`)");
     // A primary with voters has to know soon when it is alone.
     const std::int64_t period_us = owner_.confirmed_epoch() ? kSecond / 5 : kSecond;
     if (now_us - acked_us_ < period_us || !connected_) return;

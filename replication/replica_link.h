@@ -81,7 +81,7 @@ class ReplicaLink {
         // Whether there is a key.
         [[nodiscard]] virtual bool has_data() const { return false; }
         // The primary goes on from there. `id`: its history's new name; empty: it has the old one.
-        virtual void go_on(const std::string& id) = 0;
+        virtual void resume(const std::string& id) = 0;
         // What the primary sent can't be applied here: the data is not the primary's any more.
         virtual void on_diverged() = 0;
         // The replication ID that the data had when it diverged, also before a restart; empty if it has not diverged.
@@ -115,6 +115,8 @@ class ReplicaLink {
     void set_familiar() { is_familiar_ = true; }
     // It was asked, and has not answered.
     [[nodiscard]] bool asks_takeover() const { return asks_takeover_; }
+    // PSYNC FAILOVER was sent, and the replica has neither answered nor closed the connection.
+    [[nodiscard]] bool is_takeover_unanswered() const { return is_takeover_unanswered_; }
     // Why it does not lead; empty: it does, or was not asked.
     [[nodiscard]] const std::string& takeover_refusal() const { return takeover_refusal_; }
     // Follows nobody. Data that is being loaded is loaded to its end.
@@ -127,6 +129,8 @@ class ReplicaLink {
     void restart(Bytes why);
     // Does not follow this primary for now.
     void refuse(Bytes why) { fail(why); }
+    // During the handshake: returns true, and disconnects, if the primary would erase the data (invariant 3).
+    bool keeps_old_data();
     // While there is no connection: tries again after so long.
     void retry_in(std::int64_t us);
     // The operator has removed the cause of rejected data (invariant 5): reconnects at the next tick().
@@ -162,6 +166,8 @@ class ReplicaLink {
 
     [[nodiscard]] State state() const { return state_; }
     [[nodiscard]] const Address& primary() const { return primary_; }
+    // False after stop().
+    [[nodiscard]] bool is_enabled() const { return follows_; }
     [[nodiscard]] bool up() const { return state_ == State::streaming && connected_; }
     // It was since follow(), if only for a moment: all data of this primary has been here.
     [[nodiscard]] bool was_up() const { return was_up_; }
@@ -212,7 +218,6 @@ class ReplicaLink {
     void on_greeted();
     void read_above(Bytes line);
     void read_beginning(Bytes line);
-    bool keeps_old_data();
     void on_psync(Bytes line);
     void on_refused(Bytes line);
     void introduce();
@@ -254,6 +259,7 @@ class ReplicaLink {
     Address primary_;
     bool follows_ = false;
     bool asks_takeover_ = false;
+    bool is_takeover_unanswered_ = false;
     std::string takeover_refusal_;
     bool connected_ = false;     // false while loading or streaming: what was stored is all there is
     std::int64_t retry_us_ = 0;  // idle: connects then
@@ -265,6 +271,7 @@ class ReplicaLink {
     std::uint64_t disk_wanted_ = 0;  // up to there the primary waits for the disk; 0: it does not
     std::deque<Reply> expected_;
     std::string last_error_;
+    std::string ping_error_;  // of this handshake
     std::vector<std::string> above_;
     std::string greeting_;             // what the primary said of itself
     std::string denial_;               // ... or why it did not

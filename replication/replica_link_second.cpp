@@ -44,14 +44,19 @@ void ReplicaLink::on_second_connected() {
     second_.replies = append_auth(out) ? 2 : 1;
     const std::string port = integer_text(own_port());
     const bool is_valkey = second_.first_session.empty();
-    append_request(out, {"REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-channel", "1", "listening-port", port,
-                         is_valkey ? "version" : "main-ch-client-id",
-                         is_valkey ? Bytes{identity_.version} : Bytes{second_.first_session}});
+    std::vector<Bytes> words{"REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-channel", "1", "listening-port", port};
+    if (is_valkey)
+        words.insert(words.end(), {"version", identity_.version});
+    else
+        words.insert(words.end(), {"main-ch-client-id", second_.first_session});
+    if (const std::string& ip = settings_.replication.announce_ip; !ip.empty())
+        words.insert(words.end(), {"ip-address", ip});
+    append_request(out, words);
     host_.send_second(out);
 }
 
 void ReplicaLink::on_second_lost(Bytes why) {
-    if (second_.phase != Second::Phase::none) fail(fmt::format("the connection for the snapshot ended: {}", why));
+    if (second_.phase != Second::Phase::none) fail(fmt::format("the snapshot connection was closed: {}", why));
 }
 
 std::size_t ReplicaLink::take_second(Bytes received) {
@@ -69,16 +74,16 @@ std::size_t ReplicaLink::take_second(Bytes received) {
 }
 
 std::size_t ReplicaLink::take_second_line(Bytes input) {
-    constexpr std::size_t kLongest = 1024;
+    constexpr std::size_t kMax = 1024;
     const std::size_t newline = input.find('\n');
     if (newline == Bytes::npos) {
-        if (input.size() > kLongest) fail("the connection for the snapshot brings something else");
+        if (input.size() > kMax) fail("unexpected data on the snapshot connection");
         return 0;
     }
     Bytes line = input.substr(0, newline);
     if (line.ends_with('\r')) line.remove_suffix(1);
     if (line.empty()) return newline + 1;  // a sign of life
-    if (line[0] == '-') return fail(fmt::format("the primary refuses the connection for the snapshot: {}", line)), 0;
+    if (line[0] == '-') return fail(fmt::format("the primary refused the snapshot connection: {}", line)), 0;
     if (second_.phase == Second::Phase::greeting) {
         if (--second_.replies > 0) return newline + 1;
         second_.phase = Second::Phase::asking;
@@ -105,7 +110,7 @@ bool ReplicaLink::read_place(Bytes line) {
     const bool whole = split && words.size() == (is_valkey ? 4 : 2) && (is_valkey || line.starts_with(kFull));
     const auto offset = whole ? parse_integer(words[is_valkey ? 0 : 1]) : std::nullopt;
     if (!offset || *offset < 0 || !is_id(words[is_valkey ? 1 : 0])) {
-        fail(fmt::format("the connection for the snapshot says {}", quoted(line.substr(0, 80))));
+        fail(fmt::format("unexpected reply on the snapshot connection: {}", quoted(line.substr(0, 80))));
         return false;
     }
     snapshot_position_ = {words[is_valkey ? 1 : 0], static_cast<std::uint64_t>(*offset)};
@@ -132,7 +137,7 @@ std::size_t ReplicaLink::take_before_stream(Bytes input) {
         host_.send(out);
     } else if (!line.empty() && line != "\r") {
         lose_stream(
-            fmt::format("the primary does not send the stream beside the snapshot: {}", quoted(line.substr(0, 80))));
+            fmt::format("the primary refused to send the stream during the snapshot: {}", quoted(line.substr(0, 80))));
         return 0;
     }
     return newline + 1;

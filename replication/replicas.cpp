@@ -10,6 +10,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
 #include "datatypes/core/newest_part.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
@@ -24,12 +25,12 @@ namespace {
 
 constexpr std::int64_t kSecondUs = 1'000'000;
 // What a replica's output holds at most: enough to keep the socket busy for a turn.
-constexpr std::size_t kMostAhead = 1 << 20;
-constexpr std::size_t kMostSnapshotAhead = 4 << 20;
+constexpr std::size_t kMaxAhead = 1 << 20;
+constexpr std::size_t kMaxSnapshotAhead = 4 << 20;
 // Shorter pieces are copied: a reference takes about as much.
 constexpr std::size_t kWorthLending = 4096;
 // A replica that reads nothing may hold up a snapshot that others get, too, for so long.
-constexpr std::int64_t kMostHoldUpUs = 5 * kSecondUs;
+constexpr std::int64_t kMaxHoldUpUs = 5 * kSecondUs;
 
 std::string random_mark(Random& random) {
     std::string out;
@@ -71,7 +72,7 @@ Replica& Replicas::at(std::uint64_t session, ReplicaOutput& output) {
     Replica& made = *replicas_.emplace_back(std::make_unique<Replica>());
     made.session = session;
     made.output = &output;
-    made.moved_us = clock_.steady_us();
+    made.moved_us = made.connected_us = clock_.steady_us();
     return made;
 }
 
@@ -87,7 +88,7 @@ void Replicas::remove(std::uint64_t session) {
         return replica->state == Replica::State::receiving && !replica->settling;
     });
     if (!sends_snapshot_ || anyone_receives) return;
-    log_notice("No replica is left that waits for the snapshot: it ends here");
+    log_notice("Stopping the snapshot: no replica is waiting for it");
     sends_snapshot_ = false;
     host_.stop_snapshot();
 }
@@ -97,6 +98,13 @@ void Replicas::close_all() {
         if (replica->state == Replica::State::greeting && replica->offered_us == 0) continue;
         replica->state = Replica::State::greeting;  // until it is gone nothing is sent to it
         replica->output->close();
+    }
+}
+
+void Replicas::close_voters() {
+    for (const auto& replica : replicas_) {
+        if (replica->is_online() && !replica->voter.empty() && !replica->fetches)
+            drop(*replica, "this server has no link to a primary");
     }
 }
 
@@ -111,8 +119,10 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
             before == nullptr ? "none" : before->id, before == nullptr ? 0 : history_.first());
     }
     if (position.offset < field_deadlines_end_ && !knows_field_deadlines(replica))
-        return fmt::format("Partial resynchronization not accepted: what replica {} lacks has deadlines of hash fields",
-                           replica.name());
+        return fmt::format(
+            "Partial resynchronization not accepted: the backlog has hash field TTLs, which replica {} does not "
+            "support",
+            replica.name());
     if (backlog_.can_read(position.offset)) return std::nullopt;
     return fmt::format(
         "Unable to partial resync with replica {} for lack of backlog: it lacks {} bytes, and the backlog has the last "
@@ -197,7 +207,7 @@ Status Replicas::sync(Replica& replica, const Position& position) {
             "Partial resynchronization request from {} accepted. Sending {} bytes of backlog starting from offset {}.",
             replica.name(), history_.offset() - position.offset, position.offset + 1);
         ++figures_.partial;
-        go_on(replica, position.offset);
+        resume(replica, position.offset);
         return {};
     }
     if (!position.id.empty()) {
@@ -249,7 +259,8 @@ bool Replicas::has_second(const Replica& first) const {
     });
 }
 
-void Replicas::go_on(Replica& replica, std::uint64_t offset) {
+void Replicas::resume(Replica& replica, std::uint64_t offset) {
+    KEEL_CHECK(offset <= history_.offset() && backlog_.can_read(offset));
     replica.stores_stream = replica.offered_us != 0;
     Replica* const second = replica.second_session == 0 ? nullptr : find(replica.second_session);
     if (second != nullptr && second->is_second && second->host == replica.host) second->is_only_snapshot = true;
@@ -269,11 +280,11 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         if (!port || *port < 0 || *port > 65535) return Error{"ERR value is not an integer or out of range"};
         replica.port = static_cast<std::int32_t>(*port);
     } else if (equal_nocase(name, "ip-address")) {
-        constexpr std::size_t kLongestHost = 255;
+        constexpr std::size_t kMaxHost = 255;
         const bool readable =
             std::all_of(value.begin(), value.end(), [](char c) { return c > ' ' && c < '\x7f' && c != ','; });
         if (!readable) return Error{"ERR REPLCONF ip-address is neither an address nor a name"};
-        if (value.size() > kLongestHost)
+        if (value.size() > kMaxHost)
             return Error{fmt::format("ERR REPLCONF ip-address provided by replica instance is too long: {} bytes",
                                      value.size())};
         replica.host = value;
@@ -282,6 +293,7 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.takes_id = replica.takes_id || equal_nocase(value, "psync2");
         replica.takes_frames = replica.takes_frames || equal_nocase(value, "keel1");
         replica.loads_rdb14 = replica.loads_rdb14 || equal_nocase(value, "keel-rdb14");
+        replica.knows_voters = replica.knows_voters || equal_nocase(value, "keel-voters");
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");
@@ -301,7 +313,7 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
     } else if (equal_nocase(name, "rdb-filter-only")) {
         if (!value.empty() && !equal_nocase(value, "functions"))
             return Error{fmt::format("ERR Unsupported rdb-filter-only option: {}", value.substr(0, 128))};
-        replica.wants_only_functions = !value.empty();
+        replica.filter = value.empty() ? SnapshotFilter::nothing : SnapshotFilter::only_functions;
     } else if (equal_nocase(name, "keel-stream")) {  // stop: the stream waits here until the snapshot is over
         replica.stores_no_stream = equal_nocase(value, "stop");
     } else if (equal_nocase(name, "version")) {
@@ -314,7 +326,8 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
 
 void Replicas::on_ack(Replica& replica, const Ack& ack) {
     replica.acked = std::min(std::max(replica.acked, ack.offset), history_.offset());
-    replica.on_disk = std::min(std::max(replica.on_disk, ack.on_disk), replica.acked);
+    replica.on_disk = std::min(std::max(replica.on_disk, ack.on_disk.value_or(0)), replica.acked);
+    replica.has_aof = ack.on_disk.has_value();
     replica.acked_us = clock_.steady_us();
     if (ack.epoch != 0) {
         replica.epoch = ack.epoch;
@@ -332,13 +345,13 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
 // ---- The snapshot
 
 SnapshotWish Replicas::wish_of(const Replica& replica) const {
-    return {.sized = !replica.takes_marks && !replica.takes_frames,
-            .only_functions = replica.wants_only_functions,
-            .form = form_for(replica)};
+    return {
+        .sized = !replica.takes_marks && !replica.takes_frames, .filter = replica.filter, .form = form_for(replica)};
 }
 
 // One snapshot for all who wait for the same kind.
 void Replicas::begin_snapshot() {
+    KEEL_CHECK(!sends_snapshot_);
     const auto first = std::find_if(replicas_.begin(), replicas_.end(),
                                     [](const auto& replica) { return replica->state == Replica::State::waiting; });
     const SnapshotWish wish = wish_of(**first);
@@ -353,6 +366,7 @@ void Replicas::begin_snapshot() {
 }
 
 void Replicas::greet_with_snapshot(Replica& replica) {
+    KEEL_CHECK(sends_snapshot_ && replica.state == Replica::State::waiting);
     warn_of_omitted_state(replica);
     if (!replica.wants_no_reply)
         replica.output->write(fmt::format("+FULLRESYNC {} {}\r\n", history_.id(), history_.offset()));
@@ -367,7 +381,7 @@ void Replicas::greet_with_snapshot(Replica& replica) {
         replica.output->write(fmt::format("$EOF:{}\r\n", mark_));
     replica.state = Replica::State::receiving;
     replica.offset = history_.offset();
-    replica.acked = 0;  // before it has loaded the snapshot it has nothing
+    replica.acked = replica.on_disk = replica.epoch = 0;  // before it has loaded the snapshot it has nothing
     replica.moved_us = clock_.steady_us();
 }
 
@@ -381,7 +395,7 @@ void Replicas::snapshot_size(std::uint64_t bytes) {
 bool Replicas::wants_snapshot() const {
     return sends_snapshot_ && std::all_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
                return replica->state != Replica::State::receiving || replica->settling ||
-                      replica->output->unsent() < kMostSnapshotAhead;
+                      replica->output->unsent() < kMaxSnapshotAhead;
            });
 }
 
@@ -401,11 +415,12 @@ void Replicas::snapshot_ended(bool whole) {
         if (whole)
             end_snapshot(*replica);
         else
-            drop(*replica, "the snapshot for it could not be made");
+            drop(*replica, "its snapshot could not be created");
     }
 }
 
 void Replicas::end_snapshot(Replica& replica) {
+    KEEL_CHECK(replica.state == Replica::State::receiving && !replica.settling);
     if (replica.takes_frames) {
         write_frame(*replica.output, FrameKind::end, sizeof(snapshot_bytes_));
         std::array<char, sizeof(snapshot_bytes_)> size{};
@@ -415,7 +430,7 @@ void Replicas::end_snapshot(Replica& replica) {
         replica.output->write(mark_);
         replica.settling = true;
     }
-    log_notice("The snapshot is on its way to replica {}: {} bytes", replica.name(), snapshot_bytes_);
+    log_notice("Snapshot sent to replica {}: {} bytes", replica.name(), snapshot_bytes_);
     if (replica.wants_only_snapshot) {
         replica.settling = true;
         return replica.output->close_when_sent();
@@ -440,8 +455,8 @@ bool Replicas::needs_stream(const Replica& replica) {
 
 void Replicas::feed(Replica& replica) {
     const bool framed = replica.state == Replica::State::receiving;
-    while (replica.offset < backlog_.end() && replica.output->unsent() < kMostAhead) {
-        const Backlog::Piece piece = backlog_.piece(replica.offset, kMostAhead);
+    while (replica.offset < backlog_.end() && replica.output->unsent() < kMaxAhead) {
+        const Backlog::Piece piece = backlog_.piece(replica.offset, kMaxAhead);
         if (framed) write_frame(*replica.output, FrameKind::stream, piece.size);
         pass(*replica.output, *piece.block, piece.at, piece.size);
         replica.offset += piece.size;
@@ -504,7 +519,7 @@ void Replicas::limit_backlog() {
 }
 
 void Replicas::drop(Replica& replica, Bytes why) {
-    log_warning("Replica {} is disconnected: {}", replica.name(), why);
+    log_warning("Disconnecting replica {}: {}", replica.name(), why);
     replica.state = Replica::State::greeting;  // it holds nothing up any more
     replica.output->close();
 }
@@ -535,8 +550,7 @@ void Replicas::drop_silent(std::int64_t now_us) {
             replica->moved_us = now_us;
         }
         if (now_us - replica->moved_us <= patience_us) continue;
-        drop(*replica,
-             fmt::format("nothing was heard of it for {} s (`repl-timeout`)", settings_.replication.timeout_s));
+        drop(*replica, fmt::format("no data received for {} s (`repl-timeout`)", settings_.replication.timeout_s));
     }
 }
 
@@ -545,7 +559,7 @@ void Replicas::drop_slowest_reader(std::int64_t now_us) {
     const auto receives = [](const auto& replica) {
         return replica->state == Replica::State::receiving && !replica->settling;
     };
-    const auto is_full = [](const auto& replica) { return replica->output->unsent() >= kMostSnapshotAhead; };
+    const auto is_full = [](const auto& replica) { return replica->output->unsent() >= kMaxSnapshotAhead; };
     const bool one_is_full =
         std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& one) { return receives(one) && is_full(one); });
     const bool another_waits = std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& one) {
@@ -556,11 +570,11 @@ void Replicas::drop_slowest_reader(std::int64_t now_us) {
         return;
     }
     if (full_since_us_ == 0) full_since_us_ = now_us;
-    if (now_us - full_since_us_ < kMostHoldUpUs) return;
+    if (now_us - full_since_us_ < kMaxHoldUpUs) return;
     full_since_us_ = 0;
     for (const auto& replica : replicas_) {
         if (receives(replica) && is_full(replica))
-            drop(*replica, "it reads its snapshot too slowly, and others wait for the same one");
+            drop(*replica, "it reads its snapshot too slowly, which delays other replicas");
     }
 }
 
@@ -606,6 +620,8 @@ std::size_t Replicas::count() const {
 }
 
 std::int64_t Replicas::count_confirmed(std::uint64_t offset, bool on_disk) const {
+    // A write from before the stream began has offset 0. A replica has it once it has acknowledged its snapshot.
+    offset = std::max<std::uint64_t>(offset, 1);
     return std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
         return replica->is_online() && (on_disk ? replica->on_disk : replica->acked) >= offset;
     });
@@ -615,7 +631,7 @@ std::size_t Replicas::count_good() const {
     const std::int64_t now_us = clock_.steady_us();
     return static_cast<std::size_t>(std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
         return replica->is_online() &&
-               now_us - replica->acked_us <= settings_.replication.min_replicas_max_lag_s * kSecondUs;
+               (now_us - replica->acked_us) / kSecondUs <= settings_.replication.min_replicas_max_lag_s;
     }));
 }
 

@@ -63,6 +63,9 @@ class ReplicaOutput {
     [[nodiscard]] virtual std::uint64_t received() const = 0;
 };
 
+// REPLCONF rdb-filter-only
+enum class SnapshotFilter : std::uint8_t { none, only_functions, nothing };
+
 struct Replica {
     enum class State : std::uint8_t { greeting, waiting, receiving, online };
 
@@ -72,26 +75,29 @@ struct Replica {
     // What it said of itself.
     std::string host;  // where it can be reached, as far as it said so
     std::int32_t port = 0;
-    std::string node;                   // run id; keel's only
-    std::string version;                // of Valkey; Redis says none
-    bool is_redis8 = false;             // capa rdb-channel-repl; Redis says no version
-    bool is_dual = false;               // capa dual-channel: Valkey's, where it is switched on
-    bool is_second = false;             // rdb-channel: only the snapshot of another connection
-    std::uint64_t first_session = 0;    // that one; Redis' only
-    std::uint64_t second_session = 0;   // of a first one; Valkey's only
-    std::int64_t offered_us = 0;        // since then a second connection is expected; 0: it is not
-    bool takes_marks = false;           // capa eof
-    bool takes_frames = false;          // capa keel1
-    bool loads_rdb14 = false;           // capa keel-rdb14
-    bool takes_id = false;              // capa psync2: +CONTINUE may name a new id
-    bool wants_no_reply = false;        // SYNC: the snapshot is all the answer
-    bool wants_only_snapshot = false;   // rdb-only: a backup tool
-    bool wants_only_functions = false;  // rdb-filter-only functions
+    std::string node;                  // run id; keel's only
+    std::string version;               // of Valkey; Redis says none
+    bool is_redis8 = false;            // capa rdb-channel-repl; Redis says no version
+    bool is_dual = false;              // capa dual-channel: Valkey's, where it is switched on
+    bool is_second = false;            // rdb-channel: only the snapshot of another connection
+    std::uint64_t first_session = 0;   // that one; Redis' only
+    std::uint64_t second_session = 0;  // of a first one; Valkey's only
+    std::int64_t offered_us = 0;       // since then a second connection is expected; 0: it is not
+    bool takes_marks = false;          // capa eof
+    bool takes_frames = false;         // capa keel1
+    bool loads_rdb14 = false;          // capa keel-rdb14
+    bool takes_id = false;             // capa psync2: +CONTINUE may name a new id
+    bool wants_no_reply = false;       // SYNC: the snapshot is all the answer
+    bool wants_only_snapshot = false;  // rdb-only: a backup tool
+    bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
+    SnapshotFilter filter = SnapshotFilter::none;
 
     std::uint64_t offset = 0;   // up to here it was given the stream
     std::uint64_t acked = 0;    // up to here it has applied it
     std::uint64_t on_disk = 0;  // ... and has it on its disk
+    bool has_aof = false;       // its last acknowledgement had FACK
     std::int64_t acked_us = 0;
+    std::int64_t connected_us = 0;
     // As a voter (voter_group.h).
     std::string voter;           // its id; empty: it is none
     std::uint64_t promised = 0;  // the epoch that it had promised when it came
@@ -114,8 +120,8 @@ struct Replica {
 };
 
 struct SnapshotWish {
-    bool sized = false;           // snapshot_size() comes first
-    bool only_functions = false;  // and no keys
+    bool sized = false;  // snapshot_size() comes first
+    SnapshotFilter filter = SnapshotFilter::none;
     Snapshot::CompatibleWith form = Snapshot::CompatibleWith::oldest;
     bool operator==(const SnapshotWish&) const = default;
 };
@@ -150,6 +156,8 @@ class Replicas {
     void remove(std::uint64_t session);
     // Ends the connections of all that have asked for data: they come back, and ask what they may go on with.
     void close_all();
+    // The same for replicas that take part in voting, except a candidate that fetches data.
+    void close_voters();
 
     // REPLCONF name value: what a replica says of itself. An error: no replica says that.
     [[nodiscard]] Status configure(Replica& replica, Bytes name, Bytes value);
@@ -157,8 +165,8 @@ class Replicas {
     [[nodiscard]] Status sync(Replica& replica, const Position& position);
     struct Ack {
         std::uint64_t offset = 0;
-        std::uint64_t on_disk = 0;  // how much of it is in its AOF on the disk; 0: it has none, or does not say
-        std::uint64_t epoch = 0;    // of the primary that it confirms this to; 0: it does not vote
+        std::optional<std::uint64_t> on_disk{};  // how much of it is fsynced; none: it has no AOF
+        std::uint64_t epoch = 0;                 // of the primary that it confirms this to; 0: it does not vote
     };
     void on_ack(Replica& replica, const Ack& ack);
     // Whether sync() would be an error.
@@ -184,7 +192,7 @@ class Replicas {
     [[nodiscard]] const std::vector<std::unique_ptr<Replica>>& all() const { return replicas_; }
     // Those that asked for the stream.
     [[nodiscard]] std::size_t count() const;
-    // Online, and heard of in the last min-replicas-max-lag seconds.
+    // Online replicas whose lag, in whole seconds, is at most min-replicas-max-lag.
     [[nodiscard]] std::size_t count_good() const;
     // How many have the stream up to `offset`, in memory or on their disks.
     [[nodiscard]] std::int64_t count_confirmed(std::uint64_t offset, bool on_disk) const;
@@ -203,7 +211,7 @@ class Replicas {
 
   private:
     [[nodiscard]] std::optional<std::string> obstacle(const Replica& replica, const Position& position) const;
-    void go_on(Replica& replica, std::uint64_t offset);
+    void resume(Replica& replica, std::uint64_t offset);
     [[nodiscard]] bool offers_second(Replica& replica) const;
     void begin_stream_beside(Replica& second);
     [[nodiscard]] bool has_second(const Replica& first) const;

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
-#include "protocol/base/words.h"
 #include "replication/history.h"
 
 namespace keel::repl {
@@ -18,11 +18,11 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kOneSecondUs = 1'000'000;
-// Without a primary for so long, a voter asks for the role by itself. An operator, Sentinel, and a candidate that waits for more
-// promises (Promotion) are quicker.
-constexpr std::int64_t kPatienceUs = 15 * kOneSecondUs;
+// A voter without a primary starts a pre-vote after this time. Sentinel, and a candidate that waits for more votes, are
+// faster.
+constexpr std::int64_t kElectionTimeoutUs = 15 * kOneSecondUs;
 
-// The word behind `name` in what a primary says; nothing: it does not say that.
+// The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
     const std::size_t at = text.find(name);
     if (at == Bytes::npos) return std::nullopt;
@@ -30,28 +30,32 @@ std::optional<Bytes> find_word(Bytes text, Bytes name) {
     return text.substr(0, text.find(' '));
 }
 
+std::optional<VoterList> list_in(Bytes greeting) {
+    return VoterList::parse(find_word(greeting, "voters:").value_or(Bytes{}));
+}
+
 }  // namespace
 
-struct VoterGroup::Question {
+struct VoterGroup::Request {
     enum class Kind : std::uint8_t {
-        asks,
-        tries,
-        is_alone,    // it leads this epoch, and hears no majority
-        leads,       // it does, from now on
-        is_ahead,    // it has promised an epoch beyond the primary's, and nobody led that
-        is_to_lead,  // the voter is; the candidate waits for a sign of life first
-        hands_over
+        vote,
+        pre_vote,
+        rejoin,          // the sender leads this epoch, and has no link from this voter
+        elected,         // the sender has just won this epoch
+        higher_epoch,    // the sender has voted in an epoch above the primary's, which has no primary
+        transfer_probe,  // FAILOVER: can this voter take over?
+        transfer,        // FAILOVER: start an election
     };
 
     Kind kind;
     std::uint64_t epoch = 0;
-    std::string voter;  // who is asked: another server may have its address now
-    Voter candidate;    // without a host: the connection's address is its own
+    std::string voter;  // the addressee: another server may have its address now
+    Voter sender;       // without a host: that of the connection
     VoterList voters;
 
     // <verb> <epoch> <voter> <id>,<port>,<host> <voters>
-    static std::optional<Question> parse(Bytes text) {
-        Question out{};
+    static std::optional<Request> parse(Bytes text) {
+        Request out{};
         const Bytes verb = take_word(text, ' ');
         constexpr std::array<Bytes, 7> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead"};
         const auto found = std::find(kVerbs.begin(), kVerbs.end(), verb);
@@ -59,12 +63,12 @@ struct VoterGroup::Question {
         out.kind = static_cast<Kind>(found - kVerbs.begin());
         if (!read_epoch(take_word(text, ' '), out.epoch)) return std::nullopt;
         out.voter = take_word(text, ' ');
-        Bytes candidate = take_word(text, ' ');
-        out.candidate.id = take_word(candidate, ',');
-        const auto port = parse_integer(take_word(candidate, ','));
+        Bytes sender = take_word(text, ' ');
+        out.sender.id = take_word(sender, ',');
+        const auto port = parse_integer(take_word(sender, ','));
         auto voters = VoterList::parse(text);
-        if (!is_id(out.candidate.id) || !port || *port <= 0 || *port > 65535 || !voters) return std::nullopt;
-        out.candidate.address = {std::string{candidate}, static_cast<std::int32_t>(*port)};
+        if (!is_id(out.sender.id) || !port || *port <= 0 || *port > 65535 || !voters) return std::nullopt;
+        out.sender.address = {std::string{sender}, static_cast<std::int32_t>(*port)};
         out.voters = *std::move(voters);
         return out;
     }
@@ -84,16 +88,18 @@ VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const
       clock_(clock),
       random_(random),
       rules_(host.voter_rules()),
-      promotion_(*this, clock, random, rules_) {}
+      election_(*this, clock, random, rules_),
+      acks_(replicas, clock) {}
 
-// ---- Taking part
+// ---- Life cycle
 
 void VoterGroup::begin(VoterRecord record, bool has_all) {
     active_ = true;
-    alone_since_us_ = clock_.steady_us();
+    primary_has_voters_ = false;
+    leaderless_since_us_ = clock_.steady_us();
     record_ = std::move(record);
     is_recovering_ = record_.voters.any() && !has_all;
-    record_.clean_end.reset();  // before it confirms anything
+    record_.clean_end.reset();  // before it acknowledges anything
     save();
 }
 
@@ -106,24 +112,56 @@ void VoterGroup::stop() {
         ++none.place.offset;
         publish(std::move(none));
     }
-    promotion_.cancel();
+    election_.cancel();
+    acks_.begin_epoch(0);
     active_ = lacks_majority_ = false;
-    led_epoch_ = followed_epoch_ = 0;
+    followed_epoch_ = 0;
     greeted_.reset();
     record_ = {};
+    synced_ = {};
+    status_ = {};
+    seen_at_.clear();
     waiting_.clear();
+    probe_reply_ = {};
+}
+
+Bytes VoterGroup::state() const {
+    if (!record_.voters.formed) return "forming";
+    if (node_.leads()) {
+        if (lacks_majority_) return "no-majority";
+        return survives_loss_of_primary() ? "ready" : "degraded";
+    }
+    if (election_.active()) return state_name(election_.state());
+    if (!node_.is_connected()) return "no-primary";
+    if (is_recovering_) return "recovering";
+    return is_group_ready_ ? "ready" : "degraded";
 }
 
 // ---- The record
 
-// `then` is called when it is on the disk.
+VoterRecord VoterGroup::final_record() const {
+    VoterRecord record = record_;
+    if (!is_recovering_) record.clean_end = node_.log_end();
+    return record;
+}
+
+// Invariant 1. An empty candidate: the epoch was learned from its primary.
+void VoterGroup::set_vote(std::uint64_t epoch, const std::string& candidate) {
+    KEEL_CHECK(epoch > record_.epoch || (epoch == record_.epoch && candidate == record_.candidate));
+    record_.epoch = epoch;
+    record_.candidate = candidate;
+}
+
+// `then` is called when the record is on disk.
 void VoterGroup::save(std::function<void()> then) {
+    KEEL_CHECK(active_);
     ++changes_;
     if (then) waiting_.push_back({changes_, std::move(then)});
     if (saving_ == 0) begin_saving();
 }
 
 void VoterGroup::begin_saving() {
+    KEEL_CHECK(saving_ == 0 && saved_ <= changes_);
     saving_ = changes_;
     save_again_us_ = 0;
     host_.save_voter_record(record_.text());
@@ -132,12 +170,14 @@ void VoterGroup::begin_saving() {
 void VoterGroup::on_saved(const Status& saved) {
     const std::uint64_t change = std::exchange(saving_, 0);
     if (!active_) return;
+    if (const Reply reply = std::exchange(probe_reply_, {}))
+        reply(saved ? "+READY" : "-MISCONF the replica cannot write its voter file");
     if (!saved) {
-        log_warning("This voter can't promise nor confirm anything: {}", saved.error().text());
+        log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
         save_again_us_ = clock_.steady_us() + kOneSecondUs;
-        return;
+        return election_.on_save_failed();
     }
-    saved_ = change;
+    saved_ = std::max(saved_, change);
     while (!waiting_.empty() && waiting_.front().change <= saved_) {
         const std::function<void()> then = std::move(waiting_.front().then);
         waiting_.pop_front();
@@ -147,6 +187,7 @@ void VoterGroup::on_saved(const Status& saved) {
 }
 
 void VoterGroup::adopt(const VoterList& voters) {
+    host_.request_fsync();  // invariant 4
     if (voters.place <= record_.voters.place) return;
     record_.voters = voters;
     save();
@@ -154,213 +195,270 @@ void VoterGroup::adopt(const VoterList& voters) {
 
 void VoterGroup::on_list(Bytes text) {
     const auto list = VoterList::parse(text);
-    if (!active_ || !list) return;
+    if (!list) return;
+    if (!active_) {
+        primary_has_voters_ = list->any();
+        return;
+    }
     adopt(*list);
     // The first list: until then epochs had no meaning.
     if (list->place.epoch <= record_.epoch) return;
-    record_.epoch = followed_epoch_ = list->place.epoch;
-    record_.candidate.clear();
+    followed_epoch_ = list->place.epoch;
+    set_vote(followed_epoch_, {});
     save();
 }
 
-// ---- Questions
+void VoterGroup::on_status(Bytes text) {
+    if (!active_) {
+        primary_has_voters_ = true;
+        return;
+    }
+    const bool is_ready = take_word(text, ' ') == "1";
+    if (node_.log_end() > catch_up_) is_group_ready_ = is_ready;  // else it is an old record from the backlog
+    synced_.merge(SyncedOffsets::parse(text));
+    synced_.retain(record_.voters);
+}
 
-std::string VoterGroup::question(Bytes verb, std::uint64_t epoch, const Voter& voter) const {
+// ---- Addresses
+
+void VoterGroup::note_address(const std::string& voter, const Address& address) {
+    if (record_.voters.find(voter) != nullptr) seen_at_[voter] = address;
+}
+
+Address VoterGroup::address_of(const Voter& voter) const {
+    const auto seen = seen_at_.find(voter.id);
+    return seen == seen_at_.end() ? voter.address : updated_address(voter.address, seen->second);
+}
+
+// ---- Requests between voters
+
+std::string VoterGroup::request(Bytes verb, std::uint64_t epoch, const Voter& voter) const {
     const Address own = host_.own_address();
     return fmt::format("{} {:x} {} {},{},{} {}", verb, epoch, voter.id, record_.id, own.port, own.host,
                        record_.voters.text());
 }
 
-void VoterGroup::ask(const Voter& voter, std::uint64_t epoch, bool only_tries) {
-    const bool is_alone = only_tries && node_.leads() && led_epoch_ == record_.epoch;
-    host_.ask_voter(
-        voter, is_alone ? question("alone", led_epoch_, voter) : question(only_tries ? "try" : "ask", epoch, voter));
+void VoterGroup::send(Bytes verb, std::uint64_t epoch, const Voter& voter) {
+    host_.send_to_voter({voter.id, address_of(voter)}, request(verb, epoch, voter));
+}
+
+void VoterGroup::request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) {
+    if (pre_vote && node_.leads() && leads_current_epoch()) return send("alone", acks_.epoch(), voter);
+    send(pre_vote ? "try" : "ask", epoch, voter);
+}
+
+void VoterGroup::report_higher_epoch(const Voter& primary) {
+    host_.send_to_voter(primary, request("ahead", record_.epoch, primary));
 }
 
 void VoterGroup::on_question(Bytes text, Bytes from, const Reply& reply) {
-    if (!active_) return reply("-ERR this server is no voter: it has `consistency-voters 0`");
-    const auto question = Question::parse(text);
-    if (!question) return reply("-ERR what a voter is asked has another form");
-    if (question->voter != record_.id) return reply("-ERR this server is not the voter that was here");
+    if (!active_) return reply("-ERR this server is not a voter: it has `consistency-voters 0`");
+    const auto request = Request::parse(text);
+    if (!request) return reply("-ERR malformed voter request");
+    if (request->voter != record_.id) return reply("-ERR this server is not the voter that had this address");
     const VoterList& own = record_.voters;
-    if (own.any() && question->voters.group != own.group)
+    if (own.any() && request->voters.group != own.group)
         return reply("-ERR this server belongs to another group of voters");
-    Address candidate = question->candidate.address;
-    if (candidate.host.empty()) candidate.host = from;
-    switch (question->kind) {
-        case Question::Kind::asks: return on_asked(*question, candidate, reply);
-        case Question::Kind::tries: return reply(try_answer(question->candidate.id));
-        case Question::Kind::is_alone:
-            // It needs no other epoch, but voters.
-            if (node_.is_loading() || node_.leads() || node_.hears_primary() || record_.epoch > question->epoch)
-                return reply(try_answer(question->candidate.id));
-            follow(candidate);
+    Address sender = request->sender.address;
+    if (sender.host.empty()) sender.host = from;
+    note_address(request->sender.id, sender);
+    switch (request->kind) {
+        case Request::Kind::vote: return handle_vote_request(*request, sender, reply);
+        case Request::Kind::pre_vote: return reply(pre_vote_answer(request->sender.id));
+        case Request::Kind::rejoin:
+            if (node_.is_loading() || node_.leads() || node_.has_primary_link() || record_.epoch > request->epoch)
+                return reply(pre_vote_answer(request->sender.id));
+            follow(sender);
             break;
-        case Question::Kind::leads:
-            if (!node_.leads() && question->epoch == record_.epoch) node_.reconnect(0);
+        case Request::Kind::elected:
+            if (!node_.leads() && request->epoch == record_.epoch) node_.reconnect(0);
             break;
-        case Question::Kind::is_ahead:
-            promotion_.note_promised(question->epoch);
-            if (node_.leads() && question->epoch > led_epoch_) promotion_.begin(false);
+        case Request::Kind::higher_epoch:
+            election_.observe_epoch(request->epoch);
+            if (node_.leads() && request->epoch > acks_.epoch()) election_.begin(Election::Reason::requested);
             break;
-        case Question::Kind::is_to_lead: return reply("+READY");
-        case Question::Kind::hands_over:
-            if (node_.leads() || question->epoch != record_.epoch) break;
-            if (host_.takes_writes())
-                node_.lead_soon();
-            else
-                log_warning("This server can't take the role over, as its disk fails");
+        case Request::Kind::transfer_probe: return handle_transfer_probe(reply);
+        case Request::Kind::transfer:
+            if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable()) node_.campaign_soon();
             break;
     }
     reply("+OK");
 }
 
-void VoterGroup::on_asked(const Question& question, const Address& candidate, const Reply& reply) {
-    if (node_.is_loading()) return reply("-LOADING the data of this voter is being replaced");
-    const bool is_same = question.epoch == record_.epoch && question.candidate.id == record_.candidate;
-    if (question.epoch <= record_.epoch && !is_same) return reply(fmt::format("-PROMISED {:x}", record_.epoch));
-    if (is_same && (node_.hears_primary() || !is_saved())) return;  // it leads already, or is answered soon
-    promise(question, candidate, reply);
+// Rewrites the voter file, as the election will have to.
+void VoterGroup::handle_transfer_probe(const Reply& reply) {
+    if (!host_.is_disk_writable()) return reply("-MISCONF the replica cannot write to its disk");
+    probe_reply_ = reply;
+    if (saving_ == 0) begin_saving();
 }
 
-bool VoterGroup::may_stand() const {
-    return record_.voters.find(record_.id) != nullptr && settings_.replication.priority > 0 && host_.takes_writes();
-}
-
-void VoterGroup::follow(const Address& primary) {
-    alone_since_us_ = clock_.steady_us();  // it takes a moment until the stream comes
-    if (node_.leads() || node_.primary() != primary) host_.follow_by_itself(Address{primary});
-    node_.reconnect(0);
-}
-
-void VoterGroup::overtake(const Voter& primary) { host_.ask_voter(primary, question("ahead", record_.epoch, primary)); }
-
-std::string VoterGroup::try_answer(Bytes candidate) const {
-    const bool leads = node_.leads() && !lacks_majority_;
-    if (leads || (node_.hears_primary() && !followed_.empty())) {
-        const Address at = leads ? host_.own_address() : node_.primary();
-        return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
-                           leads ? led_epoch_ : followed_epoch_, at.port, at.host, record_.voters.text());
-    }
-    if (node_.hears_primary() || node_.is_loading() || promotion_.stands() || waits_for_other(candidate)) return "-NO";
-    return "+WOULD " + record_.voters.text();
-}
-
-void VoterGroup::promise(const Question& question, const Address& candidate, const Reply& reply) {
+void VoterGroup::handle_vote_request(const Request& request, const Address& candidate, const Reply& reply) {
+    if (node_.is_loading()) return reply("-LOADING this voter is loading a snapshot");
+    const bool is_repeated = request.epoch == record_.epoch && request.sender.id == record_.candidate;
+    if (request.epoch <= record_.epoch && !is_repeated) return reply(fmt::format("-PROMISED {:x}", record_.epoch));
+    if (is_repeated && (node_.has_primary_link() || !is_saved())) return;  // it has won, or is answered soon
     if (node_.leads()) {
-        log_warning("This server steps down: {}:{} asks to lead epoch {}", candidate.host, candidate.port,
-                    question.epoch);
+        log_warning("Stepping down: {}:{} is a candidate for epoch {}", candidate.host, candidate.port, request.epoch);
     }
-    promotion_.cancel();
-    alone_since_us_ = promised_us_ = clock_.steady_us();
-    record_.epoch = question.epoch;
-    record_.candidate = question.candidate.id;
-    led_epoch_ = 0;
-    ticked_us_ = slow_until_us_ = 0;
+    election_.cancel();
+    leaderless_since_us_ = voted_us_ = clock_.steady_us();
+    set_vote(request.epoch, request.sender.id);
+    acks_.begin_epoch(0);
     lacks_majority_ = false;
     if (rules_.cuts_old_primary || node_.leads()) {
-        host_.follow_by_itself(candidate);
-        node_.reconnect(kOneSecondUs);  // it says when it leads
+        host_.switch_primary(candidate);
+        node_.reconnect(kOneSecondUs);  // the candidate reports its victory
     }
-    const Promise own = own_promise();
-    save([this, reply, epoch = question.epoch, own] {
-        reply(fmt::format("+PROMISE {:x} {:x} {:x} {} {}", epoch, own.end.epoch, own.end.offset,
-                          own.is_recovering ? 1 : 0, record_.voters.text()));
+    KEEL_CHECK(!node_.leads());
+    save([this, reply, epoch = request.epoch, vote = own_vote()] {
+        // A line of its own, which older releases ignore.
+        const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
+        reply(fmt::format("{}+PROMISE {:x} {:x} {:x} {} {}", synced, epoch, vote.end.epoch, vote.end.offset,
+                          vote.is_recovering ? 1 : 0, record_.voters.text()));
     });
 }
 
-// Data of which nobody knows where it is may lack anything.
-Promise VoterGroup::own_promise() const {
+std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
+    const bool leads = node_.leads() && !lacks_majority_;
+    if (leads || (node_.has_primary_link() && !followed_.empty())) {
+        const Address at = leads ? host_.own_address() : node_.primary();
+        return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
+                           leads ? acks_.epoch() : followed_epoch_, at.port, at.host, record_.voters.text());
+    }
+    if (node_.has_primary_link() || node_.is_loading() || election_.is_candidate() || waits_for_other(candidate))
+        return "-NO";
+    return "+WOULD " + record_.voters.text();
+}
+
+// The candidate that has this server's vote needs time to win.
+bool VoterGroup::waits_for_other(Bytes candidate) const {
+    return record_.candidate != candidate && clock_.steady_us() - voted_us_ < kElectionTimeoutUs;
+}
+
+void VoterGroup::on_answer(const std::string& voter, Bytes line) {
+    const Voter* const successor = voter == successor_ ? record_.voters.find(voter) : nullptr;
+    if (successor != nullptr && line == "+READY") {
+        successor_.clear();
+        return send("lead", acks_.epoch(), *successor);
+    }
+    if (successor != nullptr && line.starts_with("-MISCONF")) transfer_refusal_ = line;
+    election_.on_answer(voter, line);
+}
+
+// ---- As a candidate
+
+bool VoterGroup::is_eligible() const {
+    return is_voter() && settings_.replication.priority > 0 && host_.is_disk_writable() && is_saved();
+}
+
+// Data without a known position may lack anything.
+Vote VoterGroup::own_vote() const {
     const LogEnd end = node_.log_end();
     return {end, is_recovering_ || end == LogEnd{}};
 }
 
-void VoterGroup::promise_oneself(std::uint64_t epoch) {
-    record_.epoch = epoch;
-    record_.candidate = record_.id;
+void VoterGroup::vote_for_self(std::uint64_t epoch) {
+    set_vote(epoch, record_.id);
     save([this, epoch] {
-        if (record_.epoch == epoch) promotion_.on_promised();
+        if (record_.epoch == epoch) election_.on_own_vote_saved();
     });
 }
 
-void VoterGroup::lead(std::uint64_t epoch, const VoterList& voters) {
-    const std::int64_t now_us = clock_.steady_us();
-    is_recovering_ = false;
-    led_epoch_ = epoch;
-    ticked_us_ = slow_until_us_ = 0;
-    majority_us_ = now_us;
-    lacks_majority_ = false;
-    heard_us_.clear();
+void VoterGroup::become_leader(std::uint64_t epoch, const VoterList& voters) {
+    KEEL_CHECK(record_.epoch == epoch && record_.candidate == record_.id && epoch > acks_.epoch());
+    is_recovering_ = lacks_majority_ = false;
+    status_ = {};
+    acks_.begin_epoch(epoch);
     node_.lead_epoch(epoch);
     epoch_begins_ = rules_.needs_own_record ? node_.log_end().offset : 0;
     VoterList list = voters;
     list.place = {epoch, 0};
     publish(std::move(list));
     for (const Voter& voter : record_.voters.all) {
-        if (voter.id != record_.id) host_.ask_voter(voter, question("leads", epoch, voter));
+        if (voter.id != record_.id) send("leads", epoch, voter);
     }
 }
 
 // ---- As a replica
 
+void VoterGroup::follow(const Address& primary) {
+    leaderless_since_us_ = clock_.steady_us();  // connecting takes a moment
+    if (!node_.replicates_from(primary)) host_.switch_primary(Address{primary});
+    node_.reconnect(0);
+}
+
 std::string VoterGroup::greeting() const {
-    if (!active_) return {};
-    const std::uint64_t epoch = node_.leads() ? led_epoch_ : record_.epoch;
-    // Voters follow the primary itself.
-    const std::string leader = !node_.leads() && node_.hears_primary() ? "leader:" + followed_ + " " : std::string{};
+    if (!active_) return primary_has_voters_ && !node_.leads() ? "status:0 " : "";
+    const std::uint64_t epoch = node_.leads() ? acks_.epoch() : record_.epoch;
+    // Voters replicate from the primary itself.
+    const std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
+    // A primary sends a status record to each replica that comes online.
+    const Bytes status = !has_list() ? "" : node_.has_primary_link() && is_group_ready_ ? "status:1 " : "status:0 ";
     const LogEnd end = node_.log_end();
-    return fmt::format("{}voter:{} epoch:{:x} end:{:x},{:x} voters:{} ", leader, record_.id, epoch, end.epoch,
+    return fmt::format("{}{}voter:{} epoch:{:x} end:{:x},{:x} voters:{} ", leader, status, record_.id, epoch, end.epoch,
                        end.offset, record_.voters.text());
 }
 
 LogEnd VoterGroup::end_in(Bytes greeting) {
     Bytes word = find_word(greeting, "end:").value_or(Bytes{});
     LogEnd end;
-    const bool good = read_epoch(take_word(word, ','), end.epoch) && read_hex(word, end.offset);
-    return good ? end : LogEnd{};
+    const bool is_valid = read_epoch(take_word(word, ','), end.epoch) && read_hex(word, end.offset);
+    return is_valid ? end : LogEnd{};
 }
 
-bool VoterGroup::follows_other(Bytes greeting) {
-    if (!has_list() || record_.voters.find(record_.id) == nullptr) return false;
+bool VoterGroup::follow_named_primary(Bytes greeting) {
+    if (!is_voter()) return false;
     const Voter* const primary = record_.voters.find(find_word(greeting, "leader:").value_or(Bytes{}));
     if (primary == nullptr || primary->id == record_.id) return false;
-    log_notice("Server {}:{} leads: this one follows it", primary->address.host, primary->address.port);
-    host_.follow_by_itself(Address{primary->address});
+    // The sender has a link to the primary, so its list has the newer address.
+    const auto list = list_in(greeting);
+    const Voter* const listed = list ? list->find(primary->id) : nullptr;
+    const Address address = listed != nullptr ? listed->address : address_of(*primary);
+    log_notice("{}:{} is the primary: replicating from it", address.host, address.port);
+    host_.switch_primary(address);
     return true;
 }
 
-std::optional<std::string> VoterGroup::objection(Bytes greeting) {
+bool VoterGroup::is_from_other_group(Bytes greeting) const {
+    if (!has_list()) return false;
+    const auto list = list_in(greeting);
+    return !list || list->group != record_.voters.group;
+}
+
+std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     followed_epoch_ = 0;
     greeted_.reset();
     followed_ = find_word(greeting, "voter:").value_or(Bytes{});
-    if (!active_) return std::nullopt;
+    const auto list = list_in(greeting);
+    const auto status = find_word(greeting, "status:");
+    is_group_ready_ = status != "0";  // older releases report no status
+    if (!active_) {
+        primary_has_voters_ = status || (list && list->any());
+        return std::nullopt;
+    }
     std::uint64_t epoch = 0;
-    const auto list = VoterList::parse(find_word(greeting, "voters:").value_or(Bytes{}));
-    const bool says = read_epoch(find_word(greeting, "epoch:").value_or(Bytes{}), epoch) && list;
-    const bool is_own = says && list->group == record_.voters.group;
-    if (record_.voters.any() && !is_own)
+    const bool has_epoch = read_epoch(find_word(greeting, "epoch:").value_or(Bytes{}), epoch) && list;
+    if (has_list() && (!has_epoch || is_from_other_group(greeting)))
         return "it does not belong to this server's group of voters. To leave the group: CONFIG SET consistency-voters "
                "0";
-    if (!says) return std::nullopt;
-    if (epoch < record_.epoch && record_.voters.any()) {
-        if (is_id(followed_) && followed_ != record_.id) overtake({followed_, node_.primary()});
-        return fmt::format("it led epoch {}, and this voter has promised epoch {} to another server", epoch,
-                           record_.epoch);
+    if (!has_epoch) return std::nullopt;
+    if (epoch < record_.epoch && has_list()) {
+        if (is_id(followed_) && followed_ != record_.id) report_higher_epoch({followed_, node_.primary()});
+        return fmt::format("its epoch is {}, and this server has voted in epoch {}", epoch, record_.epoch);
     }
     followed_epoch_ = epoch;
     catch_up_ = end_in(greeting);
     greeted_ = *list;
-    if (!record_.voters.any()) adopt(*list);  // a newcomer, who is in no list yet
-    take_greeted_list();
+    if (!has_list()) adopt(*list);  // a new server, which is in no list yet
+    adopt_greeted_list();
     if (epoch <= record_.epoch) return std::nullopt;
-    record_.epoch = epoch;
-    record_.candidate.clear();
+    set_vote(epoch, {});
     save();
     return std::nullopt;
 }
 
-// A voter that knows a list has all data from before it: else two of them could decide without a write that is in neither.
-void VoterGroup::take_greeted_list() {
+// A voter that has a list has all writes from before it. Otherwise two voters could elect a primary that lacks one.
+void VoterGroup::adopt_greeted_list() {
     if (!greeted_ || node_.log_end() < catch_up_) return;
     adopt(*greeted_);
     greeted_.reset();
@@ -373,33 +471,10 @@ std::optional<std::uint64_t> VoterGroup::confirmed_epoch() const {
     return counts ? std::optional{record_.epoch} : std::nullopt;
 }
 
-bool VoterGroup::hand_over(const Address& to) {
-    const auto& all = record_.voters.all;
-    const auto found = std::find_if(all.begin(), all.end(), [&to](const Voter& voter) { return voter.address == to; });
-    if (found == all.end()) return false;
-    heir_ = found->id;
-    host_.ask_voter(*found, question("ready", led_epoch_, *found));
-    return true;
-}
-
-void VoterGroup::on_answer(const std::string& voter, Bytes line) {
-    // One that stood still must not take the role when nobody offers it any more.
-    const Voter* const heir = line == "+READY" && voter == heir_ ? record_.voters.find(voter) : nullptr;
-    if (heir == nullptr) return promotion_.on_answer(voter, line);
-    heir_.clear();
-    host_.ask_voter(*heir, question("lead", led_epoch_, *heir));
-}
-
-// Of the server that was promised an epoch a while is needed until it leads.
-bool VoterGroup::waits_for_other(Bytes candidate) const {
-    return record_.candidate != candidate && clock_.steady_us() - promised_us_ < kPatienceUs;
-}
-
 void VoterGroup::note_leaderless() {
     if (waits_for_other({})) return;
-    constexpr std::int64_t kShortUs = 2 * kOneSecondUs;
-    const std::int64_t spread_us = static_cast<std::int64_t>(random_.below(kOneSecondUs));
-    alone_since_us_ = std::min(alone_since_us_, clock_.steady_us() - kPatienceUs + kShortUs + spread_us);
+    const std::int64_t delay_us = 2 * kOneSecondUs + static_cast<std::int64_t>(random_.below(kOneSecondUs));
+    leaderless_since_us_ = std::min(leaderless_since_us_, clock_.steady_us() - kElectionTimeoutUs + delay_us);
 }
 
 bool VoterGroup::serves(const Replica& replica) const {
@@ -408,234 +483,224 @@ bool VoterGroup::serves(const Replica& replica) const {
 
 // ---- As the primary
 
-// Two servers that confirm at the same time have the same file: a folder was copied. Neither of them counts.
-bool VoterGroup::is_double(const Replica& one, const Replica& other) const {
-    const std::int64_t recent_us = clock_.steady_us() - kOneSecondUs;
-    return one.voter == other.voter && one.node != other.node && one.confirmed_us >= recent_us &&
-           other.confirmed_us >= recent_us;
-}
-
-// The newest connection of a voter, if it has confirmed anything in this epoch.
-const Replica* VoterGroup::confirming(const Voter& voter) const {
-    const auto& all = replicas_.all();
-    const auto found =
-        std::find_if(all.rbegin(), all.rend(), [&voter](const auto& replica) { return replica->voter == voter.id; });
-    const bool confirms = found != all.rend() && (*found)->is_online() && (*found)->epoch == led_epoch_;
-    if (!confirms) return nullptr;
-    const bool has_double =
-        std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_double(**found, *other); });
-    return has_double ? nullptr : found->get();
-}
-
-void VoterGroup::look_for_doubles() {
-    const auto& all = replicas_.all();
-    for (auto one = all.begin(); one != all.end(); ++one) {
-        const auto other = std::find_if(one + 1, all.end(), [&](const auto& next) { return is_double(**one, *next); });
-        if ((*one)->voter.empty() || other == all.end()) continue;
-        if (clock_.steady_us() - told_of_doubles_us_ < 60 * kOneSecondUs) return;
-        told_of_doubles_us_ = clock_.steady_us();
-        return log_warning(
-            "{} and {} use the same voter file, and do not count. Stop the one whose folder was copied, remove its "
-            "voter "
-            "file, and start it again",
-            (*one)->name(), (*other)->name());
-    }
-}
-
-std::size_t VoterGroup::count(std::uint64_t offset, bool on_disk) const {
-    if (led_epoch_ == 0 || record_.epoch != led_epoch_) return 0;
-    std::size_t count = 0;
-    for (const Voter& voter : record_.voters.all) {
-        const Replica* const replica = confirming(voter);
-        const bool has = replica != nullptr && (on_disk ? replica->confirmed_on_disk : replica->confirmed) >= offset;
-        count += voter.id == record_.id || has ? 1 : 0;
-    }
-    return count;
-}
-
-bool VoterGroup::is_majority(std::uint64_t offset) const {
-    return is_saved() && count(offset, false) >= record_.voters.majority();
+void VoterGroup::transfer_leadership(const std::string& voter) {
+    KEEL_CHECK(node_.leads());
+    const Voter* const successor = record_.voters.find(voter);
+    transfer_refusal_ = successor == nullptr ? "the replica is not a voter" : "";
+    if (successor == nullptr) return;
+    successor_ = voter;
+    send("ready", acks_.epoch(), *successor);
 }
 
 std::int64_t VoterGroup::count_confirmed(std::uint64_t offset, bool on_disk) const {
-    if (!record_.voters.formed) return 0;
-    const auto all = static_cast<std::int64_t>(count(std::max(offset, epoch_begins_), on_disk));
-    return std::max<std::int64_t>(all - 1, 0);
+    if (!record_.voters.formed || !leads_current_epoch()) return 0;
+    const auto medium = on_disk ? VoterAcks::Medium::disk : VoterAcks::Medium::memory;
+    const std::size_t others = acks_.count(record_.voters, record_.id, std::max(offset, epoch_begins_), medium);
+    // The client counts the primary as one voter.
+    return static_cast<std::int64_t>(is_voter() || others == 0 ? others : others - 1);
 }
 
-void VoterGroup::look_for_majority() {
-    const std::int64_t now_us = clock_.steady_us();
-    // Who calls this every second can't expect to hear of others more often.
-    const std::int64_t pause_us = ticked_us_ == 0 ? 0 : now_us - ticked_us_;
-    ticked_us_ = now_us;
-    const std::int64_t patience_us = std::max(kOneSecondUs, 4 * pause_us);
-    // A command that took long here takes as long there, where nothing else is done meanwhile.
-    if (pause_us >= kOneSecondUs / 4) slow_until_us_ = std::max(slow_until_us_, now_us + patience_us);
-    std::vector<std::int64_t> heard;
-    for (const Voter& voter : record_.voters.all) {
-        const Replica* const replica = confirming(voter);
-        if (replica != nullptr) heard_us_[voter.id] = replica->confirmed_us;
-        if (voter.id == record_.id) heard.push_back(now_us);
-        if (replica != nullptr) heard.push_back(replica->confirmed_us);
-    }
-    look_for_doubles();
-    std::sort(heard.rbegin(), heard.rend());
-    const std::size_t majority = record_.voters.majority();
-    if (record_.epoch == led_epoch_ && heard.size() >= majority)
-        majority_us_ = std::max(majority_us_, heard[majority - 1]);
-    const bool is_alone = now_us - majority_us_ >= patience_us && now_us >= slow_until_us_;
-    const bool lacks = record_.voters.formed && is_alone;
+bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
+    if (!is_saved() || !leads_current_epoch()) return false;
+    const bool has_own = medium == VoterAcks::Medium::memory || node_.on_disk().value_or(list_offset_) >= list_offset_;
+    const std::size_t own = is_voter() && has_own ? 1 : 0;
+    return own + acks_.count(record_.voters, record_.id, list_offset_, medium) >= record_.voters.majority();
+}
+
+// The other voters are a majority, and can reach each other. A single voter is as safe as it was configured to be.
+bool VoterGroup::survives_loss_of_primary() const {
+    const VoterList& list = record_.voters;
+    if (!list.formed || lacks_majority_ || !leads_current_epoch()) return false;
+    if (list.all.size() == 1) return settings_.replication.consistency_voters == 1;
+    const auto up_to_date = std::count_if(list.all.begin(), list.all.end(), [this](const Voter& voter) {
+        const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
+        return replica != nullptr && replica->confirmed >= list_offset_;
+    });
+    const bool is_changing = list.all.size() > static_cast<std::size_t>(settings_.replication.consistency_voters);
+    return static_cast<std::size_t>(up_to_date) >= list.majority() && !is_changing && !membership().update_addresses();
+}
+
+Membership VoterGroup::membership() const {
+    return {.list = record_.voters,
+            .acks = acks_,
+            .settings = settings_.replication,
+            .self = {record_.id, host_.own_address()},
+            .end_offset = node_.log_end().offset,
+            .now_us = clock_.steady_us()};
+}
+
+void VoterGroup::check_quorum() {
+    const bool has_quorum = acks_.check_quorum(record_.voters, record_.id, leads_current_epoch());
+    const bool lacks = record_.voters.formed && !has_quorum;
     if (lacks != std::exchange(lacks_majority_, lacks)) {
-        if (lacks)
-            log_warning("No majority of the voters answers: writes are refused, as they could be lost");
-        else
-            log_notice("A majority of the voters answers again");
+        if (lacks) {
+            log_warning(
+                "No majority of the voters responds: refusing writes. If they are lost for good, CONFIG SET "
+                "consistency-voters 0 lets this server continue alone");
+        } else {
+            log_notice("A majority of the voters responds again: accepting writes");
+        }
     }
-    if (is_alone)
-        promotion_.begin(true);  // somebody else may lead, or voters have promised an epoch that nobody leads
-    else if (promotion_.state() == Promotion::State::trying)
-        promotion_.cancel();
+    if (!has_quorum)
+        election_.begin(Election::Reason::no_primary);  // there may be a newer primary, or an epoch without one
+    else if (election_.state() == Election::State::pre_vote)
+        election_.cancel();
 }
 
 void VoterGroup::publish(VoterList list) {
+    KEEL_CHECK(node_.leads());
     record_.voters = std::move(list);
     node_.write_record("voters " + record_.voters.text());
+    host_.request_fsync();  // invariant 4
     list_offset_ = node_.log_end().offset;
     listed_us_ = clock_.steady_us();
     save();
 }
 
-Voter VoterGroup::own_entry() const {
-    Address address = host_.own_address();
-    if (address.host.empty()) address.host = "127.0.0.1";  // there are no others
-    return {record_.id, std::move(address)};
-}
-
-// Replicas that have all data and are no voters.
-std::vector<Voter> VoterGroup::newcomers() const {
-    constexpr std::uint64_t kClose = 1 << 20;
-    std::vector<Voter> out;
-    for (const auto& replica : replicas_.all()) {
-        const bool is_close = replica->is_online() && clock_.steady_us() - replica->acked_us < 2 * kOneSecondUs &&
-                              replica->acked + kClose >= node_.log_end().offset;
-        const bool is_known =
-            std::any_of(out.begin(), out.end(), [&](const Voter& v) { return v.id == replica->voter; });
-        if (!is_close || is_known || replica->voter.empty() || replica->port == 0 || replica->host.empty()) continue;
-        if (!record_.voters.formed || record_.voters.find(replica->voter) == nullptr)
-            out.push_back({replica->voter, {replica->host, replica->port}});
-    }
-    return out;
-}
-
-// The first list counts when all of its voters have it: then nobody leads any more without asking.
-void VoterGroup::form() {
-    constexpr std::int64_t kFormingUs = 5 * kOneSecondUs;
+// The first list takes effect when all of its voters have it. From then on no server is promoted without an election.
+void VoterGroup::maybe_form() {
+    constexpr std::int64_t kFormingTimeoutUs = 5 * kOneSecondUs;
     VoterList list = record_.voters;
-    if (list.any() && is_saved() && count(list_offset_, false) == list.all.size()) {
+    const std::size_t holders = acks_.count(list, record_.id, list_offset_, VoterAcks::Medium::memory);
+    if (list.any() && is_saved() && leads_current_epoch() && holders + (is_voter() ? 1 : 0) == list.all.size()) {
         list.formed = true;
         ++list.place.offset;
-        log_notice("{} voters decide from now on who leads", list.all.size());
+        log_notice("The voter group is formed, with {} voters", list.all.size());
         publish(std::move(list));
-        epoch_begins_ = list_offset_;  // so that a majority knows that it decides
+        epoch_begins_ = list_offset_;  // writes count once a majority knows that the group is formed
         return;
     }
-    if (list.any() && clock_.steady_us() - listed_us_ < kFormingUs) return;
-    std::vector<Voter> others = newcomers();
+    if (list.any() && clock_.steady_us() - listed_us_ < kFormingTimeoutUs) return;
+    std::vector<const Replica*> others = acks_.synced_replicas(node_.log_end().offset);
+    std::erase_if(others, [this](const Replica* replica) { return replica->voter == record_.id; });
     const auto wanted = static_cast<std::size_t>(settings_.replication.consistency_voters);
     if (others.size() + 1 < wanted) {
-        if (!std::exchange(told_of_forming_, true))
-            log_notice("{} voters are wanted. That takes {} more replicas with `consistency-voters` and all data",
-                       wanted, wanted - 1 - others.size());
+        if (!std::exchange(logged_forming_, true))
+            log_notice("A group of {} voters needs {} more synchronized replicas with `consistency-voters`", wanted,
+                       wanted - 1 - others.size());
         return;
     }
     others.resize(wanted - 1);
-    if (led_epoch_ == 0) {
-        led_epoch_ = std::max(record_.epoch, node_.log_end().epoch);
-        for (const auto& replica : replicas_.all()) led_epoch_ = std::max(led_epoch_, replica->promised);
-        record_.epoch = ++led_epoch_;
-        node_.raise_epoch(led_epoch_);
+    if (!list.any() || !leads_current_epoch()) {
+        std::uint64_t epoch = std::max(record_.epoch, node_.log_end().epoch);
+        for (const auto& replica : replicas_.all()) epoch = std::max(epoch, replica->promised);
+        set_vote(++epoch, record_.id);
+        acks_.begin_epoch(epoch);
+        node_.raise_epoch(epoch);
         epoch_begins_ = node_.log_end().offset;
-        majority_us_ = clock_.steady_us();
     }
     if (list.group.empty()) list.group = host_.new_id();
-    list.place = {led_epoch_, list.place.offset + 1};
-    list.all = {own_entry()};
-    list.all.insert(list.all.end(), others.begin(), others.end());
+    list.place = {acks_.epoch(), list.place.offset + 1};
+    list.all = {membership().own_entry()};
+    for (const Replica* const replica : others) list.all.push_back({replica->voter, {replica->host, replica->port}});
     publish(std::move(list));
 }
 
-// By one voter at a time, each after a majority has the list before it: so two majorities always have a server in common.
-void VoterGroup::change_list() {
-    if (rules_.changes_one_voter && !is_majority(list_offset_)) return;
-    // A replica that gets all data hears of the list before that, and of its changes behind it.
-    const bool one_waits = std::any_of(replicas_.all().begin(), replicas_.all().end(), [](const auto& replica) {
+// Invariant 4.
+void VoterGroup::maybe_change_list() {
+    if (rules_.changes_one_voter && !majority_has_list(VoterAcks::Medium::memory)) return;
+    // A replica gets the list in the handshake and its changes in the stream. It would miss one before its snapshot.
+    const bool awaits_snapshot = std::any_of(replicas_.all().begin(), replicas_.all().end(), [](const auto& replica) {
         return !replica->voter.empty() && replica->state <= Replica::State::waiting;
     });
-    if (one_waits) return;
+    if (awaits_snapshot) return;
+    auto voters = membership().update_addresses();
+    const bool waits_for_disks = rules_.changes_one_voter && rules_.changes_on_disk;
+    if (voters)
+        log_notice("Updating the addresses in the voter list");
+    else if (!waits_for_disks || majority_has_list(VoterAcks::Medium::disk_if_any))
+        voters = membership().add_or_remove_voter();
+    if (!voters) return;
     VoterList list = record_.voters;
-    const auto wanted = static_cast<std::size_t>(settings_.replication.consistency_voters);
-    const std::int64_t now_us = clock_.steady_us();
-    const auto heard_us = [this](const Voter& voter) {
-        const auto at = heard_us_.find(voter.id);
-        return at == heard_us_.end() ? 0 : at->second;
-    };
-    // The one that was heard least recently.
-    auto away = list.all.end();
-    for (auto voter = list.all.begin(); voter != list.all.end(); ++voter) {
-        if (voter->id == record_.id) continue;
-        heard_us_.try_emplace(voter->id, now_us);
-        if (away == list.all.end() || heard_us(*voter) < heard_us(*away)) away = voter;
-    }
-    std::vector<Voter> others = newcomers();
-    // A server that has lost its file is a new one, and the old one does not come back.
-    const auto again = std::find_if(others.begin(), others.end(), [&](const Voter& other) {
-        return away != list.all.end() && other.address == away->address;
-    });
-    const bool is_back = again != others.end();
-    if (is_back) std::iter_swap(others.begin(), again);
-    const std::int64_t replace_us = settings_.replication.voter_replace_s * kOneSecondUs;
-    const bool is_gone =
-        is_back || (away != list.all.end() && replace_us > 0 && now_us - heard_us(*away) >= replace_us);
-    if (list.all.size() > wanted && away != list.all.end()) {
-        log_notice("{}:{} is no voter any more", away->address.host, away->address.port);
-        list.all.erase(away);
-    } else if (list.all.size() < wanted || is_gone) {
-        if (list.find(record_.id) == nullptr) others.insert(others.begin(), own_entry());
-        if (others.empty()) return;
-        log_notice("{}:{} becomes a voter", others[0].address.host, others[0].address.port);
-        list.all.push_back(std::move(others[0]));
-    } else {
-        return;
-    }
+    KEEL_CHECK(!voters->empty() && voters->size() + 1 >= list.all.size() && voters->size() <= list.all.size() + 1);
+    list.all = *std::move(voters);
     ++list.place.offset;
     publish(std::move(list));
 }
 
+// Status records are left out of the offsets, or each would cause the next.
+SyncedOffsets VoterGroup::sample_synced_offsets() const {
+    SyncedOffsets sample;
+    for (const Voter& voter : record_.voters.all) {
+        std::uint64_t offset = 0;
+        if (voter.id == record_.id)
+            offset = node_.on_disk().value_or(0);
+        else if (const Replica* const replica = acks_.find(voter); replica != nullptr && replica->has_aof)
+            offset = replica->confirmed_on_disk;
+        if (offset > epoch_begins_) sample.raise(voter.id, {acks_.epoch(), std::min(offset, status_.data_end)});
+    }
+    return sample;
+}
+
+void VoterGroup::maybe_publish_status() {
+    if (!record_.voters.any() || !leads_current_epoch() || replicas_.count() == 0) return;
+    if (node_.log_end().offset != status_.offset) status_.data_end = node_.log_end().offset;
+    const SyncedOffsets before = synced_;
+    // A sample is published a second late: the AOF records the offsets of PINGs and control records with its next fsync.
+    if (clock_.steady_us() - status_.sampled_us >= kOneSecondUs) {
+        status_.sampled_us = clock_.steady_us();
+        synced_.merge(std::exchange(status_.sample, sample_synced_offsets()));
+        synced_.retain(record_.voters);
+    }
+    std::uint64_t audience = 0;
+    for (const auto& replica : replicas_.all()) audience += replica->is_online() ? replica->session : 0;
+    const bool is_ready = survives_loss_of_primary();
+    if (is_ready == is_group_ready_ && audience == status_.audience && synced_ == before) return;
+    is_group_ready_ = is_ready;
+    status_.audience = audience;
+    node_.write_record(fmt::format("status {} {}", is_ready ? 1 : 0, synced_.text()));
+    status_.offset = node_.log_end().offset;
+}
+
+// A voter that was down while all others changed their addresses cannot find the group.
+void VoterGroup::contact_absent_voters() {
+    const std::int64_t now_us = clock_.steady_us();
+    if (!leads_current_epoch() || now_us - contacted_us_ < kElectionTimeoutUs / 3) return;
+    contacted_us_ = now_us;
+    for (const Voter& voter : record_.voters.all) {
+        const bool is_lost = acks_.is_absent(voter) && now_us - acks_.last_ack_us(voter) >= kElectionTimeoutUs;
+        if (voter.id != record_.id && is_lost) send("alone", acks_.epoch(), voter);
+    }
+}
+
 // ---- Time
 
+void VoterGroup::tick_as_primary() {
+    if (record_.voters.any()) check_quorum();
+    if (!node_.leads() || election_.is_candidate() || host_.is_stream_frozen()) return;
+    if (record_.voters.formed) {
+        maybe_change_list();
+        contact_absent_voters();
+    } else {
+        maybe_form();
+    }
+    maybe_publish_status();
+}
+
 void VoterGroup::tick() {
-    if (!active_) return;
+    if (!active_) {
+        if (node_.leads()) primary_has_voters_ = false;
+        return;
+    }
     const std::int64_t now_us = clock_.steady_us();
-    if (save_again_us_ != 0 && now_us >= save_again_us_) begin_saving();
+    if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
     if (node_.leads()) {
-        if (record_.voters.any()) look_for_majority();
-        if (!node_.leads() || promotion_.state() > Promotion::State::trying) return promotion_.tick();
-        if (record_.voters.formed)
-            change_list();
-        else
-            form();
-    } else if (is_recovering_ && node_.hears_primary() && followed_epoch_ == record_.epoch &&
+        tick_as_primary();
+    } else if (is_recovering_ && node_.has_primary_link() && followed_epoch_ == record_.epoch &&
                node_.log_end().epoch == record_.epoch && node_.log_end() >= catch_up_) {
         is_recovering_ = false;
-        log_notice("This voter is up to date again");
+        log_notice("This voter has caught up with the primary");
     }
-    take_greeted_list();
-    if (node_.leads() || node_.hears_primary()) {
-        alone_since_us_ = now_us + static_cast<std::int64_t>(random_.below(kPatienceUs / 3));  // not all at once
-        if (!node_.leads() && promotion_.state() == Promotion::State::trying) promotion_.cancel();
+    adopt_greeted_list();
+    if (node_.leads() || node_.has_primary_link())  // with a random part, so that voters do not time out together
+        leaderless_since_us_ = now_us + static_cast<std::int64_t>(random_.below(kElectionTimeoutUs / 3));
+    if (node_.has_primary_link()) {
+        seen_at_.clear();  // the primary keeps the list up to date
+        if (election_.state() == Election::State::pre_vote) election_.cancel();
     }
-    if (has_list() && now_us - alone_since_us_ >= kPatienceUs) promotion_.begin(true);
-    promotion_.tick();
+    if (has_list() && now_us - leaderless_since_us_ >= kElectionTimeoutUs)
+        election_.begin(Election::Reason::no_primary);
+    election_.tick();
 }
 
 }  // namespace keel::repl

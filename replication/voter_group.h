@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// This server's part in a group with voters (`consistency-voters`): what it promises and confirms, and as the primary, who the
-// voters are and what a majority has confirmed.
+// This server's part in a group with voters (`consistency-voters`): its votes and acknowledgements, and as the primary, the
+// voter list.
 //
-//     candidate ── question: may I lead epoch 8? ──> voter: stops following the primary of epoch 7, writes the promise to its
-//         ^                                                disk, answers where its data ends
-//         `── promotion.h ── it leads, and its stream begins with that epoch ──> voters follow, and confirm in epoch 8
+//     candidate ── vote request for epoch 8 ──> voter: disconnects from the primary of epoch 7, writes its vote to disk,
+//         ^                                            reports where its data ends
+//         `── election.h ── becomes primary; its stream begins with that epoch ──> voters replicate, and acknowledge in epoch 8
 //
-// The list of voters is a record of the stream. The primary makes the first one when enough replicas have all data, and changes
-// one voter at a time. A voter that is away stays one: a primary that is cut off must not find itself to be the majority.
+// The primary writes two kinds of control records to the stream. Older releases ignore the second.
+//
+//     voters <list>                    the voter list; the first one is made when enough replicas are in sync
+//     status <0|1> <synced offsets>    whether the group would survive the loss of the primary; what each voter has fsynced
 //
 // Invariants:
-//   1. A voter confirms nothing to the primary of an older epoch than it has promised.
-//   2. It confirms nothing while its record has still to reach the disk.
-//   3. A primary counts confirmations of its own epoch only, and none before a majority has the record that begins it.
-//   4. Without a list everything is as with Redis: a server leads when it is told to.
+//   1. A voter acknowledges nothing to the primary of an epoch below its vote, and that epoch never decreases.
+//   2. It acknowledges nothing while a change of its record is not on disk.
+//   3. A primary counts acknowledgements only once they include the record that begins its epoch.
+//   4. The list changes by one voter at a time, after a majority of the previous list has that list and all earlier writes:
+//      on disk, for voters with an AOF. So any two successive majorities share a voter, also after a power loss.
+//   5. Without a list a server behaves like Redis: it becomes primary when it is told to.
+//
+// Not here: counting acknowledgements (voter_acks.h), choosing the next voter (membership.h).
 #pragma once
 
 #include <cstdint>
@@ -26,22 +32,25 @@
 
 #include "conf/settings_view.h"
 #include "protocol/base/result.h"
-#include "replication/promotion.h"
+#include "replication/election.h"
+#include "replication/membership.h"
 #include "replication/replicas.h"
+#include "replication/voter_acks.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
 
-class VoterGroup final : private Promotion::Owner {
+class VoterGroup final : private Election::Owner {
   public:
     // The server's role and data.
     class Member {
       public:
         virtual ~Member() = default;
         [[nodiscard]] virtual LogEnd log_end() const = 0;
+        // How much of the stream is fsynced; none: there is no AOF.
+        [[nodiscard]] virtual std::optional<std::uint64_t> on_disk() const = 0;
         [[nodiscard]] virtual bool leads() const = 0;
-        // Its primary's stream comes.
-        [[nodiscard]] virtual bool hears_primary() const = 0;
+        [[nodiscard]] virtual bool has_primary_link() const = 0;
         // Its data is being replaced.
         [[nodiscard]] virtual bool is_loading() const = 0;
         [[nodiscard]] virtual bool leave_primary() = 0;
@@ -49,144 +58,173 @@ class VoterGroup final : private Promotion::Owner {
         [[nodiscard]] virtual bool is_fetching() const = 0;
         [[nodiscard]] virtual bool is_connected() const = 0;
         virtual void lead_epoch(std::uint64_t epoch) = 0;
-        // The primary's epoch has this number from now on.
+        // Renumbers the epoch that this primary leads.
         virtual void raise_epoch(std::uint64_t epoch) = 0;
         virtual void write_record(const std::string& text) = 0;
-        // Connects to the primary, after so long.
+        // Connects to the primary after this delay.
         virtual void reconnect(std::int64_t in_us) = 0;
         [[nodiscard]] virtual const Address& primary() const = 0;
+        // Whether it is connected to this primary, or keeps trying.
+        [[nodiscard]] virtual bool replicates_from(const Address& primary) const = 0;
         // The primary hands its role over to this server.
-        virtual void lead_soon() = 0;
+        virtual void campaign_soon() = 0;
     };
 
     // What it needs of the process, or of the simulator.
     class Host {
       public:
         virtual ~Host() = default;
-        // Replaces the file, for good: on_saved() follows.
+        // Replaces the voter file durably. on_saved() follows.
         virtual void save_voter_record(const std::string& /*text*/) {}
-        // on_answer() may follow.
-        virtual void ask_voter(const Voter& /*voter*/, const std::string& /*question*/) {}
-        // This server is a replica of that one from now on, though no operator said so.
-        virtual void follow_by_itself(const Address& /*primary*/) {}
-        // Its disk is good.
-        [[nodiscard]] virtual bool takes_writes() const { return true; }
-        // Where others reach this server; without a host: they see that.
+        // on_answer() may follow, once for each line of the reply.
+        virtual void send_to_voter(const Voter& /*voter*/, const std::string& /*request*/) {}
+        // Like REPLICAOF.
+        virtual void switch_primary(const Address& /*primary*/) {}
+        [[nodiscard]] virtual bool is_disk_writable() const { return true; }
+        // Fsyncs the AOF soon, whatever `appendfsync` says.
+        virtual void request_fsync() {}
+        // True while nothing may be added to the stream.
+        [[nodiscard]] virtual bool is_stream_frozen() const { return false; }
+        // Where other servers reach this one. The host is empty if it is not known.
         [[nodiscard]] virtual Address own_address() const { return {}; }
         [[nodiscard]] virtual std::string new_id() = 0;
         [[nodiscard]] virtual const VoterRules& voter_rules() const;
     };
 
-    // Where a server's data ends, as it says to replicas.
+    // Where a server's data ends, according to its handshake reply.
     [[nodiscard]] static LogEnd end_in(Bytes greeting);
 
-    using Reply = std::function<void(const std::string& line)>;
+    // Takes one line, or two that are separated by CRLF.
+    using Reply = std::function<void(const std::string& text)>;
 
     VoterGroup(Member& node, Host& host, const Replicas& replicas, const SettingsView& settings, const Clock& clock,
                Random& random);
 
-    // ---- Taking part
+    // ---- Life cycle
 
-    // At the start: `consistency-voters` is above 0. `has_all`: nothing that this server confirmed is missing.
+    // `consistency-voters` is above 0. `has_all`: this server has every write that it acknowledged.
     void begin(VoterRecord record, bool has_all);
-    // `consistency-voters 0`: the record may go.
+    // `consistency-voters 0`
     void stop();
     [[nodiscard]] bool active() const { return active_; }
-    // There are voters: a server needs their promises to lead.
+    // There are voters, so a server must win an election to become primary.
     [[nodiscard]] bool has_list() const { return active_ && record_.voters.any(); }
+    [[nodiscard]] bool is_voter() const { return active_ && record_.voters.find(record_.id) != nullptr; }
     [[nodiscard]] const VoterRecord& record() const { return record_; }
-    [[nodiscard]] const Promotion& promotion() const { return promotion_; }
-    // It may lack something that it confirmed before it ended, until a primary has brought it up to date.
+    // The record to save at a shutdown that has saved all data.
+    [[nodiscard]] VoterRecord final_record() const;
+    [[nodiscard]] const Election& election() const { return election_; }
+    // It may lack writes that it acknowledged before a crash, until it has caught up with a primary.
     [[nodiscard]] bool is_recovering() const { return is_recovering_; }
+    // `consistency_state` of INFO.
+    [[nodiscard]] Bytes state() const;
 
-    // Asks for the promises that it takes to lead; Member::lead_epoch() follows. `only_tries`: unless there is a primary.
-    void stand(bool only_tries) { promotion_.begin(only_tries); }
-    void withdraw() { promotion_.cancel(); }
-    // This server's data went, or differs from its primary's.
+    // Member::lead_epoch() follows if it wins.
+    void campaign(Election::Reason reason) { election_.begin(reason); }
+    void withdraw() { election_.cancel(); }
+    // This server's data was lost, or differs from its primary's.
     void note_loss() { is_recovering_ = has_list(); }
 
-    // ---- What comes from outside
+    // ---- Input
 
-    // Of a server that wants to lead. `from`: the address that it has, unless it names another one.
-    void on_question(Bytes question, Bytes from, const Reply& reply);
+    // REPLCONF keel-voter. `from`: the sender's host, unless the request names one.
+    void on_question(Bytes text, Bytes from, const Reply& reply);
     void on_answer(const std::string& voter, Bytes line);
     void on_saved(const Status& saved);
-    // A list in the stream.
+    // Control records of the stream.
     void on_list(Bytes text);
+    void on_status(Bytes text);
+    // A voter has contacted this server from this address, which may be newer than the list's.
+    void note_address(const std::string& voter, const Address& address);
     // Several times a second.
     void tick();
-    // Once a turn, while this server asks.
-    void look() { promotion_.tick(); }
+    // Once per event-loop iteration.
+    void poll_election() { election_.tick(); }
 
     // ---- As a replica
 
-    // What a primary says of itself to replicas.
+    // This server's part of the handshake reply to a keel replica.
     [[nodiscard]] std::string greeting() const;
-    // It named the server that leads: this one follows that.
-    bool follows_other(Bytes greeting);
-    // Why a primary that said this can't be followed; nothing: it is from now on.
-    [[nodiscard]] std::optional<std::string> objection(Bytes greeting);
-    // The epoch in which confirmations count; none: they don't.
+    // Returns true if the greeting names another server as primary, which this one replicates from now.
+    bool follow_named_primary(Bytes greeting);
+    // This server has a voter list, and the sender does not belong to that group.
+    [[nodiscard]] bool is_from_other_group(Bytes greeting) const;
+    // Accepts the sender as primary, or returns why not.
+    [[nodiscard]] std::optional<std::string> accept_primary(Bytes greeting);
+    // The epoch in which its acknowledgements count; none: they do not.
     [[nodiscard]] std::optional<std::uint64_t> confirmed_epoch() const;
-    // A server that was promised an epoch gets data here, though this one has no primary.
+    // The candidate that has this server's vote may synchronize from it, although it has no primary.
     [[nodiscard]] bool serves(const Replica& replica) const;
+    // The configured primary is reachable but is not a primary: shortens the election timeout.
+    void note_leaderless();
+    // The primary has voters and this server has `consistency-voters 0`, so its promotion would bypass them.
+    [[nodiscard]] bool is_outside_primary_group() const { return !active_ && primary_has_voters_; }
+    // False for a replica that Sentinel must not promote.
+    [[nodiscard]] bool is_failover_candidate() const { return has_list() ? is_voter() : !is_outside_primary_group(); }
 
     // ---- As a primary
 
-    // Replicas that have the stream up to `offset`, so that `voters / 2` of them outlast any fault of a minority.
+    // Other voters that have the stream up to `offset`. `voters / 2` of them survive the loss of any minority.
     [[nodiscard]] std::int64_t count_confirmed(std::uint64_t offset, bool on_disk) const;
-    // The voter at this address is to lead, as soon as it answers. False: it is none.
-    [[nodiscard]] bool hand_over(const Address& to);
-    void keep_role() { heir_.clear(); }
-    // The primary is there, and leads nobody: this server need not wait for long.
-    void note_leaderless();
-    // A voter confirms what this primary writes.
-    [[nodiscard]] bool hears(const Voter& voter) const { return confirming(voter) != nullptr; }
-    // No majority was heard for a second: writes would be lost.
+    // Asks the voter to start an election, once it has shown that it runs and can write its voter file.
+    void transfer_leadership(const std::string& voter);
+    void cancel_transfer() { successor_.clear(); }
+    // Why the voter cannot take over; empty: it has not refused.
+    [[nodiscard]] const std::string& transfer_refusal() const { return transfer_refusal_; }
+    [[nodiscard]] bool is_online(const Voter& voter) const { return acks_.find_responsive(voter) != nullptr; }
+    // No majority has responded for a second, so writes could be lost.
     [[nodiscard]] bool lacks_majority() const { return lacks_majority_; }
+    // Sentinel could promote this replica without an election, so INFO must not list it as `slaveN`.
+    [[nodiscard]] bool hides(const Replica& replica) const {
+        return active_ && replica.voter.empty() && !replica.knows_voters;
+    }
 
   private:
-    struct Question;
+    struct Request;
 
-    // Promotion::Owner
+    // Election::Owner
     [[nodiscard]] const std::string& own_id() const override { return record_.id; }
     [[nodiscard]] const VoterList& voters() const override { return record_.voters; }
-    [[nodiscard]] std::uint64_t promised_epoch() const override { return record_.epoch; }
-    [[nodiscard]] Promise own_promise() const override;
-    void promise_oneself(std::uint64_t epoch) override;
-    void ask(const Voter& voter, std::uint64_t epoch, bool only_tries) override;
+    [[nodiscard]] Address address_of(const Voter& voter) const override;
+    [[nodiscard]] const SyncedOffsets& synced_offsets() const override { return synced_; }
+    [[nodiscard]] std::uint64_t voted_epoch() const override { return record_.epoch; }
+    [[nodiscard]] Vote own_vote() const override;
+    void vote_for_self(std::uint64_t epoch) override;
+    void request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) override;
     [[nodiscard]] bool leave_primary() override { return node_.leave_primary(); }
     void fetch(const Voter& from, const LogEnd& end) override { node_.fetch_from(from.address, end); }
     [[nodiscard]] bool is_fetching() const override { return node_.is_fetching(); }
     [[nodiscard]] bool is_connected() const override { return node_.is_connected(); }
-    void lead(std::uint64_t epoch, const VoterList& voters) override;
-    [[nodiscard]] bool may_stand() const override;
-    void follow(const Voter& primary) override { follow(primary.address); }
-    void follow(const Address& primary);
-    void overtake(const Voter& primary) override;
+    void become_leader(std::uint64_t epoch, const VoterList& voters) override;
+    [[nodiscard]] bool is_eligible() const override;
+    void follow(const Address& primary) override;
+    void report_higher_epoch(const Voter& primary) override;
 
+    void set_vote(std::uint64_t epoch, const std::string& candidate);
     void adopt(const VoterList& voters);
-    void take_greeted_list();
+    void adopt_greeted_list();
     void save(std::function<void()> then = {});
     void begin_saving();
     [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
-    [[nodiscard]] std::string question(Bytes verb, std::uint64_t epoch, const Voter& voter) const;
-    [[nodiscard]] std::string try_answer(Bytes candidate) const;
+    [[nodiscard]] std::string request(Bytes verb, std::uint64_t epoch, const Voter& voter) const;
+    void send(Bytes verb, std::uint64_t epoch, const Voter& voter);
+    [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
-    void on_asked(const Question& question, const Address& candidate, const Reply& reply);
-    void promise(const Question& question, const Address& candidate, const Reply& reply);
+    void handle_vote_request(const Request& request, const Address& candidate, const Reply& reply);
+    void handle_transfer_probe(const Reply& reply);
 
-    [[nodiscard]] bool is_double(const Replica& one, const Replica& other) const;
-    void look_for_doubles();
-    [[nodiscard]] const Replica* confirming(const Voter& voter) const;
-    [[nodiscard]] std::size_t count(std::uint64_t offset, bool on_disk) const;
-    [[nodiscard]] bool is_majority(std::uint64_t offset) const;
-    void look_for_majority();
+    [[nodiscard]] bool leads_current_epoch() const { return acks_.epoch() != 0 && acks_.epoch() == record_.epoch; }
+    [[nodiscard]] bool majority_has_list(VoterAcks::Medium medium) const;
+    [[nodiscard]] bool survives_loss_of_primary() const;
+    [[nodiscard]] Membership membership() const;
+    void check_quorum();
     void publish(VoterList list);
-    void form();
-    void change_list();
-    [[nodiscard]] Voter own_entry() const;
-    [[nodiscard]] std::vector<Voter> newcomers() const;
+    void maybe_form();
+    void maybe_change_list();
+    [[nodiscard]] SyncedOffsets sample_synced_offsets() const;
+    void maybe_publish_status();
+    void contact_absent_voters();
+    void tick_as_primary();
 
     Member& node_;
     Host& host_;
@@ -195,42 +233,51 @@ class VoterGroup final : private Promotion::Owner {
     const Clock& clock_;
     Random& random_;
     const VoterRules& rules_;
-    Promotion promotion_;
+    Election election_;
+    VoterAcks acks_;
 
     bool active_ = false;
     VoterRecord record_;
-    bool is_recovering_ = false;                 // it may lack what it confirmed before it ended
-    LogEnd catch_up_;                            // up to there the primary's stream makes up for it
-    std::uint64_t followed_epoch_ = 0;           // of the primary that this server follows
-    std::string followed_;                       // and its id
-    std::optional<VoterList> greeted_;           // its list, until this server has the data in front of it
-    std::int64_t promised_us_ = -3'600'000'000;  // to another server
-    std::int64_t alone_since_us_ = 0;            // it neither leads nor hears a primary
+    SyncedOffsets synced_;
+    std::map<std::string, Address> seen_at_;  // by voter id: addresses that may be newer than the list's
+    bool is_recovering_ = false;
+    bool primary_has_voters_ = false;
+    bool is_group_ready_ = false;             // according to the last status record
+    LogEnd catch_up_;                         // where the primary's data ended at the handshake
+    std::uint64_t followed_epoch_ = 0;        // of the primary that this server replicates from
+    std::string followed_;                    // its voter id
+    std::optional<VoterList> greeted_;        // its list, until this server has the data that precedes it
+    std::int64_t voted_us_ = -3'600'000'000;  // for another server
+    std::int64_t leaderless_since_us_ = 0;
 
-    // The record's way to the disk.
+    // Writing the record to disk.
     struct Waiting {
         std::uint64_t change;
         std::function<void()> then;
     };
     std::uint64_t changes_ = 0;
-    std::uint64_t saving_ = 0;  // up to this change the file is written just now; 0: it is not
+    std::uint64_t saving_ = 0;  // the change that is being written; 0: none
     std::uint64_t saved_ = 0;
     std::int64_t save_again_us_ = 0;
     std::deque<Waiting> waiting_;
+    Reply probe_reply_;  // to the primary's FAILOVER, after the next save
 
     // As the primary.
-    std::uint64_t led_epoch_ = 0;     // 0: none
-    std::uint64_t epoch_begins_ = 0;  // behind the record of that epoch
-    std::uint64_t list_offset_ = 0;   // behind the record of the list
-    std::int64_t listed_us_ = 0;      // when that was written
-    std::int64_t majority_us_ = 0;    // when one was last heard
-    std::int64_t ticked_us_ = 0;
+    std::uint64_t epoch_begins_ = 0;  // the offset after the record of its epoch
+    std::uint64_t list_offset_ = 0;   // the offset after the record of the list
+    std::int64_t listed_us_ = 0;
+    std::int64_t contacted_us_ = 0;
     bool lacks_majority_ = false;
-    bool told_of_forming_ = false;
-    std::int64_t told_of_doubles_us_ = -3'600'000'000;
-    std::string heir_;                              // the voter that is to lead
-    std::int64_t slow_until_us_ = 0;                // voters may still be at what took this server long
-    std::map<std::string, std::int64_t> heard_us_;  // voters
+    bool logged_forming_ = false;
+    std::string successor_;  // the voter that was probed for FAILOVER
+    std::string transfer_refusal_;
+    struct LastStatus {
+        std::uint64_t offset = 0;    // after the record
+        std::uint64_t data_end = 0;  // after the last part of the stream that is not a status record
+        std::uint64_t audience = 0;  // changes when a replica comes online
+        SyncedOffsets sample;        // to be published next
+        std::int64_t sampled_us = 0;
+    } status_;
 };
 
 }  // namespace keel::repl

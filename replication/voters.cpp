@@ -15,18 +15,20 @@ namespace keel::repl {
 namespace {
 
 constexpr Bytes kFirstLine = "keel-voter 1";
-constexpr std::size_t kMostVoters = 16;
-constexpr std::size_t kLongestHost = 255;
+constexpr std::size_t kMaxVoters = 16;
+constexpr std::size_t kMaxHost = 255;
 
 bool is_host(Bytes text) {
-    return !text.empty() && text.size() <= kLongestHost &&
+    return !text.empty() && text.size() <= kMaxHost &&
            std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < '\x7f' && c != ',' && c != ';'; });
 }
 
 std::optional<Voter> parse_voter(Bytes text) {
     Voter voter;
     voter.id = take_word(text, ',');
-    const auto address = read_address(text);
+    // A single voter that listens only on a Unix socket lists itself with port 0.
+    const bool has_no_port = text.starts_with("0,") && is_host(text.substr(2));
+    const auto address = has_no_port ? Address{std::string{text.substr(2)}, 0} : read_address(text);
     if (!is_id(voter.id) || !address || address->host.empty()) return std::nullopt;
     voter.address = *address;
     return voter;
@@ -47,9 +49,15 @@ std::optional<Address> read_address(Bytes text) {
     return Address{std::string{without_brackets(text)}, static_cast<std::int32_t>(*port)};
 }
 
+Address updated_address(const Address& listed, const Address& seen) {
+    const bool keeps_host = !is_host(seen.host) || (seen.is_loopback() && !listed.is_loopback());
+    return {keeps_host ? listed.host : std::string{without_brackets(seen.host)},
+            seen.port == 0 ? listed.port : seen.port};
+}
+
 bool read_epoch(Bytes text, std::uint64_t& epoch) {
-    constexpr std::uint64_t kMost = std::uint64_t{1} << 48;
-    return read_hex(text, epoch) && epoch < kMost;
+    constexpr std::uint64_t kMax = std::uint64_t{1} << 48;
+    return read_hex(text, epoch) && epoch < kMax;
 }
 
 const Voter* VoterList::find(Bytes id) const {
@@ -73,10 +81,46 @@ std::optional<VoterList> VoterList::parse(Bytes text) {
     list.formed = head == "1";
     while (!text.empty()) {
         auto voter = parse_voter(take_word(text, ';'));
-        if (!voter || list.find(voter->id) != nullptr || list.all.size() == kMostVoters) return std::nullopt;
+        if (!voter || list.find(voter->id) != nullptr || list.all.size() == kMaxVoters) return std::nullopt;
         list.all.push_back(*std::move(voter));
     }
     return list;
+}
+
+LogEnd SyncedOffsets::of(const std::string& voter) const {
+    const auto found = ends_.find(voter);
+    return found == ends_.end() ? LogEnd{} : found->second;
+}
+
+void SyncedOffsets::raise(const std::string& voter, const LogEnd& end) {
+    if (end > of(voter)) ends_[voter] = end;
+}
+
+void SyncedOffsets::merge(const SyncedOffsets& other) {
+    for (const auto& [voter, end] : other.ends_) raise(voter, end);
+}
+
+void SyncedOffsets::retain(const VoterList& list) {
+    std::erase_if(ends_, [&list](const auto& entry) { return list.find(entry.first) == nullptr; });
+}
+
+std::string SyncedOffsets::text() const {
+    std::string out;
+    for (const auto& [voter, end] : ends_)
+        out += fmt::format("{}{},{:x},{:x}", out.empty() ? "" : ";", voter, end.epoch, end.offset);
+    return out;
+}
+
+SyncedOffsets SyncedOffsets::parse(Bytes text) {
+    SyncedOffsets out;
+    for (std::size_t i = 0; i < kMaxVoters && !text.empty(); ++i) {
+        Bytes entry = take_word(text, ';');
+        const std::string voter{take_word(entry, ',')};
+        LogEnd end;
+        if (is_id(voter) && read_epoch(take_word(entry, ','), end.epoch) && read_hex(entry, end.offset))
+            out.raise(voter, end);
+    }
+    return out;
 }
 
 std::string VoterRecord::text() const {

@@ -4,11 +4,12 @@
 //
 // Any two majorities have a server in common. So what one majority has confirmed is known to somebody in the next one.
 //
-// Not here: when the list changes (voter_group.h), and how a server comes to lead (promotion.h).
+// Not here: when the list changes (voter_group.h), and how a server comes to lead (election.h).
 #pragma once
 
 #include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -38,6 +39,10 @@ struct Voter {
 // "port,host"; the host may be missing. Nothing if it has another form.
 [[nodiscard]] std::optional<Address> read_address(Bytes text);
 
+// The address of a voter that was listed at one address and has been seen at another. A loopback host replaces no other
+// kind: voters on other machines could not reach it.
+[[nodiscard]] Address updated_address(const Address& listed, const Address& seen);
+
 struct VoterList {
     // A later list has a greater place: the epoch of the primary that wrote it, and its number within that epoch.
     LogEnd place;
@@ -54,6 +59,26 @@ struct VoterList {
     // Nothing if the text has another form.
     [[nodiscard]] static std::optional<VoterList> parse(Bytes text);
     bool operator==(const VoterList&) const = default;
+};
+
+// For each voter, the end of the data that it is known to have fsynced. Held in memory only.
+class SyncedOffsets {
+  public:
+    [[nodiscard]] bool empty() const { return ends_.empty(); }
+    [[nodiscard]] LogEnd of(const std::string& voter) const;
+    void raise(const std::string& voter, const LogEnd& end);
+    void merge(const SyncedOffsets& other);
+    // Drops the entries of servers that are not in the list.
+    void retain(const VoterList& list);
+
+    // One word: "<id>,<epoch>,<offset>;...".
+    [[nodiscard]] std::string text() const;
+    // Skips malformed entries.
+    [[nodiscard]] static SyncedOffsets parse(Bytes text);
+    bool operator==(const SyncedOffsets&) const = default;
+
+  private:
+    std::map<std::string, LogEnd> ends_;
 };
 
 // The file. A server without it is a new voter.

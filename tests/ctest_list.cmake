@@ -66,7 +66,12 @@ add_cpu_test(sim.voters.disks $<TARGET_FILE:keel_sim> --voters 3 --disks 1 --see
 add_cpu_test(sim.voters.five $<TARGET_FILE:keel_sim> --voters 5 --seeds ${voter_seeds} --steps 1500)
 add_cpu_test(sim.sentinels $<TARGET_FILE:keel_sim> --sentinels 3 --seeds ${voter_seeds} --steps 2000)
 add_cpu_test(sim.sentinels.voters $<TARGET_FILE:keel_sim> --sentinels 3 --voters 3 --seeds ${voter_seeds} --steps 1500)
-set(sim_tests sim sim.voters sim.voters.disks sim.voters.five sim.sentinels sim.sentinels.voters)
+math(EXPR operator_seeds "${sim_seeds} / 16")
+add_cpu_test(sim.operators $<TARGET_FILE:keel_sim> --operators 1 --seeds ${operator_seeds} --steps 2000)
+add_cpu_test(sim.operators.voters $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --seeds ${operator_seeds})
+add_cpu_test(sim.operators.disks $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --disks 1 --seeds ${operator_seeds})
+set(sim_tests sim sim.voters sim.voters.disks sim.voters.five sim.sentinels sim.sentinels.voters
+              sim.operators sim.operators.voters sim.operators.disks)
 # A group that lacks one of its rules has to lose a confirmed write.
 foreach(rule epochs-compared old-primary-cut own-record one-change recovering promise-on-disk only-keel)
   add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds 20000 --steps 1500 --without ${rule})
@@ -74,6 +79,14 @@ foreach(rule epochs-compared old-primary-cut own-record one-change recovering pr
 endforeach()
 foreach(rule own-record one-change)
   add_cpu_test(sim.rule.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds ${voter_seeds} --rule ${rule})
+  list(APPEND sim_tests sim.rule.${rule})
+endforeach()
+foreach(rule list-on-disk stale-disk)
+  add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --disks 1 --seeds 100 --without ${rule})
+  list(APPEND sim_tests sim.without.${rule})
+endforeach()
+foreach(rule list-on-disk stale-disk rolling-restart)
+  add_cpu_test(sim.rule.${rule} $<TARGET_FILE:keel_sim> --voters 3 --disks 1 --seeds ${operator_seeds} --rule ${rule})
   list(APPEND sim_tests sim.rule.${rule})
 endforeach()
 # Clusters: with all faults at any time, and with one at a time. One that lacks a rule has to fail.
@@ -109,7 +122,7 @@ set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
-             test_sentinel_operations test_voters)
+             test_sentinel_operations test_voters test_voters_membership)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
@@ -117,7 +130,8 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_cluster_failover test_cluster_peers test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
-              test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket)
+              test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
+              test_voters_membership)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_cluster_membership test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures

@@ -37,7 +37,7 @@ struct Replication {
     bool disable_tcp_nodelay = false;
     std::int32_t keep_data_s = 60;        // when the primary began anew without data
     std::int32_t consistency_voters = 0;  // whose majority decides; 0: nobody does, as with Redis
-    std::int64_t voter_replace_s = 600;
+    std::int64_t voter_replace_s = 30;
     std::int32_t timeout_s = 60;
     std::int32_t ping_period_s = 10;
     std::uint64_t backlog_bytes = 1ULL << 20;

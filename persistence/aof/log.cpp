@@ -268,13 +268,13 @@ void Log::drop_kept() {
 void Log::sync_if_due() {
     if (mode_ != Mode::on || !dirty_ || sync_suspended()) return;
     if (syncs_.any() && (!always() || when_synced_ || !syncs_.has_room(file_, now_ms_))) return;
-    switch (settings_.fsync) {
+    switch (sync_requested_ && !always() ? Aof::Fsync::everysec : settings_.fsync) {
         case Aof::Fsync::no:
             if (chain_.unsealed() > 0 && gone_by(last_seal_ms_, kSecondMs)) static_cast<void>(put_buffer(true));
             return;
         case Aof::Fsync::always: break;
         case Aof::Fsync::everysec:
-            if (!gone_by(last_sync_ms_, kSecondMs) && kept_bytes_ < kSyncAtKept) return;
+            if (!sync_requested_ && !gone_by(last_sync_ms_, kSecondMs) && kept_bytes_ < kSyncAtKept) return;
             // What is durable is sealed.
             if (chain_.unsealed() > 0 && buffer_.empty() && !put_buffer(true)) return;
             break;
@@ -286,6 +286,7 @@ void Log::start_sync() {
     const auto done = [this](const SyncLanes::Done& sync) { on_synced(sync); };
     if (!syncs_.begin(file_, chain_, now_ms_, sync_failed_, done)) return;
     dirty_ = false;
+    sync_requested_ = sync_requested_ && !buffer_.empty();
     last_sync_ms_ = now_ms_;
 }
 

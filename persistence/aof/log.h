@@ -105,6 +105,8 @@ class Log final : public Durability {
     // Writes what was appended, syncs what is due, tries again what failed. At the end of each turn, and at least ten
     // times a second.
     void write(std::int64_t now_ms);
+    // What was appended so far is synced soon, under any appendfsync.
+    void request_sync() { sync_requested_ = true; }
     // A child is at work (no-appendfsync-on-rewrite).
     void set_child_active(bool active) { child_active_ = active; }
 
@@ -241,6 +243,7 @@ class Log final : public Durability {
 
     std::int64_t now_ms_ = 0;
     bool child_active_ = false;
+    bool sync_requested_ = false;
     bool dirty_ = false;  // something was written since the last sync began
     SyncLanes syncs_{helper_};
     // Set on the helper: a sync failed, and the loop is about to hear of it. What is written behind the bytes that it

@@ -2,14 +2,17 @@
 #include "server/commands/replication_commands.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
+#include "replication/failover.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/net/socket_options.h"
+#include "server/script/scripting.h"
 #include "server/server.h"
 
 namespace keel {
@@ -21,13 +24,6 @@ constexpr ErrorText kNoData{
     "ERR The data of the primary could not be loaded, so that this server has none. Restart it without `replicaof` to "
     "load what "
     "is on its disk."};
-constexpr ErrorText kNotToPrimary{"ERR PSYNC FAILOVER can't be sent to a master."};
-constexpr ErrorText kOtherHistory{"ERR PSYNC FAILOVER replid must match my replid."};
-constexpr ErrorText kCanNotFollow{
-    "ERR PSYNC FAILOVER: this server has deadlines of hash fields, and could not have the primary as its replica."};
-constexpr ErrorText kNotReady{"ERR PSYNC FAILOVER came while the data was not all here."};
-constexpr ErrorText kVotersDecide{
-    "ERR PSYNC FAILOVER: in a group with voters the primary hands its role over by FAILOVER."};
 constexpr ErrorText kFailingOver{"ERR REPLICAOF not allowed while failing over."};
 constexpr ErrorText kBadTimeout{"ERR FAILOVER timeout must be greater than 0"};
 constexpr ErrorText kNoWaitHere{
@@ -99,12 +95,8 @@ void ReplicationCommands::lead() {
 // FAILOVER at the primary: it has stopped its writes, this server has them all, and takes over. An error lets it go on.
 Status ReplicationCommands::take_over(Context& cx, const repl::Position& position) {
     repl::Node& node = server_.replicator.node();
-    if (!server_.replicator.follows()) return kNotToPrimary;
-    if (node.voters().has_list()) return kVotersDecide;
-    if (position.id != node.history().id()) return kOtherHistory;
-    if (!node.can_lead_now() || !server_.replicator.has_data()) return kNotReady;
-    const repl::Replica* const old_primary = node.replicas().find(session_of(cx).id);
-    if (old_primary == nullptr || node.replicas().refuses(*old_primary, position)) return kCanNotFollow;
+    KEEL_TRY(repl::check_takeover(node, node.replicas().find(session_of(cx).id), position));
+    if (!server_.replicator.has_data()) return kNoData;
     lead();
     log_notice("MASTER MODE enabled (failover request from '{}')", session_of(cx).peer_address);
     return {};
@@ -150,7 +142,7 @@ Status ReplicationCommands::replconf(Context& cx) {
         const Bytes value = cx.args.next<Bytes>();
         if (equal_nocase(name, "ack")) {  // it has no reply
             const auto offset = parse_integer(value);
-            std::uint64_t on_disk = 0;
+            std::optional<std::uint64_t> on_disk;
             std::uint64_t epoch = 0;
             while (cx.args.more()) {
                 const Bytes what = cx.args.next<Bytes>();
@@ -204,24 +196,22 @@ Status ReplicationCommands::sync(Context& cx) {
 }
 
 // `here`: for the disk, and whether this server's own has to have it.
-void ReplicationCommands::await(Context& cx, std::int64_t replicas, std::int64_t timeout_ms, std::optional<bool> here) {
-    const Session& session = session_of(cx);
-    const bool wrote = session.written_to != 0;
-    const std::uint64_t end = server_.replicator.node().history().offset() + server_.stream.waiting_bytes();
-    const std::uint64_t behind = server_.stream.position() - session.written_to;
-    server_.confirmations.wait(cx,
-                               {.on_disk = here.has_value(),
-                                .replicas = replicas,
-                                .here = here.value_or(false),
-                                .offset = wrote ? end - std::min(end, behind) : 0,
-                                .log_offset = wrote ? server_.append_log.said_offset() : 0},
-                               timeout_ms);
+Status ReplicationCommands::await(Context& cx, std::int64_t replicas, std::int64_t timeout_ms,
+                                  std::optional<bool> here) {
+    const Session& session = server_.scripting->runner.client_of(session_of(cx));
+    Confirmations::Wish wish{.on_disk = here.has_value(), .replicas = replicas, .here = here.value_or(false)};
+    KEEL_TRY(wish.offset, server_.replicator.last_write_offset(session));
+    if (session.written_to != 0 && server_.append_log.on()) wish.log_offset = server_.append_log.said_offset();
+    // No replica or disk has the writes of a transaction or script that is still running.
+    if (server_.stream.has_unit_written()) wish.offset = wish.log_offset = std::numeric_limits<std::uint64_t>::max();
+    server_.confirmations.wait(cx, wish, timeout_ms);
+    return {};
 }
 
 // FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 Status ReplicationCommands::failover(Context& cx) {
     if (server_.cluster) return kFailoverInCluster;
-    Failover::Wish wish;
+    Failover::Request wish;
     if (cx.args.left() == 1 && cx.args.accept("ABORT")) {
         KEEL_TRY(server_.failover.abort());
         cx.reply().ok();
@@ -254,8 +244,7 @@ Status ReplicationCommands::wait(Context& cx) {
     const auto replicas = cx.args.next<std::int64_t>();
     KEEL_TRY(cx.args.checked());
     KEEL_TRY(const std::int64_t timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
-    await(cx, replicas, timeout_ms, std::nullopt);
-    return {};
+    return await(cx, replicas, timeout_ms, std::nullopt);
 }
 
 // WAITAOF numlocal numreplicas timeout
@@ -267,9 +256,8 @@ Status ReplicationCommands::waitaof(Context& cx) {
     if (!replicas || *replicas < 0) return errors::kMustBePositive;
     KEEL_TRY(const std::int64_t timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
     if (server_.replicator.follows()) return kNoWaitaofHere;
-    if (local == 1 && !server_.append_log.on()) return kNoLog;
-    await(cx, *replicas, timeout_ms, local == 1);
-    return {};
+    if (local == 1 && !server_.append_log.is_enabled()) return kNoLog;
+    return await(cx, *replicas, timeout_ms, local == 1);
 }
 
 std::span<const CommandSpec> ReplicationCommands::rows() {

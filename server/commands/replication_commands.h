@@ -33,7 +33,7 @@ class ReplicationCommands {
   private:
     void lead();
     Status take_over(Context& cx, const repl::Position& position);
-    void await(Context& cx, std::int64_t replicas, std::int64_t timeout_ms, std::optional<bool> here);
+    Status await(Context& cx, std::int64_t replicas, std::int64_t timeout_ms, std::optional<bool> here);
 
     Server& server_;
 };

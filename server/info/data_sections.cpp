@@ -126,7 +126,7 @@ void write_link(const Server& server, InfoText& out) {
         out.field("master_link_retry_in_seconds", wait_us / 1'000'000);
     }
     out.field("master_commands_failed", link.failed_commands());
-    out.field("slave_priority", settings.priority);
+    out.field("slave_priority", node.voters().is_failover_candidate() ? settings.priority : 0);
     out.field("slave_read_only", settings.read_only ? 1 : 0);
     out.field("replica_announced", settings.announced ? 1 : 0);
 }
@@ -143,8 +143,8 @@ void write_link_stats(const Server& server, InfoText& out) {
 }
 
 Bytes failover_state(Failover::State state) {
-    if (state == Failover::State::waits) return "waiting-for-sync";
-    return state == Failover::State::hands_over ? "failover-in-progress" : "no-failover";
+    if (state == Failover::State::waiting_for_sync) return "waiting-for-sync";
+    return state == Failover::State::in_progress ? "failover-in-progress" : "no-failover";
 }
 
 Bytes state_name(const repl::Replica& replica) {
@@ -163,36 +163,28 @@ void write_replicas(const Server& server, InfoText& out) {
     if (server.settings.replication.min_sentinels_to_write > 0)
         out.field("min_sentinels_good_sentinels", server.replicator.good_sentinels());
     int number = 0;
+    int hidden = 0;
     for (const auto& replica : replicas.all()) {
         if (replica->state == repl::Replica::State::greeting) continue;
         const bool online = replica->is_online();
+        const bool is_hidden = server.replicator.node().voters().hides(*replica);
         out.field(
-            fmt::format("slave{}", number++),
+            is_hidden ? fmt::format("nonvoting_slave{}", hidden++) : fmt::format("slave{}", number++),
             fmt::format("ip={},port={},state={},offset={},lag={}", one_line(replica->host), replica->port,
                         state_name(*replica), replica->acked, online ? seconds_since(server, replica->acked_us) : 0));
     }
-}
-
-// What this server is in a group with voters.
-Bytes voter_state(const repl::Node& node) {
-    const repl::VoterGroup& voters = node.voters();
-    if (!voters.record().voters.formed) return "forming";
-    if (voters.promotion().active() && node.follows()) return state_name(voters.promotion().state());
-    if (node.follows() && !node.link().up()) return "no-primary";
-    if (node.follows()) return voters.is_recovering() ? "recovering" : "ready";
-    return voters.lacks_majority() ? "no-majority" : "ready";
 }
 
 // The primary knows of each voter whether it confirms.
 Bytes voter_connection(const repl::Node& node, const repl::Voter& voter) {
     if (voter.id == node.voters().record().id) return ",self=1";
     if (node.follows()) return "";
-    return node.voters().hears(voter) ? ",state=online" : ",state=away";
+    return node.voters().is_online(voter) ? ",state=online" : ",state=away";
 }
 
 void write_voters(const repl::Node& node, InfoText& out) {
     const repl::VoterRecord& record = node.voters().record();
-    out.field("consistency_state", voter_state(node));
+    out.field("consistency_state", node.voters().state());
     out.field("consistency_epoch", record.epoch);
     out.field("consistency_voters", record.voters.all.size());
     int number = 0;
@@ -200,8 +192,8 @@ void write_voters(const repl::Node& node, InfoText& out) {
         out.field(fmt::format("consistency_voter{}", number++),
                   fmt::format("id={},ip={},port={}{}", voter.id, one_line(voter.address.host), voter.address.port,
                               voter_connection(node, voter)));
-    if (node.voters().promotion().stands())
-        out.field("consistency_missing", one_line(node.voters().promotion().missing()));
+    if (node.voters().election().is_candidate())
+        out.field("consistency_missing", one_line(node.voters().election().missing()));
 }
 
 }  // namespace

@@ -48,7 +48,7 @@ void Confirmations::wait(Context& cx, const Wish& wish, std::int64_t timeout_ms)
 void Confirmations::check(const Session& session, const Wish& wish) {
     if (holds(wish))
         waiters_.reply(session.id, [&](Reply& out) { write_numbers(out, wish); });
-    else if (wish.here && !append_log_.on())
+    else if (wish.here && !append_log_.is_enabled())
         waiters_.cancel(session.id, kLogGone);
 }
 
@@ -58,7 +58,7 @@ void Confirmations::settle() {
     if (!waiters_.any(WaitReason::acknowledgements)) [[likely]]
         return;
     if (std::exchange(asks_, false)) replicator_.ask_for_acks();
-    const bool was_aof_stopped = !append_log_.on() && std::exchange(needs_aof_, false);
+    const bool was_aof_stopped = !append_log_.is_enabled() && std::exchange(needs_aof_, false);
     if (std::exchange(has_news_, false) || was_aof_stopped) waiters_.check(WaitReason::acknowledgements);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// How much of the primary's stream is durable in this replica's AOF, for WAITAOF. The two have different offsets, so this
+// How much of the replication stream is durable in this server's AOF, for WAITAOF. The two have different offsets, so this
 // remembers pairs of them until the AOF is synced.
 #pragma once
 
@@ -12,6 +12,11 @@ namespace keel {
 
 class DurableOffset {
   public:
+    // The AOF starts again, and its base is durable up to `stream_offset`.
+    void reset(std::uint64_t stream_offset = 0) {
+        pending_.clear();
+        durable_ = stream_offset;
+    }
     // At `aof_offset`, the AOF contains the stream up to `stream_offset`.
     void note_written(std::uint64_t aof_offset, std::uint64_t stream_offset) {
         if (stream_offset == (pending_.empty() ? durable_ : pending_.back().stream)) return;

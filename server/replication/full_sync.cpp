@@ -92,8 +92,7 @@ bool FullSync::load_some() {
 void FullSync::loaded(const Status& status) {
     loads_ = false;
     if (!status) {
-        log_warning("The snapshot of the primary can't be loaded: {}. What is on this server's disk stays as it was",
-                    status.error().text());
+        log_warning("Cannot load the primary's snapshot: {}. The files on disk are unchanged", status.error().text());
         receiver_.discard();
         deps_.keyspace.clear(true);  // a part of the data is worse than none
         static_cast<void>(deps_.scripting.libraries.flush());
@@ -107,7 +106,8 @@ void FullSync::loaded(const Status& status) {
     tell_of_new_data();
     const Status kept = deps_.settings.aof.enabled ? deps_.append_log.begin_with_file(receiver_.path())
                                                    : deps_.snapshots.keep_received(receiver_.path());
-    if (!kept) log_warning("The data of the primary is loaded, but can't be kept on the disk: {}", kept.error().text());
+    if (!kept) log_warning("Loaded the primary's snapshot, but cannot save it to disk: {}", kept.error().text());
+    durable_.reset(kept && deps_.append_log.on() ? node_.link().snapshot_position().offset : 0);
     const auto place = std::exchange(position_.place, std::nullopt);
     node_.on_loaded({}, position_.db, place ? std::optional{place->history} : std::nullopt);
     deps_.append_log.note_new_history();

@@ -13,6 +13,7 @@
 
 #include "replication/node.h"
 #include "server/replication/dependencies.h"
+#include "server/replication/durable_offset.h"
 #include "server/replication/local_expiry.h"
 #include "server/replication/snapshot_receiver.h"
 #include "server/replication/snapshot_trial.h"
@@ -28,11 +29,12 @@ struct LoadedPosition {
 class FullSync {
   public:
     FullSync(const ReplicationDependencies& deps, repl::Node& node, FileSystem& files, LoadedPosition& position,
-             LocalExpiry& local_expiry)
+             LocalExpiry& local_expiry, DurableOffset& durable)
         : deps_(deps),
           node_(node),
           position_(position),
           local_expiry_(local_expiry),
+          durable_(durable),
           receiver_(deps.background, files),
           trial_(deps) {}
 
@@ -60,6 +62,7 @@ class FullSync {
     repl::Node& node_;
     LoadedPosition& position_;
     LocalExpiry& local_expiry_;
+    DurableOffset& durable_;
     SnapshotReceiver receiver_;
     SnapshotTrial trial_;
     std::optional<Status> stored_;  // the snapshot is on disk, or why not

@@ -74,6 +74,8 @@ void Replicator::set_primary_check(std::function<bool()> is_reachable) {
     parts_->is_primary_reachable = std::move(is_reachable);
 }
 
+void Replicator::set_cluster_primary(const repl::Address& primary) { parts_->cluster_primary = primary; }
+
 void Replicator::forget_loaded() { parts_->loaded.place.reset(); }
 
 Status Replicator::begin() {
@@ -98,9 +100,8 @@ Status Replicator::begin() {
         parts.node.note_empty_start();
     } else if (parts.node.voters().active()) {
         log_warning(
-            "This server leads without asking anybody, as it has no voter file. If it belonged to a group, start it "
-            "with "
-            "`replicaof` and the address of the group's primary");
+            "Starting as primary without an election, as there is no voter list. If this server belonged to a voter "
+            "group, restart it with `replicaof` and the address of the group's primary");
     }
     look_at_settings();
     return {};
@@ -117,6 +118,7 @@ void Replicator::end() {
 void Replicator::follow(const std::string& host, std::int32_t port, bool takes_over) {
     const ReplicationDependencies& deps = parts_->deps;
     deps.stream.hand_over();  // the last that this server did by itself
+    if (!role_.is_replica) parts_->client_writes.on_demoted(node().history());
     role_.is_replica = true;
     asks_again_ = false;
     parts_->primary.reset_stats();
@@ -131,7 +133,6 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     deps.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
     deps.waiters.on_role_change();
     deps.migrations.abort_all();  // only the primary may delete keys now
-    parts_->durable = {};
 }
 
 // What the primary has sent belongs to the data.
@@ -147,6 +148,8 @@ void Replicator::Parts::on_leads() {
     deps.config.edit(deps.settings.replication).primary_host.clear();  // nobody may have said so
     log_role('M');
     static_cast<void>(apply_oom_score(deps.settings.process, false));
+    cluster_primary.reset();
+    client_writes.on_promoted(node.history());
     local_expiry.clear();  // from now on keys expire as on any primary
     if (!std::exchange(owner.role_.has_data, true)) {
         log_warning("This server is primary without data: the last snapshot could not be loaded");
@@ -234,6 +237,10 @@ void Replicator::note_own_change(const Effects& effects) {
     parts.local_expiry.track(effects);
 }
 
+Result<std::uint64_t> Replicator::last_write_offset(const Session& session) {
+    return parts_->client_writes.last_offset(session, node().history());
+}
+
 void Replicator::change_id() {
     parts_->node.change_id();
     parts_->deps.append_log.note_new_history();
@@ -256,7 +263,8 @@ Status Replicator::configure(Session& session, Bytes name, Bytes value) {
     return parts_->node.replicas().configure(replica, name, value);
 }
 
-void Replicator::on_ack(Session& session, std::uint64_t offset, std::uint64_t on_disk, std::uint64_t epoch) {
+void Replicator::on_ack(Session& session, std::uint64_t offset, std::optional<std::uint64_t> on_disk,
+                        std::uint64_t epoch) {
     repl::Replica* const replica = parts_->node.replicas().find(session.id);
     if (replica == nullptr) return;
     parts_->node.replicas().on_ack(*replica, {offset, on_disk, epoch});
@@ -286,7 +294,7 @@ bool Replicator::Parts::begin_snapshot(const repl::SnapshotWish& wish) {
     deps.stream.hand_over();
     if (!node.follows()) deps.stream.reselect();  // the stream behind the snapshot begins with its database
     if (const Status started = sender.start(wish); !started) {
-        log_warning("Can't make a snapshot for replicas: {}", started.error().text());
+        log_warning("Cannot create a snapshot for replicas: {}", started.error().text());
         return false;
     }
     return true;
@@ -305,16 +313,16 @@ Status Replicator::look_at_voters() {
     KEEL_TRY(parts_->voters.check_setting());
     const bool wanted = parts_->deps.settings.replication.consistency_voters > 0;
     if (wanted == node().voters().active()) return {};
+    const bool was_candidate = asks_again_ || node().voters().election().is_candidate();
     if (wanted) {
         KEEL_TRY(parts_->voters.join(place()));
         look_at_activity();
     } else {
         parts_->voters.leave();
         look_at_settings();
-        if (asks_again_) parts_->node.lead();  // there is nobody left to ask
     }
-    // The primary has to hear of it.
-    if (role_.is_replica && !asks_again_) parts_->node.follow(repl::Address{parts_->node.link().primary()});
+    if (was_candidate) parts_->full_sync.keep_old_data();
+    parts_->node.on_voters_switched(was_candidate);
     return {};
 }
 
@@ -328,7 +336,7 @@ Status Replicator::leave_group() {
     return {};
 }
 
-void Replicator::Parts::follow_by_itself(const repl::Address& primary) {
+void Replicator::Parts::switch_primary(const repl::Address& primary) {
     Replication& settings = deps.config.edit(deps.settings.replication);
     settings.primary_host = primary.host;
     settings.primary_port = primary.port;
@@ -337,11 +345,13 @@ void Replicator::Parts::follow_by_itself(const repl::Address& primary) {
 
 repl::Address Replicator::Parts::own_address() const {
     repl::Address own{deps.settings.replication.announce_ip, node.link().own_port()};
+    if (!own.host.empty()) return own;
+    // Where a voter has reached this server, or else any replica.
     for (const auto& replica : node.replicas().all()) {
-        if (!own.host.empty()) break;
         const Session* const session = deps.clients.find(replica->session);
         if (session == nullptr || session->unix_socket) continue;
-        own.host = host_part(session->local_address);
+        if (own.host.empty() || !replica->voter.empty()) own.host = host_part(session->local_address);
+        if (!replica->voter.empty()) break;
     }
     return own;
 }
@@ -375,7 +385,9 @@ void Replicator::send() {
     Parts& parts = *parts_;
     if (parts.sessions.empty() && !parts.node.backlog().active()) [[likely]]
         return;
-    if (role_.is_replica && parts.deps.append_log.on())
+    if (!parts.deps.append_log.on())
+        parts.durable.reset();
+    else if (role_.is_replica || parts.node.voters().active())
         parts.durable.note_written(parts.deps.append_log.said_offset(), parts.node.history().offset());
     parts.node.send();
     parts.sessions.close_pending();

@@ -23,6 +23,7 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
+#include "replication/position.h"
 #include "server/core/role.h"
 #include "server/replication/link_stats.h"
 #include "server/storage/replication_hooks.h"
@@ -60,6 +61,8 @@ class Replicator final : public ReplicationHooks {
 
     // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
     void set_primary_check(std::function<bool()> is_reachable);
+    // Cluster mode: the primary of this node's shard. A voter leaves its group if that primary is not in it.
+    void set_cluster_primary(const repl::Address& primary);
     // The data is loaded: takes up the role that the settings say. An error: it can't tell what it promised as a voter.
     [[nodiscard]] Status begin();
 
@@ -95,6 +98,8 @@ class Replicator final : public ReplicationHooks {
 
     // Data of this replica was changed by its own clients.
     void note_own_change(const Effects& effects);
+    // What WAIT waits for (client_writes.h).
+    [[nodiscard]] Result<std::uint64_t> last_write_offset(const Session& session);
     // DEBUG CHANGE-REPL-ID
     void change_id();
 
@@ -102,7 +107,7 @@ class Replicator final : public ReplicationHooks {
 
     // REPLCONF name value
     Status configure(Session& session, Bytes name, Bytes value);
-    void on_ack(Session& session, std::uint64_t offset, std::uint64_t on_disk, std::uint64_t epoch);
+    void on_ack(Session& session, std::uint64_t offset, std::optional<std::uint64_t> on_disk, std::uint64_t epoch);
     // REPLCONF keel-voter: the answer comes later.
     void on_question(Session& session, Bytes question);
     // PSYNC. `offset`: how much of the stream it has; an empty id asks for all data. `plain`: SYNC, as old tools say it.

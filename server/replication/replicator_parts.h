@@ -12,6 +12,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
+#include "server/replication/client_writes.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/durable_offset.h"
 #include "server/replication/full_sync.h"
@@ -40,9 +41,10 @@ struct Replicator::Parts final : repl::Node::Host {
           sender(the_deps),
           sessions(the_deps.clients, node),
           local_expiry(the_deps),
-          full_sync(the_deps, node, files, loaded, local_expiry),
+          full_sync(the_deps, node, files, loaded, local_expiry, durable),
           primary(the_deps, node, full_sync.receiver()),
           voters(the_deps, node, files),
+          client_writes(the_deps.clients, the_deps.stream),
           node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,
                the_deps.clock, the_deps.random) {}
 
@@ -91,10 +93,14 @@ struct Replicator::Parts final : repl::Node::Host {
     // ---- ... and to voters
 
     void save_voter_record(const std::string& text) override { voters.save(text); }
-    void ask_voter(const repl::Voter& voter, const std::string& question) override { voters.ask(voter, question); }
-    void follow_by_itself(const repl::Address& primary) override;
+    void send_to_voter(const repl::Voter& voter, const std::string& question) override { voters.ask(voter, question); }
+    void switch_primary(const repl::Address& primary) override;
     [[nodiscard]] repl::Address own_address() const override;
-    [[nodiscard]] bool takes_writes() const override {
+    void request_fsync() override { deps.append_log.request_fsync(); }
+    [[nodiscard]] bool is_stream_frozen() const override { return owner.is_offset_frozen(); }
+    [[nodiscard]] std::optional<repl::Address> assigned_primary() const override { return cluster_primary; }
+    [[nodiscard]] Status reset_voter_identity() override { return voters.reset_identity(); }
+    [[nodiscard]] bool is_disk_writable() const override {
         return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes();
     }
 
@@ -106,12 +112,14 @@ struct Replicator::Parts final : repl::Node::Host {
     ReplicaSessions sessions;
     LoadedPosition loaded;
     LocalExpiry local_expiry;
+    DurableOffset durable;
     FullSync full_sync;
     PrimaryConnection primary;
-    DurableOffset durable;
     VoterIo voters;
+    ClientWrites client_writes;
     HeardSentinels sentinels;
     std::function<bool()> is_primary_reachable;  // empty outside cluster mode
+    std::optional<repl::Address> cluster_primary;
     bool needs_stream = false;
     repl::Node node;
 };

@@ -14,7 +14,7 @@ namespace keel {
 
 namespace {
 constexpr std::size_t kWriteBytes = 1 << 20;
-constexpr std::size_t kMostWaiting = 32 << 20;
+constexpr std::size_t kMaxWaiting = 32 << 20;
 constexpr ErrorText kDamaged{"the snapshot that the primary sent is damaged: its checksum does not match"};
 }  // namespace
 
@@ -85,7 +85,7 @@ Status SnapshotReceiver::store(Bytes bytes) {
     return {};
 }
 
-bool SnapshotReceiver::is_full() const { return file_ != nullptr && file_->waiting_bytes >= kMostWaiting; }
+bool SnapshotReceiver::is_full() const { return file_ != nullptr && file_->waiting_bytes >= kMaxWaiting; }
 
 void SnapshotReceiver::finish(std::function<void(Status)> done) {
     write_out();

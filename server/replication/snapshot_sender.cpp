@@ -49,7 +49,8 @@ class PipeSink final : public rdb::ByteSink {
 };
 
 Status write_for_replicas(rdb::SnapshotContent content, int data, int last_word, const repl::SnapshotWish& wish) {
-    content.without_keys = wish.only_functions;
+    content.without_keys = wish.filter != repl::SnapshotFilter::none;
+    if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
     content.form = wish.form;
     PipeSink sink{data};
     const auto& settings = content.settings.snapshot;

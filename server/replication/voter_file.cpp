@@ -12,7 +12,7 @@ namespace keel {
 
 namespace {
 
-constexpr std::uint64_t kMostBytes = 64 * 1024;
+constexpr std::uint64_t kMaxBytes = 64 * 1024;
 
 }  // namespace
 
@@ -34,13 +34,12 @@ Result<std::optional<repl::VoterRecord>> VoterFile::open(const std::string& cpu_
     KEEL_TRY(file_.open(path_, "bio_voter", cpu_list));
     KEEL_TRY(const bool there, files_.exists(path_));
     if (!there) return std::optional<repl::VoterRecord>{};
-    KEEL_TRY(const std::string text, read_file(files_, path_, kMostBytes));
+    KEEL_TRY(const std::string text, read_file(files_, path_, kMaxBytes));
     auto record = repl::VoterRecord::parse(text);
     if (record) return record;
     return Error{
         fmt::format("{} is damaged. Remove it, and start this server with `replicaof` and the address of the group's "
-                    "primary: it is a new "
-                    "voter then",
+                    "primary: it then joins as a new voter",
                     path_)};
 }
 
@@ -53,7 +52,7 @@ void VoterFile::save(std::string text) {
 void VoterFile::remove() {
     const auto there = files_.exists(path_);
     if (!there || !*there) return;
-    log_notice("This server is no voter any more: {} is removed", path_);
+    log_notice("Voting is disabled: removing {}", path_);
     file_.enqueue([&files = files_, path = path_] { return files.remove(path); },
                   [](const Status& removed) {
                       if (!removed) log_warning("{}", removed.error().text());

@@ -16,7 +16,7 @@ namespace keel {
 namespace {
 
 constexpr ErrorText kEvenVoters{
-    "consistency-voters has to be 0 or odd: an even number outlasts no more faults than the one before it"};
+    "consistency-voters has to be 0 or odd: an even number tolerates no more failures than the odd number below it"};
 
 }  // namespace
 
@@ -64,10 +64,8 @@ void VoterIo::close() {
     file_.drain();  // a completed save may change the record
     const repl::VoterGroup& voters = node_.voters();
     if (!voters.active()) return;
-    repl::VoterRecord record = voters.record();
-    record.clean_end = node_.log_end();
-    if (voters.is_recovering()) return;
-    if (const Status saved = file_.save_now(record.text()); !saved) log_warning("{}", saved.error().text());
+    if (const Status saved = file_.save_now(voters.final_record().text()); !saved)
+        log_warning("Cannot record the clean shutdown in the voter file: {}", saved.error().text());
 }
 
 void VoterIo::ask(const repl::Voter& voter, const std::string& question) {
@@ -86,7 +84,7 @@ void VoterIo::on_question(Session& session, Bytes question) {
 
 void VoterIo::work() {
     links_.read_answers(node_.voters());
-    node_.voters().look();
+    node_.voters().poll_election();
 }
 
 void VoterIo::cron() { links_.close_idle(deps_.clock.steady_us()); }

@@ -20,12 +20,12 @@ VoterLinks::~VoterLinks() = default;
 
 void VoterLinks::ask(const repl::Voter& voter, const std::string& question, std::int64_t now_us) {
     Connection& connection = connections_[voter.id];
-    constexpr int kMostUnanswered = 4;
+    constexpr int kMaxUnanswered = 4;
     constexpr std::int64_t kSilenceUs = 2'000'000;
     const bool is_silent = now_us - connection.asked_us >= kSilenceUs;
-    if (connection.unanswered >= kMostUnanswered && !is_silent) return;
+    if (connection.unanswered >= kMaxUnanswered && !is_silent) return;
     const bool usable = connection.link != nullptr && connection.link->state() != OutgoingLink::State::ended &&
-                        connection.address == voter.address && connection.unanswered < kMostUnanswered;
+                        connection.address == voter.address && connection.unanswered < kMaxUnanswered;
     std::string out;
     if (!usable) {
         const LinkTarget target{voter.address.host, integer_text(voter.address.port)};
@@ -58,7 +58,8 @@ void VoterLinks::read_answers(repl::VoterGroup& group) {
                     log_warning("Voter {}:{} refuses `masterauth`: {}", connection.address.host,
                                 connection.address.port, line);
             } else {
-                connection.unanswered = std::max(connection.unanswered - 1, 0);
+                if (!line.starts_with("+SYNCED"))  // the first of two lines
+                    connection.unanswered = std::max(connection.unanswered - 1, 0);
                 if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) {
                     log_warning("Voter {}:{} refuses to answer: {} (`masterauth`, `masteruser`)",
                                 connection.address.host, connection.address.port, line);

@@ -123,6 +123,12 @@ Status AppendLog::close() {
     return closed;
 }
 
+bool AppendLog::is_enabled() const { return on_ || deps_.settings.aof.enabled; }
+
+void AppendLog::request_fsync() {
+    if (on_) parts_->log.request_sync();
+}
+
 // ---- Replies
 
 std::uint64_t AppendLog::said_offset() const {

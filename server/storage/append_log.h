@@ -87,6 +87,10 @@ class AppendLog final : private DurabilityListener {
 
     // Whether what commands do is logged.
     [[nodiscard]] bool on() const { return on_; }
+    // The same, or its first rewrite is scheduled.
+    [[nodiscard]] bool is_enabled() const;
+    // Fsyncs what was logged so far soon, under any appendfsync.
+    void request_fsync();
     // The session's output from `reply_at` on (Session::output_end) waits for all that was done so far, under appendfsync
     // always.
     void bind(Session& session, std::uint64_t reply_at);

@@ -41,7 +41,7 @@ void CommandStream::look_for_readers() {
 void CommandStream::begin() {
     if (depth_++ == 0) {
         unit_from_ = stream_.bytes().size();
-        said_ = false;
+        said_ = published_ = false;
     }
     stream_.begin();
 }
@@ -50,14 +50,15 @@ void CommandStream::end(Session& session, std::uint64_t reply_at) {
     stream_.end();
     if (--depth_ > 0) return;
     if (std::exchange(discard_, false)) return stream_.cut(unit_from_);
-    if (!said_) return;
+    if (!said_ && !published_) return;
     session.written_to = position();
-    deps_.append_log.bind(session, reply_at);
+    if (said_) deps_.append_log.bind(session, reply_at);
 }
 
 void CommandStream::note(const Effects& effects, const Call* call, int db) {
     if (effects.for_replicas()) [[unlikely]] {
         if (!deps_.role.feeds_replicas || call == nullptr) return;
+        published_ = true;
         if (in_unit()) return add(*call, db);
         std::string command;
         if (call->raw.empty())

@@ -62,6 +62,8 @@ class CommandStream {
     [[nodiscard]] int selected() const { return stream_.selected(); }
     // A unit is under way and has said something.
     [[nodiscard]] bool in_unit() const { return stream_.in_unit(); }
+    // The running transaction or script has written or published something.
+    [[nodiscard]] bool has_unit_written() const { return depth_ > 0 && (said_ || published_); }
     // Bytes so far, of this server's commands. Grows by as much as the replication offset of a primary.
     [[nodiscard]] std::uint64_t position() const { return handed_over_ + stream_.bytes().size(); }
     // As many of them were handed on, to the log and to replicas.
@@ -80,6 +82,7 @@ class CommandStream {
     bool on_ = false;
     int depth_ = 0;
     bool said_ = false;          // the unit that is under way, by itself: not only that keys went by themselves
+    bool published_ = false;     // it has sent something that only replicas get
     bool discard_ = false;       // what it says is not to be written
     std::size_t unit_from_ = 0;  // in stream_
     std::vector<Bytes> words_;   // to be used again

@@ -65,6 +65,29 @@ def test_who_leads_again_sends_no_late_replica_away(start):
         assert replication(late)["master_port"] == str(first.port)
 
 
+def fail_over(old, new):
+    wait_for(lambda: "port=%d,state=online" % new.port in str(replication(old)), 20)
+    with old.client() as c:
+        assert c("FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 20000) == "OK"
+    handed_over(old, new)
+
+
+def test_a_replica_that_was_repointed_by_hand_is_not_redirected_later(start):
+    first = primary(start)
+    second, third = replica_of(start, first), replica_of(start, first)
+    together(first, second, third)
+    with third.client() as c:
+        assert c("PING") == "PONG"
+        with keel.stopped(third):
+            c.send("REPLICAOF", "127.0.0.1", second.port)
+            fail_over(first, second)
+        assert c.read() == "OK"
+    fail_over(second, third)
+    wait_for(lambda: replication(first)["master_port"] == str(third.port), 20)
+    fail_over(third, first)
+    together(first, second, third)
+
+
 @pytest.mark.skipif(not keel.PEER, reason="no redis-server to replicate with")
 def test_the_role_goes_to_redis(start):
     old = primary(start)

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from data import fill
+import keel
 from group import Load, digest, is_up, linked, position, primary, replica_of, replication, restarted, syncs, together
 from keel import keel_only, wait_for
 from resp import Error
@@ -199,6 +200,16 @@ def test_a_primary_with_too_few_replicas_refuses_writes(start):
         linked(second)
         wait_for(lambda: c("SET", "a", "1") == "OK", 5)
         assert replication(first)["min_slaves_good_slaves"] == "1"
+
+
+def test_a_replica_is_good_until_its_lag_exceeds_the_limit_in_whole_seconds(start):
+    """Replicas acknowledge about once a second, so a limit of exactly 1 s would refuse writes before each acknowledgement."""
+    first = primary(start, {"min-replicas-to-write": 1, "min-replicas-max-lag": 1})
+    second = replica_of(start, first)
+    together(first, second)
+    with keel.stopped(second):
+        info = wait_for(lambda: (r := replication(first))["min_slaves_good_slaves"] == "0" and r)
+    assert int(info["slave0"].split("lag=")[1]) >= 2
 
 
 def test_the_role_of_the_settings(start):

@@ -190,6 +190,11 @@ def test_a_wrong_password(start):
     linked(second)
 
 
+def test_a_missing_password_is_reported(start):
+    server = replica_of(start, primary(start, {"requirepass": "secret"}))
+    wait_for(lambda: "NOAUTH" in replication(server).get("master_link_error", ""))
+
+
 def test_replicas_that_lie(start):
     server = primary(start)
     with server.client() as c, server.client() as d, server.client() as e:
@@ -264,3 +269,63 @@ def test_a_server_without_data_stays_usable(start, fake):
         assert 'key "vector"' in replication(server)["master_link_error"]
         assert c("GET", "a") is None
         assert c("REPLICAOF", "NO", "ONE") == "OK" and c("SET", "a", 1) == "OK"
+
+
+def test_an_empty_filter_sends_neither_keys_nor_functions(start):
+    server = primary(start, {"rdbcompression": "no"})
+    with server.client() as c:
+        c("SET", "some-key", 1)
+        c("FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('f', function() return 1 end)")
+    for kind, expected in ((b"functions", [False, True]), (b'""', [False, False])):
+        with server.connect() as s, s.makefile("rb") as replies:
+            s.sendall(b"REPLCONF rdb-only 1 rdb-filter-only %s\r\n" % kind)
+            assert replies.readline() == b"+OK\r\n"
+            s.sendall(b"SYNC\r\n")
+            snapshot = replies.read()
+        assert b"REDIS" in snapshot and [b"some-key" in snapshot, b"library" in snapshot] == expected
+
+
+def accept_handshake(listener, reply_to_psync):
+    """Plays the primary up to PSYNC. Returns the connection and the PSYNC command."""
+    connection, _ = listener.accept()
+    connection.settimeout(60)
+    requests = connection.makefile("rb")
+    while (words := read_request(requests))[0] != b"PSYNC":
+        connection.sendall(b"+OK\r\n")
+    connection.sendall(reply_to_psync)
+    return connection, words
+
+
+def read_request(stream):
+    count = int(stream.readline()[1:])
+    return [stream.read(int(stream.readline()[1:]) + 2)[:-2] for _ in range(count)]
+
+
+@pytest.mark.parametrize("setting, offer", [("dual-channel-replication-enabled", b"+DUALCHANNELSYNC\r\n"),
+                                            ("repl-rdb-channel", b"+RDBCHANNELSYNC 7\r\n")])
+def test_the_second_connection_announces_the_address(start, setting, offer):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        start({"replicaof": "127.0.0.1 %d" % listener.getsockname()[1], setting: "yes", "replica-announce-ip": "127.0.0.9"})
+        with accept_handshake(listener, offer)[0], listener.accept()[0] as second:
+            second.settimeout(60)
+            assert b"ip-address 127.0.0.9" in b" ".join(read_request(second.makefile("rb")))
+
+
+def test_failover_does_not_time_out_while_the_replica_may_have_taken_over(start):
+    """The replica stalls after it has received PSYNC FAILOVER. Resuming as primary could leave two."""
+    server = primary(start)
+    with socket.create_server(("127.0.0.1", 0)) as listener, server.connect() as replica, server.client() as c:
+        listener.settimeout(60)
+        port = listener.getsockname()[1]
+        replica.sendall(b"REPLCONF listening-port %d capa keel1\r\nPSYNC ? -1\r\n" % port)
+        wait_for(lambda: "state=online" in replication(server).get("slave0", ""))
+        assert c("FAILOVER", "TO", "127.0.0.1", port, "FORCE", "TIMEOUT", 1) == "OK"
+        connection, psync = accept_handshake(listener, b"")
+        with connection:
+            assert psync[-1] == b"FAILOVER"
+            wait_for(lambda: int(replication(server).get("master_link_down_since_seconds", 6)) >= 6, 20, 0.2)
+            assert replication(server)["master_failover_state"] == "failover-in-progress"
+            connection.sendall(b"+CONTINUE\r\n")
+            wait_for(lambda: replication(server)["master_failover_state"] == "no-failover")
+            assert replication(server)["role"] == "slave"

@@ -308,7 +308,7 @@ def test_a_failover_that_keel_can_not_take(start):
         together(first, follower)
         with follower.client() as d:  # a Redis 7.0 that lacks the deadline: it could not follow then
             d("REPLCONF", "listening-port", 1, "capa", "eof")
-            assert "deadlines of hash fields" in d("PSYNC", replication(follower)["master_replid"], 1, "FAILOVER")
+            assert "hash field TTLs" in d("PSYNC", replication(follower)["master_replid"], 1, "FAILOVER")
         assert replication(follower)["role"] == "slave"
 
 

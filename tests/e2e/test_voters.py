@@ -29,19 +29,19 @@ def state(server):
 
 def leads(server):
     r = replication(server)
-    return r["role"] == "master" and r["consistency_state"] in ("ready", "no-majority")
+    return r["role"] == "master" and r["consistency_state"] in ("ready", "degraded", "no-majority")
 
 
 def leader_of(servers):
     return next((server for server in servers if server.alive() and leads(server)), None)
 
 
-def ready(servers, seconds=20):
+def ready(servers, seconds=20, expected="ready"):
     """One leads, the others follow it, and every promise of theirs counts."""
     def are():
         states = [replication(server) for server in servers]
         return (sorted(r["role"] for r in states) == ["master"] + ["slave"] * (len(servers) - 1)
-                and all(r["consistency_state"] == "ready" and r.get("master_link_status", "up") == "up" for r in states)
+                and all(r["consistency_state"] == expected and r.get("master_link_status", "up") == "up" for r in states)
                 and len({r["consistency_epoch"] for r in states}) == 1)
     try:
         wait_for(are, seconds, 0.02)
@@ -215,7 +215,7 @@ def test_bad_questions(start):
         for question in ("", "ask", "ask 1 %s x,1,h 0,0,,0" % a, "ask zz %s %s,1,h 0,0,,0" % (a, a),
                          "ask 1 %s %s,0,h 0,0,,0" % (a, a), "\r\n", "x" * 100000):
             reply = c("REPLCONF", "keel-voter", question)
-            assert isinstance(reply, Error) and "another form" in reply
+            assert isinstance(reply, Error) and "malformed" in reply
         assert "not the voter" in c("REPLCONF", "keel-voter", "ask 1 %s %s,1,h 0,0,,0" % (a, a))
     with start(QUICK).client() as c:
         assert "consistency-voters 0" in c("REPLCONF", "keel-voter", "try 1 %s %s,1,h 0,0,,0" % (a, a))
@@ -300,7 +300,7 @@ def test_a_primary_that_was_alone_for_long_keeps_its_data(start):
         time.sleep(2.5)
         servers[1].expect_exit = False
         servers[1].start()
-        ready(servers[:2])
+        ready(servers[:2], expected="degraded")
         assert lost(leader_of(servers[:2]), ["k"]) == []
     os.kill(servers[2].pid, signal.SIGCONT)
     ready(servers)
@@ -407,7 +407,7 @@ def test_voters_that_restarted_without_data_replace_no_copy_of_it(last_copy):
     ready(servers)
     wait_for(lambda: "CONFIG SET consistency-voters 0 and REPLICAOF NO ONE" in replication(fourth)["master_link_error"], 20)
     with fourth.client() as c:
-        assert "send CONFIG SET consistency-voters 0 first" in c("REPLICAOF", "NO", "ONE")
+        assert "CONFIG SET consistency-voters 0 first" in c("REPLICAOF", "NO", "ONE")
         assert c("GET", "k") == b"1"
         assert c("CONFIG", "SET", "consistency-voters", 0) == "OK" and c("REPLICAOF", "NO", "ONE") == "OK"
         wait_for(lambda: replication(fourth)["role"] == "master")

@@ -7,7 +7,7 @@ import time
 import pytest
 
 import keel
-from group import linked, primary, replica_of
+from group import linked, primary, replica_of, replication, together
 from keel import keel_only, wait_for
 from resp import Error
 
@@ -133,3 +133,92 @@ def test_a_redis_replica_counts(start):
         for i in range(20):
             c("SET", "k", i)
             assert c("WAIT", 1, 25000) == 1
+
+
+def test_a_stopped_replica_is_not_counted_for_any_kind_of_write(start):
+    first, target = primary(start), start()
+    second = replica_of(start, first)
+    linked(second)
+    clients = [first.client() for _ in range(7)]
+    for c in clients:
+        assert c.pipeline([["SET", "moved", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
+    wait_in_script = ["EVAL", "return redis.call('WAIT', 1, 0)", 0]
+    with keel.stopped(second):
+        assert clients[0].pipeline([["MULTI"], ["SET", "k", 1], ["WAIT", 1, 0], ["EXEC"]])[-1] == ["OK", 0]
+        assert clients[1]("EVAL", "redis.call('SET', 'k', 2) return redis.call('WAIT', 1, 0)", 0) == 0
+        assert clients[2].pipeline([["SET", "k", 3], wait_in_script]) == ["OK", 0]
+        assert clients[3].pipeline([["PUBLISH", "channel", 1], ["WAIT", 1, 50]]) == [0, 0]
+        assert clients[4].pipeline([["MULTI"], ["PUBLISH", "channel", 1], ["WAIT", 1, 0], ["EXEC"]])[-1] == [0, 0]
+        assert clients[5].pipeline([["MIGRATE", "127.0.0.1", target.port, "moved", 0, 25000], ["WAIT", 1, 50]]) == ["OK", 0]
+        assert clients[6](*wait_in_script) == 1, "the replica has every write of this client"
+    for c in clients:
+        assert c("WAIT", 1, 25000) == 1
+        c.close()
+
+
+def test_waitaof_in_a_transaction_counts_no_disk(start):
+    with start(dict(LOGGED, appendfsync="always")).client() as c:
+        assert c.pipeline([["MULTI"], ["SET", "k", 1], ["WAITAOF", 1, 0, 0], ["EXEC"]])[-1] == ["OK", [0, 0]]
+        assert c("WAITAOF", 1, 0, 25000) == [1, 0]
+
+
+def test_a_write_that_a_failover_discarded_is_an_error(start):
+    first = primary(start)
+    second = replica_of(start, first)
+    linked(second)
+    with first.client() as lost, first.client() as kept, first.client() as admin, second.client() as other:
+        assert kept.pipeline([["SET", "kept", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
+        assert other("REPLICAOF", "NO", "ONE") == "OK"
+        assert lost("SET", "lost", 1) == "OK"
+        assert admin("REPLICAOF", "127.0.0.1", second.port) == "OK"
+        together(second, first)
+        assert admin("REPLICAOF", "NO", "ONE") == "OK" and other("REPLICAOF", "127.0.0.1", first.port) == "OK"
+        together(first, second)
+        assert lost("GET", "lost") is None
+        error = Error("ERR A failover may have discarded earlier writes of this connection.")
+        assert lost("WAIT", 1, 25000) == error and lost("WAITAOF", 0, 1, 25000) == error
+        assert kept("WAIT", 1, 25000) == 1
+        assert lost.pipeline([["SET", "k", 1], ["WAIT", 1, 25000], ["WAIT", 1, 25000]]) == ["OK", error, 1]
+
+
+def test_a_replica_without_an_aof_is_not_counted_for_a_write_from_before_its_sync(start):
+    first = primary(start)
+    with first.client() as c:
+        c("SET", "k", 1)
+        linked(replica_of(start, first))
+        assert c("WAIT", 1, 25000) == 1
+        assert c("WAITAOF", 0, 1, 100) == [0, 0]
+
+
+def test_a_full_sync_to_a_lower_offset_forgets_what_was_fsynced(start):
+    first = primary(start)
+    second = replica_of(start, first, dict(LOGGED, appendfsync="always"))
+    linked(second)
+    with first.client() as c, second.client() as d:
+        assert c.pipeline([["SET", "big", "x" * 100000], ["WAITAOF", 0, 1, 25000]]) == ["OK", [0, 1]]
+        assert d("CONFIG", "SET", "appendfsync", "no", "replica-keep-data-time", 0) == "OK"
+    first.restart()
+    together(first, second)
+    with first.client() as c:
+        assert c.pipeline([["SET", "k", 1], ["WAIT", 1, 25000], ["WAITAOF", 0, 1, 200]]) == ["OK", 1, [0, 0]]
+
+
+def test_a_snapshot_is_durable_without_appendfsync(start):
+    first = primary(start, LOGGED)
+    with first.client() as c:
+        c("SET", "k", 1)
+        second = replica_of(start, first, dict(LOGGED, appendfsync="no"))
+        assert c("WAITAOF", 0, 1, 20000)[1] == 1
+        assert replication(second)["master_link_status"] == "up"
+
+
+def test_waitaof_waits_for_a_first_rewrite_that_is_queued(start):
+    server = start({"rdb-key-save-delay": 10000000})
+    with server.client() as c, server.client() as d:
+        c("SET", "k", 1), c("BGSAVE")
+        assert c("CONFIG", "SET", "appendonly", "yes", "rdb-key-save-delay", 0) == "OK"
+        assert c.pipeline([["SET", "k", 2], ["WAITAOF", 1, 0, 50]]) == ["OK", [0, 0]]
+        c.send("WAITAOF", 1, 0, 25000)
+        wait_for(lambda: blocked(server) == 1)
+        d("FLUSHALL")  # ends the child
+        assert c.read() == [1, 0]

@@ -3,7 +3,7 @@
 // A voter that hears anything from servers that claim to be of its group. One line is one event:
 //
 //     ?question   !answer of voter   >greeting of a primary   +list in the stream   s the record is saved   t time passes
-//                                                                                   l it is told to lead
+//     =status record                                                                l it is told to lead
 //
 // It never promises an epoch twice, and what it would write to its disk can be read again.
 #include <cstdint>
@@ -42,8 +42,9 @@ class Voter final : public repl::Node::Host {
             case '!':
                 voters.on_answer(std::string(40, line.starts_with('c') ? 'c' : 'b'), line.substr(line.empty() ? 0 : 1));
                 break;
-            case '>': static_cast<void>(voters.objection(line)); break;
+            case '>': static_cast<void>(voters.accept_primary(line)); break;
             case '+': voters.on_list(line); break;
+            case '=': voters.on_status(line); break;
             case 's': voters.on_saved({}); break;
             case 'l': node_.lead(); break;
             default: clock_.advance_ms(300); node_.tick();
@@ -68,7 +69,7 @@ class Voter final : public repl::Node::Host {
     void on_new_id() override {}
     void on_applied(const repl::AppliedPart&) override {}
     [[nodiscard]] std::string new_id() override { return std::string(40, 'd'); }
-    void follow_by_itself(const repl::Address& primary) override { node_.follow(primary); }
+    void switch_primary(const repl::Address& primary) override { node_.follow(primary); }
 
   private:
     // <verb> <epoch> <voter> <candidate>,...: an epoch is promised to one candidate only.

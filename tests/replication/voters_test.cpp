@@ -24,6 +24,34 @@ VoterRecord sample() {
 
 }  // namespace
 
+TEST_CASE("voters: synced offsets only grow, and malformed entries are skipped") {
+    SyncedOffsets offsets = SyncedOffsets::parse(kA + ",2,10;x,1,1;" + kB + ",1;" + kC + ",1,ff");
+    offsets.merge(SyncedOffsets::parse(kA + ",1,99;" + kC + ",2,1"));
+    CHECK(offsets.text() == kA + ",2,10;" + kC + ",2,1");
+    offsets.retain(sample().voters);
+    CHECK(offsets.text() == kA + ",2,10");
+}
+
+TEST_CASE("voters: a loopback host does not replace one that other machines reach") {
+    CHECK(updated_address({"10.0.0.1", 1}, {"10.0.0.2", 2}) == Address{"10.0.0.2", 2});
+    CHECK(updated_address({"10.0.0.1", 1}, {"127.0.0.1", 2}) == Address{"10.0.0.1", 2});
+    CHECK(updated_address({"127.0.0.1", 1}, {"::1", 1}) == Address{"::1", 1});
+    CHECK(updated_address({"10.0.0.1", 1}, {"a;b", 0}) == Address{"10.0.0.1", 1});
+}
+
+TEST_CASE("history: two histories agree up to the earlier of their branches") {
+    History one{kA};
+    one.advance(100);
+    History other = one;
+    other.branch(kB, 1);
+    other.advance(500);
+    one.advance(20);
+    CHECK(one.common_offset(other) == 100);
+    CHECK(other.common_offset(one) == 100);
+    CHECK(one.common_offset(one) == 120);
+    CHECK(one.common_offset(History{kC}) == 0);
+}
+
 TEST_CASE("voters: a record is read as it was written") {
     VoterRecord record = sample();
     for (const bool clean : {false, true}) {
@@ -55,7 +83,7 @@ TEST_CASE("voters: a list names each server once, with an address") {
     CHECK(VoterList::parse("0,0,,0"));
     const std::string head = "1,1," + kC + ",1";
     CHECK(VoterList::parse(head + ";" + kA + ",1,h"));
-    for (const Bytes bad : {",0,h", ",65536,h", ",1,", ",1,a b", "a,1,h", ",1", ",1,h;x"}) {
+    for (const Bytes bad : {",-1,h", ",65536,h", ",1,", ",1,a b", "a,1,h", ",1", ",1,h;x"}) {
         std::string text = head + ";";
         text += kA;
         text += bad;

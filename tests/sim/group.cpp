@@ -23,7 +23,7 @@ Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), r
     settings.replication.backlog_bytes = random_.below(2) == 0 ? 2000 : 100'000;
     settings.replication.full_sync_buffer_limit_bytes = random_.below(2) == 0 ? 3000 : 0;
     settings.clients.replica_output = {random_.below(3) == 0 ? 20'000U : 0U, 0, 0};
-    const bool has_newcomer = !plan.rules.changes_one_voter || random_.below(2) == 0;
+    const bool has_newcomer = !plan.rules.changes_one_voter || !plan.rules.changes_on_disk || random_.below(2) == 0;
     const std::size_t count = plan.voters > 0
                                   ? static_cast<std::size_t>(plan.voters) + (has_newcomer ? 1 + random_.below(2) : 0)
                                   : (plan.sentinels > 0 ? 3 : 2) + random_.below(4);
@@ -34,10 +34,8 @@ Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), r
         sentinels_.push_back(std::make_unique<SimSentinel>(*this, static_cast<int>(count) + i));
     cut_.resize(count + sentinels_.size());
     for (std::size_t i = 0; i < count; ++i) {
-        if (i > 0)
-            servers_[i]->follow(plan.voters > 0 || plan.sentinels > 0
-                                    ? 0
-                                    : static_cast<int>(random_.below(i)));  // replicas of replicas, too
+        const bool has_chains = plan.voters == 0 && plan.sentinels == 0;
+        if (i > 0) servers_[i]->set_initial_primary(address_of(has_chains ? static_cast<int>(random_.below(i)) : 0));
         servers_[i]->start();
     }
     if (plan.voters > 0) form();
@@ -45,13 +43,13 @@ Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), r
 }
 
 void Group::form() {
-    constexpr int kMostSteps = 3000;
+    constexpr int kMaxSteps = 3000;
     mode_ = Mode::calm;
     const auto formed = [this] {
         return std::all_of(servers_.begin(), servers_.end(),
                            [](const auto& server) { return server->node().voters().record().voters.formed; });
     };
-    for (int i = 0; i < kMostSteps && error_.empty() && !formed(); ++i) step();
+    for (int i = 0; i < kMaxSteps && error_.empty() && !formed(); ++i) step();
     mode_ = Mode::wild;
     if (error_.empty() && !formed()) fail("the voters do not come together");
 }
@@ -81,6 +79,7 @@ void Group::step() {
     if (mode_ == Mode::wild) {
         disturb();
         operate();
+        if (plan_.operators) run_operator_action();
         for (const auto& server : servers_) {
             for (std::uint64_t i = random_.below(6); i > 0; --i) {
                 if (server->leads()) ++figures_.writes;
@@ -94,6 +93,18 @@ void Group::step() {
 }
 
 // ---- Network
+
+repl::Address Group::address_of(int number) const {
+    const auto at = static_cast<std::size_t>(number);
+    return at < servers_.size() ? servers_[at]->address() : repl::Address{"sim", number + 1};
+}
+
+int Group::number_at(const repl::Address& address) const {
+    for (int number = 0; number < static_cast<int>(servers_.size() + sentinels_.size()); ++number) {
+        if (!removed_.contains(number) && address_of(number) == address) return number;
+    }
+    return -1;
+}
 
 std::shared_ptr<Wire> Group::connect(int client, int server) {
     auto wire = std::make_shared<Wire>();
@@ -117,6 +128,11 @@ void Group::deliver() {
     for (std::size_t i = 0; i < wires_.size(); ++i) {
         const std::shared_ptr<Wire> wire = wires_[i];
         SimServer& client = *servers_[static_cast<std::size_t>(wire->client)];
+        if (wire->server < 0) {
+            client.on_wire_closed(wire);
+            wire->client = -1;
+            continue;
+        }
         SimServer& server = *servers_[static_cast<std::size_t>(wire->server)];
         const bool apart = cut(wire->client, wire->server);
         if (!wire->established && wire->open) {
@@ -182,7 +198,7 @@ bool Group::may_crash() const {
     const auto away = std::count_if(servers_.begin(), servers_.end(), [](const auto& server) {
         return !server->alive() || server->node().voters().is_recovering();
     });
-    return away < (plan_.voters - 1) / 2;
+    return away - std::ssize(removed_) + count_lost_voters() < (plan_.voters - 1) / 2;
 }
 
 void Group::disturb() {
@@ -191,7 +207,9 @@ void Group::disturb() {
         for (int& side : cut_) side = static_cast<int>(random_.below(2));
     }
     if (random_.below(100) == 0) std::fill(cut_.begin(), cut_.end(), 0);
-    SimServer& server = *servers_[static_cast<std::size_t>(pick())];
+    const int number = pick();
+    if (removed_.contains(number)) return;
+    SimServer& server = *servers_[static_cast<std::size_t>(number)];
     if (!server.alive()) {
         if (random_.below(30) == 0) server.start();
     } else if (random_.below(plan_.voters > 0 ? 200 : 400) == 0 && may_crash()) {
@@ -207,9 +225,10 @@ void Group::disturb() {
 // Somebody fails over, moves replicas, or makes a mistake.
 void Group::operate() {
     if (!sentinels_.empty()) return disturb_sentinels();
-    if (random_.below(plan_.voters > 0 ? 80 : 400) != 0) return;
+    // Operator actions need a group that is ready some of the time.
+    if (random_.below(plan_.voters > 0 && !plan_.operators ? 80 : 400) != 0) return;
     const int chosen = pick();
-    if (plan_.voters > 0 && random_.below(4) == 0) return servers_[static_cast<std::size_t>(chosen)]->hand_over(pick());
+    if (random_.below(4) == 0) return static_cast<void>(server(chosen).fail_over(address_of(pick())));
     if (random_.below(4) == 0) {
         const int other = pick();
         trace(fmt::format("{} is told to follow {}", chosen, other));
@@ -332,6 +351,14 @@ void Group::note_leader(std::uint64_t epoch, int server, const std::string& data
     if (const std::string wrong = confirmed_.note_leader(epoch, server, data); !wrong.empty()) fail(wrong);
 }
 
+// FAILOVER loses no write.
+void Group::note_takeover(int number, int old_primary) {
+    ++figures_.takeovers;
+    SimServer& old = server(old_primary);
+    if (old.alive() && old.failover().active() && old.data() != server(number).data())
+        fail(fmt::format("{} took over from {} with different data", number, old_primary));
+}
+
 void Group::note_confirmed(std::uint64_t epoch, const std::string& key) {
     ++figures_.confirmed;
     if (const std::string wrong = confirmed_.note_write(epoch, key); !wrong.empty()) fail(wrong);
@@ -367,12 +394,28 @@ void Group::note_state(int number) {
     fail(fmt::format("replica {} is at {}:{}, where no primary ever was", number, history.id(), history.offset()));
 }
 
+// `expected_primary`: -1 for any.
+bool Group::has_converged(int expected_primary) {
+    const auto leads = [](const auto& one) { return one->leads(); };
+    if (std::count_if(servers_.begin(), servers_.end(), leads) != 1) return false;
+    SimServer& first = **std::find_if(servers_.begin(), servers_.end(), leads);
+    if (!sentinels_.empty() && !sentinels_agree()) return false;
+    if (expected_primary >= 0 && &first != &server(expected_primary)) return false;
+    if (plan_.voters > 0 && !plan_.has_redis && first.node().voters().state() != "ready") return false;
+    return std::all_of(servers_.begin(), servers_.end(), [&](const auto& one) {
+        return one.get() == &first || (one->node().link().up() && one->data() == first.data() &&
+                                       one->node().history().position() == first.node().history().position());
+    });
+}
+
 void Group::settle() {
     mode_ = Mode::calm;
     const int primary = pick();
+    for (const int number : std::set{removed_}) add_server(number, number == 0 ? 1 : 0);
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (!servers_[i]->alive()) servers_[i]->start();
         servers_[i]->pause(0);
+        static_cast<void>(servers_[i]->failover().abort());
     }
     for (const auto& sentinel : sentinels_) {
         if (!sentinel->alive()) sentinel->start();
@@ -384,21 +427,12 @@ void Group::settle() {
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (is_told && static_cast<int>(i) != primary) servers_[i]->follow(primary);
     }
-    const auto together = [&] {
-        const auto leads = [](const auto& server) { return server->leads(); };
-        if (std::count_if(servers_.begin(), servers_.end(), leads) != 1) return false;
-        SimServer& first = **std::find_if(servers_.begin(), servers_.end(), leads);
-        if (!sentinels_.empty() && !sentinels_agree()) return false;
-        if (is_told && plan_.voters == 0 && &first != servers_[static_cast<std::size_t>(primary)].get()) return false;
-        return std::all_of(servers_.begin(), servers_.end(), [&](const auto& server) {
-            return server.get() == &first || (server->node().link().up() && server->data() == first.data() &&
-                                              server->node().history().position() == first.node().history().position());
-        });
-    };
-    constexpr int kMostSteps = 20'000;  // some 5 minutes
-    for (int i = 0; i < kMostSteps && error_.empty(); ++i) {
+    const auto together = [&] { return has_converged(is_told && plan_.voters == 0 ? primary : -1); };
+    constexpr int kMaxSteps = 20'000;  // some 5 minutes
+    for (int i = 0; i < kMaxSteps && error_.empty(); ++i) {
         if (together()) break;
-        if (i == kMostSteps / 2 && !sentinels_.empty()) see_to_unknown_servers();
+        if (i == kMaxSteps / 2 && !sentinels_.empty()) see_to_unknown_servers();
+        if (plan_.operators && i % 2000 == 1999) repoint_lost_servers();
         step();
     }
     if (error_.empty() && !together()) {

@@ -20,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,7 +28,7 @@
 #include "conf/settings_view.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
-#include "replication/promotion.h"
+#include "replication/election.h"
 #include "sentinel/instance.h"
 #include "tests/sim/confirmed.h"
 
@@ -47,7 +48,7 @@ struct Wire {
         std::string bytes;
     };
     int client;
-    int server;
+    int server;  // -1: nothing listens at that address
     std::uint64_t session;
     bool open = true;
     bool established = false;
@@ -61,6 +62,8 @@ struct Plan {
     int voters = 0;      // 0: there are none, and servers may follow replicas
     int sentinels = 0;   // that replace primaries; else somebody does it by hand
     bool disks = false;  // confirmations are those of disks, and any number of servers may crash
+    bool operators =
+        false;  // servers are also moved, emptied, restored, reset, removed and added (operator_actions.cpp)
     repl::VoterRules rules{};
     bool votes_after_restart = false;  // though what was not on the disk is lost
     bool forgets_promises = false;     // they are not on the disk yet when they are given
@@ -93,11 +96,16 @@ class Group {
         std::uint64_t confirmed = 0;
         std::uint64_t epochs = 0;
         std::uint64_t failovers = 0;
+        std::uint64_t operator_actions = 0;
+        std::uint64_t takeovers = 0;  // by FAILOVER without voters
     };
     [[nodiscard]] const Figures& figures() const { return figures_; }
 
     // ---- For servers
 
+    [[nodiscard]] repl::Address address_of(int number) const;
+    // The server or Sentinel that has this address; -1: none.
+    [[nodiscard]] int number_at(const repl::Address& address) const;
     std::shared_ptr<Wire> connect(int client, int server);
     void send(Wire& wire, bool to_server, std::string bytes);
     // The data of a history at an offset. Compared with what was noted before.
@@ -105,6 +113,7 @@ class Group {
     // A question to a voter, or its answer. It may arrive late, in another order, or never.
     void post(int from, int to, bool is_answer, std::string text);
     void note_leader(std::uint64_t epoch, int server, const std::string& data);
+    void note_takeover(int server, int old_primary);
     void note_confirmed(std::uint64_t epoch, const std::string& key);
     // ---- For Sentinels, whose numbers follow those of the servers
 
@@ -141,6 +150,37 @@ class Group {
     [[nodiscard]] std::vector<int> other_voters();  // beside 0
     void play_own_record();
     void play_one_change();
+    void play_list_on_disk();
+    void play_stale_disk();
+    void play_rolling_restart();
+    // As run_until(), and fails the run if the stage is not reached.
+    bool reach(const char* stage, const std::function<bool()>& is_reached);
+    bool write_and_confirm(int primary);
+    [[nodiscard]] bool has_converged(int expected_primary);
+
+    // ---- Operator actions (operator_actions.cpp)
+
+    void run_operator_action();
+    void restart_at_new_address(int number);
+    void swap_addresses(int one, int other);
+    // With an empty volume, at `address`, as a replica of `primary`; -1: as it was configured.
+    void restart_empty(int number, const repl::Address& address, int primary);
+    void back_up(int number);
+    void restart_from_backup(int number);
+    void remove_server(int number);
+    // Starts a removed server again, empty, at a new address or at one that was given up.
+    void add_server(int number, int primary);
+    void reset_server(int number);
+    void repoint_lost_servers();
+    void stop_server(int number);
+    void forget_voter(int number);
+    [[nodiscard]] repl::Address unused_address();
+    // The primary of the latest epoch; -1: none.
+    [[nodiscard]] int current_primary() const;
+    // It reports `ready`, and no earlier action is unfinished.
+    [[nodiscard]] bool is_ready() const;
+    // Voters whose volume is gone, and that some server still has in its list.
+    [[nodiscard]] int count_lost_voters() const;
     [[nodiscard]] bool cut(int a, int b) const {
         return mode_ != Mode::calm && cut_[static_cast<std::size_t>(a)] != cut_[static_cast<std::size_t>(b)];
     }
@@ -181,6 +221,12 @@ class Group {
     void see_to_unknown_servers();
     [[nodiscard]] bool sentinels_agree() const;
     Confirmed confirmed_;
+    struct Backup;
+    std::map<int, std::shared_ptr<Backup>> backups_;  // by server
+    std::set<int> removed_;
+    std::set<std::string> lost_voters_;
+    std::vector<repl::Address> released_addresses_;
+    std::int32_t next_port_ = 100;
     // wild: everything fails by chance. scripted: only what a scenario cuts. calm: nothing.
     enum class Mode : std::uint8_t { wild, scripted, calm } mode_ = Mode::wild;
     bool tracing_ = false;

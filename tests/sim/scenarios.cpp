@@ -10,13 +10,30 @@
 namespace keel::sim {
 
 bool Group::play(const std::string& rule) {
-    if (rule != "own-record" && rule != "one-change") return false;
+    static const std::map<std::string, void (Group::*)()> scenarios{{"own-record", &Group::play_own_record},
+                                                                    {"one-change", &Group::play_one_change},
+                                                                    {"list-on-disk", &Group::play_list_on_disk},
+                                                                    {"stale-disk", &Group::play_stale_disk},
+                                                                    {"rolling-restart", &Group::play_rolling_restart}};
+    const auto found = scenarios.find(rule);
+    if (found == scenarios.end()) return false;
     mode_ = Mode::scripted;
-    if (rule == "own-record")
-        play_own_record();
-    else
-        play_one_change();
+    (this->*found->second)();
     return true;
+}
+
+bool Group::reach(const char* stage, const std::function<bool()>& is_reached) {
+    if (!run_until(is_reached) && error_.empty()) {
+        fail(std::string{"the scenario did not reach this stage: "} + stage);
+        for (const auto& one : servers_) trace(one->state());
+    }
+    return error_.empty();
+}
+
+bool Group::write_and_confirm(int primary) {
+    const std::size_t before = confirmed_.writes();
+    server(primary).write_and_wait();
+    return reach("a write is acknowledged", [&] { return confirmed_.writes() > before; });
 }
 
 bool Group::run_until(const std::function<bool()>& is_so, int most_steps) {
@@ -48,10 +65,6 @@ void Group::play_own_record() {
     const auto part = [this](int alone) {
         std::fill(cut_.begin(), cut_.end(), 0);
         cut_[static_cast<std::size_t>(alone)] = 1;
-    };
-    const auto reach = [this](const char* stage, const std::function<bool()>& is_reached) {
-        if (!run_until(is_reached)) fail(std::string{"the own-record scenario did not reach this stage: "} + stage);
-        return error_.empty();
     };
     settings.replication.backlog_bytes = 1'000'000;  // a snapshot would have the record
     part(0);
@@ -91,6 +104,69 @@ void Group::play_one_change() {
     run_until([&] { return clock_.steady_us() - since_us > replace_us + 3'000'000; });
     server(away).lead();
     run_until([&] { return server(away).leads(); }, 1000);
+}
+
+// A write is on the disks of the primary and of one voter, which is then replaced. Its successor and the third voter have the
+// write in memory only, lose power, and are a majority of the new list.
+void Group::play_list_on_disk() {
+    if (servers_.size() == 3 || !reach("the group is ready", [this] { return is_ready(); })) return;
+    const int replaced = other_voters()[0];
+    for (int number = 1; number < std::ssize(servers_); ++number) {
+        if (number != replaced) server(number).stall_disk();
+    }
+    if (!write_and_confirm(0)) return;
+    server(replaced).crash();
+    const std::int64_t until_us = clock_.steady_us() + (settings.replication.voter_replace_s + 3) * 1'000'000;
+    run_until([&] { return clock_.steady_us() > until_us; });
+    for (const auto& one : servers_) {
+        if (one->alive()) one->crash();
+    }
+    for (int number = 1; number < std::ssize(servers_); ++number) {
+        if (number != replaced) server(number).start();
+    }
+    run_until([this] { return current_primary() >= 0; }, 3000);
+}
+
+// A write is on the disks of the primary and of one voter, which is then restored from a backup while the primary is down.
+void Group::play_stale_disk() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int restored = other_voters()[0];
+    const int third = other_voters()[1];
+    server(restored).shut_down();
+    back_up(restored);
+    server(restored).start();
+    if (!reach("the voter is back", [this] { return is_ready(); }) || !write_and_confirm(0)) return;
+    const std::int64_t until_us = clock_.steady_us() + 4'000'000;
+    run_until([&] { return clock_.steady_us() > until_us; });
+    std::fill(cut_.begin(), cut_.end(), 1);
+    cut_[0] = cut_[static_cast<std::size_t>(restored)] = 0;
+    if (!write_and_confirm(0)) return;
+    server(0).crash();
+    restart_from_backup(restored);
+    std::fill(cut_.begin(), cut_.end(), 0);
+    server(third).lead();
+    run_until([this] { return current_primary() >= 0; }, 2000);
+}
+
+// Each server in turn restarts at a new address, with its volume or an empty one, as soon as the primary reports `ready`. No
+// voter is replaced for its absence alone. Then the primary crashes, and the others elect a new one.
+void Group::play_rolling_restart() {
+    settings.replication.voter_replace_s = 3600;
+    const auto ready = [this] { return reach("the group is ready", [this] { return is_ready(); }); };
+    for (int number = 0; number < std::ssize(servers_); ++number) {
+        if (!ready() || !write_and_confirm(current_primary())) return;
+        if (random_.below(2) == 0) {
+            restart_at_new_address(number);
+        } else {
+            stop_server(number);
+            if (!reach("there is a primary", [this] { return current_primary() >= 0; })) return;
+            restart_empty(number, unused_address(), current_primary());
+        }
+        run_until([] { return false; }, 20);  // the primary sees the closed connection
+    }
+    if (!ready() || !write_and_confirm(current_primary())) return;
+    server(current_primary()).crash();
+    reach("a new primary is elected", [this] { return current_primary() >= 0; });
 }
 
 }  // namespace keel::sim

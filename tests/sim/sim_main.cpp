@@ -5,6 +5,7 @@
 //   --voters N     groups with so many voters
 //   --sentinels N  so many Sentinels replace primaries
 //   --disks 1      what is confirmed is on disks, and any number of servers may crash
+//   --operators 1  servers are also moved, emptied, restored, reset, removed and added
 //   --rule RULE    plays what makes this rule necessary, if chance rarely does (scenarios.cpp)
 //   --without RULE the same with groups that lack it: it ends well as soon as one of them loses what was confirmed
 #include <cstdint>
@@ -27,6 +28,10 @@ bool leave_out(const std::string& rule, keel::sim::Plan& plan) {
         plan.rules.needs_own_record = false;
     else if (rule == "one-change")
         plan.rules.changes_one_voter = false;
+    else if (rule == "list-on-disk")
+        plan.rules.changes_on_disk = false;
+    else if (rule == "stale-disk")
+        plan.rules.detects_stale_disk = false;
     else if (rule == "recovering")
         plan.votes_after_restart = true;
     else if (rule == "promise-on-disk")
@@ -56,6 +61,7 @@ int main(int argc, char** argv) {
         if (name == "--voters") plan.voters = static_cast<int>(value);
         if (name == "--sentinels") plan.sentinels = static_cast<int>(value);
         if (name == "--disks") plan.disks = value != 0;
+        if (name == "--operators") plan.operators = value != 0;
         if (name == "--rule") rule = argv[i + 1];
         if (name == "--without" && !leave_out(rule = without = argv[i + 1], plan)) {
             std::printf("there is no rule %s\n", argv[i + 1]);
@@ -88,6 +94,8 @@ int main(int argc, char** argv) {
         sum.confirmed += figures.confirmed;
         sum.epochs += figures.epochs;
         sum.failovers += figures.failovers;
+        sum.operator_actions += figures.operator_actions;
+        sum.takeovers += figures.takeovers;
         if (group.error().empty()) continue;
         const bool is_loss = group.error().find("confirmed in epoch") != std::string::npos;
         if (!without.empty() && !is_loss) continue;  // such a group may also stand still
@@ -108,6 +116,10 @@ int main(int argc, char** argv) {
     if (plan.voters > 0)
         std::printf("%llu confirmed writes, %llu epochs\n", static_cast<unsigned long long>(sum.confirmed),
                     static_cast<unsigned long long>(sum.epochs));
+    if (plan.operators)
+        std::printf("%llu operator actions, %llu takeovers by PSYNC FAILOVER\n",
+                    static_cast<unsigned long long>(sum.operator_actions),
+                    static_cast<unsigned long long>(sum.takeovers));
     if (plan.sentinels > 0) std::printf("%llu failovers were tried\n", static_cast<unsigned long long>(sum.failovers));
     return failed == 0 && without.empty() ? 0 : 1;
 }

@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
 
@@ -76,6 +77,7 @@ SimServer::SimServer(Group& group, int number, bool aof)
     : group_(group),
       number_(number),
       aof_(aof),
+      address_{"sim", number + 1},
       is_redis_(group.plan().has_redis && number == 1),
       rules_(rules_of(group.plan(), is_redis_)) {}
 
@@ -84,23 +86,24 @@ SimServer::~SimServer() = default;
 // ---- Life
 
 void SimServer::start() {
-    const Saved saved = disk_.empty() ? Saved{} : disk_[group_.random().below(disk_.size())];
-    disk_.clear();
+    const Saved saved = volume_.states.empty() ? Saved{} : volume_.states[group_.random().below(volume_.states.size())];
+    volume_.states.clear();
     data_.reset();
     data_.load(saved.data);
     stream_ = {};
-    stream_needed_ = false;
+    stream_needed_ = are_writes_paused_ = is_disk_stalled_ = false;
     ++run_;
     is_history_due_ = true;
-    const repl::Identity identity{fmt::format("node{}", number_), number_ + 1, "7.4.0"};
+    const repl::Identity identity{fmt::format("node{}.{}", number_, run_), address_.port, "7.4.0"};
     node_ = std::make_unique<repl::Node>(*this, data_, identity, group_.settings_view, group_.clock(), group_.random());
+    failover_.reset(new repl::Failover{*this, *node_, group_.settings_view, group_.clock()});
     if (group_.plan().voters > 0) join_voters(saved);
     if (saved.place)
-        node_->restore(*saved.place, followed_ < 0);
-    else if (aof_ && followed_ < 0)
+        node_->restore(*saved.place, !primary_);
+    else if (aof_ && !primary_)
         node_->begin_history();
-    if (followed_ >= 0) {
-        node_->follow({"sim", followed_ + 1});
+    if (primary_) {
+        node_->follow(*primary_);
         node_->link().set_familiar();
     } else {
         node_->lead_again();
@@ -113,11 +116,12 @@ void SimServer::start() {
 void SimServer::crash() {
     group_.trace(fmt::format("{} crashes", number_));
     // Nobody wrote the configuration again since the role changed.
-    if (group_.plan().voters > 0 && group_.random().below(2) == 0) followed_ = number_ == 0 ? -1 : 0;
+    if (group_.plan().voters > 0 && group_.random().below(2) == 0) primary_ = initial_primary_;
     for (const auto& [session, peer] : peers_) peer->wire->open = false;
     peers_.clear();
     if (up_) up_->open = false;
     up_.reset();
+    failover_.reset();
     node_.reset();
     inbox_.clear();
     received_.clear();
@@ -127,14 +131,52 @@ void SimServer::crash() {
     waits_.clear();
 }
 
+void SimServer::shut_down() {
+    is_disk_stalled_ = false;
+    if (loaded_us_ == 0) volume_.states.clear();
+    save();
+    if (node_->voters().active() && loaded_us_ == 0) volume_.voter_file = node_->voters().final_record().text();
+    crash();
+}
+
+void SimServer::set_address(const repl::Address& address) {
+    KEEL_CHECK(!alive());
+    address_ = address;
+}
+
+void SimServer::set_volume(Volume volume) {
+    KEEL_CHECK(!alive());
+    volume_ = std::move(volume);
+}
+
+void SimServer::reset() {
+    if (!alive() || !node_->follows() || loaded_us_ != 0 || failover_->active()) return;
+    if (node_->voters().active()) {
+        repl::VoterRecord record;
+        record.id = group_.new_id();
+        volume_.voter_file = next_record_ = record.text();
+        node_->voters().stop();
+        node_->voters().begin(std::move(record), false);
+    }
+    node_->link().stop();
+    lead();
+    data_.load("");
+    node_->break_history();
+    is_history_due_ = true;
+    volume_.states.clear();
+    save();
+    group_.note_state(number_);
+}
+
 std::string SimServer::state() const {
+    if (!alive()) return fmt::format("{}: down", number_);
     const repl::VoterGroup& voters = node_->voters();
     return fmt::format(
-        "{}: follows {} ({}), at {}:{} epoch {}, promised {:x} to {}, promotion: {} ({}), recovering: {}, {}", number_,
-        followed_, repl::role_state(node_->link().state()), node_->history().id().substr(36), node_->history().offset(),
-        node_->history().epoch(), voters.record().epoch, voters.record().candidate,
-        repl::state_name(voters.promotion().state()), voters.promotion().promises(), voters.is_recovering(),
-        node_->link().last_error());
+        "{} at port {}: follows port {} ({}), at {}:{} epoch {}, promised {:x} to {}, election: {} ({}), {}, {}, {}",
+        number_, address_.port, primary_ ? primary_->port : 0, repl::role_state(node_->link().state()),
+        node_->history().id().substr(36), node_->history().offset(), node_->history().epoch(), voters.record().epoch,
+        voters.record().candidate, repl::state_name(voters.election().state()), voters.election().vote_count(),
+        voters.state(), voters.record().voters.text(), node_->link().last_error());
 }
 
 // ---- For Sentinels
@@ -146,7 +188,7 @@ std::string SimServer::info() const {
         fmt::format("run_id:{:020x}{:020x}\r\nrole:{}\r\n", number_, run_, node_->follows() ? "slave" : "master");
     if (node_->follows())
         out += fmt::format("master_host:sim\r\nmaster_port:{}\r\nmaster_link_status:{}\r\nslave_repl_offset:{}\r\n",
-                           followed_ + 1, node_->link().up() ? "up" : "down", history.offset());
+                           node_->link().primary().port, node_->link().up() ? "up" : "down", history.offset());
     int count = 0;
     for (const auto& replica : node_->replicas().all()) {
         if (replica->is_online()) out += fmt::format("slave{}:ip=sim,port={},state=online\r\n", count++, replica->port);
@@ -164,7 +206,10 @@ bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel:
     if (paused_ > 0) return false;
     reply.text = words[0] == "INFO" ? info() : words[0] == "PING" ? "PONG" : "OK";
     if (words[0] == "FAILOVER") {
-        if (group_.plan().voters > 0) return hand_over(static_cast<int>(*parse_integer(words[3])) - 1), true;
+        if (group_.plan().voters > 0) {
+            static_cast<void>(fail_over({"sim", static_cast<std::int32_t>(*parse_integer(words[3]))}));
+            return true;
+        }
         reply.is_error = true;
         reply.text = "ERR unknown command 'FAILOVER'";
         return true;
@@ -172,8 +217,8 @@ bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel:
     if (words[0] != "SLAVEOF") return true;
     group_.trace(fmt::format("{} is told SLAVEOF {} {}", number_, words[1], words[2]));
     if (words[1] == "NO") return lead(), true;
-    const int primary = static_cast<int>(*parse_integer(words[2])) - 1;
-    if (followed_ != primary || !node_->follows()) follow(primary);
+    const repl::Address primary{"sim", static_cast<std::int32_t>(*parse_integer(words[2]))};
+    if (primary_ != primary || !node_->follows()) follow(primary);
     return true;
 }
 
@@ -181,7 +226,7 @@ bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel:
 
 void SimServer::join_voters(const Saved& saved) {
     repl::VoterRecord record;
-    if (const auto found = repl::VoterRecord::parse(record_)) record = *found;
+    if (const auto found = repl::VoterRecord::parse(volume_.voter_file)) record = *found;
     if (record.id.empty()) record.id = group_.new_id();
     if (is_redis_) record.epoch = 0;
     if ((is_redis_ || group_.plan().votes_after_restart) && saved.place)
@@ -197,32 +242,49 @@ void SimServer::save_voter_record(const std::string& text) {
     recorded_us_ += 1'000'000;
 }
 
-void SimServer::ask_voter(const repl::Voter& voter, const std::string& question) {
-    group_.post(number_, voter.address.port - 1, false, question);
+void SimServer::send_to_voter(const repl::Voter& voter, const std::string& question) {
+    if (const int to = group_.number_at(voter.address); to >= 0) group_.post(number_, to, false, question);
 }
 
 void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
     if (paused_ > 0) return;
     if (is_answer) {
         const std::size_t space = text.find(' ');
-        return node_->voters().on_answer(text.substr(0, space), Bytes{text}.substr(space + 1));
+        for (Bytes lines = Bytes{text}.substr(space + 1); !lines.empty();) {
+            Bytes line = repl::take_word(lines, '\n');
+            node_->voters().on_answer(text.substr(0, space), repl::take_word(line, '\r'));
+        }
+        return;
     }
     node_->voters().on_question(text, "sim", [this, from, id = node_->voters().record().id](const std::string& line) {
         group_.post(number_, from, true, id + " " + line);
     });
 }
 
-void SimServer::hand_over(int server) {
-    if (!leads() || loaded_us_ != 0 || server == number_) return;
-    group_.trace(fmt::format("{} hands over to {}", number_, server));
-    static_cast<void>(node_->voters().hand_over({"sim", server + 1}));
+// ---- FAILOVER
+
+Status SimServer::fail_over(const repl::Address& to) {
+    if (!alive()) return Error{"ERR the server is down"};
+    group_.trace(fmt::format("{} is told FAILOVER TO port {}", number_, to.port));
+    return failover_->begin({.to = to});
+}
+
+void SimServer::request_acks() {
+    std::string command;
+    append_request(command, {"REPLCONF", "GETACK", "*"});
+    tell_replicas(command);
+}
+
+void SimServer::demote(const repl::Address& successor) {
+    primary_ = successor;
+    node_->follow(successor, true);
 }
 
 // Whatever of its states a crash finds has this.
 std::optional<std::uint64_t> SimServer::on_disk() const {
     if (!aof_) return std::nullopt;
     std::uint64_t least = node_->history().offset();
-    for (const Saved& saved : disk_) {
+    for (const Saved& saved : volume_.states) {
         const bool is_ours = saved.place && node_->history().contains(saved.place->history.position());
         least = std::min(least, is_ours ? saved.place->history.offset() : 0);
     }
@@ -245,7 +307,7 @@ void SimServer::look_at_waits() {
 
 // Snapshots are saved now and then, an AOF all the time.
 void SimServer::save() {
-    if (loaded_us_ != 0) return;
+    if (loaded_us_ != 0 || is_disk_stalled_) return;
     auto here = place();
     if (aof_ && here) {
         if (std::exchange(is_history_due_, false)) said_history_ = here->history.text();
@@ -253,24 +315,26 @@ void SimServer::save() {
         if (!said) group_.fail(fmt::format("the AOF of {} knows a history that goes beyond its data", number_));
         if (said) here->history = *said;
     }
-    disk_.push_back({data_.text(), std::move(here)});
-    if (disk_.size() > kDiskStates) disk_.pop_front();
+    volume_.states.push_back({data_.text(), std::move(here)});
+    if (volume_.states.size() > kDiskStates) volume_.states.pop_front();
 }
 
-void SimServer::follow(int server) {
-    followed_ = server;
-    if (alive()) node_->follow({"sim", server + 1});
+void SimServer::follow(const repl::Address& primary) {
+    // REPLICAOF is refused during FAILOVER, so an operator aborts that first.
+    if (alive() && failover_->active() && !node_->voters().has_list()) static_cast<void>(failover_->abort());
+    primary_ = primary;
+    if (alive()) node_->follow(primary);
 }
 
 void SimServer::lead() {
-    followed_ = -1;
+    primary_.reset();
     if (alive()) node_->lead();
 }
 
 // ---- Commands of clients
 
 void SimServer::write() {
-    if (!leads() || loaded_us_ != 0) return;
+    if (!accepts_writes()) return;
     Random& random = group_.random();
     const bool on = aof_ || stream_needed_;
     const int db = static_cast<int>(random.below(2));
@@ -324,7 +388,7 @@ void SimServer::need_stream(bool needed) {
 
 void SimServer::on_leads() {
     is_history_due_ = true;
-    followed_ = -1;
+    primary_.reset();
     stream_.reselect();
     if (node_->voters().has_list()) group_.note_leader(node_->history().epoch(), number_, data_.text());
 }
@@ -340,13 +404,13 @@ void SimServer::step() {
     if (recorded_us_ != 0 && !is_told_ && (group_.plan().forgets_promises || now_us >= recorded_us_)) {
         is_told_ = true;
         if (!group_.plan().forgets_promises) {
-            record_ = next_record_;
+            volume_.voter_file = next_record_;
             recorded_us_ = 0;
         }
         node_->voters().on_saved({});
     }
     if (recorded_us_ != 0 && now_us >= recorded_us_) {
-        record_ = next_record_;
+        volume_.voter_file = next_record_;
         recorded_us_ = 0;
     }
     if (loaded_us_ != 0 && group_.clock().steady_us() >= loaded_us_) {
@@ -365,6 +429,7 @@ void SimServer::step() {
     if (!inbox_.empty()) inbox_.erase(0, node_->take(inbox_, budget));
     for (const auto& [session, peer] : peers_) serve(*peer);
     look_at_waits();
+    failover_->tick();
     node_->tick();
     send_snapshot();
     node_->send();
@@ -412,7 +477,9 @@ void SimServer::answer(Peer& peer, std::span<const Bytes> words) {
             const auto at = std::find(words.begin(), words.end(), name);
             return at == words.end() ? 0 : static_cast<std::uint64_t>(*parse_integer(at[1]));
         };
-        return replicas.on_ack(replica, {number("ACK"), number("FACK"), number("EPOCH")});
+        const bool has_aof = std::find(words.begin(), words.end(), "FACK") != words.end();
+        return replicas.on_ack(
+            replica, {number("ACK"), has_aof ? std::optional{number("FACK")} : std::nullopt, number("EPOCH")});
     }
     if (words[0] == "REPLCONF") {
         for (std::size_t i = 1; i + 1 < words.size(); i += 2) {
@@ -421,9 +488,19 @@ void SimServer::answer(Peer& peer, std::span<const Bytes> words) {
         return peer.output.write(fmt::format("+OK {}\r\n", node_->greeting(replica)));
     }
     if (words[0] != "PSYNC") return group_.fail("a replica sent something else than its handshake");
+    psync(peer, replica, words);
+}
+
+void SimServer::psync(Peer& peer, repl::Replica& replica, std::span<const Bytes> words) {
     const std::int64_t next = *parse_integer(words[2]);
     repl::Position position;
     if (next > 0) position = {std::string{words[1]}, static_cast<std::uint64_t>(next - 1)};
+    if (words.size() > 3) {  // FAILOVER
+        if (const Status allowed = repl::check_takeover(*node_, &replica, position); !allowed)
+            return peer.output.write(fmt::format("-{}\r\n", allowed.error().text()));
+        lead();
+        group_.note_takeover(number_, peer.wire->client);
+    }
     if (const auto refusal = node_->sync(replica, position)) peer.output.write(*refusal);
 }
 
@@ -454,7 +531,7 @@ void SimServer::send_snapshot() {
 
 // ---- As a replica
 
-void SimServer::connect(const repl::Address& primary) { up_ = group_.connect(number_, primary.port - 1); }
+void SimServer::connect(const repl::Address& primary) { up_ = group_.connect(number_, group_.number_at(primary)); }
 
 void SimServer::send(Bytes bytes) {
     if (up_ && up_->open) group_.send(*up_, true, std::string{bytes});

@@ -11,14 +11,25 @@
 
 #include "persistence/effect_stream.h"
 #include "protocol/resp/request_parser.h"
+#include "replication/failover.h"
 #include "replication/node.h"
 #include "tests/sim/group.h"
 #include "tests/sim/model_data.h"
 
 namespace keel::sim {
 
-class SimServer final : public repl::Node::Host {
+class SimServer final : public repl::Node::Host, private repl::Failover::Host {
   public:
+    struct Saved {
+        std::string data;
+        std::optional<repl::Place> place;
+    };
+    // The data directory.
+    struct Volume {
+        std::deque<Saved> states;  // the newest last; a crash finds one of them
+        std::string voter_file;
+    };
+
     SimServer(Group& group, int number, bool aof);
     ~SimServer() override;
 
@@ -26,17 +37,34 @@ class SimServer final : public repl::Node::Host {
 
     void start();
     void crash();
+    // Saves all data, and records that in the voter file.
+    void shut_down();
     [[nodiscard]] bool alive() const { return node_ != nullptr; }
     void write();
     // A write whose client waits until a majority has it.
     void write_and_wait();
-    void follow(int server);
+    // REPLICAOF, also in the configuration of a server that is down.
+    void follow(int server) { follow(group_.address_of(server)); }
+    void follow(const repl::Address& primary);
     void lead();
     [[nodiscard]] bool leads() const { return alive() && !node_->follows(); }
-    [[nodiscard]] int followed() const { return followed_; }
     void step();
     void pause(int steps) { paused_ = steps; }
-    void hand_over(int server);
+    // FAILOVER TO
+    Status fail_over(const repl::Address& to);
+    [[nodiscard]] repl::Failover& failover() { return *failover_; }
+    // CLUSTER RESET of a replica: leaves its group, deletes its data, and is a primary.
+    void reset();
+    // No fsync completes until the next start.
+    void stall_disk() { is_disk_stalled_ = true; }
+
+    [[nodiscard]] const repl::Address& address() const { return address_; }
+    [[nodiscard]] const Volume& volume() const { return volume_; }
+    // These three only while it is down.
+    void set_address(const repl::Address& address);
+    void set_volume(Volume volume);
+    // What it replicates from after a restart, unless its configuration was rewritten.
+    void set_initial_primary(const repl::Address& primary) { primary_ = initial_primary_ = primary; }
     [[nodiscard]] repl::Node& node() { return *node_; }
     [[nodiscard]] std::optional<repl::Place> place() const { return node_->place(stream_.selected()); }
     [[nodiscard]] std::string data() const { return data_.text(); }
@@ -54,10 +82,12 @@ class SimServer final : public repl::Node::Host {
   private:
     class Output;
     struct Peer;
-    struct Saved {
-        std::string data;
-        std::optional<repl::Place> place;
-    };
+
+    // repl::Failover::Host
+    void pause_writes(bool paused) override { are_writes_paused_ = paused; }
+    void request_acks() override;
+    void demote(const repl::Address& successor) override;
+    void promote() override { lead(); }
 
     // repl::Node::Host
     void connect(const repl::Address& primary) override;
@@ -78,13 +108,15 @@ class SimServer final : public repl::Node::Host {
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override;
     [[nodiscard]] bool has_data() const override { return !data_.text().empty(); }
     void save_voter_record(const std::string& text) override;
-    void ask_voter(const repl::Voter& voter, const std::string& question) override;
-    void follow_by_itself(const repl::Address& primary) override { follow(primary.port - 1); }
-    [[nodiscard]] repl::Address own_address() const override { return {"sim", number_ + 1}; }
+    void send_to_voter(const repl::Voter& voter, const std::string& question) override;
+    void switch_primary(const repl::Address& primary) override { follow(primary); }
+    [[nodiscard]] repl::Address own_address() const override { return address_; }
     [[nodiscard]] const repl::VoterRules& voter_rules() const override { return rules_; }
 
     void serve(Peer& peer);
     void answer(Peer& peer, std::span<const Bytes> words);
+    void psync(Peer& peer, repl::Replica& replica, std::span<const Bytes> words);
+    [[nodiscard]] bool accepts_writes() const { return leads() && loaded_us_ == 0 && !are_writes_paused_; }
     void hand_over();
     void send_snapshot();
     void save();
@@ -98,8 +130,13 @@ class SimServer final : public repl::Node::Host {
     ModelData data_;
     EffectStream stream_;
     std::unique_ptr<repl::Node> node_;
+    std::unique_ptr<repl::Failover> failover_;
     bool stream_needed_ = false;
-    int followed_ = -1;
+    bool are_writes_paused_ = false;
+    bool is_disk_stalled_ = false;
+    repl::Address address_;
+    std::optional<repl::Address> primary_;
+    std::optional<repl::Address> initial_primary_;
     int run_ = 0;  // of the process
     int paused_ = 0;
     std::map<std::uint64_t, std::unique_ptr<Peer>> peers_;  // replicas of this server, and who else connects
@@ -110,15 +147,14 @@ class SimServer final : public repl::Node::Host {
     bool sending_ = false;
     std::string snapshot_;
     std::size_t snapshot_at_ = 0;
-    std::deque<Saved> disk_;    // the newest last; a crash finds one of them
+    Volume volume_;
     std::string said_history_;  // what the AOF knows: it is written when it changes, and not each time
     bool is_history_due_ = true;
 
     // As a voter.
     const bool is_redis_;
     const repl::VoterRules rules_;
-    std::string record_;            // on the disk
-    std::string next_record_;       // on its way there
+    std::string next_record_;       // of the voter file, on its way to the disk
     std::int64_t recorded_us_ = 0;  // when it arrives; 0: none is on its way
     bool is_told_ = false;          // that it has arrived
     struct Wait {

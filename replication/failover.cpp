@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/failover.h"
+
+#include "conf/settings/replication.h"
+#include "protocol/base/check.h"
+#include "protocol/base/log.h"
+
+namespace keel::repl {
+
+namespace {
+
+constexpr ErrorText kInProgress{"ERR FAILOVER already in progress."};
+constexpr ErrorText kNoFailover{"ERR No failover in progress."};
+constexpr ErrorText kIsReplica{"ERR FAILOVER is not valid when server is a replica."};
+constexpr ErrorText kNoReplicas{"ERR FAILOVER requires connected replicas."};
+constexpr ErrorText kBareForce{"ERR FAILOVER with force option requires both a timeout and target HOST and IP."};
+constexpr ErrorText kNotReplica{"ERR FAILOVER target HOST and PORT is not a replica."};
+constexpr ErrorText kNotVoter{"ERR FAILOVER target replica is not one of the voters (`consistency-voters`)."};
+constexpr ErrorText kNotOnline{"ERR FAILOVER target replica is not online."};
+
+constexpr ErrorText kIsPrimary{"ERR PSYNC FAILOVER can't be sent to a master."};
+constexpr ErrorText kOtherHistory{"ERR PSYNC FAILOVER replid must match my replid."};
+constexpr ErrorText kCannotServe{
+    "ERR PSYNC FAILOVER: this server has hash field TTLs, which the primary could not replicate."};
+constexpr ErrorText kNotSynced{"ERR PSYNC FAILOVER: this replica has not completed its synchronization."};
+constexpr ErrorText kHasVoters{"ERR PSYNC FAILOVER: a group with voters changes its primary by an election."};
+
+}  // namespace
+
+Status check_takeover(const Node& node, const Replica* old_primary, const Position& position) {
+    if (!node.follows()) return kIsPrimary;
+    if (node.voters().has_list()) return kHasVoters;
+    if (position.id != node.history().id()) return kOtherHistory;
+    if (!node.can_lead_now()) return kNotSynced;
+    if (old_primary == nullptr || node.replicas().refuses(*old_primary, position)) return kCannotServe;
+    return {};
+}
+
+bool Failover::is_eligible(const Replica& replica) const {
+    const VoterGroup& voters = node_.voters();
+    return !voters.has_list() || voters.record().voters.find(replica.voter) != nullptr;
+}
+
+// The newest connection from that address: an earlier one may be dead.
+const Replica* Failover::find_requested() const {
+    const Replica* found = nullptr;
+    for (const auto& replica : node_.replicas().all()) {
+        const bool matches = Address{replica->host, replica->port} == request_.to;
+        if (matches && (found == nullptr || replica->is_online())) found = replica.get();
+    }
+    return found;
+}
+
+Status Failover::begin(const Request& request) {
+    if (active()) return kInProgress;
+    if (node_.follows()) return kIsReplica;
+    if (node_.replicas().count() == 0) return kNoReplicas;
+    if (request.force && (request.timeout_ms == 0 || !request.to)) return kBareForce;
+    request_ = request;
+    if (request.to) {
+        const Replica* const target = find_requested();
+        if (target == nullptr) return kNotReplica;
+        if (!target->is_online()) return kNotOnline;
+        if (!is_eligible(*target)) return kNotVoter;
+        requested_voter_ = target->voter;
+        log_notice("FAILOVER requested to {}:{}.", request.to->host, request.to->port);
+    } else {
+        log_notice("FAILOVER requested.");
+    }
+    state_ = State::waiting_for_sync;
+    has_demoted_ = false;
+    host_.pause_writes(true);
+    offset_ = node_.history().offset();
+    host_.request_acks();
+    const std::int64_t timeout_ms =
+        request.timeout_ms != 0 ? request.timeout_ms : std::int64_t{1000} * settings_.replication.timeout_s;
+    deadline_us_ = clock_.steady_us() + timeout_ms * 1000;
+    return {};
+}
+
+Status Failover::abort() {
+    if (!active()) return kNoFailover;
+    fail("Failover manually aborted");
+    return {};
+}
+
+void Failover::tick() {
+    if (!active()) return;
+    if (node_.follows() && !has_demoted_) return end();  // a voter was elected
+    if (state_ == State::waiting_for_sync)
+        wait_for_sync();
+    else
+        wait_for_promotion();
+}
+
+void Failover::wait_for_sync() {
+    for (const auto& replica : node_.replicas().all()) {
+        const Address address{replica->host, replica->port};
+        const bool is_wanted = !request_.to || address == *request_.to;
+        const bool has_caught_up = replica->is_online() && replica->acked > 0 && replica->acked >= offset_;
+        if (is_wanted && has_caught_up && replica->port != 0 && is_eligible(*replica))
+            return hand_over(address, replica->voter);
+    }
+    if (clock_.steady_us() < deadline_us_) return;
+    if (!request_.force || !request_.to) return fail("Replica never caught up before timeout");
+    log_warning("FAILOVER to {}:{} time out exceeded, failing over.", request_.to->host, request_.to->port);
+    hand_over(*request_.to, requested_voter_);
+}
+
+void Failover::hand_over(const Address& to, const std::string& voter_id) {
+    KEEL_CHECK(state_ == State::waiting_for_sync && !node_.follows());
+    state_ = State::in_progress;
+    deadline_us_ = clock_.steady_us() + kHandoverTimeoutUs;
+    log_notice("Failover target is {}:{}", to.host, to.port);
+    if (node_.voters().has_list()) return node_.voters().transfer_leadership(voter_id);
+    has_demoted_ = true;
+    node_.redirect_replicas(to);
+    host_.demote(to);
+}
+
+void Failover::wait_for_promotion() {
+    const bool is_late = clock_.steady_us() >= deadline_us_;
+    if (!has_demoted_) {
+        if (const std::string& refusal = node_.voters().transfer_refusal(); !refusal.empty()) return fail(refusal);
+        if (is_late) fail("the replica was not elected in time");
+        return;
+    }
+    const ReplicaLink& link = node_.link();
+    if (const std::string& refusal = link.takeover_refusal(); !refusal.empty()) return fail(refusal);
+    if (!link.asks_takeover()) return end();
+    if (is_late && !link.is_takeover_unanswered()) fail("the replica did not answer");  // invariant 3
+}
+
+void Failover::fail(Bytes why) {
+    log_warning("FAILOVER aborted: {}", why);
+    node_.voters().cancel_transfer();
+    if (has_demoted_ && node_.follows()) host_.promote();
+    end();
+}
+
+void Failover::end() {
+    KEEL_CHECK(active());
+    state_ = State::none;
+    host_.pause_writes(false);
+}
+
+}  // namespace keel::repl

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/membership.h"
+
+#include <algorithm>
+
+#include "conf/settings/replication.h"
+#include "protocol/base/log.h"
+
+namespace keel::repl {
+
+Voter Membership::own_entry() const {
+    Voter entry = self;
+    if (entry.address.host.empty()) entry.address.host = "127.0.0.1";  // there is no other voter
+    return entry;
+}
+
+std::optional<std::vector<Voter>> Membership::update_addresses() const {
+    std::vector<Voter> voters = list.all;
+    for (Voter& voter : voters) {
+        if (voter.id == self.id)
+            voter.address = updated_address(voter.address, self.address);
+        else if (const Replica* const replica = acks.find_responsive(voter))
+            voter.address = updated_address(voter.address, {replica->host, replica->port});
+    }
+    if (voters == list.all) return std::nullopt;
+    return voters;
+}
+
+const Voter* Membership::least_recently_seen() const {
+    const Voter* oldest = nullptr;
+    for (const Voter& voter : list.all) {
+        if (voter.id == self.id) continue;
+        if (oldest == nullptr || acks.last_ack_us(voter) < acks.last_ack_us(*oldest)) oldest = &voter;
+    }
+    return oldest;
+}
+
+bool Membership::succeeds(const Replica& replica, const Voter& voter) const {
+    constexpr std::int64_t kReconnectUs = 3'000'000;
+    const std::int64_t replace_us = settings.voter_replace_s * 1'000'000;
+    if (replace_us > 0 && now_us - acks.last_ack_us(voter) >= replace_us) return true;
+    if (!acks.is_absent(voter)) return false;
+    if (Address{replica.host, replica.port} == voter.address) return true;
+    // After an election all replicas reconnect, in any order. One that has voted for no epoch is new to the group.
+    const bool may_reconnect = replica.promised != 0 && now_us - acks.epoch_start_us() < kReconnectUs;
+    return replace_us > 0 && !may_reconnect && replica.connected_us >= acks.last_ack_us(voter);
+}
+
+std::optional<Voter> Membership::next_voter() const {
+    const bool is_short = list.all.size() < static_cast<std::size_t>(settings.consistency_voters);
+    const Voter* const oldest = least_recently_seen();
+    if (list.find(self.id) == nullptr && (is_short || (oldest != nullptr && acks.is_absent(*oldest))))
+        return own_entry();
+    for (const Replica* const replica : acks.synced_replicas(end_offset)) {
+        if (replica->voter == self.id || list.find(replica->voter) != nullptr) continue;
+        if (is_short || (oldest != nullptr && succeeds(*replica, *oldest)))
+            return Voter{replica->voter, {replica->host, replica->port}};
+    }
+    return std::nullopt;
+}
+
+std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
+    std::vector<Voter> voters = list.all;
+    if (voters.size() > static_cast<std::size_t>(settings.consistency_voters)) {
+        const Voter* const removed = least_recently_seen();
+        if (removed == nullptr) return std::nullopt;
+        log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);
+        std::erase(voters, *removed);
+        return voters;
+    }
+    const std::optional<Voter> added = next_voter();
+    if (!added) return std::nullopt;
+    log_notice("Adding {}:{} to the voter list", added->address.host, added->address.port);
+    voters.push_back(*added);
+    return voters;
+}
+
+}  // namespace keel::repl

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Which change of the voter list a primary makes next: new addresses, or one voter more or less.
+//
+// A voter is replaced in two steps: its successor is added, then it is removed. An absent voter without a successor stays in
+// the list, so a partitioned primary never becomes a majority by itself. A synced replica succeeds an absent voter
+//   - immediately, if it connected after the voter's last acknowledgement: the voter returned with an empty volume;
+//   - otherwise after `consistency-replace-time`.
+//
+// Not here: when a change may be made (VoterGroup::maybe_change_list).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "replication/voter_acks.h"
+#include "replication/voters.h"
+
+namespace keel {
+struct Replication;
+}
+
+namespace keel::repl {
+
+struct Membership {
+    const VoterList& list;
+    const VoterAcks& acks;
+    const Replication& settings;
+    Voter self;  // the primary; its host is empty if no replica is connected
+    std::uint64_t end_offset;
+    std::int64_t now_us;
+
+    // The primary as an entry of a list.
+    [[nodiscard]] Voter own_entry() const;
+    // The voters with the addresses that they have now; none if the list is up to date.
+    [[nodiscard]] std::optional<std::vector<Voter>> update_addresses() const;
+    // The voters with one added or removed; none if no change is due.
+    [[nodiscard]] std::optional<std::vector<Voter>> add_or_remove_voter() const;
+
+  private:
+    [[nodiscard]] const Voter* least_recently_seen() const;
+    [[nodiscard]] bool succeeds(const Replica& replica, const Voter& voter) const;
+    [[nodiscard]] std::optional<Voter> next_voter() const;
+};
+
+}  // namespace keel::repl

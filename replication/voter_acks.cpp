@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/voter_acks.h"
+
+#include <algorithm>
+
+#include "protocol/base/log.h"
+
+namespace keel::repl {
+
+namespace {
+
+constexpr std::int64_t kQuorumTimeoutUs = 1'000'000;
+constexpr std::int64_t kAckTimeoutUs = 2'000'000;
+
+}  // namespace
+
+void VoterAcks::begin_epoch(std::uint64_t epoch) {
+    epoch_ = epoch;
+    epoch_start_us_ = quorum_us_ = clock_.steady_us();
+    checked_us_ = grace_until_us_ = 0;
+    last_ack_us_.clear();
+}
+
+// Invariant 2: a data directory was copied with its voter file.
+bool VoterAcks::is_duplicate(const Replica& one, const Replica& other) const {
+    const std::int64_t recent_us = clock_.steady_us() - kQuorumTimeoutUs;
+    return one.voter == other.voter && one.node != other.node && one.confirmed_us >= recent_us &&
+           other.confirmed_us >= recent_us;
+}
+
+void VoterAcks::warn_of_duplicates() {
+    constexpr std::int64_t kRepeatUs = 60'000'000;
+    const auto& all = replicas_.all();
+    for (auto one = all.begin(); one != all.end(); ++one) {
+        const auto other =
+            std::find_if(one + 1, all.end(), [&](const auto& next) { return is_duplicate(**one, *next); });
+        if ((*one)->voter.empty() || other == all.end()) continue;
+        if (clock_.steady_us() - warned_us_ < kRepeatUs) return;
+        warned_us_ = clock_.steady_us();
+        return log_warning(
+            "{} and {} use the same voter file, and do not count. Stop the server whose directory was copied, remove "
+            "its voter file, and restart it",
+            (*one)->name(), (*other)->name());
+    }
+}
+
+const Replica* VoterAcks::find(const Voter& voter) const {
+    const auto& all = replicas_.all();
+    const auto found =
+        std::find_if(all.rbegin(), all.rend(), [&voter](const auto& replica) { return replica->voter == voter.id; });
+    if (epoch_ == 0 || found == all.rend() || !(*found)->is_online() || (*found)->epoch != epoch_) return nullptr;
+    const bool has_duplicate =
+        std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_duplicate(**found, *other); });
+    return has_duplicate ? nullptr : found->get();
+}
+
+const Replica* VoterAcks::find_responsive(const Voter& voter) const {
+    const Replica* const replica = find(voter);
+    return replica != nullptr && clock_.steady_us() - replica->confirmed_us < kAckTimeoutUs ? replica : nullptr;
+}
+
+bool VoterAcks::is_absent(const Voter& voter) const {
+    const std::int64_t now_us = clock_.steady_us();
+    return std::none_of(replicas_.all().begin(), replicas_.all().end(), [&](const auto& replica) {
+        return replica->voter == voter.id && (replica->acked == 0 || now_us - replica->acked_us < kAckTimeoutUs);
+    });
+}
+
+std::int64_t VoterAcks::last_ack_us(const Voter& voter) const {
+    const auto found = last_ack_us_.find(voter.id);
+    return found == last_ack_us_.end() ? clock_.steady_us() : found->second;
+}
+
+std::size_t VoterAcks::count(const VoterList& list, Bytes own_id, std::uint64_t offset, Medium medium) const {
+    return static_cast<std::size_t>(std::count_if(list.all.begin(), list.all.end(), [&](const Voter& voter) {
+        const Replica* const replica = voter.id == own_id ? nullptr : find(voter);
+        if (replica == nullptr) return false;
+        const bool on_disk = medium == Medium::disk || (medium == Medium::disk_if_any && replica->has_aof);
+        return (on_disk ? replica->confirmed_on_disk : replica->confirmed) >= offset;
+    }));
+}
+
+std::vector<const Replica*> VoterAcks::synced_replicas(std::uint64_t end_offset) const {
+    constexpr std::uint64_t kMaxLagBytes = 1 << 20;
+    std::vector<const Replica*> out;
+    for (const auto& replica : replicas_.all()) {
+        // Until its first acknowledgement a replica may still hold the data of another history.
+        const bool is_synced = replica->is_online() && replica->acked > 0 &&
+                               clock_.steady_us() - replica->acked_us < kAckTimeoutUs &&
+                               replica->acked + kMaxLagBytes >= end_offset;
+        if (!is_synced || replica->voter.empty() || replica->port == 0 || replica->host.empty()) continue;
+        std::erase_if(out, [&](const Replica* older) { return older->voter == replica->voter; });
+        out.push_back(replica.get());
+    }
+    return out;
+}
+
+bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_current) {
+    const std::int64_t now_us = clock_.steady_us();
+    // With a low `hz`, acknowledgements are no more frequent than these calls.
+    const std::int64_t pause_us = checked_us_ == 0 ? 0 : now_us - checked_us_;
+    checked_us_ = now_us;
+    const std::int64_t timeout_us = std::max(kQuorumTimeoutUs, 4 * pause_us);
+    // A command that stalled this server stalls the voters for as long.
+    if (pause_us >= kQuorumTimeoutUs / 4) grace_until_us_ = std::max(grace_until_us_, now_us + timeout_us);
+    std::erase_if(last_ack_us_, [&list](const auto& entry) { return list.find(entry.first) == nullptr; });
+    std::vector<std::int64_t> times;
+    for (const Voter& voter : list.all) {
+        last_ack_us_.try_emplace(voter.id, now_us);
+        if (voter.id == own_id) {
+            times.push_back(now_us);
+        } else if (const Replica* const replica = find(voter)) {
+            last_ack_us_[voter.id] = replica->confirmed_us;
+            times.push_back(replica->confirmed_us);
+        }
+    }
+    warn_of_duplicates();
+    std::sort(times.rbegin(), times.rend());
+    if (is_current && times.size() >= list.majority()) quorum_us_ = std::max(quorum_us_, times[list.majority() - 1]);
+    return now_us - quorum_us_ < timeout_us || now_us < grace_until_us_;
+}
+
+}  // namespace keel::repl

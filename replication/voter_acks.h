@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The primary's view of its voters: which are connected, what they have acknowledged, and whether a majority responds.
+//
+// Invariants:
+//   1. Only acknowledgements of the epoch that this server leads are counted.
+//   2. A voter id that two running servers use is not counted.
+//
+// Not here: votes and the voter list (voter_group.h).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "protocol/base/clock.h"
+#include "replication/replicas.h"
+#include "replication/voters.h"
+
+namespace keel::repl {
+
+class VoterAcks {
+  public:
+    enum class Medium : std::uint8_t {
+        memory,
+        disk,
+        disk_if_any,  // the disk of a voter with an AOF, the memory of any other
+    };
+
+    VoterAcks(const Replicas& replicas, const Clock& clock) : replicas_(replicas), clock_(clock) {}
+
+    // This server leads `epoch` from now on; 0: it leads none.
+    void begin_epoch(std::uint64_t epoch);
+    [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
+
+    // The voter's newest connection, if it has acknowledged anything in this epoch.
+    [[nodiscard]] const Replica* find(const Voter& voter) const;
+    // The same, if it has done so within the last two seconds.
+    [[nodiscard]] const Replica* find_responsive(const Voter& voter) const;
+    // The voter has no connection, or a silent one. A voter in a full resynchronization is not absent.
+    [[nodiscard]] bool is_absent(const Voter& voter) const;
+    // Of its last acknowledgement, or when this primary first had it in its list.
+    [[nodiscard]] std::int64_t last_ack_us(const Voter& voter) const;
+    [[nodiscard]] std::int64_t epoch_start_us() const { return epoch_start_us_; }
+    // Other voters that have the stream up to `offset`.
+    [[nodiscard]] std::size_t count(const VoterList& list, Bytes own_id, std::uint64_t offset, Medium medium) const;
+    // Replicas that can vote, have loaded this primary's data and are close to `end_offset`. One for each voter id.
+    [[nodiscard]] std::vector<const Replica*> synced_replicas(std::uint64_t end_offset) const;
+
+    // Several times a second. Returns false if no majority has responded for a second. `is_current`: this server has not
+    // voted for a later epoch.
+    [[nodiscard]] bool check_quorum(const VoterList& list, Bytes own_id, bool is_current);
+
+  private:
+    [[nodiscard]] bool is_duplicate(const Replica& one, const Replica& other) const;
+    void warn_of_duplicates();
+
+    const Replicas& replicas_;
+    const Clock& clock_;
+    std::uint64_t epoch_ = 0;
+    std::int64_t epoch_start_us_ = 0;
+    std::int64_t quorum_us_ = 0;  // when a majority last responded
+    std::int64_t checked_us_ = 0;
+    std::int64_t grace_until_us_ = 0;  // voters may still be running a command that was slow here
+    std::int64_t warned_us_ = -3'600'000'000;
+    std::map<std::string, std::int64_t> last_ack_us_;  // by voter id
+};
+
+}  // namespace keel::repl
