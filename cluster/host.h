@@ -20,8 +20,9 @@ struct DataState {
     bool is_complete = true;  // false while a full sync replaces the dataset, and after one has failed
     bool has_synced = false;  // with the primary of the last replicate_from()
     bool is_link_up = false;
-    std::int64_t link_down_us = 0;  // when the link went down, by the steady clock
-    bool is_voter = false;          // `consistency-voters`
+    std::int64_t link_down_us = 0;   // when the link went down, by the steady clock
+    bool is_voter = false;           // `consistency-voters`
+    bool is_migrating_keys = false;  // a MIGRATE has yet to delete keys, even if writes are paused
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };
@@ -47,9 +48,10 @@ class Host {
     // Starts the promotion to primary. It is complete when is_primary() returns true.
     virtual void promote() = 0;
     [[nodiscard]] virtual bool is_primary() const = 0;
-    // While writes are paused, the replication offset does not change.
+    // While writes are paused, the replication offset does not change once `is_migrating_keys` is false.
     virtual void pause_writes(bool on) = 0;
     [[nodiscard]] virtual bool has_keys(unsigned slot) const = 0;
+    [[nodiscard]] virtual bool has_keys_outside_db0(unsigned /*slot*/) const { return false; }
 
     // ---- nodes.conf
 

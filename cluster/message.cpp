@@ -16,6 +16,7 @@ constexpr std::size_t kIpChars = 46;
 constexpr std::size_t kReserved = 30;
 constexpr Bytes kKeelMark{"keel1"};
 constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
+constexpr std::uint8_t kSeveralDatabases = 1U << 1;
 constexpr std::size_t kGossipBytes = 104;
 constexpr std::size_t kExtensionHead = 8;
 
@@ -32,7 +33,9 @@ enum class Extension : std::uint16_t {
     client_ipv4,
     client_ipv6,
     client_port,
-    client_tls_port
+    client_tls_port,
+    slot_query = 0x4B00,  // keel's own
+    slot_report
 };
 
 constexpr ErrorText kForeign{"not a cluster bus message"};
@@ -124,6 +127,15 @@ std::string address_or_nothing(int family, const std::string& text) {
     return ::inet_pton(family, text.c_str(), address.data()) == 1 ? text : std::string{};
 }
 
+void read_slot_query(PacketReader& in, std::vector<SlotQuery>& out) {
+    constexpr std::size_t kBytes = 11;
+    if (in.left() < kBytes) return;
+    const SlotQuery query{.id = in.number<std::uint64_t>(),
+                          .slot = in.number<std::uint16_t>(),
+                          .has_keys = in.number<std::uint8_t>() != 0};
+    if (query.slot < kSlotCount) out.push_back(query);
+}
+
 void take_extension(Extension type, Bytes data, Extensions& out) {
     PacketReader in{data};
     switch (type) {
@@ -149,6 +161,8 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
                 out.forgotten.push_back({std::move(id), in.number<std::uint64_t>()});
             }
             break;
+        case Extension::slot_query: read_slot_query(in, out.slot_queries); break;
+        case Extension::slot_report: read_slot_query(in, out.slot_reports); break;
         default: break;  // of a newer version
     }
 }
@@ -242,6 +256,17 @@ std::string write_extensions(const Extensions& extensions, std::size_t& count) {
     };
     port(Extension::client_port, extensions.client_port);
     port(Extension::client_tls_port, extensions.client_tls_port);
+    const auto queries = [&](Extension type, const std::vector<SlotQuery>& all) {
+        for (const SlotQuery& query : all) {
+            PacketWriter data;
+            data.number(query.id);
+            data.number(static_cast<std::uint16_t>(query.slot));
+            data.number(static_cast<std::uint8_t>(query.has_keys));
+            write_extension(out, type, data.written(), count);
+        }
+    };
+    queries(Extension::slot_query, extensions.slot_queries);
+    queries(Extension::slot_report, extensions.slot_reports);
     return std::string{out.written()};
 }
 
@@ -336,6 +361,7 @@ Result<Message> parse_message(Bytes packet) {
     const auto keel_flags = in.number<std::uint8_t>();
     message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
     message.is_elected = message.is_keel && (keel_flags & kElected) != 0;
+    message.has_several_databases = message.is_keel && (keel_flags & kSeveralDatabases) != 0;
     message.other_port = in.number<std::uint16_t>();
     message.bus_port = in.number<std::uint16_t>();
     message.flags = in.number<std::uint16_t>();
@@ -371,7 +397,8 @@ std::string write_message(const Message& message) {
     out.text(message.ip, kIpChars);
     out.number(static_cast<std::uint16_t>(count));
     out.text({}, kReserved - kKeelMark.size() - 1);
-    out.number(message.is_elected ? kElected : std::uint8_t{0});
+    out.number(static_cast<std::uint8_t>((message.is_elected ? kElected : 0) |
+                                         (message.has_several_databases ? kSeveralDatabases : 0)));
     out.text(message.is_keel ? kKeelMark : Bytes{}, kKeelMark.size());
     out.number(message.other_port);
     out.number(message.bus_port);

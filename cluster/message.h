@@ -82,6 +82,13 @@ struct Forgotten {
     std::uint64_t for_s = 0;
 };
 
+// keel only. The target of a migration asks whether the source has keys of a slot outside database 0.
+struct SlotQuery {
+    std::uint64_t id = 0;
+    unsigned slot = 0;
+    bool has_keys = false;  // in the report
+};
+
 struct Extensions {
     std::string host_name;
     std::string label;
@@ -91,6 +98,8 @@ struct Extensions {
     std::uint16_t client_port = 0;
     std::uint16_t client_tls_port = 0;
     std::vector<Forgotten> forgotten;
+    std::vector<SlotQuery> slot_queries{};
+    std::vector<SlotQuery> slot_reports{};
 };
 
 struct Message {
@@ -112,7 +121,8 @@ struct Message {
     bool forces_vote = false;       // manual failover: vote although the primary is up
     bool reads_extensions = false;  // or carries some
     bool is_keel = false;
-    bool is_elected = false;  // keel only: the sender has won an election and is being promoted
+    bool is_elected = false;             // keel only: the sender has won an election and is being promoted
+    bool has_several_databases = false;  // keel only: so it answers slot queries
 
     std::vector<GossipEntry> gossip;
     Extensions extensions;

@@ -56,6 +56,7 @@ struct Node {
     bool reads_extensions = false;
     bool reads_client_addresses = false;  // keel and Valkey; Redis 8 uses the same extension numbers differently
     bool is_keel = false;
+    bool has_several_databases = false;  // known only of keel nodes
 
     // By the steady clock; 0: never.
     std::int64_t created_us = 0;

@@ -57,7 +57,7 @@ void ThisNode::restore(const SavedNodes& saved) {
     }
     for (const SavedNodes::Move& move : saved.moves) {
         Node* const other = nodes_.find(move.node);
-        if (other == nullptr) continue;
+        if (other == nullptr || other->is_self) continue;  // older versions accepted a migration to the node itself
         if (move.arrives)
             nodes_.set_arriving(move.slot, other);
         else
@@ -138,6 +138,7 @@ void ThisNode::check_invariants() const {
     KEEL_CHECK(!manual_failover_.is_active() || manual_failover_.is_paused() != self.is_replica);
     KEEL_CHECK(!is_silent_ || (!self.is_replica && !is_up_));
     KEEL_CHECK(served_.without(is_up_ ? self.slots : SlotSet{}).empty());
+    migration_.check_invariants();
 }
 
 std::string ThisNode::find_down_reason(std::int64_t now) {
@@ -212,6 +213,8 @@ void ThisNode::tick() {
     poll_silence(now);
     poll_failover(now);
     rejoin_lost_primary();
+    migration_.tick(now);
+    if (Node* const owner = retention_.poll()) follow_slot_owner(*owner);
     avoid_chained_replication();
     migrate_to_orphaned_primary(now);
     vote_granter_.poll(now);

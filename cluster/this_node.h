@@ -7,6 +7,8 @@
 //                                           ├─ Election          this replica as a candidate
 //                                           ├─ VoteGranter       this primary as a voter
 //                                           ├─ ManualFailover    CLUSTER FAILOVER
+//                                           ├─ SlotMigration     CLUSTER SETSLOT
+//                                           ├─ KeyRetention      whether keys may be discarded
 //                                           `─ ShardCopy         whether this replica has data, and its age
 //
 // Invariants (check_invariants() asserts 2 to 4):
@@ -28,10 +30,12 @@
 
 #include "cluster/election.h"
 #include "cluster/failure_detector.h"
+#include "cluster/key_retention.h"
 #include "cluster/manual_failover.h"
 #include "cluster/node_context.h"
 #include "cluster/nodes_file.h"
 #include "cluster/shard_copy.h"
+#include "cluster/slot_migration.h"
 #include "cluster/vote_granter.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
@@ -125,13 +129,9 @@ class ThisNode final : private Bus {
     // The slots are unassigned.
     void add_slots(const SlotSet& slots);
     void release_slots(const SlotSet& slots);
-    struct SlotOrder {
-        enum class What : std::uint8_t { leaves, arrives, is_stable, belongs } what = What::is_stable;
-        unsigned slot = 0;
-        std::string node;
-    };
-    [[nodiscard]] Status check(const SlotOrder& order) const;
-    void carry_out(const SlotOrder& order);
+    [[nodiscard]] SlotMigration& migration() { return migration_; }
+    // The command has passed SlotMigration::check().
+    void set_slot(const SetSlot& command);
     // False: this node already has the greatest config epoch.
     bool bump_epoch();
 
@@ -213,8 +213,8 @@ class ThisNode final : private Bus {
         nodes_.assign(slot, node);
         unclaimed_.clear(slot);
     }
-    void follow_moves(unsigned slot, Node& taker);
-    void settle_arrivals(Node& former, const SlotSet& slots);
+    void complete_imports(const Node& source, const SlotSet& slots);
+    void follow_slot_owner(Node& owner);
     void resolve_epoch_collision(const Node& sender);
 
     // this_node_roles.cpp
@@ -249,6 +249,8 @@ class ThisNode final : private Bus {
     ManualFailover manual_failover_{context_};
     Election election_{context_, copy_, manual_failover_, random_};
     VoteGranter vote_granter_{context_, unclaimed_};
+    SlotMigration migration_{context_};
+    KeyRetention retention_{context_};
 
     bool is_up_ = false;
     std::string why_down_ = "this node has just started";

@@ -74,7 +74,7 @@ void ThisNode::stop_replicating() {
     KEEL_CHECK(nodes_.self().is_replica);
     log_notice("This replica stops replicating and becomes an empty primary");
     become_primary();
-    nodes_.end_moves();
+    migration_.reset();
     nodes_.self().shard = new_id();
     config_changed();
     broadcast_pong(Audience::all);
@@ -121,7 +121,7 @@ void ThisNode::reset(bool hard) {
     // An empty primary with the old shard id would be mistaken for a successor of the shard's primary.
     if (hard || self.is_replica) self.shard = new_id();
     become_primary();
-    nodes_.end_moves();
+    migration_.reset();
     for (Node* const node : nodes_.others()) remove_node(*node);
     nodes_.release_all(self);
     unclaimed_ = {};

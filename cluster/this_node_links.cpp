@@ -199,7 +199,9 @@ Message ThisNode::new_message(Kind kind) const {
     message.slots = leader.slots;
     message.offset = copy_.offset();
     message.is_down = !is_up_;
-    message.is_paused = manual_failover_.is_paused();
+    // A failover in the middle of MIGRATE would leave the key in both shards.
+    message.is_paused = manual_failover_.is_paused() && !host_.data().is_migrating_keys;
+    message.has_several_databases = settings_.databases > 1;
     message.is_elected = election_.is_promoting();
     message.is_keel = true;
     return message;
@@ -277,6 +279,7 @@ void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
                               .client_port = to->reads_client_addresses ? self.client_port : std::uint16_t{0},
                               .client_tls_port = to->reads_client_addresses ? self.client_tls_port : std::uint16_t{0},
                               .forgotten = {}};
+        migration_.add_extensions(*to, message.extensions);
         for (const auto& [id, ban] : bans_) {
             if (ban.is_gossiped && seconds_left(ban) > 0)
                 message.extensions.forgotten.push_back({id, seconds_left(ban)});

@@ -160,6 +160,8 @@ void ThisNode::reply_to_unknown_node(LinkId link, const Message& ping) {
 void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t now) {
     sender.data_received_us = now;
     sender.is_keel = message.is_keel;
+    sender.has_several_databases = message.has_several_databases;
+    if (message.is_keel) migration_.handle_extensions(sender, message.extensions);
     sender.reads_client_addresses = message.is_keel || (message.flags & wire::kReadsShortHeaders) != 0;
     sender.reads_extensions = sender.reads_extensions || message.reads_extensions;
     sender.offset = message.offset;
@@ -401,6 +403,7 @@ void ThisNode::handle_slots(Node& sender, const Message& message) {
         sender.epoch = message.epoch;
         host_.save();
     }
+    migration_.on_heartbeat(sender, message.slots);
     if (sender.slots.without(unclaimed_) != message.slots) {
         claim(sender, message.epoch, message.slots);
         // The sender may not know the new owners of its slots.

@@ -36,7 +36,7 @@ void ThisNode::become_replica_of(Node& primary) {
         copy_.discard();
     else if (!self.is_replica)
         copy_.on_demoted(manual_failover_.is_paused(), now);
-    if (!keeps_shard) nodes_.end_moves();
+    if (!keeps_shard) migration_.reset();
     nodes_.release_all(self);
     nodes_.make_replica(self, &primary);
     self.shard = primary.shard;

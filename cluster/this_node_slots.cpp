@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Slot ownership. A node's claim to a slot succeeds if its config epoch is greater than that of the current owner.
-#include <fmt/format.h>
-
+// Slot ownership. A node's claim to a slot succeeds if its config epoch is greater than that of the current owner;
+// slot_migration.h has the exceptions.
 #include "cluster/this_node.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 
 namespace keel::cluster {
-
-namespace {
-
-constexpr ErrorText kNoTargetReplica{"ERR Target node is not a master"};
-
-}  // namespace
 
 void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     Node& self = nodes_.self();
@@ -20,62 +14,49 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     const bool had_slots = leader.slot_count > 0;
     const SlotSet before = node.slots;
     const SlotSet unclaimed_before = unclaimed_;
+    const std::int64_t now = clock_.steady_us();
     unsigned lost = 0;
     slots.each([&](unsigned slot) {
         Node* const owner = nodes_.owner(slot);
-        const bool may_take = owner == nullptr || unclaimed_.test(slot) || owner->epoch < epoch;
+        bool may_take = owner == nullptr || unclaimed_.test(slot) || owner->epoch < epoch;
+        if (owner == &leader && owner != &node) may_take = migration_.yields(slot, node, may_take, now);
         if (owner != &node && !may_take) return;
         unclaimed_.clear(slot);
         if (owner == &node) return;
         if (owner == &leader) ++lost;
-        follow_moves(slot, node);
+        migration_.on_new_owner(slot, node);
         nodes_.assign(slot, &node);
     });
     // Slots that the node no longer claims stay assigned to it. It redirects clients to the new owner.
     before.each([&](unsigned slot) {
         if (!slots.test(slot)) unclaimed_.set(slot);
     });
-    settle_arrivals(node, slots);
+    complete_imports(node, migration_.on_claims(node, slots));
     const bool same_shard = in_one_shard(node, self);
-    const bool is_replaced = lost > 0 && leader.slot_count == 0 && (same_shard || settings_.allow_replica_migration);
+    const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
     const bool has_new_primary =
         !had_slots && slots.empty() && same_shard && self.primary != &node && leader.epoch < epoch;
     if (is_replaced || has_new_primary) {
-        log_notice("Node {} now owns the slots of this shard; becoming its replica", node.text());
-        become_replica_of(node);
+        follow_slot_owner(node);
     } else if (lost > 0) {
         log_notice("{} slots of this shard now belong to node {}", lost, node.text());
     }
     if (node.slots != before || unclaimed_ != unclaimed_before) config_changed();
 }
 
-// A slot that is being moved has another owner: after a failover of one end the move goes on with its successor, else an
-// operator has decided.
-void ThisNode::follow_moves(unsigned slot, Node& taker) {
-    if (nodes_.leaves_to(slot) != nullptr && !in_one_shard(taker, nodes_.self())) nodes_.set_leaving(slot, nullptr);
-    Node* const from = nodes_.arrives_from(slot);
-    if (from != nullptr && from != &taker) nodes_.set_arriving(slot, in_one_shard(taker, *from) ? &taker : nullptr);
+void ThisNode::follow_slot_owner(Node& owner) {
+    KEEL_CHECK(in_one_shard(owner, nodes_.self()) || host_.data().is_empty);
+    log_notice("Node {} now owns the slots of this shard; becoming its replica", owner.text());
+    become_replica_of(owner);
 }
 
-// `former` does not claim slots that this node receives from it: the operator finished the move there, and a failover here
-// has lost that step. And where it took over the shard to which slots go, they go to it.
-void ThisNode::settle_arrivals(Node& former, const SlotSet& slots) {
-    Node& self = nodes_.self();
-    for (const auto& [slot, to] : Nodes::Moves{nodes_.leaving()}) {
-        const bool is_successor =
-            to != &former && in_one_shard(*to, former) && (to->is_replica || to->epoch < former.epoch);
-        if (is_successor) nodes_.set_leaving(slot, &former);
-    }
-    if (self.is_replica) return;
-    for (const auto& [slot, from] : Nodes::Moves{nodes_.arriving()}) {
-        if (from != &former || slots.test(slot)) continue;
-        nodes_.set_arriving(slot, nullptr);
-        if (nodes_.owner(slot) == &self) continue;
-        log_notice("Slot {} was given up by node {}: this node, which received its keys, takes it", slot,
-                   former.text());
-        assign(slot, &self);
-        self.epoch = epochs_.next();
-    }
+void ThisNode::complete_imports(const Node& source, const SlotSet& slots) {
+    slots.each([&](unsigned slot) {
+        log_notice("Node {} no longer claims slot {}, which this node was importing from it; taking the slot",
+                   source.text(), slot);
+        assign(slot, &nodes_.self());
+        nodes_.self().epoch = epochs_.next();
+    });
 }
 
 // Of two primaries with the same config epoch, the one with the lower id takes a new epoch, as in Redis. Between keel nodes
@@ -97,7 +78,7 @@ void ThisNode::resolve_epoch_collision(const Node& sender) {
 
 void ThisNode::add_slots(const SlotSet& slots) {
     slots.each([this](unsigned slot) {
-        nodes_.set_arriving(slot, nullptr);
+        migration_.forget(slot);
         assign(slot, &nodes_.self());
     });
     config_changed();
@@ -105,65 +86,25 @@ void ThisNode::add_slots(const SlotSet& slots) {
 
 void ThisNode::release_slots(const SlotSet& slots) {
     slots.each([this](unsigned slot) {
-        nodes_.set_arriving(slot, nullptr);
+        migration_.forget(slot);
         assign(slot, nullptr);
     });
     config_changed();
 }
 
-Status ThisNode::check(const SlotOrder& order) const {
-    using What = SlotOrder::What;
-    if (order.what == What::is_stable) return {};
-    const Node& self = nodes_.self();
-    const Node* const owner = nodes_.owner(order.slot);
-    const Node* const node = nodes_.find(order.node);
-    if (order.what == What::leaves && owner != &nodes_.leader())
-        return Error{fmt::format("ERR I'm not the owner of hash slot {}", order.slot)};
-    if (order.what == What::arrives && owner == &nodes_.leader())
-        return Error{fmt::format("ERR I'm already the owner of hash slot {}", order.slot)};
-    if (node == nullptr && order.what == What::belongs) return Error{fmt::format("ERR Unknown node {}", order.node)};
-    if (node == nullptr) return Error{fmt::format("ERR I don't know about node {}", order.node)};
-    if (node->is_replica) return kNoTargetReplica;
-    if (order.what == What::belongs && owner == &self && node != &self && host_.has_keys(order.slot))
-        return Error{
-            fmt::format("ERR Can't assign hashslot {} to a different node while I still hold keys for this hash slot.",
-                        order.slot)};
-    return {};
-}
-
-void ThisNode::carry_out(const SlotOrder& order) {
-    using What = SlotOrder::What;
-    Node* const node = nodes_.find(order.node);
-    Node& self = nodes_.self();
-    const unsigned slot = order.slot;
-    switch (order.what) {
-        case What::leaves: nodes_.set_leaving(slot, node); break;
-        case What::arrives: nodes_.set_arriving(slot, node); break;
-        case What::is_stable:
-            nodes_.set_leaving(slot, nullptr);
-            nodes_.set_arriving(slot, nullptr);
-            break;
-        case What::belongs: {
-            Node& leader = nodes_.leader();
-            const bool was_ours = nodes_.owner(slot) == &leader;
-            // The new owner draws an epoch that this node has not heard of yet. If the slot comes back, that one is taken.
-            if (was_ours && !self.is_replica && nodes_.leaves_to(slot) == node) epochs_.skip();
-            if (!host_.has_keys(slot)) nodes_.set_leaving(slot, nullptr);
-            assign(slot, node);
-            if (node == &leader && nodes_.arrives_from(slot) != nullptr) {
-                nodes_.set_arriving(slot, nullptr);
-                if (node == &self) {
-                    self.epoch = epochs_.next();  // so that its claim wins, and older messages are known by theirs
-                    broadcast_pong(Audience::all);
-                }
-            }
-            if (was_ours && leader.slot_count == 0 && node != &leader && settings_.allow_replica_migration) {
-                log_notice("The last slot of this shard was assigned to node {}; becoming its replica", node->text());
-                return become_replica_of(*node);
-            }
-            break;
-        }
+void ThisNode::set_slot(const SetSlot& command) {
+    KEEL_CHECK(static_cast<bool>(migration_.check(command)));
+    const bool completes_import = migration_.apply(command, clock_.steady_us());
+    if (command.action != SetSlot::Action::node) return config_changed();
+    Node& owner = *nodes_.find(command.node);
+    const Node& leader = nodes_.leader();
+    const bool is_lost = nodes_.owner(command.slot) == &leader && &owner != &leader;
+    assign(command.slot, &owner);
+    if (completes_import && owner.is_self) {
+        owner.epoch = epochs_.next();  // so that its claim wins, and older messages are known by their epoch
+        broadcast_pong(Audience::all);
     }
+    if (is_lost && leader.slot_count == 0 && retention_.on_last_slot_lost(owner)) return follow_slot_owner(owner);
     config_changed();
 }
 

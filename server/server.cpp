@@ -245,6 +245,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .pubsub = pubsub,
                    .scripting = *scripting,
                    .stream = stream,
+                   .migrations = migrations,
                    .replicator = replicator,
                    .cluster = cluster},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),

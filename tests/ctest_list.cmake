@@ -112,6 +112,14 @@ foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
+# Key migration under faults. Without either of MIGRATE's waits for a majority, a write must be lost.
+set(migration_sim $<TARGET_FILE:keel_cluster_sim> --migration 1 --steps 4)
+add_cpu_test(sim.cluster.migration ${migration_sim} --seeds ${voter_seeds})
+list(APPEND sim_tests sim.cluster.migration)
+foreach(rule target-commit source-commit)
+  add_cpu_test(sim.cluster.without.${rule} ${migration_sim} --seeds 20000 --without ${rule})
+  list(APPEND sim_tests sim.cluster.without.${rule})
+endforeach()
 set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 
 # The black-box suite, one entry per file.
@@ -133,7 +141,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
               test_voters_membership)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_cluster_membership test_cluster_shutdown
+set(e2e_newest test_cluster_key_retention test_cluster_membership test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.

@@ -22,6 +22,7 @@
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/command_stream.h"
+#include "server/storage/migrations.h"
 
 namespace keel {
 
@@ -124,14 +125,14 @@ void ClusterNode::work() {
         look_at_settings();
         file_.tick();
         rules_.tick();
-        foreign_.look(now);
+        foreign_.tick(now);
     }
-    if (!deps_.pause.active()) foreign_.work();
     orders_.settle();
     deps_.waiters.check(WaitReason::state_file);
     if (!std::exchange(has_changed_, false)) [[likely]]
         return;
     router_.on_change();
+    use_.keep_only(rules_.nodes().leader().slots);
 }
 
 void ClusterNode::end() {
@@ -174,7 +175,8 @@ cluster::DataState ClusterNode::data() const {
             .has_synced = !primary_id_.empty() && replicator.follows() && link.was_up(),
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
-            .is_voter = replicator.node().voters().active()};
+            .is_voter = replicator.node().voters().active(),
+            .is_migrating_keys = deps_.migrations.is_transferring()};
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {
@@ -212,7 +214,11 @@ void ClusterNode::pause_writes(bool on) {
 }
 
 bool ClusterNode::has_keys(unsigned slot) const {
-    for (int i = 0; i < deps_.keyspace.count(); ++i) {
+    return deps_.keyspace.db(0).slot_size(static_cast<std::uint16_t>(slot)) > 0 || has_keys_outside_db0(slot);
+}
+
+bool ClusterNode::has_keys_outside_db0(unsigned slot) const {
+    for (int i = 1; i < deps_.keyspace.count(); ++i) {
         if (deps_.keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot)) > 0) return true;
     }
     return false;

@@ -56,6 +56,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] const BusLinks& links() const { return links_; }
     [[nodiscard]] NodesConf& file() { return file_; }
     [[nodiscard]] SlotOrders& orders() { return orders_; }
+    [[nodiscard]] const ForeignKeys& foreign_keys() const { return foreign_; }
     [[nodiscard]] SlotUse& use() { return use_; }
     [[nodiscard]] const SlotUse& use() const { return use_; }
 
@@ -71,6 +72,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] bool is_primary() const override;
     void pause_writes(bool on) override;
     [[nodiscard]] bool has_keys(unsigned slot) const override;
+    [[nodiscard]] bool has_keys_outside_db0(unsigned slot) const override;
     std::uint64_t save() override;
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const override { return file_.saved(save); }
     void on_change() override { has_changed_ = true; }

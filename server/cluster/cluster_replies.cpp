@@ -219,6 +219,7 @@ std::string info_text(ClusterNode& cluster) {
     line("cluster_stats_bytes_received", counters.bytes_received);
     line("total_cluster_links_buffer_limit_exceeded", cluster.links().dropped());
     line("cluster_messages_refused", counters.refused);
+    line("cluster_keys_in_unowned_slots", cluster.foreign_keys().count());
     // Free text. Clients split each line at its colons, and expect one.
     const auto words = [&line](Bytes name, std::string value) {
         std::replace(value.begin(), value.end(), ':', ' ');

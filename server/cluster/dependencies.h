@@ -19,6 +19,7 @@ class Effects;
 class Executor;
 class Keyspace;
 class Loading;
+class Migrations;
 class Pause;
 class Poller;
 class PubSub;
@@ -49,6 +50,7 @@ struct ClusterDependencies {
     PubSub& pubsub;
     script::Scripting& scripting;
     CommandStream& stream;
+    const Migrations& migrations;
     Replicator& replicator;
     const std::unique_ptr<ClusterNode>& cluster;
 };

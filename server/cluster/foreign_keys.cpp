@@ -1,77 +1,57 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/cluster/foreign_keys.h"
 
-#include <algorithm>
-#include <string>
-#include <vector>
+#include <fmt/format.h>
 
-#include "conf/settings/cluster.h"
-#include "datatypes/command/effects.h"
+#include <string>
+#include <utility>
+
+#include "cluster/key_retention.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "server/cluster/dependencies.h"
-#include "server/core/executor.h"
-#include "server/replication/replicator.h"
 
 namespace keel {
 
-bool ForeignKeys::is_foreign(unsigned slot) const {
+namespace {
+
+std::string first_slots_text(const cluster::SlotSet& slots) {
+    constexpr unsigned kMaxListed = 10;
+    std::string text;
+    unsigned seen = 0;
+    slots.each([&](unsigned slot) {
+        if (seen++ < kMaxListed) text += fmt::format("{}{}", text.empty() ? "" : ", ", slot);
+    });
+    return seen > kMaxListed ? fmt::format("{} and {} more", text, seen - kMaxListed) : text;
+}
+
+}  // namespace
+
+void ForeignKeys::tick(std::int64_t now_us) {
+    constexpr std::int64_t kIntervalUs = 1'000'000;
+    if (now_us - scanned_us_ < kIntervalUs) return;
+    scanned_us_ = now_us;
     const cluster::Nodes& nodes = rules_.nodes();
-    const cluster::Node* const owner = nodes.owner(slot);
-    return owner != nullptr && owner != &nodes.leader() && nodes.arrives_from(slot) == nullptr &&
-           nodes.leaves_to(slot) == nullptr;
-}
-
-void ForeignKeys::look(std::int64_t now_us) {
-    constexpr std::int64_t kEveryUs = 1'000'000;
-    if (now_us - looked_us_ < kEveryUs || deps_.replicator.follows() || !rules_.is_up()) return;
-    looked_us_ = now_us;
-    constexpr std::int64_t kMostPatienceUs = 2'000'000;
-    const std::int64_t patience_us =
-        std::clamp(deps_.settings.cluster.node_timeout_ms * 1000, kEveryUs, kMostPatienceUs);
-    for (unsigned slot = 0; slot < kSlotCount; ++slot) {
-        std::size_t keys = 0;
-        for (int i = 0; i < deps_.keyspace.count() && is_foreign(slot); ++i)
-            keys += deps_.keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot));
-        if (keys == 0) {
-            if (!since_us_.empty()) since_us_.erase(slot);
-            continue;
+    const cluster::SlotSet reported = std::exchange(slots_, {});
+    count_ = 0;
+    if (nodes.self().is_replica) return;  // it may not know what its primary is importing
+    for (int i = 0; i < deps_.keyspace.count(); ++i) {
+        const Database& db = deps_.keyspace.db(i);
+        for (unsigned slot = 0; slot < kSlotCount && db.size() > 0; ++slot) {
+            const std::size_t keys =
+                cluster::is_unowned(nodes, slot) ? db.slot_size(static_cast<std::uint16_t>(slot)) : 0;
+            count_ += keys;
+            if (keys > 0) slots_.set(slot);
         }
-        const auto [at, is_new] = since_us_.emplace(slot, now_us);
-        if (is_new || now_us - at->second < patience_us) continue;
-        if (std::find(doomed_.begin(), doomed_.end(), slot) != doomed_.end()) continue;
-        log_notice("Slot {} belongs to another shard: {} keys of it are removed here", slot, keys);
-        doomed_.push_back(slot);
     }
-}
-
-void ForeignKeys::work() {
-    if (doomed_.empty()) [[likely]]
-        return;
-    constexpr std::size_t kAtOnce = 64;
-    const unsigned slot = doomed_.front();
-    if (!is_foreign(slot) || deps_.replicator.follows()) return doomed_.pop_front();
-    std::vector<std::string> names;
-    int index = 0;
-    for (; index < deps_.keyspace.count() && names.empty(); ++index) {
-        const Database& db = deps_.keyspace.db(index);
-        std::uint64_t cursor = 0;
-        do {
-            cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor,
-                                  [&names](const Entry& entry) { names.emplace_back(entry.key()); });
-        } while (cursor != 0 && names.size() < kAtOnce);
-    }
-    if (names.empty()) return doomed_.pop_front();
-    Database& db = deps_.keyspace.db(index - 1);
-    for (const std::string& name : names) {
-        const Key key{name};
-        Entry* const entry = db.peek(key);
-        if (entry == nullptr) continue;
-        db.erase(key, entry, true);
-        deps_.effects.changed(db.index(), name, events::kDel);
-        deps_.effects.before(db.index(), {"DEL", name});
-        deps_.executor.drain_effects();
-    }
+    if (slots_.without(reported).empty()) return;
+    log_warning(
+        "This node has {} keys in slots that it does not own ({}). Clients cannot access them, and they may be the "
+        "only "
+        "copy. To recover them, send CLUSTER SETSLOT <slot> IMPORTING <owner-id> to this node and run `redis-cli "
+        "--cluster "
+        "fix`. To delete them, send CLUSTER FLUSHSLOT <slot>. Do either before migrating these slots to this node",
+        count_, first_slots_text(slots_));
 }
 
 }  // namespace keel

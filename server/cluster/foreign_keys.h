@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Keys of slots that belong to another shard: left by a move, or by a node that was away. They are removed in the background,
-// some time after the slot's owner is known, so that they are still here if that changes.
+// Counts and logs the keys that a primary has in slots of other shards. They are never deleted automatically
+// (cluster/key_retention.h).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <map>
 
 #include "cluster/this_node.h"
 
@@ -18,19 +17,17 @@ class ForeignKeys {
   public:
     ForeignKeys(const ClusterDependencies& deps, const cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
 
-    // Several times a second: looks which slots have such keys.
-    void look(std::int64_t now_us);
-    // Removes some.
-    void work();
+    // Scans the slots once per second.
+    void tick(std::int64_t now_us);
+    // As of the last scan.
+    [[nodiscard]] std::size_t count() const { return count_; }
 
   private:
-    [[nodiscard]] bool is_foreign(unsigned slot) const;
-
     const ClusterDependencies& deps_;
     const cluster::ThisNode& rules_;
-    std::int64_t looked_us_ = 0;
-    std::map<unsigned, std::int64_t> since_us_;  // slots with such keys
-    std::deque<unsigned> doomed_;
+    std::int64_t scanned_us_ = 0;
+    std::size_t count_ = 0;
+    cluster::SlotSet slots_;  // that had such keys
 };
 
 }  // namespace keel

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// CLUSTER: what is about slots and their keys.
+// The CLUSTER subcommands for slots and their keys.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -228,20 +228,20 @@ Status ClusterCommands::flushslots(Context& cx) {
 
 // CLUSTER SETSLOT slot IMPORTING | MIGRATING | NODE node-id, CLUSTER SETSLOT slot STABLE
 Status ClusterCommands::setslot(Context& cx) {
-    using Order = cluster::ThisNode::SlotOrder;
+    using Action = cluster::SetSlot::Action;
     KEEL_TRY(ClusterNode* const cluster, node());
     if (cluster->rules().nodes().self().is_replica && !cx.caller->is_obeyed) return kOnlyPrimaries;
-    Order order;
+    cluster::SetSlot order;
     KEEL_TRY(order.slot, read_slot(cx.args.next<Bytes>()));
     const Bytes action = cx.args.next<Bytes>();
     const bool is_stable = equal_nocase(action, "stable");
     if (!is_stable && !cx.args.more()) return kBadAction;
     if (equal_nocase(action, "migrating"))
-        order.what = Order::What::leaves;
+        order.action = Action::migrating;
     else if (equal_nocase(action, "importing"))
-        order.what = Order::What::arrives;
+        order.action = Action::importing;
     else if (equal_nocase(action, "node"))
-        order.what = Order::What::belongs;
+        order.action = Action::node;
     else if (!is_stable)
         return kBadAction;
     if (!is_stable) order.node = cx.args.next<Bytes>();
@@ -251,8 +251,8 @@ Status ClusterCommands::setslot(Context& cx) {
         if (!cx.args.more()) return kNoTimeout;
         KEEL_TRY(timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
     }
-    if (deps_.loading.active()) return {};  // an order of the past, in the AOF of a replica
-    KEEL_TRY(cluster->rules().check(order));
+    if (deps_.loading.active()) return {};  // the AOF of an older replica may contain it
+    KEEL_TRY(cluster->rules().migration().check(order));
     cluster->orders().begin(cx, order, timeout_ms);
     return {};
 }

@@ -2,6 +2,7 @@
 #include "server/cluster/slot_orders.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -16,18 +17,18 @@ namespace keel {
 
 namespace {
 
-const char* word_of(cluster::ThisNode::SlotOrder::What what) {
-    using What = cluster::ThisNode::SlotOrder::What;
-    switch (what) {
-        case What::leaves: return "MIGRATING";
-        case What::arrives: return "IMPORTING";
-        case What::belongs: return "NODE";
+const char* action_name(cluster::SetSlot::Action action) {
+    using Action = cluster::SetSlot::Action;
+    switch (action) {
+        case Action::migrating: return "MIGRATING";
+        case Action::importing: return "IMPORTING";
+        case Action::node: return "NODE";
         default: return "STABLE";
     }
 }
 
-// Redis and old versions of Valkey take no such order from their primary.
-bool understands_orders(const repl::Replica& replica) {
+// Redis, and Valkey before version 8, refuse SETSLOT from their primary.
+bool accepts_setslot(const repl::Replica& replica) {
     constexpr std::int64_t kFirstVersion = 8;
     if (!replica.node.empty()) return true;
     return parse_integer(Bytes{replica.version}.substr(0, replica.version.find('.'))).value_or(0) >= kFirstVersion;
@@ -35,11 +36,11 @@ bool understands_orders(const repl::Replica& replica) {
 
 }  // namespace
 
-bool SlotOrders::is_told() const {
+bool SlotOrders::can_replicate() const {
     std::size_t online = 0;
     for (const auto& replica : deps_.replicator.node().replicas().all()) {
         if (!replica->is_online() || replica->is_only_snapshot) continue;
-        if (!understands_orders(*replica)) return false;
+        if (!accepts_setslot(*replica)) return false;
         ++online;
     }
     return online > 0;
@@ -51,62 +52,96 @@ bool SlotOrders::all_have(std::uint64_t offset) const {
                        [offset](const auto& replica) { return !replica->is_online() || replica->acked >= offset; });
 }
 
-bool SlotOrders::changes_nothing(const Order& order) const {
+bool SlotOrders::changes_nothing(const cluster::SetSlot& command) const {
     const cluster::Nodes& nodes = rules_.nodes();
-    return order.what == Order::What::is_stable && nodes.leaves_to(order.slot) == nullptr &&
-           nodes.arrives_from(order.slot) == nullptr;
+    return command.action == cluster::SetSlot::Action::stable && nodes.leaves_to(command.slot) == nullptr &&
+           nodes.arrives_from(command.slot) == nullptr;
 }
 
-void SlotOrders::begin(Context& cx, const Order& order, std::int64_t timeout_ms) {
-    if (changes_nothing(order)) return cx.reply().ok();
-    if (cx.caller->is_obeyed || cx.caller->deny_blocking || !is_told()) {
-        rules_.carry_out(order);
-        return deps_.cluster->answer_when_saved(cx);
+void SlotOrders::begin(Context& cx, const cluster::SetSlot& command, std::int64_t timeout_ms) {
+    if (changes_nothing(command)) return cx.reply().ok();
+    if (!cx.caller->is_obeyed && !cx.caller->deny_blocking) {
+        if (const auto query = rules_.migration().query_source(command, deps_.clock.steady_us()))
+            return wait_for_source(session_of(cx), command, *query, timeout_ms);
+        if (can_replicate()) return wait_for_replicas(session_of(cx), command, timeout_ms);
+    } else if (!cx.caller->is_obeyed) {
+        unreplicated_.push_back(command);
     }
-    tell(order);
-    deps_.replicator.ask_for_acks();
-    const std::uint64_t offset = deps_.replicator.node().history().offset();
-    deps_.waiters.suspend(session_of(cx),
-                          {.reason = WaitReason::slot_order,
-                           .timeout_ms = std::max<std::int64_t>(timeout_ms, 1),
-                           .timeout_reply = [](Reply& out) { out.error(errors::kNoReplicas); },
-                           .check = [this, order, offset](Session& session) { check(session, order, offset); }});
+    rules_.set_slot(command);
+    deps_.cluster->answer_when_saved(cx);
 }
 
-void SlotOrders::check(Session& session, const Order& order, std::uint64_t offset) {
-    if (!all_have(offset)) return;
-    if (const Status possible = rules_.check(order); !possible)
-        return deps_.waiters.cancel(session.id, possible.error());
+void SlotOrders::wait_for_source(Session& session, const cluster::SetSlot& command, std::int64_t query,
+                                 std::int64_t timeout_ms) {
+    const auto check = [this, command, query, timeout_ms](Session& waiting) {
+        const auto report = rules_.migration().source_report(command.slot, query, deps_.clock.steady_us());
+        if (!report || deps_.replicator.is_offset_frozen()) return;
+        if (!*report) return deps_.waiters.cancel(waiting.id, report->error());
+        if (!is_still_valid(waiting, command)) return;
+        if (can_replicate()) return wait_for_replicas(waiting, command, timeout_ms);
+        finish(waiting, command);
+    };
+    deps_.waiters.suspend(session, {.reason = WaitReason::slot_order, .check = check});
+}
+
+void SlotOrders::wait_for_replicas(Session& session, const cluster::SetSlot& command, std::int64_t timeout_ms) {
+    replicate(command);
+    deps_.replicator.ask_for_acks();
+    const auto check = [this, command, offset = deps_.replicator.node().history().offset()](Session& waiting) {
+        if (all_have(offset) && is_still_valid(waiting, command)) finish(waiting, command);
+    };
+    deps_.waiters.suspend(session, {.reason = WaitReason::slot_order,
+                                    .timeout_ms = timeout_ms,
+                                    .timeout_reply = [](Reply& out) { out.error(errors::kNoReplicas); },
+                                    .check = check});
+}
+
+bool SlotOrders::is_still_valid(const Session& session, const cluster::SetSlot& command) {
+    const Status valid = rules_.migration().check(command);
+    if (!valid) deps_.waiters.cancel(session.id, valid.error());
+    return static_cast<bool>(valid);
+}
+
+void SlotOrders::finish(Session& session, const cluster::SetSlot& command) {
     // Giving away the last slot makes this node a replica, which must not cancel this client's own wait.
     deps_.cluster->wait_until_saved(session);
-    rules_.carry_out(order);
+    rules_.set_slot(command);
     deps_.cluster->wait_until_saved(session);  // now for the save that has the change
 }
 
-void SlotOrders::tell(const Order& order) {
-    std::string command;
-    const std::string slot = integer_text(order.slot);
-    if (order.what == Order::What::is_stable)
-        append_request(command, {"CLUSTER", "SETSLOT", slot, "STABLE"});
+void SlotOrders::replicate(const cluster::SetSlot& command) {
+    std::string request;
+    const std::string slot = integer_text(command.slot);
+    if (command.action == cluster::SetSlot::Action::stable)
+        append_request(request, {"CLUSTER", "SETSLOT", slot, "STABLE"});
     else
-        append_request(command, {"CLUSTER", "SETSLOT", slot, word_of(order.what), order.node});
-    deps_.stream.tell_replicas(command);
+        append_request(request, {"CLUSTER", "SETSLOT", slot, action_name(command.action), command.node});
+    deps_.stream.tell_replicas(request);
 }
 
-// A replica that is new has not heard of moves that began before.
-void SlotOrders::look_for_new_replicas() {
+// A snapshot does not contain the migration state.
+void SlotOrders::update_new_replicas() {
+    using Action = cluster::SetSlot::Action;
     const cluster::Nodes& nodes = rules_.nodes();
     const auto& replicas = deps_.replicator.node().replicas().all();
     const auto online = static_cast<std::size_t>(
         std::count_if(replicas.begin(), replicas.end(), [](const auto& replica) { return replica->is_online(); }));
     const bool is_new = online > std::exchange(online_, online);
-    if (!is_new || (nodes.leaving().empty() && nodes.arriving().empty()) || !is_told()) return;
-    for (const auto& [slot, to] : nodes.leaving()) tell({Order::What::leaves, slot, to->id});
-    for (const auto& [slot, from] : nodes.arriving()) tell({Order::What::arrives, slot, from->id});
+    if (!is_new || (nodes.leaving().empty() && nodes.arriving().empty()) || !can_replicate()) return;
+    for (const auto& [slot, target] : nodes.leaving()) replicate({Action::migrating, slot, target->id});
+    for (const auto& [slot, source] : nodes.arriving()) replicate({Action::importing, slot, source->id});
 }
 
 void SlotOrders::settle() {
-    if (!deps_.replicator.follows() && !deps_.replicator.is_offset_frozen()) look_for_new_replicas();
+    if (deps_.replicator.follows()) {
+        unreplicated_.clear();
+    } else if (!deps_.replicator.is_offset_frozen()) {
+        update_new_replicas();
+        if (!unreplicated_.empty() && can_replicate()) {
+            for (const cluster::SetSlot& command : unreplicated_) replicate(command);
+        }
+        unreplicated_.clear();
+    }
     deps_.waiters.check(WaitReason::slot_order);
 }
 

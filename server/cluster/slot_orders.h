@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// CLUSTER SETSLOT on a primary: its replicas get the order first. If the primary fails right after its answer, the replica that
-// takes over knows who owns the slot.
+// CLUSTER SETSLOT on a primary. Its replicas get the command first, so that the one that takes over after a failure knows
+// who owns the slot.
 //
-//     begin() ─ replicas that understand it? ─ no ──────────────────────> carried out, OK
-//                  `─ yes: it is part of the replication stream ─ all have it ─> carried out, OK
-//                                                                  `─ too late ─> an error, nothing is done here
+//     begin() ─> [the source reports no keys outside database 0] ─> [all online replicas have it] ─> apply, save, OK
+//                   `─ it has some: an error                           `─ timeout: an error; nothing is applied here
+//
+// The first wait applies only to the last step of an import (cluster/slot_migration.h), the second only if all online replicas
+// accept SETSLOT. Inside MULTI or a script the command cannot wait: it is applied at once, and replicated afterwards.
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "cluster/this_node.h"
 
@@ -20,25 +23,30 @@ class Session;
 
 class SlotOrders {
   public:
-    using Order = cluster::ThisNode::SlotOrder;
     SlotOrders(const ClusterDependencies& deps, cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
 
-    // Answers, now or later.
-    void begin(Context& cx, const Order& order, std::int64_t timeout_ms);
-    // Once a turn.
+    // Replies now or later. `timeout_ms` limits the wait for replicas; 0: no limit.
+    void begin(Context& cx, const cluster::SetSlot& command, std::int64_t timeout_ms);
+    // Once per event-loop iteration.
     void settle();
 
   private:
-    void check(Session& session, const Order& order, std::uint64_t offset);
-    void tell(const Order& order);
-    void look_for_new_replicas();
-    [[nodiscard]] bool changes_nothing(const Order& order) const;
-    [[nodiscard]] bool is_told() const;
+    void wait_for_source(Session& session, const cluster::SetSlot& command, std::int64_t query,
+                         std::int64_t timeout_ms);
+    void wait_for_replicas(Session& session, const cluster::SetSlot& command, std::int64_t timeout_ms);
+    // For a suspended client. If the command is no longer valid, replies with the error.
+    [[nodiscard]] bool is_still_valid(const Session& session, const cluster::SetSlot& command);
+    void finish(Session& session, const cluster::SetSlot& command);
+    void replicate(const cluster::SetSlot& command);
+    void update_new_replicas();
+    [[nodiscard]] bool changes_nothing(const cluster::SetSlot& command) const;
+    [[nodiscard]] bool can_replicate() const;
     [[nodiscard]] bool all_have(std::uint64_t offset) const;
 
     const ClusterDependencies& deps_;
     cluster::ThisNode& rules_;
-    std::size_t online_ = 0;  // replicas, when they were last looked at
+    std::vector<cluster::SetSlot> unreplicated_;  // applied inside MULTI or a script
+    std::size_t online_ = 0;                      // replicas, at the last settle()
 };
 
 }  // namespace keel

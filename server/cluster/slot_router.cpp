@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
@@ -11,9 +12,11 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
+#include "replication/node.h"
 #include "server/cluster/dependencies.h"
 #include "server/observers/blocking.h"
 #include "server/observers/pubsub.h"
+#include "server/replication/replicator.h"
 #include "server/script/scripting.h"
 #include "server/session/transaction.h"
 
@@ -56,6 +59,14 @@ Error script_error(const Error& routed, const Call& call) {
                         "rehashing of the slot",
                         name)};
     return kScriptForeignKey;
+}
+
+// A new primary may have inherited deletions of MIGRATE that are not on a majority of voters yet. Another failover could undo
+// them, and hide whatever a redirected client has written to the target.
+bool may_lose_deletions(const repl::Node& node) {
+    const repl::VoterGroup& voters = node.voters();
+    return voters.active() && voters.record().voters.formed &&
+           std::cmp_less(node.count_confirmed(0, false) + 1, voters.record().voters.majority());
 }
 
 bool is_ipv6_client(const Session& session) { return session.local_address.starts_with('['); }
@@ -160,8 +171,11 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
     const cluster::Node* const from = may_move && to == nullptr ? nodes.arrives_from(slot) : nullptr;
     if ((to != nullptr || from != nullptr) && !self.is_replica && is_command(call, "migrate")) return {};
     if ((to != nullptr || from != nullptr) && keys.crosses_databases) return errors::kTryAgain;
-    if (to != nullptr && keys.missing > 0)
-        return keys.here > 0 ? Status{errors::kTryAgain} : Status{moved("ASK", slot, *to, session)};
+    if (to != nullptr && keys.missing > 0) {
+        const bool may_write = !self.is_replica && (writes || has(flags, Flag::may_replicate));
+        if (keys.here > 0 || (may_write && may_lose_deletions(deps_.replicator.node()))) return errors::kTryAgain;
+        return moved("ASK", slot, *to, session);
+    }
     if (from != nullptr && (is_asking || call.command->is(Flag::asking)))
         return keys.has_several && keys.missing > 0 ? Status{errors::kTryAgain} : Status{};
     if (owner == &self || reads_here) return {};

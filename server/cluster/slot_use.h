@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "cluster/slot_set.h"
 #include "datatypes/keyspace/slot.h"
 
 namespace keel {
@@ -27,6 +28,12 @@ class SlotUse {
         sum.bytes_out += figures.bytes_out;
     }
     [[nodiscard]] Figures of(unsigned slot) const { return slots_ ? slots_[slot] : Figures{}; }
+    // Resets the other slots, so that a slot that returns to this shard starts at zero.
+    void keep_only(const cluster::SlotSet& owned) {
+        for (unsigned slot = 0; slots_ && slot < kSlotCount; ++slot) {
+            if (!owned.test(slot)) slots_[slot] = {};
+        }
+    }
     // CONFIG RESETSTAT.
     void reset() { slots_.reset(); }
 

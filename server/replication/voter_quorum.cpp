@@ -18,7 +18,7 @@ bool VoterQuorum::has_voters() const {
 std::uint64_t VoterQuorum::request_acks() {
     deps_.stream.hand_over();
     const std::uint64_t offset = deps_.replicator.node().history().offset();
-    deps_.replicator.ask_for_acks();
+    if (!deps_.replicator.is_offset_frozen()) deps_.replicator.ask_for_acks();
     return offset;
 }
 

@@ -272,14 +272,21 @@ Status Migrations::run_inside(Context& cx, MigrateRequest request) {
     return {};
 }
 
-bool Migrations::is_paused() const { return deps_.pause.active() || deps_.loading.active(); }
+// CLUSTER FAILOVER announces its offset only after all transfers, so they continue during its pause.
+bool Migrations::is_paused() const {
+    const bool is_draining = deps_.settings.cluster_enabled && deps_.pause.is_held_for(Pause::Reason::failover);
+    return (deps_.pause.active() && !is_draining) || deps_.loading.active();
+}
 
 void Migrations::look_at_all() {
     if (is_paused()) return;
     const bool has_work = std::exchange(news_, false) || deps_.clock.steady_us() >= next_look_us();
     for (std::size_t i = 0; i < jobs_.size();) {
         Job& job = *jobs_[i];
-        if (job.is_transferring() && has_work && job.transfer()) on_unlocked();
+        if (job.is_transferring() && has_work && job.transfer()) {
+            deps_.stream.hand_over();  // the replication offset includes the deletions from now on
+            on_unlocked();
+        }
         if (job.is_transferring()) {
             ++i;
         } else if (job.must_commit() && !job.commit()) {

@@ -11,9 +11,9 @@
 // arrived after it. Reads are served from the source's copy until it is removed.
 //
 // Invariants:
-//   1. Keys are removed in settle() alone, between commands: never while a command, or a script that runs for long, is
-//      at work. While clients are paused nothing is (data stands still then). Only a MIGRATE inside of a transaction or a
-//      script is one piece with its neighbours: run_inside() keeps all clients waiting until the target has answered.
+//   1. Keys are removed in settle() alone, between commands. While clients are paused none is, except before CLUSTER
+//      FAILOVER announces its offset. Only a MIGRATE inside of a transaction or a script is one piece with its
+//      neighbours: run_inside() keeps all clients waiting until the target has answered.
 //   2. No client modifies a locked key, or is redirected to the target to modify it. It can only expire or be evicted,
 //      and the target's copy is valid in both cases.
 //   3. A client that goes leaves its migration to come to its end: what the target has, is removed here.

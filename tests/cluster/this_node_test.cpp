@@ -227,16 +227,16 @@ TEST_CASE("cluster node: of MEET and FORGET within one second, the later one cou
 }
 
 TEST_CASE("cluster node: a slot that is handed back at once outranks the claim that is still on its way") {
-    using What = ThisNode::SlotOrder::What;
+    using Action = SetSlot::Action;
     Pair pair;
     const Node& self = pair.node.nodes().self();
-    pair.node.carry_out({.what = What::leaves, .slot = 7, .node = kOther});
-    pair.node.carry_out({.what = What::belongs, .slot = 7, .node = kOther});
+    pair.node.set_slot({.action = Action::migrating, .slot = 7, .node = kOther});
+    pair.node.set_slot({.action = Action::node, .slot = 7, .node = kOther});
     Message claim = pair.message(Kind::pong);
     claim.epoch = claim.current_epoch = 3;
     claim.slots.set(7);
-    pair.node.carry_out({.what = What::arrives, .slot = 7, .node = kOther});
-    pair.node.carry_out({.what = What::belongs, .slot = 7, .node = self.id});
+    pair.node.set_slot({.action = Action::importing, .slot = 7, .node = kOther});
+    pair.node.set_slot({.action = Action::node, .slot = 7, .node = self.id});
     CHECK(self.epoch > claim.epoch);
 
     pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");

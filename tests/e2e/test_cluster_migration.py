@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Slots that are migrated key by key while clients write: no acknowledged write is lost, and none is applied twice."""
 import contextlib
+import signal
 import threading
 
 import pytest
 
-from clusters import Router, cluster, order, slot_of
+from clusters import Router, agreed, ask, cluster, id_of, order, slot_of, view
 from group import replication
 from keel import keel_only, plain_only, stopped, wait_for
 from migrations import delayed_migration, migrate_request, open_slot, wait_until_blocked
@@ -115,6 +116,39 @@ def test_a_command_that_blocks_after_asking_is_served(pair):
         assert popper.read() == [b"b", b"x"]
 
 
+def test_a_slot_cannot_migrate_to_its_own_node(pair):
+    source, target = pair
+    assert ask(source, "SETSLOT", SLOT, "MIGRATING", id_of(source)) == Error("ERR Target node is myself")
+    assert ask(target, "SETSLOT", SLOT, "IMPORTING", id_of(target)) == Error("ERR Target node is myself")
+
+
+# ---- Replicas
+
+def test_setslot_inside_multi_reaches_the_replica(start):
+    source, target, replica = cluster(start, 2, 1)
+    wait_for(lambda: "state=online" in replication(source).get("slave0", ""))
+    with source.client() as c:
+        assert c.pipeline([["MULTI"], ["CLUSTER", "SETSLOT", SLOT, "MIGRATING", id_of(target)], ["EXEC"]])[-1] == ["OK"]
+    wait_for(lambda: view(replica)[id_of(replica)].moves)
+
+
+def test_a_manual_failover_waits_for_keys_in_flight(start):
+    """Otherwise the key would exist in both shards, and the older copy would appear when the newer one is deleted."""
+    source, target, replica = nodes = cluster(start, 2, 1, config={**PATIENT, "cluster-manual-failover-timeout": 60000})
+    with source.client() as c:
+        c("SET", "b", 1)
+    open_slot(source, target, SLOT)
+    with delayed_migration(source, target, ["b"]) as (migrate, proxy):
+        order(replica, "FAILOVER")
+        wait_for(lambda: source.info("clients")["paused_actions"] == "write" or replication(source)["role"] == "slave")
+        proxy.release()
+        assert migrate.read() == "OK"
+    wait_for(lambda: replication(replica)["role"] == "master")
+    agreed(nodes)
+    with replica.client() as c:
+        assert c("GET", "b") == ask_error(target)
+
+
 # ---- Voters
 
 @pytest.fixture(scope="module")
@@ -162,3 +196,13 @@ def test_writes_are_redirected_only_after_a_majority_of_the_source_has_the_delet
             writer.send("INCR", "{b}2")
             wait_until_blocked(source, 2)
         assert [migrate.read(), writer.read()] == ["OK", ask_error(target)]
+
+
+def test_a_primary_that_no_majority_has_acknowledged_redirects_no_write(voting_shards):
+    """Runs last: it ends the source's replicas."""
+    (source, target), source_replicas, _ = voting_shards
+    for replica in source_replicas:
+        replica.kill(signal.SIGKILL)
+    with source.client() as c:
+        wait_for(lambda: c("INCR", "{b}missing").code == "TRYAGAIN")
+        assert c("GET", "{b}missing") == ask_error(target)

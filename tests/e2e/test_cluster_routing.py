@@ -8,7 +8,7 @@ import re
 
 import pytest
 
-from clusters import cluster, slot_of
+from clusters import ask, cluster, order, slot_of
 from keel import keel_only, plain_only
 from migrations import migrate_request, open_slot
 from resp import Error
@@ -169,3 +169,16 @@ def test_sort_accepts_patterns_in_the_slot_of_its_key(halfway):
         for option, pattern in itertools.product(("BY", "GET"), ("{a}*", "*{b}", "?{b}*", "{}{b}*")):
             assert c("SORT", "{b}list", option, pattern) == Error(
                 "ERR %s option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots." % option)
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_slot_statistics_start_at_zero_after_a_reset(start, kind):
+    node, = cluster(start, 1, kinds=[kind], config={"cluster-slot-stats-enabled": "yes"})
+
+    def bytes_in():
+        return as_dict(ask(node, "SLOT-STATS", "SLOTSRANGE", SLOT, SLOT)[0][1])["network-bytes-in"]
+    with node.client() as c:
+        assert c("GET", "b") is None and bytes_in() > 0
+    order(node, "RESET")
+    order(node, "ADDSLOTS", SLOT)
+    assert bytes_in() == 0

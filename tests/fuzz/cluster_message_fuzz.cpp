@@ -131,8 +131,7 @@ class FuzzedNode final : public Host {
         const unsigned kind = draws.next();
         const std::string id = draws.id();
         const SlotSet slots = draws.slots();
-        ThisNode::SlotOrder slot{
-            .what = static_cast<ThisNode::SlotOrder::What>(kind % 4), .slot = draws.next(), .node = id};
+        SetSlot slot{.action = static_cast<SetSlot::Action>(kind % 4), .slot = draws.next(), .node = id};
         switch (kind / 4 % 12) {
             case 0: node_->meet({.ip = "10.0.0.9", .port = 1, .tls_port = 0, .bus_port = 2}); break;
             case 1: static_cast<void>(node_->forget(id)); break;
@@ -147,7 +146,7 @@ class FuzzedNode final : public Host {
             case 8: static_cast<void>(node_->bump_epoch()); break;
             case 9: node_->reset(kind % 2 == 0); break;
             default:
-                if (node_->check(slot)) node_->carry_out(slot);
+                if (node_->migration().check(slot)) node_->set_slot(slot);
         }
     }
     void message(Draws& draws) {

@@ -218,34 +218,34 @@ void ClusterWorld::order_failover(ClusterMember& one) {
 
 // The next command of the tool, which ends at the first that is refused, or at a node that does not answer.
 void ClusterWorld::go_on(SlotMove& move) {
-    using Order = cluster::ThisNode::SlotOrder;
+    using Order = cluster::SetSlot;
     move.next_us = 0;
     ClusterMember& from = member(move.from);
     ClusterMember& to = member(move.to);
-    const auto tell = [&](ClusterMember& one, Order::What what, const ClusterMember& node) {
+    const auto tell = [&](ClusterMember& one, Order::Action what, const ClusterMember& node) {
         if (!one.runs() || !node.is_alive()) return false;
-        const Order order{.what = what, .slot = move.slot, .node = member(node.number).self().id};
-        if (const auto checked = one.node().check(order); !checked) {
+        const Order order{.action = what, .slot = move.slot, .node = member(node.number).self().id};
+        if (const auto checked = one.node().migration().check(order); !checked) {
             trace(fmt::format("{} refuses step {}: {}", one.number, move.step, checked.error().text()));
             return false;
         }
-        one.node().carry_out(order);
+        one.node().set_slot(order);
         return true;
     };
     bool is_done = false;
     switch (move.step++) {
-        case 0: is_done = tell(to, Order::What::arrives, from); break;
-        case 1: is_done = tell(from, Order::What::leaves, to); break;
+        case 0: is_done = tell(to, Order::Action::importing, from); break;
+        case 1: is_done = tell(from, Order::Action::migrating, to); break;
         case 2:
             is_done = from.runs() && to.runs() && from.is_primary() && to.is_primary();
             if (is_done) move_keys(from, to, move.slot);
             break;
-        case 3: is_done = tell(to, Order::What::belongs, to); break;
-        case 4: is_done = tell(from, Order::What::belongs, to); break;
+        case 3: is_done = tell(to, Order::Action::node, to); break;
+        case 4: is_done = tell(from, Order::Action::node, to); break;
         default:
             for (const int leader : primaries()) {
                 if (leader != move.from && leader != move.to)
-                    static_cast<void>(tell(member(leader), Order::What::belongs, to));
+                    static_cast<void>(tell(member(leader), Order::Action::node, to));
             }
             ++figures_.moves;
             return;
@@ -371,8 +371,7 @@ void ClusterWorld::repair_moves() {
             const cluster::Node* const owner = one->node().nodes().owner(move.slot);
             ClusterMember* const to = owner == nullptr ? nullptr : find(owner->id);
             if (to != nullptr && to != one.get() && !one->self().is_replica) move_keys(*one, *to, move.slot);
-            one->node().carry_out(
-                {.what = cluster::ThisNode::SlotOrder::What::is_stable, .slot = move.slot, .node = {}});
+            one->node().set_slot({.action = cluster::SetSlot::Action::stable, .slot = move.slot, .node = {}});
         }
     }
     moves_.clear();

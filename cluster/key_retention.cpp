@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "cluster/key_retention.h"
+
+#include "protocol/base/check.h"
+#include "protocol/base/log.h"
+
+namespace keel::cluster {
+
+namespace {
+
+// The primary that has replaced this shard's. It need not be the node that took the last slot.
+Node* find_successor(const Nodes& nodes) {
+    Node* successor = nullptr;
+    for (const auto& [id, node] : nodes.all()) {
+        const std::uint64_t epoch = successor != nullptr ? successor->epoch : nodes.leader().epoch;
+        if (!node->is_self && !node->is_replica && in_one_shard(*node, nodes.self()) && node->epoch > epoch)
+            successor = node.get();
+    }
+    return successor;
+}
+
+}  // namespace
+
+bool is_unowned(const Nodes& nodes, unsigned slot) {
+    const Node* const owner = nodes.owner(slot);
+    return owner != nullptr && owner != &nodes.leader() && nodes.arrives_from(slot) == nullptr;
+}
+
+bool KeyRetention::may_replicate_from(const Node& owner) const {
+    if (in_one_shard(owner, cx_.nodes.self())) return true;
+    // Keys of an import may arrive at any moment.
+    return cx_.settings.allow_replica_migration && cx_.host.data().is_empty && cx_.nodes.arriving().empty();
+}
+
+bool KeyRetention::on_last_slot_lost(const Node& owner) {
+    const Node& leader = cx_.nodes.leader();
+    KEEL_CHECK(leader.slot_count == 0 && &owner != &leader);
+    owner_.clear();
+    if (may_replicate_from(owner)) return true;
+    owner_ = owner.id;
+    leader_ = leader.id;
+    const bool keeps_role = leader.is_self && !cx_.host.data().is_empty && find_successor(cx_.nodes) == nullptr;
+    if (keeps_role && cx_.settings.allow_replica_migration)
+        log_warning(
+            "Node {} of another shard has taken the last slot of this node. This node stays a primary until its "
+            "remaining keys are migrated or deleted",
+            owner.text());
+    return false;
+}
+
+Node* KeyRetention::poll() {
+    if (owner_.empty()) return nullptr;
+    const Node& leader = cx_.nodes.leader();
+    if (leader.id != leader_ || leader.slot_count > 0) {
+        owner_.clear();
+        return nullptr;
+    }
+    Node* next = find_successor(cx_.nodes);
+    if (next == nullptr) next = cx_.nodes.find(owner_);
+    if (next == nullptr || next->is_replica || !may_replicate_from(*next)) return nullptr;
+    owner_.clear();
+    return next;
+}
+
+}  // namespace keel::cluster

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Decides when a cluster node may discard keys without being told to.
+//
+// Another node's claim to a slot does not prove that it has the slot's keys: the claim may be stale, or a migration may have
+// been abandoned or completed too early. So keys in a slot that this shard does not own are never deleted. They are reported,
+// and the operator moves or deletes them.
+//
+// Becoming a replica also discards all keys. When this shard loses its last slot, this node therefore replicates from the new
+// owner only if that is in the same shard, and so continues the same replication history, or if this node has no keys:
+//
+//     idle ─ the last slot is lost ─> waiting ─ this shard has a new primary, or no key is left ─> replicate; idle
+//                                        `─ this shard gets a slot, or this node another primary ─> idle
+#pragma once
+
+#include <string>
+
+#include "cluster/node_context.h"
+
+namespace keel::cluster {
+
+// Whether keys of this slot are out of reach for clients: another shard owns it, and this one is not importing it.
+[[nodiscard]] bool is_unowned(const Nodes& nodes, unsigned slot);
+
+class KeyRetention {
+  public:
+    explicit KeyRetention(const NodeContext& context) : cx_(context) {}
+
+    // The last slot of this shard now belongs to `owner`. True: this node becomes its replica now.
+    [[nodiscard]] bool on_last_slot_lost(const Node& owner);
+    // The node to replicate from, once that has become safe.
+    [[nodiscard]] Node* poll();
+
+  private:
+    [[nodiscard]] bool may_replicate_from(const Node& owner) const;
+
+    const NodeContext& cx_;
+    std::string owner_;   // node id; empty: idle
+    std::string leader_;  // the primary of this shard when it lost the slot
+};
+
+}  // namespace keel::cluster

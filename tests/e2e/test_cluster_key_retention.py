@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A migration that is abandoned, crossed or completed too early deletes no key, and the node reports what is left."""
+import os
+
+import pytest
+
+from clusters import (Router, agreed, ask, at, binary, cli, cluster, cluster_info, form, has_slot, id_of, join, missing, order,
+                      primary_of, slot_of, start_node, view)
+from group import replication
+from keel import keel_only, plain_only, stopped, wait_for
+from migrations import move_keys, open_slot
+from resp import Error
+
+pytestmark = [keel_only, plain_only]
+SLOT = slot_of("b")  # in the first of two shards
+DATA = {"{b}%d" % i: b"%d" % i for i in range(10)}
+# `--cluster fix` briefly unassigns the slot, and a node that has just started would then stay down for two seconds.
+FIXABLE = {"cluster-require-full-coverage": "no"}
+HOLDS_KEYS = Error("ERR Can't assign hashslot %d to a different node while I still hold keys for this hash slot." % SLOT)
+
+
+def store(node, data, db=0):
+    with node.client() as c:
+        assert c.pipeline([["SELECT", db], ["MSET", *(word for pair in data.items() for word in pair)]]) == ["OK", "OK"]
+
+
+def key_count(node):
+    return sum(int(line.split(",")[0].split("=")[1]) for line in node.info("keyspace").values())
+
+
+def assert_keeps_and_reports(node, count):
+    wait_for(lambda: cluster_info(node).get("cluster_keys_in_unowned_slots") == str(count) or key_count(node) < count)
+    assert key_count(node) == count
+    node.wait_log(r"%d keys in slots that it does not own \(%d\)" % (count, SLOT))
+
+
+def assert_fix_recovers(nodes):
+    cli("fix", at(nodes[0]))
+    agreed(nodes)
+    assert missing(nodes, DATA) == []
+    wait_for(lambda: all(cluster_info(node).get("cluster_keys_in_unowned_slots", "0") == "0" for node in nodes))
+
+
+@pytest.mark.parametrize("both", [False, True], ids=["on the target", "on both"])
+def test_stable_in_the_middle_of_a_migration(start, both):
+    source, target = nodes = cluster(start, 2, config=FIXABLE)
+    store(source, DATA)
+    open_slot(source, target, SLOT)
+    move_keys(source, target, SLOT, 4)
+    for node in nodes if both else [target]:
+        order(node, "SETSLOT", SLOT, "STABLE")
+    assert_keeps_and_reports(target, 4)
+    if both:  # the tool repairs only open slots
+        order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    assert_fix_recovers(nodes)
+
+
+def test_a_keel_replica_replaces_a_redis_target(start):
+    """Redis does not replicate SETSLOT, so its replica does not know of the import."""
+    source, target, replica = (start_node(start, kind, FIXABLE) for kind in ("keel", "redis", "keel"))
+    form([source, target])
+    join([source, target, replica])
+    order(replica, "REPLICATE", id_of(target))
+    agreed([source, target, replica])
+    store(source, DATA)
+    open_slot(source, target, SLOT)
+    move_keys(source, target, SLOT, 4)
+    wait_for(lambda: key_count(replica) == 4)
+    order(replica, "FAILOVER", "TAKEOVER")
+    wait_for(lambda: replication(target)["role"] == "slave")
+    assert_keeps_and_reports(replica, 4)
+    agreed([source, target, replica])
+    assert_fix_recovers([source, target, replica])
+
+
+def test_crossing_migrations(start):
+    """The first node completes two imports before it hears that it has lost SLOT, so its stale claim has the greater epoch."""
+    first, second = nodes = cluster(start, 2, config={"cluster-node-timeout": 60000})
+    first_id, second_id = map(id_of, nodes)
+    store(first, DATA)
+    open_slot(first, second, SLOT)
+    move_keys(first, second, SLOT, len(DATA))
+    incoming = (16000, 16001)
+    for slot in incoming:
+        open_slot(second, first, slot)
+    with first.client() as c:
+        assert c("PING") == "PONG"
+        first.wait_until_idle()
+        with stopped(first):
+            for words in (["MULTI"], *(["CLUSTER", "SETSLOT", slot, "NODE", first_id] for slot in incoming), ["EXEC"]):
+                c.send(*words)
+            order(second, "SETSLOT", SLOT, "NODE", second_id)
+        assert [c.read() for _ in range(4)][-1] == ["OK", "OK"]
+    wait_for(lambda: has_slot(view(second)[first_id], incoming[-1]))
+    order(first, "SETSLOT", SLOT, "NODE", second_id)
+    assert primary_of(nodes, SLOT) is second
+    agreed(nodes)
+    assert missing(nodes, DATA) == []
+
+
+def test_the_slot_is_assigned_before_all_keys_have_moved(start):
+    source, target = nodes = cluster(start, 2, config=FIXABLE)
+    store(source, DATA)
+    open_slot(source, target, SLOT)
+    move_keys(source, target, SLOT, 7)
+    order(target, "SETSLOT", SLOT, "NODE", id_of(target))
+    assert_keeps_and_reports(source, 3)
+    assert ask(source, "SETSLOT", SLOT, "NODE", id_of(target)) == HOLDS_KEYS
+    order(source, "SETSLOT", SLOT, "IMPORTING", id_of(target))
+    assert_fix_recovers(nodes)
+
+
+def test_a_primary_with_keys_stays_one_when_another_shard_takes_its_last_slot(start):
+    small, large = nodes = [start_node(start) for _ in range(2)]
+    order(small, "ADDSLOTS", SLOT)
+    order(large, "ADDSLOTSRANGE", 0, SLOT - 1, SLOT + 1, 16383)
+    for epoch, node in enumerate(nodes, 1):
+        order(node, "SET-CONFIG-EPOCH", epoch)
+    join(nodes)
+    agreed(nodes)
+    store(small, DATA)
+    order(large, "SETSLOT", SLOT, "IMPORTING", id_of(small))
+    order(large, "SETSLOT", SLOT, "NODE", id_of(large))
+    assert_keeps_and_reports(small, len(DATA))
+    assert replication(small)["role"] == "master"
+    order(small, "FLUSHSLOT", SLOT)
+    wait_for(lambda: replication(small)["role"] == "slave")
+
+
+# ---- Several databases
+
+def pair_with_databases(start, kinds=("keel",)):
+    """The first node has keys in databases 0 and 1 of slot 0, which a reshard moves first."""
+    nodes = cluster(start, 2, kinds=kinds, config={"cluster-databases": 4})
+    assert slot_of("{06S}") == 0
+    for db in (0, 1):
+        store(nodes[0], {"{06S}": db}, db)
+    return nodes
+
+
+def reshard(source, target, **more):
+    return cli("reshard", at(source), "--cluster-from", id_of(source), "--cluster-to", id_of(target), "--cluster-slots", 1,
+               "--cluster-yes", **more)
+
+
+def value_in(node, db):
+    with node.client() as c:
+        return c.pipeline([["SELECT", db], ["GET", "{06S}"]])[1]
+
+
+def test_a_tool_that_moves_only_database_0_cannot_complete_the_migration(start):
+    source, target = nodes = pair_with_databases(start)
+    assert "still holds keys for it in a database other than 0" in reshard(source, target, check=False)
+    with Router(nodes) as router:
+        assert (router("GET", "{06S}"), value_in(source, 1)) == (b"0", b"1")
+    with source.client() as c:
+        assert c.pipeline([["SELECT", 1], ["MIGRATE", "127.0.0.1", target.port, "{06S}", 1, 30000]]) == ["OK", "OK"]
+    for node in (target, source):
+        order(node, "SETSLOT", 0, "NODE", id_of(target))
+    assert [value_in(target, db) for db in (0, 1)] == [b"0", b"1"]
+
+
+@pytest.mark.parametrize("peer", ["valkey"])
+def test_a_valkey_target_takes_the_slot_but_the_source_keeps_the_keys(start, peer):
+    source, target = pair_with_databases(start, ("keel", peer))
+    assert "while I still hold keys" in reshard(source, target, check=False)
+    wait_for(lambda: cluster_info(source).get("cluster_keys_in_unowned_slots") == "1")
+
+
+@pytest.mark.parametrize("peer", ["valkey"])
+def test_valkey_cli_moves_all_databases(start, peer):
+    source, target = pair_with_databases(start)
+    reshard(source, target, program=os.path.join(os.path.dirname(binary(peer)), "valkey-cli"))
+    assert [value_in(target, db) for db in (0, 1)] == [b"0", b"1"]
