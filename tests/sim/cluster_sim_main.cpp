@@ -9,6 +9,7 @@
 //   --busy 1         a busy machine
 //   --mass 1         a third of the primaries die at once; --steps counts the rounds
 //   --single 1       one fault at a time, and the cluster recovers in between; --steps counts the faults
+//   --migration 1    key migration under faults (cluster_migration.h); --steps counts the rounds
 //   --without RULE   clusters that lack a rule: it ends well as soon as one of them fails
 #include <algorithm>
 #include <array>
@@ -18,6 +19,7 @@
 #include <string>
 
 #include "protocol/base/log.h"
+#include "tests/sim/cluster_migration.h"
 #include "tests/sim/cluster_world.h"
 
 namespace {
@@ -29,9 +31,11 @@ struct NamedRule {
     Rule rule;
     const char* failure;  // that its lack leads to; empty: any
 };
-constexpr std::array<NamedRule, 5> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
+constexpr std::array<NamedRule, 7> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
                                            {"whole-data", Rule::whole_data, "without the data"},
                                            {"pauses-forgiven", Rule::pauses_forgiven, "which had no trouble"},
+                                           {"target-commit", Rule::target_commit, "lost key"},
+                                           {"source-commit", Rule::source_commit, "lost update"},
                                            {"steady-clock", Rule::steady_clock, ""},
                                            {"greater-epoch", Rule::greater_epoch, ""}}};
 
@@ -56,6 +60,7 @@ int main(int argc, char** argv) {
         if (name == "--voters") plan.has_voters = value != 0;
         if (name == "--busy") plan.is_busy = value != 0;
         if (name == "--mass") plan.single_faults = plan.mass_failure = value != 0;
+        if (name == "--migration") plan.migration = value != 0;
         if (name == "--steps") steps = static_cast<int>(value);
         if (name == "--without") {
             const auto* const rule = std::find_if(
@@ -79,7 +84,9 @@ int main(int argc, char** argv) {
     int failed = 0;
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
         keel::sim::ClusterWorld world{seed, plan, traced};
-        if (plan.single_faults)
+        if (plan.migration)
+            keel::sim::MigrationScenario{world}.run(steps);
+        else if (plan.single_faults)
             world.run_single_faults(steps);
         else
             world.run(steps);

@@ -50,7 +50,16 @@ namespace keel::sim {
 inline constexpr std::int64_t kSecondUs = 1'000'000;
 
 // A safeguard that a run can disable, to show that the checks notice.
-enum class Rule : std::uint8_t { none, votes_on_disk, whole_data, pauses_forgiven, steady_clock, greater_epoch };
+enum class Rule : std::uint8_t {
+    none,
+    votes_on_disk,
+    whole_data,
+    pauses_forgiven,
+    steady_clock,
+    greater_epoch,
+    target_commit,
+    source_commit
+};
 
 struct ClusterPlan {
     int nodes = 6;
@@ -60,6 +69,7 @@ struct ClusterPlan {
     bool has_voters = false;    // `consistency-voters`, as cluster_member.h models it
     bool is_busy = false;       // processes stall often, and disks are slow
     bool mass_failure = false;  // the only single fault is (q)
+    bool migration = false;     // cluster_migration.h
     Rule without = Rule::none;
     [[nodiscard]] bool lacks(Rule rule) const { return without == rule; }
 };
@@ -114,6 +124,8 @@ class ClusterWorld {
     keel::Cluster settings;
 
   private:
+    friend class MigrationScenario;
+
     struct Chunk {
         std::int64_t arrives_us;
         cluster::Packet packet;
