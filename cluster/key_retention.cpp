@@ -48,16 +48,23 @@ bool KeyRetention::on_last_slot_lost(const Node& owner) {
     return false;
 }
 
+void KeyRetention::on_partly_replaced(const Node& successor) {
+    KEEL_CHECK(in_one_shard(successor, cx_.nodes.self()));
+    owner_ = successor.id;
+    leader_ = cx_.nodes.leader().id;
+}
+
 Node* KeyRetention::poll() {
     if (owner_.empty()) return nullptr;
     const Node& leader = cx_.nodes.leader();
-    if (leader.id != leader_ || leader.slot_count > 0) {
+    Node* const owner = cx_.nodes.find(owner_);
+    Node* const successor = find_successor(cx_.nodes);
+    if (owner == nullptr || leader.id != leader_ || (leader.slot_count > 0 && successor == nullptr)) {
         owner_.clear();
         return nullptr;
     }
-    Node* next = find_successor(cx_.nodes);
-    if (next == nullptr) next = cx_.nodes.find(owner_);
-    if (next == nullptr || next->is_replica || !may_replicate_from(*next)) return nullptr;
+    Node* const next = successor != nullptr ? successor : owner;
+    if (leader.slot_count > 0 || next->is_replica || !may_replicate_from(*next)) return nullptr;
     owner_.clear();
     return next;
 }

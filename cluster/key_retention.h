@@ -28,6 +28,8 @@ class KeyRetention {
 
     // The last slot of this shard now belongs to `owner`. True: this node becomes its replica now.
     [[nodiscard]] bool on_last_slot_lost(const Node& owner);
+    // A node of this shard has taken some of its slots. This node follows it once the others are gone too.
+    void on_partly_replaced(const Node& successor);
     // The node to replicate from, once that has become safe.
     [[nodiscard]] Node* poll();
 

@@ -39,6 +39,7 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     if (is_replaced || has_new_primary) {
         follow_slot_owner(node);
     } else if (lost > 0) {
+        if (same_shard) retention_.on_partly_replaced(node);
         log_notice("{} slots of this shard now belong to node {}", lost, node.text());
     }
     if (node.slots != before || unclaimed_ != unclaimed_before) config_changed();
