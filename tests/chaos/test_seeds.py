@@ -8,7 +8,7 @@ import pytest
 from keel import ROOT, npm_package
 
 LAST_RELEASE = "5ec477f"
-SHORT_SEEDS = "1-5"
+SHORT_SEEDS = "1,2,3,4,10"  # one per topology
 
 
 @pytest.fixture

@@ -22,7 +22,8 @@ async function connect(hosts) {
     const nodes = hosts.map(host => ({host, port: settings.port}));
     if (settings.mode === "cluster")
         return new Redis.Cluster(nodes, {redisOptions: options, retryDelayOnFailover: 0, retryDelayOnClusterDown: 0,
-                                         retryDelayOnTryAgain: 20, clusterRetryStrategy: null}).on("error", () => {});
+                                         retryDelayOnTryAgain: 20, slotsRefreshTimeout: 3 * settings.timeout,
+                                         clusterRetryStrategy: null}).on("error", () => {});
     if (settings.mode === "sentinel")
         return new Redis({...options, sentinels: nodes, name: settings.group, sentinelPassword: settings.credentials.password,
                           sentinelTLS: tls, enableTLSForSentinelMode: Boolean(tls), sentinelCommandTimeout: settings.timeout,
