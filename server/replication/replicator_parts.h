@@ -62,6 +62,9 @@ struct Replicator::Parts final : repl::Node::Host {
     void load(const repl::Position&) override { full_sync.finish(); }
     [[nodiscard]] bool has_data() const override { return full_sync.has_data(); }
     [[nodiscard]] bool may_connect() const override;
+    [[nodiscard]] std::string cluster_node_id() const override {
+        return get_cluster_node_id ? get_cluster_node_id() : "";
+    }
 
     // ---- ... and to replicas
 
@@ -120,6 +123,7 @@ struct Replicator::Parts final : repl::Node::Host {
     HeardSentinels sentinels;
     std::function<bool()> is_primary_reachable;  // empty outside cluster mode
     std::optional<repl::Address> cluster_primary;
+    std::function<std::string()> get_cluster_node_id;
     bool needs_stream = false;
     repl::Node node;
 };
