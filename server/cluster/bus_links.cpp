@@ -23,11 +23,11 @@ namespace keel {
 
 namespace {
 
-constexpr std::size_t kWindowBytes = 256 * 1024;  // of published messages that the socket has before more follow
-constexpr std::size_t kUsualDataBytes = 64 * 1024 * 1024;  // that wait for one node, where the settings give no limit
-constexpr std::size_t kStrangerBytes = 64 * 1024;
-constexpr std::int64_t kStrangerUs = 30'000'000;
-constexpr std::size_t kMaxStrangers = 256;
+constexpr std::size_t kWindowBytes = 256 * 1024;               // of Pub/Sub messages in the socket's buffer
+constexpr std::size_t kDefaultPubSubBytes = 64 * 1024 * 1024;  // per link, if the settings give no limit
+constexpr std::size_t kUnknownNodeBytes = 64 * 1024;
+constexpr std::int64_t kUnknownNodeUs = 30'000'000;
+constexpr std::size_t kMaxUnknownLinks = 256;
 
 int kind_of(Bytes packet) {
     constexpr std::size_t kKindAt = 13;  // its low byte
@@ -58,10 +58,10 @@ Status BusLinks::listen(std::uint16_t port) {
 
 void BusLinks::on_connection(const Incoming& incoming) {
     const int socket = incoming.socket;
-    const auto strangers = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
+    const auto unknown = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
         return one.second->target.empty() && !owner_.is_known(one.first);
     });
-    if (static_cast<std::size_t>(strangers) >= kMaxStrangers) {
+    if (static_cast<std::size_t>(unknown) >= kMaxUnknownLinks) {
         ::close(socket);
         return;
     }
@@ -72,12 +72,12 @@ void BusLinks::on_connection(const Incoming& incoming) {
     link->was_open = true;
     link->facts = {.is_inbound = true, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = deps_.dialer.adopt_bus_socket(
-        socket, [this] { has_news_ = true; }, kStrangerBytes);
+        socket, [this] { has_events_ = true; }, kUnknownNodeBytes);
     if (link->socket == nullptr) return;
     const LinkId id = next_++;
     links_[id] = std::move(link);
     owner_.on_accepted(id, remote_ip, local_ip);
-    has_news_ = true;
+    has_events_ = true;
 }
 
 BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) {
@@ -86,10 +86,10 @@ BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) 
     link->created_us = deps_.clock.steady_us();
     link->facts = {.is_inbound = false, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
     link->socket = deps_.dialer.connect(
-        {host, integer_text(port)}, LinkPurpose::bus, [this] { has_news_ = true; }, kStrangerBytes);
+        {host, integer_text(port)}, LinkPurpose::bus, [this] { has_events_ = true; }, kUnknownNodeBytes);
     const LinkId id = next_++;
     links_[id] = std::move(link);
-    has_news_ = true;
+    has_events_ = true;
     return id;
 }
 
@@ -108,7 +108,7 @@ void BusLinks::lose(LinkId id) {
 
 std::size_t BusLinks::data_limit() const {
     const std::uint64_t limit = deps_.settings.cluster.link_send_limit_bytes;
-    return limit == 0 ? kUsualDataBytes : limit;
+    return limit == 0 ? kDefaultPubSubBytes : limit;
 }
 
 void BusLinks::send(LinkId id, const cluster::Packet& packet) {
@@ -137,7 +137,7 @@ void BusLinks::feed(Link& link) {
 }
 
 void BusLinks::work() {
-    if (!std::exchange(has_news_, false)) [[likely]]
+    if (!std::exchange(has_events_, false)) [[likely]]
         return;
     std::vector<std::pair<LinkId, std::shared_ptr<Link>>> links{links_.begin(), links_.end()};
     for (auto& [id, link] : links) {
@@ -148,14 +148,14 @@ void BusLinks::work() {
             owner_.on_connected(id, link->socket->local_address(), link->socket->address());
             if (link->is_closed) continue;
         }
-        const bool is_whole = read(id, *link);
+        const bool is_valid = read(id, *link);
         if (link->is_closed) continue;
         feed(*link);
-        const bool is_stranger = link->target.empty() && !owner_.is_known(id);
-        const bool is_late = is_stranger && (deps_.clock.steady_us() - link->created_us > kStrangerUs ||
-                                             link->socket->unsent() > kStrangerBytes);
-        if (is_whole && !is_late && link->socket->state() != OutgoingLink::State::ended) continue;
-        constexpr std::size_t kMaxErrors = 1000;  // addresses change, and old ones are not asked for again
+        const bool is_unknown = link->target.empty() && !owner_.is_known(id);
+        const bool is_late = is_unknown && (deps_.clock.steady_us() - link->created_us > kUnknownNodeUs ||
+                                            link->socket->unsent() > kUnknownNodeBytes);
+        if (is_valid && !is_late && link->socket->state() != OutgoingLink::State::ended) continue;
+        constexpr std::size_t kMaxErrors = 1000;  // entries for old addresses are never removed
         if (errors_.size() >= kMaxErrors) errors_.clear();
         if (!link->target.empty()) errors_[link->target] = link->socket->error();
         link->is_closed = true;
@@ -165,11 +165,11 @@ void BusLinks::work() {
 }
 
 void BusLinks::answer_pings() {
-    if (!has_news_) return;
+    if (!has_events_) return;
     for (const auto& [id, link] : links_) {
-        if (link->socket->unsent() > kStrangerBytes) continue;
+        if (link->socket->unsent() > kUnknownNodeBytes) continue;
         std::size_t at = 0;
-        std::size_t taken = 0;  // pings and pongs at the front: newer ones say the same again
+        std::size_t taken = 0;  // leading PINGs and PONGs, which later ones supersede
         const Bytes received = link->socket->received();
         while (at < received.size()) {
             const Bytes rest = received.substr(at);
@@ -186,7 +186,7 @@ void BusLinks::answer_pings() {
     }
 }
 
-// False: the connection is to end.
+// False: close the link.
 bool BusLinks::read(LinkId id, Link& link) {
     std::size_t taken = 0;
     link.answered_bytes = 0;
@@ -198,7 +198,7 @@ bool BusLinks::read(LinkId id, Link& link) {
         if (*length == 0) break;
         if (*length > rest.size()) {
             const std::uint64_t most =
-                owner_.is_known(id) ? deps_.settings.clients.max_bulk_bytes + kStrangerBytes : kStrangerBytes;
+                owner_.is_known(id) ? deps_.settings.clients.max_bulk_bytes + kUnknownNodeBytes : kUnknownNodeBytes;
             if (*length > most) return false;
             if (taken == 0) link.socket->want_more();
             break;
@@ -208,9 +208,9 @@ bool BusLinks::read(LinkId id, Link& link) {
             taken += *length;
             continue;
         }
-        const bool goes_on = owner_.on_packet(id, rest.substr(0, *length));
+        const bool stays_open = owner_.on_packet(id, rest.substr(0, *length));
         if (link.is_closed) return true;
-        if (!goes_on) return false;
+        if (!stays_open) return false;
         taken += *length;
     }
     if (taken > 0) link.socket->consume(taken);

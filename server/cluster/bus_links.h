@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The connections of the cluster bus: one that this node opens to each other node, and those that others open.
+// The links of the cluster bus: one that this node opens to each other node, and those that other nodes open.
 //
-//     packet ─ about health ─────────────────────────────────> socket
-//        `──── a published message ─> data ─ the socket takes more ─┘     so health overtakes data
-//                                      `─ above the limit: dropped, and counted
+//     packet ─ control message ──────────────────────────────────> socket
+//        `──── Pub/Sub message ─> queue ─ the socket has room ──────┘     so control messages overtake Pub/Sub
+//                                   `─ above the limit: dropped and counted
 //
 // Invariants:
-//   1. A packet is sent whole or not at all, and never inside another one.
-//   2. A connection of an unknown node holds some kilobytes, and ends if it stays unknown.
-//   3. Connections of the bus are no clients, and do not count as such.
+//   1. A packet is sent completely or not at all, and never inside another one.
+//   2. A link from an unknown node buffers at most 64 KB, and is closed if the node stays unknown.
+//   3. Links do not count as clients.
 #pragma once
 
 #include <cstdint>
@@ -30,17 +30,17 @@ struct ClusterDependencies;
 class BusLinks final : private ConnectionSink {
   public:
     using LinkId = cluster::LinkId;
-    // Takes what comes.
+    // Receives the events of all links.
     class Owner {
       public:
         virtual ~Owner() = default;
         virtual void on_accepted(LinkId link, const std::string& remote_ip, const std::string& local_ip) = 0;
         virtual void on_connected(LinkId link, const std::string& local_ip, const std::string& remote_ip) = 0;
         virtual void on_lost(LinkId link) = 0;
-        // False: the connection is to end.
+        // False: close the link.
         [[nodiscard]] virtual bool on_packet(LinkId link, Bytes packet) = 0;
         [[nodiscard]] virtual bool is_known(LinkId link) const = 0;
-        // A ping that came while a script runs for long: nothing may change now but that it is answered.
+        // A PING during a slow script: reply, but change no state.
         virtual void on_ping_while_busy(LinkId link) = 0;
     };
 
@@ -54,9 +54,9 @@ class BusLinks final : private ConnectionSink {
     [[nodiscard]] LinkId connect(const std::string& host, std::uint16_t port);
     void close(LinkId link);
     void send(LinkId link, const cluster::Packet& packet);
-    // Once a turn: reads what has come.
+    // Once per event-loop iteration: handles received packets.
     void work();
-    // In the middle of a script: answers pings, and leaves all else for later.
+    // During a slow script: replies to PINGs and defers all other packets.
     void answer_pings();
 
     // ---- For tests (DEBUG)
@@ -65,7 +65,7 @@ class BusLinks final : private ConnectionSink {
         int dropped_kind = -1;
         bool closes_on_drop = false;
     } faults;
-    // Ends a connection as if it was lost.
+    // Closes a link as if it had failed.
     void lose(LinkId link);
 
     // ---- For INFO and CLUSTER LINKS
@@ -79,7 +79,7 @@ class BusLinks final : private ConnectionSink {
     [[nodiscard]] std::size_t count() const { return links_.size(); }
     [[nodiscard]] std::size_t memory_bytes() const;
     [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
-    // Why the last connection to that address could not be made; empty: it could.
+    // Why the last connection to that address failed; empty: it succeeded.
     [[nodiscard]] std::string error(const std::string& host, std::uint16_t port) const;
 
   private:
@@ -91,7 +91,7 @@ class BusLinks final : private ConnectionSink {
         std::size_t answered_bytes = 0;  // received, and looked at by answer_pings()
         std::int64_t created_us = 0;
         bool was_open = false;
-        bool is_closed = false;  // its bytes may be looked at just now
+        bool is_closed = false;  // read() may still be using its buffer
         mutable Facts facts{};
     };
     void on_connection(const Incoming& incoming) override;
@@ -105,7 +105,7 @@ class BusLinks final : private ConnectionSink {
     std::unordered_map<LinkId, std::shared_ptr<Link>> links_;
     std::unordered_map<std::string, std::string> errors_;
     LinkId next_ = 1;
-    bool has_news_ = false;
+    bool has_events_ = false;
     std::uint64_t dropped_ = 0;
 };
 
