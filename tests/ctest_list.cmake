@@ -70,8 +70,11 @@ math(EXPR operator_seeds "${sim_seeds} / 16")
 add_cpu_test(sim.operators $<TARGET_FILE:keel_sim> --operators 1 --seeds ${operator_seeds} --steps 2000)
 add_cpu_test(sim.operators.voters $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --seeds ${operator_seeds})
 add_cpu_test(sim.operators.disks $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --disks 1 --seeds ${operator_seeds})
+add_cpu_test(sim.operators.sentinels $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --seeds ${operator_seeds} --steps 600)
+add_cpu_test(sim.operators.sentinels.voters
+             $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --voters 3 --seeds ${operator_seeds} --steps 600)
 set(sim_tests sim sim.voters sim.voters.disks sim.voters.five sim.sentinels sim.sentinels.voters
-              sim.operators sim.operators.voters sim.operators.disks)
+              sim.operators sim.operators.voters sim.operators.disks sim.operators.sentinels sim.operators.sentinels.voters)
 # A group that lacks one of its rules has to lose a confirmed write.
 foreach(rule epochs-compared old-primary-cut own-record one-change recovering promise-on-disk only-keel)
   add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds 20000 --steps 1500 --without ${rule})

@@ -7,8 +7,7 @@
 #include <cstdio>
 
 #include "protocol/base/number.h"
-#include "sentinel/sentinel.h"
-#include "tests/sim/sim_sentinel.h"
+#include "tests/sim/sentinel_set.h"
 #include "tests/sim/sim_server.h"
 
 namespace keel::sim {
@@ -30,16 +29,14 @@ Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), r
     for (std::size_t i = 0; i < count; ++i)
         servers_.push_back(
             std::make_unique<SimServer>(*this, static_cast<int>(i), plan.disks || random_.below(2) == 0));
-    for (int i = 0; i < plan.sentinels; ++i)
-        sentinels_.push_back(std::make_unique<SimSentinel>(*this, static_cast<int>(count) + i));
-    cut_.resize(count + sentinels_.size());
+    cut_.resize(count + static_cast<std::size_t>(plan.sentinels));
     for (std::size_t i = 0; i < count; ++i) {
         const bool has_chains = plan.voters == 0 && plan.sentinels == 0;
         if (i > 0) servers_[i]->set_initial_primary(address_of(has_chains ? static_cast<int>(random_.below(i)) : 0));
         servers_[i]->start();
     }
     if (plan.voters > 0) form();
-    for (const auto& sentinel : sentinels_) sentinel->start();
+    if (plan.sentinels > 0) sentinels_ = std::make_unique<SentinelSet>(*this, static_cast<int>(count), plan.sentinels);
 }
 
 void Group::form() {
@@ -75,7 +72,6 @@ void Group::step() {
     clock_.advance_ms(1 + static_cast<std::int64_t>(random_.below(30)));
     deliver();
     deliver_letters();
-    run_errands();
     if (mode_ == Mode::wild) {
         disturb();
         operate();
@@ -88,19 +84,16 @@ void Group::step() {
         }
     }
     for (const auto& server : servers_) server->step();
-    for (const auto& sentinel : sentinels_) sentinel->step();
+    if (sentinels_) sentinels_->step();
     for (std::size_t i = 0; i < servers_.size(); ++i) note_state(static_cast<int>(i));
 }
 
 // ---- Network
 
-repl::Address Group::address_of(int number) const {
-    const auto at = static_cast<std::size_t>(number);
-    return at < servers_.size() ? servers_[at]->address() : repl::Address{"sim", number + 1};
-}
+repl::Address Group::address_of(int number) const { return servers_[static_cast<std::size_t>(number)]->address(); }
 
 int Group::number_at(const repl::Address& address) const {
-    for (int number = 0; number < static_cast<int>(servers_.size() + sentinels_.size()); ++number) {
+    for (int number = 0; number < std::ssize(servers_); ++number) {
         if (!removed_.contains(number) && address_of(number) == address) return number;
     }
     return -1;
@@ -224,7 +217,7 @@ void Group::disturb() {
 
 // Somebody fails over, moves replicas, or makes a mistake.
 void Group::operate() {
-    if (!sentinels_.empty()) return disturb_sentinels();
+    if (sentinels_) return sentinels_->disturb();
     // Operator actions need a group that is ready some of the time.
     if (random_.below(plan_.voters > 0 && !plan_.operators ? 80 : 400) != 0) return;
     const int chosen = pick();
@@ -240,107 +233,6 @@ void Group::operate() {
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (static_cast<int>(i) != chosen && random_.below(8) != 0) servers_[i]->follow(chosen);
     }
-}
-
-// ---- Sentinels
-
-bool Group::is_alive(int number) const {
-    const auto at = static_cast<std::size_t>(number);
-    return at < servers_.size() ? servers_[at]->alive() : sentinels_[at - servers_.size()]->alive();
-}
-
-void Group::carry(int from, int to, std::function<void()> act) {
-    if (chance(50)) return;
-    const std::int64_t arrives_us = clock_.steady_us() + 1 + static_cast<std::int64_t>(random_.below(20'000));
-    errands_.push_back({arrives_us, from, to, std::move(act)});
-}
-
-void Group::run_errands() {
-    std::vector<Errand> due;
-    std::erase_if(errands_, [&](Errand& errand) {
-        if (errand.arrives_us > clock_.steady_us()) return false;
-        due.push_back(std::move(errand));
-        return true;
-    });
-    for (const Errand& errand : due) {
-        if (is_alive(errand.to) && !cut(errand.from, errand.to)) errand.act();
-    }
-}
-
-bool Group::answer_sentinel(int number, const std::vector<std::string>& words, sentinel::Answer& reply) {
-    const auto at = static_cast<std::size_t>(number);
-    if (words[0] == "PUBLISH") {  // to all that are subscribed there
-        for (std::size_t i = 0; i < sentinels_.size(); ++i) {
-            const int to = static_cast<int>(servers_.size() + i);
-            if (at >= servers_.size() && to != number) continue;
-            carry(number, to, [this, i, text = words[2]] { sentinels_[i]->sentinel().on_hello(text); });
-        }
-        return false;
-    }
-    if (at < servers_.size()) return servers_[at]->answer_sentinel(words, reply);
-    if (words[0] == "PING") {
-        reply.text = "PONG";
-        return true;
-    }
-    const repl::Address primary{words[2], static_cast<std::int32_t>(*parse_integer(words[3]))};
-    const auto epoch = static_cast<std::uint64_t>(*parse_integer(words[4]));
-    SimSentinel& asked = *sentinels_[at - servers_.size()];
-    const auto opinion = asked.sentinel().handle_is_primary_down(primary, epoch, words[5]);
-    if (!asked.has_saved_all()) return false;  // it will be asked again
-    reply.all.resize(3);
-    reply.all[0].number = opinion.is_down ? 1 : 0;
-    reply.all[1].text = opinion.vote.leader.empty() ? "*" : opinion.vote.leader;
-    reply.all[2].number = static_cast<std::int64_t>(opinion.vote.epoch);
-    return true;
-}
-
-void Group::note_elected(int number, const sentinel::Group& group) {
-    const std::uint64_t epoch = group.leader_epoch();
-    const auto [at, fresh] = elected_.emplace(epoch, number);
-    if (!fresh && at->second != number)
-        fail(fmt::format("sentinels {} and {} were both elected in epoch {}", at->second, number, epoch));
-}
-
-void Group::disturb_sentinels() {
-    SimSentinel& sentinel = *sentinels_[random_.below(sentinels_.size())];
-    if (!sentinel.alive()) {
-        if (random_.below(50) == 0) sentinel.start();
-    } else if (random_.below(600) == 0) {
-        sentinel.crash();
-    } else if (random_.below(400) == 0) {
-        sentinel.pause(static_cast<int>(random_.below(400)));
-    } else if (random_.below(2000) == 0) {
-        trace("an operator wants a failover");
-        static_cast<void>(sentinel.sentinel().find("group")->fail_over());
-    }
-}
-
-// A Sentinel may lose its file just after it promoted a server that the others have not heard of. An operator has to see to that.
-void Group::see_to_unknown_servers() {
-    std::set<std::int32_t> known;
-    std::int32_t primary = 0;
-    for (const auto& sentinel : sentinels_) {
-        const sentinel::Group& group = *sentinel->watched_group();
-        primary = group.primary().address.port;
-        known.insert(primary);
-        for (const auto& replica : group.replicas()) known.insert(replica->address.port);
-    }
-    for (std::size_t i = 0; i < servers_.size(); ++i) {
-        if (known.contains(static_cast<std::int32_t>(i) + 1)) continue;
-        trace(fmt::format("no sentinel knows {}: it is told to follow", i));
-        servers_[i]->follow(primary - 1);
-    }
-}
-
-bool Group::sentinels_agree() const {
-    const auto leader =
-        std::find_if(servers_.begin(), servers_.end(), [](const auto& server) { return server->leads(); });
-    const auto port = static_cast<std::int32_t>(leader - servers_.begin()) + 1;
-    return std::all_of(sentinels_.begin(), sentinels_.end(), [port](const auto& sentinel) {
-        const sentinel::Group* const group = sentinel->watched_group();
-        return group != nullptr && group->primary().address.port == port &&
-               group->state() == sentinel::Group::State::none && !group->is_odown();
-    });
 }
 
 // ---- Checks
@@ -399,7 +291,7 @@ bool Group::has_converged(int expected_primary) {
     const auto leads = [](const auto& one) { return one->leads(); };
     if (std::count_if(servers_.begin(), servers_.end(), leads) != 1) return false;
     SimServer& first = **std::find_if(servers_.begin(), servers_.end(), leads);
-    if (!sentinels_.empty() && !sentinels_agree()) return false;
+    if (sentinels_ && !sentinels_->agree_on(first.address())) return false;
     if (expected_primary >= 0 && &first != &server(expected_primary)) return false;
     if (plan_.voters > 0 && !plan_.has_redis && first.node().voters().state() != "ready") return false;
     return std::all_of(servers_.begin(), servers_.end(), [&](const auto& one) {
@@ -417,12 +309,9 @@ void Group::settle() {
         servers_[i]->pause(0);
         static_cast<void>(servers_[i]->failover().abort());
     }
-    for (const auto& sentinel : sentinels_) {
-        if (!sentinel->alive()) sentinel->start();
-        sentinel->pause(0);
-    }
+    if (sentinels_) sentinels_->end_faults();
     // Voters and Sentinels find a primary by themselves.
-    const bool is_told = sentinels_.empty() && (plan_.voters == 0 || random_.below(2) == 0);
+    const bool is_told = !sentinels_ && (plan_.voters == 0 || random_.below(2) == 0);
     if (is_told) servers_[static_cast<std::size_t>(primary)]->lead();
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (is_told && static_cast<int>(i) != primary) servers_[i]->follow(primary);
@@ -431,7 +320,7 @@ void Group::settle() {
     constexpr int kMaxSteps = 20'000;  // some 5 minutes
     for (int i = 0; i < kMaxSteps && error_.empty(); ++i) {
         if (together()) break;
-        if (i == kMaxSteps / 2 && !sentinels_.empty()) see_to_unknown_servers();
+        if (sentinels_ && i % 5000 == 4999) sentinels_->assist();
         if (plan_.operators && i % 2000 == 1999) repoint_lost_servers();
         step();
     }
@@ -439,6 +328,7 @@ void Group::settle() {
         fail("the group does not come together after the last fault");
         for (const auto& server : servers_) trace(server->state());
     }
+    if (sentinels_ && plan_.operators) run_sentinel_routines(*this, *sentinels_, 3);
     for (const auto& server : servers_) {
         figures_.full += server->node().replicas().figures().full;
         figures_.partial += server->node().replicas().figures().partial;

@@ -32,14 +32,10 @@
 #include "sentinel/instance.h"
 #include "tests/sim/confirmed.h"
 
-namespace keel::sentinel {
-class Group;
-}
-
 namespace keel::sim {
 
 class SimServer;
-class SimSentinel;
+class SentinelSet;
 
 // One connection: what is on its way, in both directions.
 struct Wire {
@@ -104,7 +100,7 @@ class Group {
     // ---- For servers
 
     [[nodiscard]] repl::Address address_of(int number) const;
-    // The server or Sentinel that has this address; -1: none.
+    // The server that has this address; -1: none.
     [[nodiscard]] int number_at(const repl::Address& address) const;
     std::shared_ptr<Wire> connect(int client, int server);
     void send(Wire& wire, bool to_server, std::string bytes);
@@ -115,15 +111,6 @@ class Group {
     void note_leader(std::uint64_t epoch, int server, const std::string& data);
     void note_takeover(int server, int old_primary);
     void note_confirmed(std::uint64_t epoch, const std::string& key);
-    // ---- For Sentinels, whose numbers follow those of the servers
-
-    [[nodiscard]] bool is_alive(int number) const;
-    [[nodiscard]] bool reaches(int from, int to) const { return !cut(from, to); }
-    // Runs `act` there a little later, unless the message is lost.
-    void carry(int from, int to, std::function<void()> act);
-    // What a server or a Sentinel says to one. False: nothing.
-    bool answer_sentinel(int number, const std::vector<std::string>& words, sentinel::Answer& reply);
-    void note_elected(int number, const sentinel::Group& group);
     void note_failover() { ++figures_.failovers; }
 
     [[nodiscard]] const Plan& plan() const { return plan_; }
@@ -137,6 +124,9 @@ class Group {
     const SettingsView settings_view{settings};
 
   private:
+    friend class SentinelSet;
+    friend class SentinelRoutines;
+
     void step();
     void deliver();
     void disturb();
@@ -207,19 +197,7 @@ class Group {
     std::uint64_t next_id_ = 1;
     std::uint64_t next_key_ = 0;
     std::vector<Letter> letters_;
-    struct Errand {
-        std::int64_t arrives_us;
-        int from;
-        int to;
-        std::function<void()> act;
-    };
-    std::vector<Errand> errands_;
-    std::vector<std::unique_ptr<SimSentinel>> sentinels_;
-    std::map<std::uint64_t, int> elected_;  // by epoch
-    void run_errands();
-    void disturb_sentinels();
-    void see_to_unknown_servers();
-    [[nodiscard]] bool sentinels_agree() const;
+    std::unique_ptr<SentinelSet> sentinels_;  // null without Sentinels
     Confirmed confirmed_;
     struct Backup;
     std::map<int, std::shared_ptr<Backup>> backups_;  // by server

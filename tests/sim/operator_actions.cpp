@@ -48,7 +48,7 @@ bool Group::is_ready() const {
     // The primary learns of a restart with a delay.
     const auto is_running = [this](const repl::Voter& voter) {
         const int number = number_at(voter.address);
-        if (number < 0 || !is_alive(number)) return false;
+        if (number < 0 || !servers_[static_cast<std::size_t>(number)]->alive()) return false;
         const repl::VoterGroup& there = servers_[static_cast<std::size_t>(number)]->node().voters();
         return there.record().id == voter.id && !there.is_recovering();
     };

@@ -5,36 +5,40 @@
 
 #include <utility>
 
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
-#include "tests/sim/sim_server.h"
+#include "tests/sim/group.h"
+#include "tests/sim/sentinel_set.h"
 
 namespace keel::sim {
 
-SimSentinel::SimSentinel(Group& group, int number)
-    : group_(group), number_(number), id_(fmt::format("{:040x}", 0xabc000 + number)) {}
+SimSentinel::SimSentinel(Group& group, SentinelSet& set, int number, repl::Address address)
+    : group_(group), set_(set), number_(number), address_(std::move(address)) {
+    rewrite_file(group.address_of(0), false);
+}
 
-const sentinel::Group* SimSentinel::watched_group() const {
-    return sentinel_ == nullptr ? nullptr : sentinel_->groups().begin()->second.get();
+// The epoch of the last vote stays. No Sentinel can prevent a second vote in an epoch after it has lost that.
+void SimSentinel::rewrite_file(const repl::Address& primary, bool keeps_id) {
+    KEEL_CHECK(!alive());
+    file_ = {keeps_id ? file_.id : group_.new_id(), 0, {primary, 0, file_.group.leader_epoch, {}, {}, {}}};
 }
 
 void SimSentinel::start() {
-    Saved saved;
-    if (!group_.chance(4)) saved = saved_;  // else its file was lost
-    group_.trace(fmt::format("sentinel {} starts, primary {}", number_, saved.group.primary.port - 1));
-    links_.clear();
-    sentinel_ = std::make_unique<sentinel::Sentinel>(id_, *this, group_.clock(), group_.random());
-    const sentinel::GroupSettings settings{.quorum = 2, .down_after_ms = 1000, .failover_timeout_ms = 20'000};
-    saved.group.leader_epoch = saved_.group.leader_epoch;
-    sentinel_->monitor("group", saved.group, settings);
-    sentinel_->restore_epoch(saved.epoch);
+    log(fmt::format("starts at port {} with primary {} in epoch {}", address_.port, file_.group.primary.port,
+                    file_.group.config_epoch));
+    ++run_;
+    config_epoch_ = file_.group.config_epoch;
+    sentinel_ = std::make_unique<sentinel::Sentinel>(file_.id, *this, group_.clock(), group_.random());
+    sentinel_->monitor("group", file_.group, {.quorum = 2, .down_after_ms = 1000, .failover_timeout_ms = 20'000});
+    sentinel_->restore_epoch(file_.epoch);
 }
 
 void SimSentinel::crash() {
-    group_.trace(fmt::format("sentinel {} crashes", number_));
+    if (!alive()) return;
+    log("stops");
     sentinel_.reset();
     saved_us_ = 0;
     saved_count_ = save_count_;
-    links_.clear();
 }
 
 void SimSentinel::step() {
@@ -42,58 +46,127 @@ void SimSentinel::step() {
     paused_ = 0;
     const std::int64_t now_us = group_.clock().steady_us();
     if (saved_us_ != 0 && now_us >= saved_us_) {
-        saved_ = next_;
+        file_ = next_file_;
         saved_us_ = 0;
         saved_count_ = save_count_;
     }
-    const std::map<std::uint64_t, Link> links = links_;
-    for (const auto& [number, link] : links) {
-        const bool reaches = group_.reaches(number_, link.to);
-        const bool refuses = !group_.is_alive(link.to);
-        if (!link.is_open && reaches && !refuses) {
-            links_[number].is_open = true;
-            sentinel_->on_connected("group", number);
-        } else if (link.is_open && refuses && reaches) {
-            links_[number].is_open = false;
-            sentinel_->on_lost("group", number);
-        }
+    std::vector<std::uint64_t> numbers;  // a reply can add and remove links
+    numbers.reserve(links_.size());
+    for (const auto& [number, link] : links_) numbers.push_back(number);
+    for (const std::uint64_t number : numbers) {
+        if (links_.contains(number)) update_connection(number);
+        transfer(number);
     }
-    if (now_us - ticked_us_ < sentinel_->tick_interval_us()) return;
-    ticked_us_ = now_us;
-    sentinel_->tick();
+    if (now_us - ticked_us_ >= sentinel_->tick_interval_us()) {
+        ticked_us_ = now_us;
+        sentinel_->tick();
+    }
+    if (monitored().config_epoch() < std::exchange(config_epoch_, monitored().config_epoch()))
+        group_.fail(fmt::format("the configuration epoch of sentinel {} decreased", number_));
 }
 
-void SimSentinel::answer(std::uint64_t instance, sentinel::RequestKind request, const sentinel::Answer& answer) {
-    if (alive() && links_.contains(instance) && links_[instance].is_open)
-        sentinel_->on_answer("group", instance, request, answer);
+// ---- Connections
+
+void SimSentinel::watch(const std::string&, const sentinel::Instance& instance) {
+    links_[instance.number].address = instance.address;
 }
 
-void SimSentinel::send(const sentinel::Instance& to, sentinel::RequestKind request, std::vector<std::string> words) {
-    const int other = to.address.port - 1;
-    const std::uint64_t instance = to.number;
-    group_.carry(number_, other, [this, instance, request, other, words = std::move(words)] {
-        sentinel::Answer reply;
-        if (!group_.answer_sentinel(other, words, reply)) return;
-        group_.carry(other, number_, [this, instance, request, reply] { answer(instance, request, reply); });
-    });
+void SimSentinel::update_connection(std::uint64_t number) {
+    Link& link = links_[number];
+    const std::optional<Endpoint> listener = set_.listener_at(link.address);
+    if (!link.peer) {
+        link.is_broken = false;
+        if (!listener || !set_.reaches(number_, *listener)) return;
+        link.peer = listener;
+        return sentinel_->on_connected("group", number);
+    }
+    if (!link.is_broken && (listener == link.peer || !set_.reaches(number_, *link.peer)) && !group_.chance(3000))
+        return;
+    Link closed;
+    closed.address = link.address;
+    link = std::move(closed);
+    sentinel_->on_lost("group", number);
 }
+
+std::int64_t SimSentinel::arrival_us() {
+    return group_.clock().steady_us() + 1 + static_cast<std::int64_t>(group_.random().below(20'000));
+}
+
+void SimSentinel::send(const sentinel::Instance& to, sentinel::RequestKind kind, std::vector<std::string> arguments) {
+    Link& link = links_[to.number];
+    if (link.peer && !link.is_broken) link.requests.push_back({arrival_us(), kind, std::move(arguments), {}});
+}
+
+void SimSentinel::transfer(std::uint64_t number) {
+    // The link, if the first message of this queue has arrived.
+    const auto ready = [this, number](std::deque<Message> Link::*queue) -> Link* {
+        const auto found = links_.find(number);
+        if (found == links_.end()) return nullptr;
+        Link& link = found->second;
+        const bool has_arrived =
+            !(link.*queue).empty() && (link.*queue).front().arrives_us <= group_.clock().steady_us();
+        return has_arrived && !link.is_broken && set_.reaches(number_, *link.peer) ? &link : nullptr;
+    };
+    const auto take = [](std::deque<Message>& queue) {
+        Message first = std::move(queue.front());
+        queue.pop_front();
+        return first;
+    };
+    while (Link* const link = ready(&Link::requests)) {
+        auto answer = set_.execute(*this, *link->peer, link->requests.front().request, link->in_transaction);
+        if (!answer) break;
+        link->replies.push_back({arrival_us(), take(link->requests).kind, {}, std::move(*answer)});
+    }
+    while (Link* const link = ready(&Link::hellos)) sentinel_->on_hello(take(link->hellos).answer.text);
+    while (Link* const link = ready(&Link::replies)) {
+        const Message reply = take(link->replies);
+        sentinel_->on_answer("group", number, reply.kind, reply.answer);
+    }
+}
+
+void SimSentinel::deliver_hello(const Endpoint& server, const std::string& text) {
+    for (auto& [number, link] : links_) {
+        if (link.peer == server)
+            link.hellos.push_back({arrival_us(), sentinel::RequestKind::hello, {}, {false, text, 0, {}}});
+    }
+}
+
+void SimSentinel::disconnect(const Endpoint& server) {
+    for (auto& [number, link] : links_) link.is_broken = link.is_broken || link.peer == server;
+}
+
+std::optional<sentinel::Answer> SimSentinel::execute(const std::vector<std::string>& request) {
+    if (paused_ > 0) return std::nullopt;
+    sentinel::Answer answer;
+    if (request[0] == "PING") answer.text = "PONG";
+    if (request[0] == "PUBLISH") sentinel_->on_hello(request[2]);
+    if (request[0] != "SENTINEL") return answer;
+    const repl::Address primary{request[2], static_cast<std::int32_t>(*parse_integer(request[3]))};
+    const auto epoch = static_cast<std::uint64_t>(*parse_integer(request[4]));
+    const auto result = sentinel_->handle_is_primary_down(primary, epoch, request[5]);
+    if (request[5] != "*" && saved_count_ != save_count_) return std::nullopt;
+    answer.all.resize(3);
+    answer.all[0].number = result.is_down ? 1 : 0;
+    answer.all[1].text = result.vote.leader.empty() ? "*" : result.vote.leader;
+    answer.all[2].number = static_cast<std::int64_t>(result.vote.epoch);
+    return answer;
+}
+
+// ---- Events and the file
 
 void SimSentinel::log(const std::string& text) { group_.trace(fmt::format("sentinel {}: {}", number_, text)); }
 
 void SimSentinel::emit_event(Level, const std::string&, const std::string& event, const std::string& text) {
-    group_.trace(fmt::format("sentinel {}: {} {}", number_, event, text));
-    // An operator's failover needs no votes, and so no epoch of its own.
-    if (event == "+elected-leader" && !watched_group()->is_forced()) group_.note_elected(number_, *watched_group());
+    log(event + " " + text);
+    // SENTINEL FAILOVER needs no votes, so its epoch may have another leader.
+    if (event == "+elected-leader" && !monitored().is_forced()) set_.check_leader(number_, monitored().leader_epoch());
     if (event == "+try-failover") group_.note_failover();
 }
 
 std::uint64_t SimSentinel::save() {
-    ++save_count_;
-    if (!alive() || sentinel_->groups().empty()) return save_count_;
-    next_ = {sentinel_->epoch(), watched_group()->saved()};
-    if (saved_us_ == 0)
-        saved_us_ = group_.clock().steady_us() + 1 + static_cast<std::int64_t>(group_.random().below(10'000));
-    return save_count_;
+    next_file_ = {sentinel_->id(), sentinel_->epoch(), monitored().saved()};
+    if (saved_us_ == 0) saved_us_ = arrival_us();
+    return ++save_count_;
 }
 
 }  // namespace keel::sim

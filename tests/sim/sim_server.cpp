@@ -189,9 +189,16 @@ std::string SimServer::info() const {
     if (node_->follows())
         out += fmt::format("master_host:sim\r\nmaster_port:{}\r\nmaster_link_status:{}\r\nslave_repl_offset:{}\r\n",
                            node_->link().primary().port, node_->link().up() ? "up" : "down", history.offset());
+    const repl::VoterGroup& voters = node_->voters();
+    if (node_->follows()) out += fmt::format("slave_priority:{}\r\n", voters.is_failover_candidate() ? 100 : 0);
+    if (voters.active()) out += fmt::format("consistency_state:{}\r\n", voters.state());
+    if (voters.active() && voters.record().voters.find(voters.record().id) != nullptr)
+        out += "consistency_voter0:id=,self=1\r\n";
+    if (loaded_us_ != 0) out += "loading:1\r\n";
     int count = 0;
     for (const auto& replica : node_->replicas().all()) {
-        if (replica->is_online()) out += fmt::format("slave{}:ip=sim,port={},state=online\r\n", count++, replica->port);
+        if (replica->state != repl::Replica::State::greeting)
+            out += fmt::format("slave{}:ip=sim,port={},state=online\r\n", count++, replica->port);
     }
     if (!is_redis_) out += fmt::format("keel_version:1\r\nmaster_replids:{}\r\n", history.ids());
     out += fmt::format("master_history_began_empty:{}\r\n", node_->began_empty() ? 1 : 0);
@@ -205,16 +212,19 @@ std::string SimServer::info() const {
 bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel::Answer& reply) {
     if (paused_ > 0) return false;
     reply.text = words[0] == "INFO" ? info() : words[0] == "PING" ? "PONG" : "OK";
-    if (words[0] == "FAILOVER") {
-        if (group_.plan().voters > 0) {
-            static_cast<void>(fail_over({"sim", static_cast<std::int32_t>(*parse_integer(words[3]))}));
-            return true;
-        }
-        reply.is_error = true;
-        reply.text = "ERR unknown command 'FAILOVER'";
+    const auto fail = [&reply](Bytes error) {
+        reply = {true, std::string{error}, 0, {}};
         return true;
+    };
+    if (words[0] == "PING" && loaded_us_ != 0) return fail("LOADING");
+    if (words[0] == "FAILOVER") {
+        group_.trace(fmt::format("{} is told FAILOVER TO port {}", number_, words[3]));
+        const repl::Address to{"sim", static_cast<std::int32_t>(*parse_integer(words[3]))};
+        const Status begun = failover_->begin({.to = to, .timeout_ms = *parse_integer(words[5])});
+        return begun || fail(begun.error().text());
     }
     if (words[0] != "SLAVEOF") return true;
+    if (failover_->active()) return fail("ERR REPLICAOF not allowed while failing over.");
     group_.trace(fmt::format("{} is told SLAVEOF {} {}", number_, words[1], words[2]));
     if (words[1] == "NO") return lead(), true;
     const repl::Address primary{"sim", static_cast<std::int32_t>(*parse_integer(words[2]))};

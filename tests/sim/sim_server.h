@@ -65,6 +65,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void set_volume(Volume volume);
     // What it replicates from after a restart, unless its configuration was rewritten.
     void set_initial_primary(const repl::Address& primary) { primary_ = initial_primary_ = primary; }
+    [[nodiscard]] int run() const { return run_; }
     [[nodiscard]] repl::Node& node() { return *node_; }
     [[nodiscard]] std::optional<repl::Place> place() const { return node_->place(stream_.selected()); }
     [[nodiscard]] std::string data() const { return data_.text(); }
