@@ -177,7 +177,7 @@ void ReplicaLink::asked_by_primary() {
     const std::int64_t now_us = clock_.steady_us();
     if (now_us - std::exchange(asked_by_primary_us_, now_us) < 60 * kSecond) return;
     log_warning(
-        "The primary {}:{} asks to follow this server, which follows it. One of them has to get REPLICAOF NO ONE",
+        "The primary {}:{} is trying to replicate from this server, its own replica. Send REPLICAOF NO ONE to one",
         primary_.host, primary_.port);
 }
 
@@ -451,13 +451,12 @@ void ReplicaLink::on_refused(Bytes line) {
     const bool itself = found == above_.begin();
     if (found != above_.end()) {
         above_.clear();
-        if (itself) return fail("this server is told to follow itself: REPLICAOF has its own address");
-        return fail(
-            "the servers follow each other in a ring, so that none is the primary. Send REPLICAOF NO ONE to one");
+        if (itself) return fail("REPLICAOF points to this server's own address");
+        return fail("replication cycle: no server is a primary. Send REPLICAOF NO ONE to one");
     }
     constexpr std::int64_t kRecent = 10 * kSecond;
     if (line.starts_with("-NOMASTERLINK") && clock_.steady_us() - asked_by_primary_us_ < kRecent)
-        return fail("the primary follows this server, so neither is a primary. Send REPLICAOF NO ONE to one");
+        return fail("replication cycle: the primary replicates from this server. Send REPLICAOF NO ONE to one");
     const bool unknown = line.starts_with("-NOAUTH") || line.starts_with("-NOPERM");
     fail(fmt::format("the primary refused to synchronize: {}{}", line,
                      unknown ? " (check `masterauth` and `masteruser`)" : ""));

@@ -177,8 +177,8 @@ void Replicas::look_for_field_deadlines() {
 Error Replicas::refuse(const Replica& replica) {
     const auto key = host_.key_with_field_deadlines();
     std::string why = fmt::format(
-        "replica {} does not know deadlines of hash fields{}. keel and Valkey 9.0 know them, and so "
-        "does Redis 8.0, which has to say it with `repl-rdb-channel yes`",
+        "replica {} does not support hash field TTLs{}. keel and Valkey 9.0 support them, and so "
+        "does Redis 8.0, which must announce it with `repl-rdb-channel yes`",
         replica.name(), key ? fmt::format(", which key {} has", user_data(quoted(*key))) : "");
     constexpr std::int64_t kRemindUs = 60 * kSecondUs;
     const std::int64_t now_us = clock_.steady_us();

@@ -15,7 +15,7 @@ namespace keel {
 namespace {
 constexpr std::size_t kWriteBytes = 1 << 20;
 constexpr std::size_t kMaxWaiting = 32 << 20;
-constexpr ErrorText kDamaged{"the snapshot that the primary sent is damaged: its checksum does not match"};
+constexpr ErrorText kDamaged{"the snapshot that the primary sent is corrupt: its checksum does not match"};
 }  // namespace
 
 // The file, as the background thread writes it. The last 8 bytes of a snapshot are the checksum of all before; 0 if it has

@@ -38,7 +38,7 @@ Result<std::optional<repl::VoterRecord>> VoterFile::open(const std::string& cpu_
     auto record = repl::VoterRecord::parse(text);
     if (record) return record;
     return Error{
-        fmt::format("{} is damaged. Remove it, and start this server with `replicaof` and the address of the group's "
+        fmt::format("{} is corrupt. Remove it, and start this server with `replicaof` and the address of the group's "
                     "primary: it then joins as a new voter",
                     path_)};
 }

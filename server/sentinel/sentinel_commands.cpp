@@ -342,7 +342,7 @@ constexpr CommandSpec sentinel_row(Bytes name, Handler run, Arity arity, Bytes s
             .flags = kSentinelFlags,
             .group = Group::sentinel,
             .since = since,
-            .complexity = "O(N) where N is the number of servers that are watched",
+            .complexity = "O(N) where N is the number of monitored servers",
             .summary = summary,
             .syntax = syntax};
 }
@@ -415,7 +415,7 @@ constexpr CommandSpec kSentinelRows[] = {
      .group = Group::sentinel,
      .since = "2.8.4",
      .complexity = "Depends on the subcommand.",
-     .summary = "Asks and steers a Sentinel.",
+     .summary = "Inspects and configures a Sentinel.",
      .subcommands = kSentinelSubcommands},
     {.name = "publish",
      .run = method<&Self::publish>,
@@ -424,7 +424,7 @@ constexpr CommandSpec kSentinelRows[] = {
      .group = Group::pubsub,
      .since = "2.0.0",
      .complexity = "O(1)",
-     .summary = "Another Sentinel tells of itself.",
+     .summary = "Receives a hello message from another Sentinel.",
      .syntax = "channel message"},
     {.name = "role",
      .run = method<&Self::role>,
@@ -434,7 +434,7 @@ constexpr CommandSpec kSentinelRows[] = {
      .group = Group::server,
      .since = "2.8.12",
      .complexity = "O(N) where N is the number of primaries",
-     .summary = "Returns the names of the primaries that are watched."},
+     .summary = "Returns the names of the monitored primaries."},
 };
 
 }  // namespace

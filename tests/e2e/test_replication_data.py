@@ -174,7 +174,7 @@ def test_rings_of_servers_with_links(start):
     follow(servers[2], servers[1])
     linked(servers[2])
     follow(servers[0], servers[2])
-    wait_for(lambda: "ring" in replication(servers[0]).get("master_link_error", ""), 10)
+    wait_for(lambda: "replication cycle" in replication(servers[0]).get("master_link_error", ""), 10)
     alone(servers[0])
     together(*servers)
 

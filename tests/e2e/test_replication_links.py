@@ -175,9 +175,9 @@ def test_a_server_that_follows_itself_or_a_ring(start):
     one, two = primary(start), primary(start)
     with one.client() as c, two.client() as d:
         c("SET", "k", "1"), c("REPLICAOF", "127.0.0.1", one.port)
-        wait_for(lambda: "follow itself" in replication(one).get("master_link_error", ""), 5)
+        wait_for(lambda: "own address" in replication(one).get("master_link_error", ""), 5)
         c("REPLICAOF", "127.0.0.1", two.port), d("REPLICAOF", "127.0.0.1", one.port)
-        wait_for(lambda: any("ring" in replication(s).get("master_link_error", "") for s in (one, two)), 10)
+        wait_for(lambda: any("replication cycle" in replication(s).get("master_link_error", "") for s in (one, two)), 10)
         assert c("GET", "k") == b"1"
 
 

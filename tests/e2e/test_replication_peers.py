@@ -143,7 +143,7 @@ def test_deadlines_of_fields_never_reach_a_replica_that_does_not_know_them(start
     with first.client() as c:
         c("HPEXPIRE", "hash", 10 ** 7, "FIELDS", 1, "f")
         c("SET", "after", 1)
-        first.wait_log("No synchronization: replica 127.0.0.1:%d does not know deadlines of hash fields, which key .*hash.* has"
+        first.wait_log("No synchronization: replica 127.0.0.1:%d does not support hash field TTLs, which key .*hash.* has"
                        % follower.port)
         assert "hash" in replication(first)["replica_last_refused"]
         follower.wait_log("NOMASTERLINK|unable to PSYNC", 20)  # and asks again
@@ -319,8 +319,8 @@ def test_a_ring_with_redis_is_named(start):
     linked(server)
     with peer.client() as c:
         c("REPLICAOF", "127.0.0.1", server.port)
-    server.wait_log("asks to follow this server, which follows it")
-    wait_for(lambda: "the primary follows this server" in replication(server).get("master_link_error", ""), 20)
+    server.wait_log("is trying to replicate from this server, its own replica")
+    wait_for(lambda: "the primary replicates from this server" in replication(server).get("master_link_error", ""), 20)
 
 
 @pytest.mark.parametrize("voters", [0, 3])

@@ -243,7 +243,7 @@ def test_a_damaged_file(start):
         f.write("keel-voter 9\n")
     server.start(ready=False)
     assert server.wait_exit() == 1
-    assert "dump.rdb.voter is damaged. Remove it, and start this server with `replicaof`" in server.log()
+    assert "dump.rdb.voter is corrupt. Remove it, and start this server with `replicaof`" in server.log()
 
 
 def test_a_candidate_without_voters(start):
