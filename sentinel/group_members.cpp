@@ -155,7 +155,8 @@ void Group::reset() {
 }
 
 void Group::undo_reset() {
-    const SavedGroup before = std::exchange(before_reset_, {});
+    SavedGroup before;
+    std::swap(before, before_reset_);  // GCC 12 warns about std::exchange here
     for (const repl::Address& replica : before.replicas) discover_replica(replica);
     for (const auto& [id, address] : before.sentinels) {
         if (sentinel_with(id) != nullptr || sentinel_at(address) != nullptr) continue;
