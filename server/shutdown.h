@@ -30,7 +30,6 @@ struct ShutdownRequest {
     bool nosave = false;
     bool now = false;
     bool force = false;
-    bool failover = false;  // cluster mode: a replica takes over
 };
 
 class Shutdown {

@@ -211,15 +211,7 @@ void ClusterCommands::flush_replicated_data() {
     deps_.effects.replicate_as(0, {"FLUSHALL"});
 }
 
-// All replicas receive the command. It must not fail, because a replica treats that as divergence.
-void ClusterCommands::fail_over_for_shutdown(ClusterNode& cluster, Bytes replica_id) {
-    if (replica_id != cluster.rules().nodes().self().id) return;
-    log_notice("The primary is shutting down, and has chosen this replica to take over");
-    if (const Status started = cluster.rules().fail_over(cluster::FailoverKind::on_shutdown); !started)
-        log_warning("Cannot take over from the primary: {}", started.error().text());
-}
-
-// CLUSTER FAILOVER [FORCE | TAKEOVER], and from the primary CLUSTER FAILOVER FORCE REPLICAID node-id
+// CLUSTER FAILOVER [FORCE | TAKEOVER]
 Status ClusterCommands::failover(Context& cx) {
     using Kind = cluster::ThisNode::FailoverKind;
     KEEL_TRY(ClusterNode* const cluster, node());
@@ -228,11 +220,6 @@ Status ClusterCommands::failover(Context& cx) {
         kind = Kind::forced;
     else if (cx.args.accept("TAKEOVER"))
         kind = Kind::takeover;
-    if (cx.caller->is_obeyed && cx.args.left() == 2 && cx.args.accept("REPLICAID")) {
-        fail_over_for_shutdown(*cluster, cx.args.next<Bytes>());
-        cx.reply().ok();
-        return {};
-    }
     if (cx.args.more()) return errors::kSyntax;
     KEEL_TRY(cluster->rules().fail_over(kind));
     log_notice("CLUSTER FAILOVER requested by {}", session_of(cx).peer_address);

@@ -58,7 +58,6 @@ class ClusterCommands {
     // The node has become an empty primary: deletes the data of its former shard.
     void flush_replicated_data();
     Status leave_voter_group();
-    static void fail_over_for_shutdown(ClusterNode& cluster, Bytes replica_id);
     Status replicate_no_one(Context& cx, ClusterNode& cluster);
     Status change_slots(Context& cx, bool adds, bool ranges);
 

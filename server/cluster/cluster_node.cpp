@@ -14,7 +14,6 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
-#include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
@@ -42,7 +41,6 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       foreign_(deps, rules_),
       orders_(deps, rules_) {
     deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); });
-    deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
 }
 
 ClusterNode::~ClusterNode() = default;
@@ -110,7 +108,7 @@ void ClusterNode::look_at_settings() {
                                .tls_port = port(settings.announce_tls_port, tls.port),
                                .bus_port = port(settings.announce_bus_port, bus_port())};
     rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
-                          settings.replica_no_failover || data().bypasses_voters);
+                          settings.replica_no_failover);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6);
 }
 
@@ -135,26 +133,6 @@ void ClusterNode::work() {
         return;
     router_.on_change();
     use_.keep_only(rules_.nodes().leader().slots);
-}
-
-void ClusterNode::request_failover() {
-    const cluster::Node& self = rules_.nodes().self();
-    if (!self.is_voting_primary() || !is_primary()) return;
-    deps_.stream.hand_over();
-    const repl::Node& replication = deps_.replicator.node();
-    const cluster::Node* chosen = nullptr;
-    for (const auto& replica : replication.replicas().all()) {
-        if (replica->cluster_node_id.empty())  // it would reject the command, which every replica receives
-            return log_warning("No failover on shutdown: replica {} does not support it", replica->name());
-        const cluster::Node* const node = rules_.nodes().find(replica->cluster_node_id);
-        const bool is_candidate = node != nullptr && node->primary == &self && !node->no_failover;
-        if (is_candidate && replica->is_online() && replica->acked == replication.history().offset()) chosen = node;
-    }
-    if (chosen == nullptr) return log_warning("No failover on shutdown: no eligible replica has all writes");
-    log_notice("Asking replica {} to take over", chosen->text());
-    std::string command;
-    append_request(command, {"CLUSTER", "FAILOVER", "FORCE", "REPLICAID", chosen->id});
-    deps_.stream.tell_replicas(command);
 }
 
 void ClusterNode::end() {
@@ -198,8 +176,7 @@ cluster::DataState ClusterNode::data() const {
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
             .is_voter = replicator.node().voters().active(),
-            .is_migrating_keys = deps_.migrations.is_transferring(),
-            .bypasses_voters = replicator.node().voters().is_outside_primary_group()};
+            .is_migrating_keys = deps_.migrations.is_transferring()};
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {

@@ -20,7 +20,6 @@ Status ProcessCommands::shutdown(Context& cx) {
         else if (cx.args.accept("SAVE")) request.save = true;
         else if (cx.args.accept("NOW")) request.now = true;
         else if (cx.args.accept("FORCE")) request.force = true;
-        else if (cx.args.accept("FAILOVER")) request.failover = true;
         else if (cx.args.accept("ABORT")) abort = true;
         else return errors::kSyntax;
     }
@@ -48,7 +47,7 @@ std::span<const CommandSpec> ProcessCommands::rows() {
          .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::no_multi | Flag::sentinel | Flag::allow_busy,
          .group = Group::server, .since = "1.0.0",
          .complexity = "O(N) when saving, where N is the total number of keys in all databases, otherwise O(1)",
-         .summary = "Shuts the server down.", .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT] [FAILOVER]"},
+         .summary = "Shuts the server down.", .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
     };
     return kRows;
 }

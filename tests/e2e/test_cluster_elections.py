@@ -71,16 +71,6 @@ def test_a_primary_votes_again_for_a_candidate_that_lost_a_split_vote(start):
             assert message == (bus.VOTE, epoch)
 
 
-@keel_only
-def test_a_replica_outside_the_voter_group_does_not_take_over(start):
-    shard = [start_node(start, config={"consistency-voters": voters}) for voters in (3, 0)]
-    nodes = form([shard[0], start_node(start), start_node(start)], shard[1:])
-    wait_for(lambda: "nofailover" in view(nodes[1])[id_of(shard[1])].flags, 30)
-    stop(shard[0])
-    wait_for(lambda: "consistency-voters 0" in cluster_info(shard[1]).get("cluster_no_failover_reason", ""), 30)
-    assert replication(shard[1])["role"] == "slave"
-
-
 # ---- A primary that restarts without data
 
 @keel_only
