@@ -388,7 +388,9 @@ void ThisNode::handle_role(Node& sender, const Message& message, std::int64_t no
     }
     sender.reported_epoch = message.epoch;
     sender.reported_slots = message.slots;
-    if (primary == nullptr || sender.primary == primary) return;
+    // Redis 7.0 announces no shard id, so its own id stands in until its primary is known.
+    const bool lacks_shard = primary != nullptr && sender.shard == sender.id && primary->shard != sender.id;
+    if (primary == nullptr || (sender.primary == primary && !lacks_shard)) return;
     nodes_.make_replica(sender, primary);
     sender.shard = primary->shard;
     config_changed();
