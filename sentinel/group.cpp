@@ -133,7 +133,9 @@ void Group::send_hello(Instance& instance) {
     // The Sentinels of another group with the same name would adopt this configuration.
     if (instance.kind != Instance::Kind::sentinel && (!instance.has_answered_info || may_be_foreign(instance))) return;
     // While writes are paused, PUBLISH blocks the connection that the failover needs.
-    if (&instance == primary_.get() && promoted_ != nullptr && instance.report.is_primary) return;
+    // A frozen primary must find the new configuration behind the old hellos when it resumes (`min-sentinels-to-write`).
+    const bool is_handing_over = &instance == primary_.get() && promoted_ != nullptr && instance.report.is_primary;
+    if (is_handing_over && !instance.is_sdown) return;
     instance.hello_sent_us = clock_.steady_us();
     const Hello hello{host_.own_address(instance), common_.id,   common_.epoch, name_,
                       host_.shown(current()),      config_epoch_};
@@ -143,7 +145,7 @@ void Group::send_hello(Instance& instance) {
 
 void Group::broadcast_hello() {
     each([this](Instance& instance) {
-        if (!instance.awaits_demotion) send_hello(instance);
+        if (!instance.awaits_demotion || instance.is_sdown) send_hello(instance);
     });
 }
 
