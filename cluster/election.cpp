@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/node_context.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 

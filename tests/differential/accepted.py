@@ -75,6 +75,7 @@ COMMAND_ROWS = {
     **{b"cluster|" + name: same_flags_but("loading") for name in (b"info", b"myid", b"myshardid", b"nodes", b"shards", b"slots")},
     b"command|getkeys": arities(-3, -4),
     b"command|getkeysandflags": arities(-3, -4),
+    b"cluster|replicate": arities(-3, 3),
     b"zrank": arities(-3, 3),
     b"zrevrank": arities(-3, 3),
     **{name: same_flags_but("noscript") for name in (b"blpop", b"brpop", b"blmove", b"brpoplpush", b"bzpopmin", b"bzpopmax")},
@@ -90,6 +91,11 @@ def same_numbers(words, ours, theirs):
         return isinstance(ours, bytes) and isinstance(theirs, bytes) and len(ours) <= len(theirs) + 13 and float(ours) == float(theirs)
     except ValueError:
         return False
+
+
+def replicate_arity(words, ours, theirs):
+    return (command(words) == b"CLUSTER" and sub(words) == b"REPLICATE" and len(words) > 3
+            and "cluster support disabled" in repr(ours) and "wrong number of arguments" in repr(theirs))
 
 
 def command_rows(words, ours, theirs):
@@ -185,6 +191,7 @@ ACCEPTED = [
              config_of(b"lazyfree-lazy-expire", b"lazyfree-lazy-user-del", b"lazyfree-lazy-eviction", b"lazyfree-lazy-server-del",
                        b"lazyfree-lazy-user-flush"), ("redis 7.0", "redis 8.0", "redis 8.8")),
     Accepted("save with a trailing blank", "Redis takes the empty word behind it for a zero", save_with_a_trailing_blank, EVERY),
+    Accepted("CLUSTER REPLICATE with two or more arguments", "its arity allows NO ONE, as in Valkey", replicate_arity, EVERY),
     Accepted("COMMAND INFO of some commands",
              "CLIENT REPLY is refused inside MULTI, as in Redis 8 and Valkey; since 7.2 GETKEYS takes one word, ZRANK has WITHSCORE, "
              "what waits for keys may stand in a script, and CLUSTER INFO, NODES and the like answer while data is loaded", command_rows, EVERY),

@@ -16,6 +16,7 @@ DIFFERENT = {
     ("command|getkeys", "arity"): "as in Redis 7.2: GETKEYS PING is refused for having no keys",
     ("command|getkeysandflags", "arity"): "as GETKEYS",
     ("client|reply", "flags"): "no_multi: inside EXEC it would take a part of its reply away",
+    ("cluster|replicate", "arity"): "as in Valkey: NO ONE",
     ("zrank", "arity"): "as in Redis 7.2: WITHSCORE",
     ("zrevrank", "arity"): "as ZRANK",
     ("wait", "flags"): "as in Redis 7.2: blocking, and allowed in scripts, where it answers at once",
