@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Decides when a cluster node may discard keys without being told to.
+// Decides when a cluster node may discard keys without a command.
 //
 // Another node's claim to a slot does not prove that it has the slot's keys: the claim may be stale, or a migration may have
 // been abandoned or completed too early. So keys in a slot that this shard does not own are never deleted. They are reported,

@@ -6,7 +6,7 @@
 //     target:  stable ─ IMPORTING ─> importing ─ NODE ─> imported ─ the source stops claiming the slot ─> stable
 //     either:  STABLE ends the migration and leaves all keys where they are
 //
-// A source that has not yet heard of the target's claim still claims the slot. If it gets a new config epoch just then, for
+// A source that has not yet received the target's claim still claims the slot. If it gets a new config epoch just then, for
 // example by importing another slot, its stale claim has the greater epoch. So the target ignores that claim for one node
 // timeout, and a source without keys accepts the target's claim whatever its epoch.
 //

@@ -18,7 +18,7 @@
 //   3. A primary counts acknowledgements only once they include the record that begins its epoch.
 //   4. The list changes by one voter at a time, after a majority of the previous list has that list and all earlier writes:
 //      on disk, for voters with an AOF. So any two successive majorities share a voter, also after a power loss.
-//   5. Without a list a server behaves like Redis: it becomes primary when it is told to.
+//   5. Without a list a server behaves like Redis: it becomes primary on command.
 //
 // Not here: counting acknowledgements (voter_acks.h), choosing the next voter (membership.h).
 #pragma once

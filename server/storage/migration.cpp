@@ -95,7 +95,7 @@ bool Migration::expect_ok(const ReplyValue& reply) {
 void Migration::on_info(const ReplyValue& reply) {
     if (reply.is_error() && !failed_) {
         log_warning(
-            "MIGRATE cannot tell whether {}:{} has voters, and deletes keys without waiting for them. Allow INFO and "
+            "MIGRATE cannot check whether {}:{} has voters, and deletes keys without waiting for them. Allow INFO and "
             "WAIT for the user on the target. INFO failed with: {}",
             request_.host, request_.port, reply.text);
     }

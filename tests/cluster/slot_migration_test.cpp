@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
+//
+// SETSLOT states across failovers, and when a node may discard its keys.
 #include "cluster/slot_migration.h"
 
 #include <catch2/catch.hpp>
@@ -116,7 +118,7 @@ TEST_CASE_METHOD(MigrationFixture, "key retention: a node with keys follows only
 }
 
 TEST_CASE_METHOD(MigrationFixture,
-                 "key retention: a replaced primary follows its successor, whoever took its last slot") {
+                 "key retention: a replaced primary replicates from its successor, not the last claimant") {
     has_any = true;
     Node& successor = nodes.add("c");
     successor.shard = "own";

@@ -74,7 +74,7 @@ def test_a_keel_replica_replaces_a_redis_target(start):
 
 
 def test_crossing_migrations(start):
-    """The first node completes two imports before it hears that it has lost SLOT, so its stale claim has the greater epoch."""
+    """The first node completes two imports before it learns that it has lost SLOT, so its stale claim has the greater epoch."""
     first, second = nodes = cluster(start, 2, config={"cluster-node-timeout": 60000})
     first_id, second_id = map(id_of, nodes)
     store(first, DATA)

@@ -187,7 +187,8 @@ void ClusterWorld::move_and_die(ClusterMember& from) {
         if (moves_.back().step < kTargetOwns) wait(kSecondUs / 10);
     }
     moves_.clear();
-    if (!run_until([&] { return to.node().is_backed_up(); }, kSecondUs)) return fail("no replica hears of the slot");
+    if (!run_until([&] { return to.node().is_backed_up(); }, kSecondUs))
+        return fail("no replica received the slot assignment");
     const cluster::SlotSet slots = to.self().slots;
     to.crash();
     ClusterMember* const taker = successor(slots, node_timeout_us() + 2 * kSecondUs + promotion_limit_us());

@@ -218,7 +218,7 @@ bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel:
     };
     if (words[0] == "PING" && loaded_us_ != 0) return fail("LOADING");
     if (words[0] == "FAILOVER") {
-        group_.trace(fmt::format("{} is told FAILOVER TO port {}", number_, words[3]));
+        group_.trace(fmt::format("{} receives FAILOVER TO port {}", number_, words[3]));
         const repl::Address to{"sim", static_cast<std::int32_t>(*parse_integer(words[3]))};
         const Status begun = failover_->begin({.to = to, .timeout_ms = *parse_integer(words[5])});
         return begun || fail(begun.error().text());
@@ -275,7 +275,7 @@ void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
 
 Status SimServer::fail_over(const repl::Address& to) {
     if (!alive()) return Error{"ERR the server is down"};
-    group_.trace(fmt::format("{} is told FAILOVER TO port {}", number_, to.port));
+    group_.trace(fmt::format("{} receives FAILOVER TO port {}", number_, to.port));
     return failover_->begin({.to = to});
 }
 

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
+//
+// The configuration reference matches the parameter definitions.
 #include "tools/configuration_page.h"
 
 #include <catch2/catch.hpp>
