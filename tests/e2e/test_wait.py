@@ -140,6 +140,8 @@ def test_a_stopped_replica_is_not_counted_for_any_kind_of_write(start):
     second = replica_of(start, first)
     linked(second)
     clients = [first.client() for _ in range(7)]
+    if first.tls:  # MIGRATE connects with TLS only then
+        assert clients[0]("CONFIG", "SET", "tls-cluster", "yes") == "OK"
     for c in clients:
         assert c.pipeline([["SET", "moved", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
     wait_in_script = ["EVAL", "return redis.call('WAIT', 1, 0)", 0]
