@@ -25,8 +25,7 @@ constexpr Named<std::uint8_t> kSlotStats[] = {{"no", 0},
                                               {"mem", kSlotStatsMemory}};
 
 void add_membership(Rows& rows) {
-    rows.push_back(
-        yes_no("cluster-enabled", clu<&Cluster::enabled>, ParameterFlag::immutable, "Run in cluster mode."));
+    rows.push_back(yes_no("cluster-enabled", clu<&Cluster::enabled>, ParameterFlag::immutable, "Run in cluster mode."));
     rows.push_back(string("cluster-config-file", clu<&Cluster::config_file>, ParameterFlag::immutable,
                           "File in which the node stores the cluster state. The node rewrites it; do not edit it. "
                           "Nodes that share a directory need different names.")

@@ -119,8 +119,7 @@ void add_tls(Rows& rows) {
                           "DNS names, separated by spaces, of which another server's certificate must contain one. "
                           "Checked on outgoing TLS links and incoming cluster bus links, not on the client port. If "
                           "unset, any certificate signed by the CA is accepted."));
-    rows.push_back(
-        string("tls-protocols", tls<&Tls::protocols>, {}, "Enabled TLS versions, separated by spaces."));
+    rows.push_back(string("tls-protocols", tls<&Tls::protocols>, {}, "Enabled TLS versions, separated by spaces."));
     rows.push_back(
         string("tls-ciphers", tls<&Tls::ciphers>, {}, "Ciphers for TLS 1.2 and earlier, in OpenSSL's syntax."));
     rows.push_back(

@@ -68,12 +68,11 @@ void add_aof(Rows& rows) {
     rows.push_back(
         yes_no("appendonly", aof<&Aof::enabled>, ParameterFlag::not_loading,
                "Enable the append-only file (AOF). appendfsync determines how many writes a power failure can lose."));
+    rows.push_back(string("appendfilename", aof<&Aof::file>, ParameterFlag::immutable, "Prefix of the AOF file names.")
+                       .checked(checks::aof_file_name));
     rows.push_back(
-        string("appendfilename", aof<&Aof::file>, ParameterFlag::immutable, "Prefix of the AOF file names.")
-            .checked(checks::aof_file_name));
-    rows.push_back(string("appenddirname", aof<&Aof::directory>, ParameterFlag::immutable,
-                          "Name of the AOF directory in dir.")
-                       .checked(checks::aof_directory_name));
+        string("appenddirname", aof<&Aof::directory>, ParameterFlag::immutable, "Name of the AOF directory in dir.")
+            .checked(checks::aof_directory_name));
     rows.push_back(choice("appendfsync", aof<&Aof::fsync>, kFsync, {},
                           "When the AOF is fsynced. always: before a write is acknowledged. everysec: every second; a "
                           "power failure loses about the last two seconds of writes. no: when the kernel flushes."));

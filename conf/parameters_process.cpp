@@ -168,8 +168,8 @@ void add_logging(Rows& rows) {
 }
 
 void add_access(Rows& rows) {
-    rows.push_back(string("requirepass", acl<&Acl::require_pass>, ParameterFlag::sensitive,
-                          "Password of the default user."));
+    rows.push_back(
+        string("requirepass", acl<&Acl::require_pass>, ParameterFlag::sensitive, "Password of the default user."));
     rows.push_back(string("aclfile", acl<&Acl::file>, ParameterFlag::immutable,
                           "File that defines the ACL users. Cannot be combined with user directives."));
     rows.push_back(choice("acl-pubsub-default", acl<&Acl::pubsub_all_channels>, kPubsubDefault, {},

@@ -52,7 +52,8 @@ Status read_by(Context& cx, SortRequest& out) {
 Status read_get(Context& cx, SortRequest& out) {
     const Bytes pattern = cx.args.next<Bytes>();
     const Pattern& get = out.gets.emplace_back(pattern);
-    if (cx.settings.cluster_enabled && !get.is_element() && !stays_in_slot(cx, pattern)) return errors::kSortGetInCluster;
+    if (cx.settings.cluster_enabled && !get.is_element() && !stays_in_slot(cx, pattern))
+        return errors::kSortGetInCluster;
     if (!cx.caller->reads_all_keys(*cx.command, cx.args.words())) return errors::kSortGetDenied;
     return {};
 }

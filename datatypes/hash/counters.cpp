@@ -103,7 +103,8 @@ constexpr CommandSpec kCounterRows[] = {
     row("hincrby", hincrby, "2.0.0", "Increments the integer in a hash field. A missing field counts as 0.",
         "key field increment:integer"),
     row("hincrbyfloat", hincrbyfloat, "2.6.0",
-        "Increments the number in a hash field by a floating-point amount. A missing field counts as 0.", "key field "
+        "Increments the number in a hash field by a floating-point amount. A missing field counts as 0.",
+        "key field "
         "increment:double"),
 };
 

@@ -243,8 +243,8 @@ constexpr CommandSpec kExpireRows[] = {
     time_dependent(getter("hpttl", hpttl, "Returns the remaining TTL of hash fields in milliseconds.")),
     getter("hexpiretime", hexpiretime, "Returns the expiry time of hash fields as a Unix time in seconds."),
     getter("hpexpiretime", hpexpiretime, "Returns the expiry time of hash fields as a Unix time in milliseconds."),
-    base("hpersist", hpersist, 5, Flag::write | Flag::fast, Use::rw | Use::update,
-         "Removes the TTL of hash fields.", "key fields=(FIELDS numfields:integer field [field ...])"),
+    base("hpersist", hpersist, 5, Flag::write | Flag::fast, Use::rw | Use::update, "Removes the TTL of hash fields.",
+         "key fields=(FIELDS numfields:integer field [field ...])"),
 };
 
 }  // namespace

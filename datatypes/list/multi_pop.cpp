@@ -131,10 +131,8 @@ constexpr CommandSpec blocking_pop_row(Bytes name, Handler run, Bytes summary) {
 }
 
 constexpr CommandSpec kMultiRows[] = {
-    blocking_pop_row("blpop", blpop,
-                     "Pops the head of the first non-empty list. Blocks while all are empty."),
-    blocking_pop_row("brpop", brpop,
-                     "Pops the tail of the first non-empty list. Blocks while all are empty."),
+    blocking_pop_row("blpop", blpop, "Pops the head of the first non-empty list. Blocks while all are empty."),
+    blocking_pop_row("brpop", brpop, "Pops the tail of the first non-empty list. Blocks while all are empty."),
     {.name = "lmpop",
      .run = lmpop,
      .arity = at_least(4),

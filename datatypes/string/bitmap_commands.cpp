@@ -233,8 +233,7 @@ constexpr CommandSpec kBitmapRows[] = {
      .group = Group::bitmap,
      .since = "2.2.0",
      .complexity = "O(1)",
-     .summary =
-         "Sets or clears the bit at an offset, extending the string if needed. Returns the previous bit.",
+     .summary = "Sets or clears the bit at an offset, extending the string if needed. Returns the previous bit.",
      .syntax = "key offset:integer value:integer"},
     {.name = "getbit",
      .run = getbit,

@@ -321,7 +321,8 @@ constexpr CommandSpec kCombineRows[] = {
         "zinter", zinter, "6.2.0", kInterComplexity, "Returns the intersection of several sorted sets.",
         "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)] "
         "[WITHSCORES]"),
-    showing("zdiff", zdiff, "6.2.0", kDiffComplexity, "Returns the difference between the first sorted set and the "
+    showing("zdiff", zdiff, "6.2.0", kDiffComplexity,
+            "Returns the difference between the first sorted set and the "
             "others.",
             "numkeys key [key ...] [WITHSCORES]"),
     showing("zintercard", zintercard, "7.0.0", "O(N*K) where N is the size of the smallest input and K their number",

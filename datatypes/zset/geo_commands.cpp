@@ -124,8 +124,7 @@ constexpr CommandSpec kGeoRows[] = {
      .group = Group::geo,
      .since = "3.2.0",
      .complexity = "O(log(N)) for each member, where N is the size of the sorted set",
-     .summary =
-         "Adds members to a geospatial index or updates their coordinates. Creates the key if needed.",
+     .summary = "Adds members to a geospatial index or updates their coordinates. Creates the key if needed.",
      .syntax = "key condition=[NX|XX] change=[CH] longitude:double latitude:double member "
                "[longitude:double latitude:double member ...]"},
     reading("geodist", geodist, at_least(4), "O(1)", "Returns the distance between two members.",

@@ -244,8 +244,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "5.0.0",
      .complexity = "O(log(N)) where N is the size of the sorted set",
-     .summary =
-         "Pops the lowest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
+     .summary = "Pops the lowest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
      .syntax = "key [key ...] timeout:double"},
     {.name = "bzpopmax",
      .run = bzpopmax,
@@ -256,8 +255,7 @@ constexpr CommandSpec kPopRows[] = {
      .group = Group::sorted_set,
      .since = "5.0.0",
      .complexity = "O(log(N)) where N is the size of the sorted set",
-     .summary =
-         "Pops the highest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
+     .summary = "Pops the highest-scoring member of the first non-empty sorted set. Blocks while all are empty.",
      .syntax = "key [key ...] timeout:double"},
     {.name = "bzmpop",
      .run = bzmpop,

@@ -126,8 +126,10 @@ inline constexpr ErrorText kInvalidSecondDbIndex{"ERR invalid second DB index"};
 inline constexpr ErrorText kSelectInCluster{"ERR SELECT is not allowed in cluster mode"};
 inline constexpr ErrorText kSwapdbInCluster{"ERR SWAPDB is not allowed in cluster mode"};
 inline constexpr ErrorText kMoveInCluster{"ERR MOVE is not allowed in cluster mode"};
-inline constexpr ErrorText kSortByInCluster{"ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."};
-inline constexpr ErrorText kSortGetInCluster{"ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."};
+inline constexpr ErrorText kSortByInCluster{
+    "ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."};
+inline constexpr ErrorText kSortGetInCluster{
+    "ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."};
 inline constexpr ErrorText kSortByDenied{"ERR BY option of SORT denied due to insufficient ACL permissions."};
 inline constexpr ErrorText kSortGetDenied{"ERR GET option of SORT denied due to insufficient ACL permissions."};
 inline constexpr ErrorText kCopyInCluster{"ERR Copying to another database is not allowed in cluster mode"};

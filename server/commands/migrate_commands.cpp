@@ -24,7 +24,8 @@ std::size_t keys_at(std::span<const Bytes> words) {
     for (std::size_t at = kOptionsAt; at < words.size(); ++at) {
         if (equal_nocase(words[at], "KEYS")) return at + 1;
         if (equal_nocase(words[at], "AUTH")) at += 1;
-        else if (equal_nocase(words[at], "AUTH2")) at += 2;
+        else if (equal_nocase(words[at], "AUTH2"))
+            at += 2;
     }
     return 0;
 }
@@ -103,7 +104,8 @@ Status MigrateCommands::migrate(Context& cx) {
     if (cx.args.logged() || session_of(cx).is_obeyed) return kLogged;
     // What stands behind it in a transaction or a script must not run before it has ended, and nothing may run between.
     // The same on a writable replica, for the commands of its primary.
-    if (cx.caller->deny_blocking || server_.role.is_replica) return server_.migrations.run_inside(cx, std::move(request));
+    if (cx.caller->deny_blocking || server_.role.is_replica)
+        return server_.migrations.run_inside(cx, std::move(request));
     server_.migrations.begin(cx, std::move(request));
     return {};
 }

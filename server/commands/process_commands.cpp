@@ -43,11 +43,16 @@ Status ProcessCommands::shutdown(Context& cx) {
 
 std::span<const CommandSpec> ProcessCommands::rows() {
     static constexpr CommandSpec kRows[] = {
-        {.name = "shutdown", .run = method<&ProcessCommands::shutdown>, .arity = at_least(1),
-         .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::no_multi | Flag::sentinel | Flag::allow_busy,
-         .group = Group::server, .since = "1.0.0",
+        {.name = "shutdown",
+         .run = method<&ProcessCommands::shutdown>,
+         .arity = at_least(1),
+         .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::no_multi | Flag::sentinel |
+                  Flag::allow_busy,
+         .group = Group::server,
+         .since = "1.0.0",
          .complexity = "O(N) when saving, where N is the total number of keys in all databases, otherwise O(1)",
-         .summary = "Shuts the server down.", .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
+         .summary = "Shuts the server down.",
+         .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
     };
     return kRows;
 }

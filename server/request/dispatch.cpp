@@ -123,8 +123,9 @@ template <auto... kGates>
     // A stranger learns nothing, not even which commands exist: whether he is known comes before all else.
     return ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
                &Dispatcher::gate_protected, &Dispatcher::gate_queueable, &Dispatcher::gate_permitted,
-               &Dispatcher::gate_migrating, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk, &Dispatcher::gate_subscribed,
-               &Dispatcher::gate_loading, &Dispatcher::gate_replica, &Dispatcher::gate_paused>(session, call);
+               &Dispatcher::gate_migrating, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk,
+               &Dispatcher::gate_subscribed, &Dispatcher::gate_loading, &Dispatcher::gate_replica,
+               &Dispatcher::gate_paused>(session, call);
 }
 
 Dispatcher::Verdict Dispatcher::gate_authenticated(Session& session, Call& call) {

@@ -39,11 +39,11 @@ enum class ReplyMode : std::uint8_t { on, off, skip_next, skip_this };
 // Why a session runs nothing for now.
 enum class Parked : std::uint8_t {
     no,
-    paused,   // CLIENT PAUSE: its next request waits where it is
-    room,     // its next request takes memory, which eviction is about to free
-    blocked,  // a blocking command waits for keys, or MIGRATE for its target
+    paused,    // CLIENT PAUSE: its next request waits where it is
+    room,      // its next request takes memory, which eviction is about to free
+    blocked,   // a blocking command waits for keys, or MIGRATE for its target
     deferred,  // its next request would modify a key that MIGRATE is transferring
-    output,   // it has much to read before more is done for it
+    output,    // it has much to read before more is done for it
 };
 
 // The request or transaction that ASKING applies to. The current one keeps it for the commands of its scripts.

@@ -77,7 +77,9 @@ class Migration {
     // The target's next reply. An error: it is one that nobody asked for.
     Status on_reply(MigrationSource& source, const ReplyValue& reply);
 
-    [[nodiscard]] bool done() const { return expected_.empty() && (failed_ || (greeted_ && next_key_ == request_.keys.size())); }
+    [[nodiscard]] bool done() const {
+        return expected_.empty() && (failed_ || (greeted_ && next_key_ == request_.keys.size()));
+    }
     // The client's reply, when done: nothing means OK.
     [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
 

@@ -38,7 +38,8 @@ constexpr ReplyLimits kReplyLimits{.max_depth = 4, .max_line_bytes = 16 * 1024, 
 constexpr Bytes kNotConnected = "IOERR error or timeout connecting to the client";
 constexpr Bytes kNotWritten = "IOERR error or timeout writing to target instance";
 constexpr Bytes kNotRead = "IOERR error or timeout reading to target instance";
-constexpr Bytes kNotCommitted = "NOREPLICAS The keys were moved, but a majority of voters has not acknowledged their deletion";
+constexpr Bytes kNotCommitted =
+    "NOREPLICAS The keys were moved, but a majority of voters has not acknowledged their deletion";
 
 }  // namespace
 
@@ -96,7 +97,7 @@ class Migrations::Job final : public MigrationSource {
     const StorageDependencies& deps_;
     Migration migration_;
     std::unordered_set<Bytes, BytesHash> locked_;  // views into the request
-    std::unique_ptr<OutgoingLink> link_;  // null after the transfer
+    std::unique_ptr<OutgoingLink> link_;           // null after the transfer
     ReplyReader reader_{kReplyLimits};
     bool reused_ = false;
     bool heard_ = false;  // on this connection
@@ -240,9 +241,9 @@ void Migrations::begin(Context& cx, MigrateRequest request) {
     Job& job = add(std::make_unique<Job>(*this, std::move(request), session.id));
     // MIGRATE's timeout restarts with every sign of progress, so the job keeps it.
     deps_.waiters.suspend(session, {.reason = WaitReason::migration,
-                                      .memory_bytes = bytes,
-                                      .timeout_reply = [](Reply& out) { out.error(Error{std::string{kNotRead}}); },
-                                      .on_cancel = [this, &job](bool disconnected) { on_cancel(job, disconnected); }});
+                                    .memory_bytes = bytes,
+                                    .timeout_reply = [](Reply& out) { out.error(Error{std::string{kNotRead}}); },
+                                    .on_cancel = [this, &job](bool disconnected) { on_cancel(job, disconnected); }});
 }
 
 void Migrations::on_cancel(Job& job, bool disconnected) {

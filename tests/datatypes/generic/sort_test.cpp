@@ -315,8 +315,12 @@ TEST_CASE("sort: in cluster mode patterns may lead to other nodes") {
     CommandRunner keel;
     keel.cluster_enabled = true;
     keel("RPUSH l 2 1");
-    CHECK(keel("SORT l BY w_*") == "-ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.\r\n");
-    CHECK(keel("SORT l GET w_*") == "-ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.\r\n");
+    CHECK(
+        keel("SORT l BY w_*") ==
+        "-ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.\r\n");
+    CHECK(keel("SORT l GET w_*") ==
+          "-ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different "
+          "slots.\r\n");
     CHECK(keel("SORT l BY nosort GET #") == bulks({"2", "1"}));
 }
 
