@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_commands.h"
 #include "server/cluster/cluster_node.h"
@@ -229,6 +230,8 @@ Status ClusterCommands::flushslots(Context& cx) {
 // CLUSTER SETSLOT slot IMPORTING | MIGRATING | NODE node-id, CLUSTER SETSLOT slot STABLE
 Status ClusterCommands::setslot(Context& cx) {
     using Action = cluster::SetSlot::Action;
+    // An error would count as divergence on a replica, which need not be a member of the cluster.
+    if (cx.caller->is_obeyed && !deps_.cluster) return {};
     KEEL_TRY(ClusterNode* const cluster, node());
     if (cluster->rules().nodes().self().is_replica && !cx.caller->is_obeyed) return kOnlyPrimaries;
     cluster::SetSlot order;
@@ -252,7 +255,12 @@ Status ClusterCommands::setslot(Context& cx) {
         KEEL_TRY(timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
     }
     if (deps_.loading.active()) return {};  // the AOF of an older replica may contain it
-    KEEL_TRY(cluster->rules().migration().check(order));
+    if (Status valid = cluster->rules().migration().check(order); !valid) {
+        if (!cx.caller->is_obeyed) return valid;
+        // The cluster bus can be ahead of the replication stream, or behind it.
+        log_notice("Ignoring CLUSTER SETSLOT {} from the primary: {}", order.slot, valid.error().text());
+        return {};
+    }
     cluster->orders().begin(cx, order, timeout_ms);
     return {};
 }
