@@ -73,6 +73,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
     if (primary.slot_count == 0) return "its primary has no slots";
     if (manual_.allows_election()) return {};
     if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
+    if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
     for (const Node* const sibling : primary.replicas) {
         const bool is_promoting = sibling->elected_us != 0 && now - sibling->elected_us <= cx_.election_timeout_us();
         if (is_promoting && sibling->is_up()) return fmt::format("replica {} has won the election", sibling->text());

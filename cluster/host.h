@@ -23,6 +23,7 @@ struct DataState {
     std::int64_t link_down_us = 0;   // when the link went down, by the steady clock
     bool is_voter = false;           // `consistency-voters`
     bool is_migrating_keys = false;  // a MIGRATE has yet to delete keys, even if writes are paused
+    bool bypasses_voters = false;    // its primary has voters, but this replica has `consistency-voters 0`
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };

@@ -8,10 +8,13 @@
 
 namespace keel::cluster {
 
-bool ManualFailover::start(bool is_forced, std::int64_t now) {
-    KEEL_CHECK(cx_.nodes.self().primary != nullptr && !is_paused());
-    if (is_active() && now < deadline_us_ && (state_ == State::forced) == is_forced) return false;
-    state_ = is_forced ? State::forced : State::awaiting_pause;
+bool ManualFailover::start(FailoverKind kind, std::int64_t now) {
+    KEEL_CHECK(cx_.nodes.self().primary != nullptr && !is_paused() && kind != FailoverKind::takeover);
+    if (is_active() && now < deadline_us_ && kind == kind_) return false;
+    kind_ = kind;
+    state_ = kind == FailoverKind::forced        ? State::forced
+             : kind == FailoverKind::on_shutdown ? State::awaiting_shutdown
+                                                 : State::awaiting_pause;
     deadline_us_ = now + timeout_us();
     requested_us_ = 0;
     last_error_.clear();
@@ -56,6 +59,8 @@ void ManualFailover::poll(const std::string& obstacle, std::int64_t now) {
         requested_us_ = now;
         cx_.bus.send_to(*primary, cx_.bus.new_message(Kind::manual_failover_start));
     }
+    // The announcement is part of the replication stream, so a partial resync can deliver an old one.
+    if (state_ == State::awaiting_shutdown && !cx_.host.data().is_link_up) state_ = State::forced;
     if (state_ != State::catching_up) return;
     // Offsets are comparable only while this replica receives the primary's stream.
     const DataState data = cx_.host.data();
@@ -72,6 +77,7 @@ std::string ManualFailover::timeout_reason(const std::string& obstacle) const {
     if (is_paused()) return "the replica did not take over, and writes resume";
     if (cx_.nodes.self().primary == nullptr) return "the primary was forgotten";
     if (state_ == State::awaiting_pause) return "the primary did not confirm that it paused writes";
+    if (state_ == State::awaiting_shutdown) return "the primary did not shut down";
     if (state_ == State::catching_up)
         return fmt::format("the replica reached offset {} of {}", cx_.host.data().offset, primary_offset_);
     return obstacle.empty() ? "no majority of primaries voted for the replica" : obstacle;

@@ -4,6 +4,7 @@
 //
 //     replica:  idle ─> awaiting_pause ─ the primary's offset ─> catching_up ─ reached ─> caught_up: the election starts
 //               idle ─ FORCE ─> forced: the election starts
+//               idle ─ the primary announces its shutdown ─> awaiting_shutdown ─ the replication link closes ─> forced
 //     primary:  idle ─ MFSTART ─> paused ─ it is demoted ─> idle
 //     any state ─ timeout ─> idle
 //
@@ -19,6 +20,8 @@
 
 namespace keel::cluster {
 
+enum class FailoverKind : std::uint8_t { coordinated, forced, on_shutdown, takeover };
+
 class ManualFailover {
   public:
     explicit ManualFailover(const NodeContext& context) : cx_(context) {}
@@ -26,7 +29,7 @@ class ManualFailover {
     // ---- On the replica
 
     // False: the same kind of failover is already in progress.
-    bool start(bool is_forced, std::int64_t now);
+    bool start(FailoverKind kind, std::int64_t now);
     // Any message from this replica's primary.
     void handle_primary_header(const Message& message);
     [[nodiscard]] bool allows_election() const { return state_ == State::caught_up || state_ == State::forced; }
@@ -47,13 +50,14 @@ class ManualFailover {
     [[nodiscard]] bool is_active() const { return state_ != State::idle; }
 
   private:
-    enum class State : std::uint8_t { idle, awaiting_pause, catching_up, caught_up, forced, paused };
+    enum class State : std::uint8_t { idle, awaiting_pause, catching_up, caught_up, awaiting_shutdown, forced, paused };
 
     [[nodiscard]] std::int64_t timeout_us() const { return cx_.settings.manual_failover_timeout_ms * 1000; }
     [[nodiscard]] std::string timeout_reason(const std::string& obstacle) const;
 
     const NodeContext& cx_;
     State state_ = State::idle;
+    FailoverKind kind_ = FailoverKind::coordinated;
     std::int64_t deadline_us_ = 0;
     std::int64_t requested_us_ = 0;
     std::uint64_t primary_offset_ = 0;

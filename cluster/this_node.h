@@ -111,7 +111,7 @@ class ThisNode final : private Bus {
     Status replicate(Bytes id);
     // CLUSTER REPLICATE NO ONE on a replica: it becomes a primary without slots in a new shard. The host deletes its keys.
     void stop_replicating();
-    enum class FailoverKind : std::uint8_t { coordinated, forced, takeover };
+    using FailoverKind = cluster::FailoverKind;
     Status fail_over(FailoverKind kind);
     Status set_epoch(std::int64_t epoch);
     [[nodiscard]] Status check_reset() const;

@@ -97,7 +97,7 @@ Status ThisNode::fail_over(FailoverKind kind) {
         return {};
     }
     const std::int64_t now = clock_.steady_us();
-    if (manual_failover_.start(kind == FailoverKind::forced, now)) election_.cancel();
+    if (manual_failover_.start(kind, now)) election_.cancel();
     poll_failover(now);
     return {};
 }

@@ -30,7 +30,7 @@ constexpr Named<std::uint8_t> kShutdownFlags[] = {{"default", 0},
                                                   {"force", kShutdownForce},
                                                   {"safe", kShutdownSafe},
                                                   {"failover", kShutdownFailover}};
-constexpr Bytes kNoShutdownFailover = "Run CLUSTER FAILOVER on a replica before stopping its primary.";
+constexpr Bytes kNoSafeShutdown = "Use failover, or run CLUSTER FAILOVER on a replica before stopping its primary.";
 
 // "relative" comes last: of two names of one value the first is shown, as the peers do.
 constexpr Named<Process::OomScore> kOomScore[] = {{"no", Process::OomScore::no},
@@ -109,14 +109,12 @@ void add_system(Rows& rows) {
     rows.push_back(any_of("shutdown-on-sigint", process<&Process::shutdown_on_sigint>, kShutdownFlags,
                           ParameterFlag::multi_word,
                           "SHUTDOWN options that SIGINT uses. default saves a snapshot if save points are configured.")
-                       .ignoring("safe", kNoShutdownFailover)
-                       .ignoring("failover", kNoShutdownFailover)
+                       .ignoring("safe", kNoSafeShutdown)
                        .checked(checks::shutdown_flags));
     rows.push_back(any_of("shutdown-on-sigterm", process<&Process::shutdown_on_sigterm>, kShutdownFlags,
                           ParameterFlag::multi_word,
                           "SHUTDOWN options that SIGTERM uses. default saves a snapshot if save points are configured.")
-                       .ignoring("safe", kNoShutdownFailover)
-                       .ignoring("failover", kNoShutdownFailover)
+                       .ignoring("safe", kNoSafeShutdown)
                        .checked(checks::shutdown_flags));
     rows.push_back(choice("oom-score-adj", process<&Process::oom_score_adjust>, kOomScore, {},
                           "Whether to set the score for the kernel's OOM killer from oom-score-adj-values. relative "

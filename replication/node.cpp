@@ -105,6 +105,9 @@ void Node::on_record(Bytes text) {
         voters_.on_list(text);
     } else if (kind == "status") {
         voters_.on_status(text);
+    } else if (kind == "failover") {
+        const Bytes primary = take_word(text, ' ');
+        host_.on_shutdown_failover(primary, take_word(text, ' '));
     }
 }
 

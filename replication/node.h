@@ -52,6 +52,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         [[nodiscard]] virtual std::string primary_ip() const { return {}; }
         // Cluster mode: the primary that the cluster has assigned to this replica.
         [[nodiscard]] virtual std::optional<Address> assigned_primary() const { return std::nullopt; }
+        // Cluster mode: a primary that shuts down has named its successor. The arguments are node ids.
+        virtual void on_shutdown_failover(Bytes /*primary*/, Bytes /*replica*/) {}
         // Takes a new voter id that belongs to no group, durably.
         [[nodiscard]] virtual Status reset_voter_identity() { return {}; }
     };

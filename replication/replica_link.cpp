@@ -306,6 +306,7 @@ void ReplicaLink::introduce() {
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
+    if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
     configure({"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "version", identity_.version});
     host_.send(out);
 }

@@ -61,6 +61,8 @@ class ReplicaLink {
         virtual void connect_second(const Address& /*primary*/) {}
         virtual void send_second(Bytes /*bytes*/) {}
         virtual void disconnect_second() {}
+        // Empty outside cluster mode.
+        [[nodiscard]] virtual std::string cluster_node_id() const { return {}; }
         // The snapshot as it comes. An error ends the synchronisation.
         virtual Status begin_storing() = 0;
         virtual Status store(Bytes bytes) = 0;

@@ -316,6 +316,8 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.filter = value.empty() ? SnapshotFilter::nothing : SnapshotFilter::only_functions;
     } else if (equal_nocase(name, "keel-stream")) {  // stop: the stream waits here until the snapshot is over
         replica.stores_no_stream = equal_nocase(value, "stop");
+    } else if (equal_nocase(name, "set-cluster-node-id")) {
+        replica.cluster_node_id = value.substr(0, 64);
     } else if (equal_nocase(name, "version")) {
         replica.version = value.substr(0, 64);
     } else {

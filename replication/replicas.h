@@ -75,6 +75,7 @@ struct Replica {
     // What it said of itself.
     std::string host;  // where it can be reached, as far as it said so
     std::int32_t port = 0;
+    std::string cluster_node_id;       // Valkey 9 and keel
     std::string node;                  // run id; keel's only
     std::string version;               // of Valkey; Redis says none
     bool is_redis8 = false;            // capa rdb-channel-repl; Redis says no version

@@ -96,7 +96,9 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
 // and delete the keys of the slot.
 bool StreamReader::is_transient(const Request& request, Bytes name) const {
     if (equal_nocase(name, "publish") || equal_nocase(name, "spublish")) return true;
-    return equal_nocase(name, "cluster") && request.count > 1 && equal_nocase(words_[request.first + 1], "setslot");
+    if (!equal_nocase(name, "cluster") || request.count < 2) return false;
+    const Bytes subcommand = words_[request.first + 1];
+    return equal_nocase(subcommand, "setslot") || equal_nocase(subcommand, "failover");
 }
 
 void StreamReader::add(const Request& request, std::size_t end) {

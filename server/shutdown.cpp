@@ -72,7 +72,8 @@ void Shutdown::on_signal(int signal) {
     const ShutdownRequest request{.save = (flags & kShutdownSave) != 0,
                                   .nosave = (flags & kShutdownNosave) != 0,
                                   .now = (flags & kShutdownNow) != 0,
-                                  .force = (flags & kShutdownForce) != 0};
+                                  .force = (flags & kShutdownForce) != 0,
+                                  .failover = (flags & kShutdownFailover) != 0};
     if (server_.scripting->runner.busy() && may_wait(request) && server_.replicator.node().replicas().count() != 0) {
         deferred_signal_ = signal;  // acknowledgements are read only after on_slow_script() has killed the script
         return;
@@ -184,6 +185,8 @@ Status Shutdown::request(const ShutdownRequest& request) {
         log_warning("Error trying to save the DB, can't exit.");
         return kShutdownFailed;
     }
+    // A running script has writes that are not propagated.
+    if (request.failover && server_.cluster && !server_.scripting->runner.busy()) server_.cluster->request_failover();
     stop();
     return {};
 }

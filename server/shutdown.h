@@ -30,6 +30,7 @@ struct ShutdownRequest {
     bool nosave = false;
     bool now = false;
     bool force = false;
+    bool failover = false;  // cluster mode: a replica takes over
 };
 
 class Shutdown {

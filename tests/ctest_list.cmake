@@ -144,7 +144,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
               test_voters_membership)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_cluster_key_retention test_cluster_membership
+set(e2e_newest test_cluster_key_retention test_cluster_membership test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.

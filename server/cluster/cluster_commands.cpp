@@ -211,15 +211,22 @@ void ClusterCommands::flush_replicated_data() {
     deps_.effects.replicate_as(0, {"FLUSHALL"});
 }
 
-// CLUSTER FAILOVER [FORCE | TAKEOVER]
+// CLUSTER FAILOVER [FORCE | TAKEOVER], and from the primary CLUSTER FAILOVER FORCE REPLICAID node-id
 Status ClusterCommands::failover(Context& cx) {
     using Kind = cluster::ThisNode::FailoverKind;
-    KEEL_TRY(ClusterNode* const cluster, node());
     Kind kind = Kind::coordinated;
     if (cx.args.accept("FORCE"))
         kind = Kind::forced;
     else if (cx.args.accept("TAKEOVER"))
         kind = Kind::takeover;
+    // All replicas receive this form, also those outside the cluster. An error would count as divergence.
+    if (cx.caller->is_obeyed && cx.args.left() == 2 && cx.args.accept("REPLICAID")) {
+        const auto replica_id = cx.args.next<Bytes>();
+        if (deps_.cluster) deps_.cluster->handle_shutdown_failover(replica_id);
+        cx.reply().ok();
+        return {};
+    }
+    KEEL_TRY(ClusterNode* const cluster, node());
     if (cx.args.more()) return errors::kSyntax;
     KEEL_TRY(cluster->rules().fail_over(kind));
     log_notice("CLUSTER FAILOVER requested by {}", session_of(cx).peer_address);

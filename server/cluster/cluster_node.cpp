@@ -14,7 +14,9 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
+#include "protocol/resp/request_writer.h"
 #include "replication/node.h"
+#include "replication/stream_reader.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
 #include "server/observers/pubsub.h"
@@ -41,6 +43,11 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       foreign_(deps, rules_),
       orders_(deps, rules_) {
     deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); });
+    deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
+    deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
+        // A partial resync can deliver the request of an earlier primary.
+        if (primary_id == primary_id_) handle_shutdown_failover(replica_id);
+    });
 }
 
 ClusterNode::~ClusterNode() = default;
@@ -108,7 +115,7 @@ void ClusterNode::look_at_settings() {
                                .tls_port = port(settings.announce_tls_port, tls.port),
                                .bus_port = port(settings.announce_bus_port, bus_port())};
     rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
-                          settings.replica_no_failover);
+                          settings.replica_no_failover || data().bypasses_voters);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6);
 }
 
@@ -133,6 +140,44 @@ void ClusterNode::work() {
         return;
     router_.on_change();
     use_.keep_only(rules_.nodes().leader().slots);
+}
+
+// The request follows the last write in the replication stream, so a replica that receives it has all writes.
+//
+// The whole stream also reaches sub-replicas, and later replicas that resync partially. A keel replica is therefore asked
+// with a control record, which any server ignores. Valkey needs a command that Redis and older releases reject.
+void ClusterNode::request_failover() {
+    const cluster::Node& self = rules_.nodes().self();
+    if (!self.is_voting_primary() || !is_primary()) return;
+    const auto& replicas = deps_.replicator.node().replicas().all();
+    const bool all_accept_command = std::none_of(replicas.begin(), replicas.end(),
+                                                 [](const auto& replica) { return replica->cluster_node_id.empty(); });
+    const auto is_keel = [](const repl::Replica& replica) { return !replica.node.empty(); };
+    const auto rank = [&](const repl::Replica& replica) { return std::pair{replica.acked, is_keel(replica)}; };
+    const repl::Replica* chosen = nullptr;
+    for (const auto& replica : replicas) {
+        const cluster::Node* const node = rules_.nodes().find(replica->cluster_node_id);
+        if (node == nullptr || node->primary != &self || node->no_failover || !node->is_up()) continue;
+        if (!replica->is_online() || (!is_keel(*replica) && !all_accept_command)) continue;
+        if (chosen == nullptr || rank(*replica) > rank(*chosen)) chosen = &*replica;
+    }
+    if (chosen == nullptr)
+        return log_warning("No failover on shutdown: no online replica is a candidate and supports SHUTDOWN FAILOVER");
+    const std::string& id = chosen->cluster_node_id;
+    log_notice("Asking replica {} to take over", id);
+    std::string command;
+    if (is_keel(*chosen))
+        append_request(command, {"PING", fmt::format("{}failover {} {}", repl::StreamReader::kRecord, self.id, id)});
+    else
+        append_request(command, {"CLUSTER", "FAILOVER", "FORCE", "REPLICAID", id});
+    deps_.stream.tell_replicas(command);
+}
+
+void ClusterNode::handle_shutdown_failover(Bytes replica_id) {
+    if (replica_id != rules_.nodes().self().id) return;
+    log_notice("The primary is shutting down, and has chosen this replica to take over");
+    if (const Status started = rules_.fail_over(cluster::FailoverKind::on_shutdown); !started)
+        log_warning("Cannot take over from the primary: {}", started.error().text());
 }
 
 void ClusterNode::end() {
@@ -176,7 +221,8 @@ cluster::DataState ClusterNode::data() const {
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
             .is_voter = replicator.node().voters().active(),
-            .is_migrating_keys = deps_.migrations.is_transferring()};
+            .is_migrating_keys = deps_.migrations.is_transferring(),
+            .bypasses_voters = replicator.node().voters().is_outside_primary_group()};
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {

@@ -39,6 +39,10 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     // During a slow script: replies to PINGs.
     void serve_while_busy() { links_.answer_pings(); }
     [[nodiscard]] std::int64_t next_tick_us() const;
+    // SHUTDOWN FAILOVER, after the last write: asks a replica to take over.
+    void request_failover();
+    // On every replica of that primary.
+    void handle_shutdown_failover(Bytes replica_id);
     // At shutdown: saves nodes.conf.
     void end();
     // Replies OK once the change is in nodes.conf, or the write has failed.

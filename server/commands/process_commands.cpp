@@ -20,6 +20,7 @@ Status ProcessCommands::shutdown(Context& cx) {
         else if (cx.args.accept("SAVE")) request.save = true;
         else if (cx.args.accept("NOW")) request.now = true;
         else if (cx.args.accept("FORCE")) request.force = true;
+        else if (cx.args.accept("FAILOVER")) request.failover = true;
         else if (cx.args.accept("ABORT")) abort = true;
         else return errors::kSyntax;
     }
@@ -52,7 +53,7 @@ std::span<const CommandSpec> ProcessCommands::rows() {
          .since = "1.0.0",
          .complexity = "O(N) when saving, where N is the total number of keys in all databases, otherwise O(1)",
          .summary = "Shuts the server down.",
-         .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]"},
+         .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT] [FAILOVER]"},
     };
     return kRows;
 }

@@ -76,6 +76,12 @@ void Replicator::set_primary_check(std::function<bool()> is_reachable) {
 
 void Replicator::set_cluster_primary(const repl::Address& primary) { parts_->cluster_primary = primary; }
 
+void Replicator::set_cluster_node_id(std::function<std::string()> id) { parts_->get_cluster_node_id = std::move(id); }
+
+void Replicator::set_shutdown_failover_handler(std::function<void(Bytes, Bytes)> handler) {
+    parts_->shutdown_failover_handler = std::move(handler);
+}
+
 void Replicator::forget_loaded() { parts_->loaded.place.reset(); }
 
 Status Replicator::begin() {

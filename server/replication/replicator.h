@@ -61,6 +61,10 @@ class Replicator final : public ReplicationHooks {
 
     // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
     void set_primary_check(std::function<bool()> is_reachable);
+    // Cluster mode: the id that the replica reports to its primary.
+    void set_cluster_node_id(std::function<std::string()> id);
+    // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.
+    void set_shutdown_failover_handler(std::function<void(Bytes primary, Bytes replica)> handler);
     // Cluster mode: the primary of this node's shard. A voter leaves its group if that primary is not in it.
     void set_cluster_primary(const repl::Address& primary);
     // The data is loaded: takes up the role that the settings say. An error: it can't tell what it promised as a voter.

@@ -62,6 +62,12 @@ struct Replicator::Parts final : repl::Node::Host {
     void load(const repl::Position&) override { full_sync.finish(); }
     [[nodiscard]] bool has_data() const override { return full_sync.has_data(); }
     [[nodiscard]] bool may_connect() const override;
+    [[nodiscard]] std::string cluster_node_id() const override {
+        return get_cluster_node_id ? get_cluster_node_id() : "";
+    }
+    void on_shutdown_failover(Bytes primary_id, Bytes replica_id) override {
+        if (shutdown_failover_handler) shutdown_failover_handler(primary_id, replica_id);
+    }
 
     // ---- ... and to replicas
 
@@ -120,6 +126,8 @@ struct Replicator::Parts final : repl::Node::Host {
     HeardSentinels sentinels;
     std::function<bool()> is_primary_reachable;  // empty outside cluster mode
     std::optional<repl::Address> cluster_primary;
+    std::function<std::string()> get_cluster_node_id;
+    std::function<void(Bytes, Bytes)> shutdown_failover_handler;
     bool needs_stream = false;
     repl::Node node;
 };

@@ -48,6 +48,12 @@ bool is_ignored(const Call& call) {
     return is_named(call, "cluster") && call.words.size() > 1 && equal_nocase(call.words[1], "syncslots");
 }
 
+// CLUSTER FAILOVER FORCE REPLICAID node-id, which a primary sends to all its replicas at SHUTDOWN FAILOVER.
+bool is_shutdown_failover(const Call& call) {
+    return is_named(call, "cluster|failover") && call.words.size() == 5 && equal_nocase(call.words[2], "force") &&
+           equal_nocase(call.words[3], "replicaid");
+}
+
 // Earlier versions of keel logged the flush of a replica under the name of the command that caused it.
 bool means_flushall(const Call& call) { return is_named(call, "cluster|reset"); }
 
@@ -131,7 +137,8 @@ Status CommandApplier::check(const Call& call) {
     const Command* const command = call.command;
     if (command == nullptr || !command->runs())
         return Error{fmt::format("Unknown command '{}'", call.words[0].substr(0, 64))};
-    if (!belongs(*command)) return Error{fmt::format("A command that is not about data, '{}',", command->name())};
+    if (!belongs(*command) && !is_shutdown_failover(call))
+        return Error{fmt::format("A command that is not about data, '{}',", command->name())};
     if (!command->spec().arity.accepts(call.words.size()))
         return Error{fmt::format("Wrong number of arguments for the command '{}'", command->name())};
     return {};
@@ -203,8 +210,9 @@ Status LogApplier::run(Call& call) {
     const std::int32_t delay_us = replay_.settings.snapshot.key_load_delay_us;  // for tests
     if (delay_us > 0) [[unlikely]]
         std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
-    // Slot ownership comes from nodes.conf. Earlier versions of keel wrote this command to a replica's AOF.
-    if (call.command->parent() != nullptr && is_named(call, "cluster|setslot")) [[unlikely]]
+    // Slot ownership and roles come from nodes.conf. Earlier versions of keel wrote SETSLOT to a replica's AOF.
+    if (call.command->parent() != nullptr && (is_named(call, "cluster|setslot") || is_shutdown_failover(call)))
+        [[unlikely]]
         return {};
     const std::uint64_t errors_before = session_.reply.errors_written();
     replay_.executor.replay(session_, call);

@@ -7,8 +7,8 @@ import socket
 import pytest
 
 import bus
-from clusters import (agreed, cluster, cluster_info, fill, form, id_of, missing, order, primary_of, start_again, start_node, stop,
-                      view)
+from clusters import (agreed, cluster, cluster_info, fill, form, id_of, join, missing, order, primary_of, start_again, start_node,
+                      stop, view)
 from group import replication, together
 from keel import keel_only, plain_only, wait_for
 
@@ -69,6 +69,34 @@ def test_a_primary_votes_again_for_a_candidate_that_lost_a_split_vote(start):
                 candidate.send(request, bus.VOTE_REQUEST, epoch)
                 message = bus.receive(links[candidate])
             assert message == (bus.VOTE, epoch)
+
+
+@keel_only
+def test_a_replica_outside_the_voter_group_does_not_take_over(start):
+    primary, *voters, outsider = shard = [start_node(start, config={"consistency-voters": count}) for count in (3, 3, 3, 0)]
+    others = form([primary, start_node(start), start_node(start)])[1:]
+    join(shard + others)
+    for replica in shard[1:]:
+        order(replica, "REPLICATE", id_of(primary))
+    agreed(shard + others)
+    wait_for(lambda: "nofailover" in view(others[0])[id_of(outsider)].flags, 30)
+    for node in (*voters, primary):
+        stop(node)
+    wait_for(lambda: "consistency-voters 0" in cluster_info(outsider).get("cluster_no_failover_reason", ""), 30)
+    assert replication(outsider)["role"] == "slave"
+    order(outsider, "FAILOVER", "FORCE")
+    takes_over(outsider)
+    wait_for(lambda: "nofailover" not in view(others[0])[id_of(outsider)].flags, 30)
+
+
+@keel_only
+def test_a_replica_is_a_candidate_again_when_its_primary_disables_voters(start):
+    primary, *_, outsider = shard = [start_node(start, config={"consistency-voters": count}) for count in (3, 3, 3, 0)]
+    form([primary], shard[1:])
+    wait_for(lambda: "nofailover" in view(primary)[id_of(outsider)].flags, 30)
+    with primary.client() as c:
+        assert c("CONFIG", "SET", "consistency-voters", 0) == "OK"
+    wait_for(lambda: "nofailover" not in view(primary)[id_of(outsider)].flags, 30)
 
 
 # ---- A primary that restarts without data

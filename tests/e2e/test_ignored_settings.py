@@ -94,11 +94,11 @@ def test_config_set_warns_for_exactly_the_ignored_settings(start):
 
 
 def test_ignored_values_warn(start):
-    server = start({"shutdown-on-sigint": "now failover"})
+    server = start({"shutdown-on-sigint": "now safe"})
     with server.client() as c:
         assert c("CONFIG", "SET", "cluster-slot-stats-enabled", "cpu MEM") == "OK"
     assert re.findall(r" # The value '(\w+)' of '([\w-]+)' is ignored", server.log()) == [
-        ("failover", "shutdown-on-sigint"), ("mem", "cluster-slot-stats-enabled")]
+        ("safe", "shutdown-on-sigint"), ("mem", "cluster-slot-stats-enabled")]
 
 
 def test_modules_and_their_settings_warn_and_survive_config_rewrite(start):

@@ -124,6 +124,7 @@ def test_a_failure_in_a_propagated_idmp_script_is_reported(start, tmp_path):
 
 
 @pytest.mark.parametrize("command, keys", [("PING", 2), ("REPLCONF GETACK *", 2), ("CLUSTER SETSLOT 1 STABLE", 2), ("PUBLISH a b", 2),
+                                           ("CLUSTER FAILOVER FORCE REPLICAID " + "a" * 40, 2),
                                            ("CLUSTER RESET SOFT", 1), ("CLUSTER SYNCSLOTS FINISH STATE SUCCESS", 2),
                                            ("TRIMSLOTS RANGES 2 0 1 {0} {0}".format(clusters.slot_of("before")), 1),
                                            ("CLUSTER FLUSHSLOT %d" % clusters.slot_of("before"), 1)])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // What operators do to the members of a cluster: at any moment, and as complete procedures in a healthy cluster
-// (cluster_world.h, l to q).
+// (cluster_world.h, l to p, and r).
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -168,6 +168,20 @@ void ClusterWorld::lose_two_primaries(ClusterMember& primary) {
     second.delay_replication(0);
     primary.start();
     first.start();
+}
+
+void ClusterWorld::shut_down(ClusterMember& primary, ClusterMember& replica) {
+    const cluster::SlotSet slots = primary.self().slots;
+    trace(fmt::format("{} announces its shutdown to {}", primary.number, replica.number));
+    if (!replica.node().fail_over(cluster::FailoverKind::on_shutdown)) return fail("the failover is refused");
+    if (one_in(4)) {  // an old announcement, from the replication backlog
+        wait(settings.manual_failover_timeout_ms * 1000 + kSecondUs);
+        if (replica.is_primary()) fail("the replica replaces a primary that is running");
+        return;
+    }
+    primary.crash();
+    if (successor(slots, kSecondUs + promotion_limit_us()) != &replica) return fail("the replica does not take over");
+    primary.start();
 }
 
 // The replicas restart from their files while the primary is dead, or while it returns without data.

@@ -21,7 +21,7 @@ void ClusterWorld::run_single_faults(int rounds) {
         ClusterMember& primary = member(leaders[random_.below(leaders.size())]);
         if (primary.self().replicas.empty()) continue;
         ClusterMember& replica = *find(primary.self().replicas[0]->id);
-        switch (random_.below(13)) {
+        switch (random_.below(14)) {
             case 0: lose_all_addresses(); break;
             case 1: forget_and_meet(replica); break;
             case 2: hand_over(primary, replica); break;
@@ -32,6 +32,7 @@ void ClusterWorld::run_single_faults(int rounds) {
             case 7: repoint(replica, primary); break;
             case 8: lose_two_primaries(primary); break;
             case 9: restart_shard(primary); break;
+            case 10: shut_down(primary, replica); break;
             default: lose_primary(primary); break;
         }
         if (!await_agreement("a single fault")) return;

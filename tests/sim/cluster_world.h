@@ -29,6 +29,7 @@
 //   p. A restarted replica replaces a primary that has lost its data, or a dead one if the validity factor is 0.
 //   q. After up to a third of the primaries have died at once, all slots are served within T + 4 s; on a busy machine
 //      within T + 8 s.
+//   r. After SHUTDOWN FAILOVER the replica takes over within a second, but only if the primary does exit.
 #pragma once
 
 #include <cstdint>
@@ -216,6 +217,7 @@ class ClusterWorld {
     void restart_rolling();
     void repoint(ClusterMember& replica, ClusterMember& primary);
     void lose_two_primaries(ClusterMember& primary);
+    void shut_down(ClusterMember& primary, ClusterMember& replica);
     void restart_shard(ClusterMember& primary);
 
     // cluster_checks.cpp
