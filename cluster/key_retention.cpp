@@ -69,4 +69,36 @@ Node* KeyRetention::poll() {
     return next;
 }
 
+// A replaced primary also keeps slots that were migrated in its absence, until it receives their owner's claim. Each
+// reachable node must therefore have had the chance to correct it.
+const Node* KeyRetention::poll_split(bool is_up, std::int64_t now) {
+    // A voter's data follows its group's primary, so its history does not diverge.
+    const bool may_split = is_up && cx_.nodes.self().is_voting_primary();
+    const Node* const other = may_split ? find_successor(cx_.nodes) : nullptr;
+    if (other == nullptr || other->slot_count == 0 || cx_.host.data().is_voter) {
+        split_us_ = 0;
+        return nullptr;
+    }
+    if (split_us_ == 0) split_us_ = now;
+    if (now - split_us_ < cx_.node_timeout_us()) return nullptr;
+    for (const Node* const node : cx_.nodes.others()) {
+        if (node->is_up() && !node->in_handshake && node->pong_received_us <= split_us_) return nullptr;
+    }
+    split_us_ = 0;
+    return other;
+}
+
+void KeyRetention::leave_shard(const Node& other, const std::string& new_shard) {
+    Node& self = cx_.nodes.self();
+    KEEL_CHECK(self.is_voting_primary() && other.is_voting_primary() && in_one_shard(other, self));
+    log_warning(
+        "Node {} is another primary with the shard id of this node, which continues as a new shard with {} slots. If "
+        "it has no replica, add one or migrate its slots",
+        other.text(), self.slot_count);
+    self.shard = new_shard;
+    for (Node* const replica : self.replicas) replica->shard = new_shard;
+    cx_.bus.config_changed();
+    cx_.bus.broadcast_pong(Audience::all);
+}
+
 }  // namespace keel::cluster

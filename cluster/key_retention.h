@@ -11,8 +11,13 @@
 //
 //     idle ─ the last slot is lost ─> waiting ─ this shard has a new primary, or no key is left ─> replicate; idle
 //                                        `─ this shard gets a slot, or this node another primary ─> idle
+//
+// A shard can split: a partitioned primary completes an import, and a replica that does not know of it takes the other slots.
+// Both stay primaries, and their histories diverge. So the one with the lower config epoch takes a new shard id, or it would
+// later mistake the other for its successor.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "cluster/node_context.h"
@@ -32,13 +37,17 @@ class KeyRetention {
     void on_partly_replaced(const Node& successor);
     // The node to replicate from, once that has become safe.
     [[nodiscard]] Node* poll();
+    // The other primary of a split shard, once this node must take a new shard id. `is_up`: the cluster state is ok here.
+    [[nodiscard]] const Node* poll_split(bool is_up, std::int64_t now);
+    void leave_shard(const Node& other, const std::string& new_shard);
 
   private:
     [[nodiscard]] bool may_replicate_from(const Node& owner) const;
 
     const NodeContext& cx_;
-    std::string owner_;   // node id; empty: idle
-    std::string leader_;  // the primary of this shard when it lost the slot
+    std::string owner_;          // node id; empty: idle
+    std::string leader_;         // the primary of this shard when it lost the slot
+    std::int64_t split_us_ = 0;  // since when this node has slots although it has a successor
 };
 
 }  // namespace keel::cluster

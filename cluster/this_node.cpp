@@ -215,6 +215,7 @@ void ThisNode::tick() {
     rejoin_lost_primary();
     migration_.tick(now);
     if (Node* const owner = retention_.poll()) follow_slot_owner(*owner);
+    if (const Node* const other = retention_.poll_split(is_up_, now)) retention_.leave_shard(*other, new_id());
     avoid_chained_replication();
     migrate_to_orphaned_primary(now);
     vote_granter_.poll(now);

@@ -46,6 +46,25 @@ bool SlotOrders::can_replicate() const {
     return online > 0;
 }
 
+bool SlotOrders::needs_majority(const cluster::SetSlot& command) const {
+    const cluster::Nodes& nodes = rules_.nodes();
+    const repl::VoterGroup& voters = deps_.replicator.node().voters();
+    return command.action == cluster::SetSlot::Action::node && command.node == nodes.self().id &&
+           nodes.arrives_from(command.slot) != nullptr && voters.active() && voters.record().voters.formed;
+}
+
+bool SlotOrders::must_wait_for_replicas(const cluster::SetSlot& command) const {
+    if (can_replicate()) return true;
+    const auto& replicas = deps_.replicator.node().replicas().all();
+    return needs_majority(command) &&
+           std::none_of(replicas.begin(), replicas.end(), [](const auto& replica) { return replica->is_online(); });
+}
+
+bool SlotOrders::majority_has(std::uint64_t offset) const {
+    const repl::Node& node = deps_.replicator.node();
+    return std::cmp_greater_equal(node.count_confirmed(offset, false) + 1, node.voters().record().voters.majority());
+}
+
 bool SlotOrders::all_have(std::uint64_t offset) const {
     const auto& replicas = deps_.replicator.node().replicas().all();
     return std::all_of(replicas.begin(), replicas.end(),
@@ -63,7 +82,7 @@ void SlotOrders::begin(Context& cx, const cluster::SetSlot& command, std::int64_
     if (!cx.caller->is_obeyed && !cx.caller->deny_blocking) {
         if (const auto query = rules_.migration().query_source(command, deps_.clock.steady_us()))
             return wait_for_source(session_of(cx), command, *query, timeout_ms);
-        if (can_replicate()) return wait_for_replicas(session_of(cx), command, timeout_ms);
+        if (must_wait_for_replicas(command)) return wait_for_replicas(session_of(cx), command, timeout_ms);
     } else if (!cx.caller->is_obeyed) {
         unreplicated_.push_back(command);
     }
@@ -78,7 +97,7 @@ void SlotOrders::wait_for_source(Session& session, const cluster::SetSlot& comma
         if (!report || deps_.replicator.is_offset_frozen()) return;
         if (!*report) return deps_.waiters.cancel(waiting.id, report->error());
         if (!is_still_valid(waiting, command)) return;
-        if (can_replicate()) return wait_for_replicas(waiting, command, timeout_ms);
+        if (must_wait_for_replicas(command)) return wait_for_replicas(waiting, command, timeout_ms);
         finish(waiting, command);
     };
     deps_.waiters.suspend(session, {.reason = WaitReason::slot_order, .check = check});
@@ -88,6 +107,7 @@ void SlotOrders::wait_for_replicas(Session& session, const cluster::SetSlot& com
     replicate(command);
     deps_.replicator.ask_for_acks();
     const auto check = [this, command, offset = deps_.replicator.node().history().offset()](Session& waiting) {
+        if (needs_majority(command) && !majority_has(offset)) return;
         if (all_have(offset) && is_still_valid(waiting, command)) finish(waiting, command);
     };
     deps_.waiters.suspend(session, {.reason = WaitReason::slot_order,

@@ -8,6 +8,9 @@
 //
 // The first wait applies only to the last step of an import (cluster/slot_migration.h), the second only if all online replicas
 // accept SETSLOT. Inside MULTI or a script the command cannot wait: it is applied at once, and replicated afterwards.
+//
+// With voters, the last step of an import also needs their majority. Otherwise a partitioned primary could gain a slot that
+// its successor does not know of, and for which it can never again accept a write.
 #pragma once
 
 #include <cstdint>
@@ -41,6 +44,9 @@ class SlotOrders {
     void update_new_replicas();
     [[nodiscard]] bool changes_nothing(const cluster::SetSlot& command) const;
     [[nodiscard]] bool can_replicate() const;
+    [[nodiscard]] bool needs_majority(const cluster::SetSlot& command) const;
+    [[nodiscard]] bool must_wait_for_replicas(const cluster::SetSlot& command) const;
+    [[nodiscard]] bool majority_has(std::uint64_t offset) const;
     [[nodiscard]] bool all_have(std::uint64_t offset) const;
 
     const ClusterDependencies& deps_;

@@ -127,3 +127,20 @@ TEST_CASE_METHOD(MigrationFixture,
     CHECK_FALSE(retention.on_last_slot_lost(other));
     CHECK(retention.poll() == &successor);
 }
+
+TEST_CASE_METHOD(MigrationFixture, "key retention: a shard splits only after all nodes have had time to object") {
+    Node& successor = nodes.add("c");
+    successor.shard = "own";
+    successor.epoch = 1;
+    nodes.assign(3, &successor);
+    CHECK(retention.poll_split(true, 1) == nullptr);
+    successor.pong_received_us = other.pong_received_us = 2;
+    CHECK(retention.poll_split(true, kTimeoutUs) == nullptr);
+    const Node* expected = nullptr;
+    SECTION("all have replied") { expected = &successor; }
+    SECTION("a node has not replied") { other.pong_received_us = 0; }
+    SECTION("the cluster was down meanwhile") { CHECK(retention.poll_split(false, kTimeoutUs) == nullptr); }
+    SECTION("the slot had been migrated") { nodes.assign(1, &other); }
+    SECTION("this node has the greater epoch") { nodes.self().epoch = 2; }
+    CHECK(retention.poll_split(true, kTimeoutUs + 1) == expected);
+}

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A migration that is abandoned, crossed or completed too early deletes no key, and the node reports what is left."""
 import os
+import signal
 
 import pytest
 
 from clusters import (Router, agreed, ask, at, binary, cli, cluster, cluster_info, form, has_slot, id_of, join, missing, order,
-                      primary_of, slot_of, start_node, view)
+                      primary_of, slot_of, start_again, start_node, stop, view)
 from group import replication
 from keel import keel_only, plain_only, stopped, wait_for
 from migrations import move_keys, open_slot
@@ -125,6 +126,52 @@ def test_a_primary_with_keys_stays_one_when_another_shard_takes_its_last_slot(st
     assert replication(small)["role"] == "master"
     order(small, "FLUSHSLOT", SLOT)
     wait_for(lambda: replication(small)["role"] == "slave")
+
+
+def test_a_target_whose_replica_takes_over_without_the_slot_becomes_a_shard_of_its_own(start):
+    source, target, replica = nodes = [start_node(start, config=dict(FIXABLE, appendonly="yes")) for _ in range(3)]
+    form([source, target])
+    join(nodes)
+    order(replica, "REPLICATE", id_of(target))
+    agreed(nodes)
+    store(source, DATA)
+    stop(replica, signal.SIGTERM)
+    wait_for(lambda: replication(target)["connected_slaves"] == "0")
+    open_slot(source, target, SLOT)
+    move_keys(source, target, SLOT, len(DATA))
+    for node in (target, source):
+        order(node, "SETSLOT", SLOT, "NODE", id_of(target))
+    epoch = cluster_info(target)["cluster_my_epoch"]
+    wait_for(lambda: view(source)[id_of(target)].epoch == int(epoch))
+    stop(target, signal.SIGTERM)
+    start_again(replica)
+    wait_for(lambda: cluster_info(replica)["cluster_current_epoch"] == epoch)
+    order(replica, "FAILOVER", "TAKEOVER")
+    start_again(target)
+    wait_for(lambda: ask(target, "MYSHARDID") != ask(replica, "MYSHARDID"), 30)
+    agreed(nodes)
+    assert primary_of(nodes, SLOT) is target and missing(nodes, DATA) == []
+    # A claim from its own shard would make it a replica, which discards the only copy of the keys.
+    order(replica, "SETSLOT", SLOT, "IMPORTING", id_of(target))
+    order(replica, "SETSLOT", SLOT, "NODE", id_of(replica))
+    assert_keeps_and_reports(target, len(DATA))
+
+
+def test_a_target_with_voters_completes_an_import_only_with_their_majority(start):
+    source, target, *replicas = nodes = [start_node(start, config={"consistency-voters": count}) for count in (0, 3, 3, 3)]
+    form([source, target])
+    join(nodes)
+    for replica in replicas:
+        order(replica, "REPLICATE", id_of(target))
+    agreed(nodes)
+    wait_for(lambda: replication(target)["consistency_state"] == "ready", 30)
+    for slot in (SLOT, SLOT + 1):
+        open_slot(source, target, slot)
+    stop(replicas[0])
+    order(target, "SETSLOT", SLOT, "NODE", id_of(target), "TIMEOUT", 0)
+    stop(replicas[1])
+    assert str(ask(target, "SETSLOT", SLOT + 1, "NODE", id_of(target), "TIMEOUT", 200)).startswith("NOREPLICAS")
+    assert [primary_of([target], slot) for slot in (SLOT, SLOT + 1)] == [target, None]
 
 
 # ---- Several databases

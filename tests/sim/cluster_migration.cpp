@@ -28,7 +28,7 @@ ClusterMember* MigrationScenario::owner_of(unsigned slot) const {
 }
 
 // A partitioned primary completes an import, and is replaced by a replica that does not know of it. As in Redis, it stays the
-// primary of the imported slot. The model cannot tell the two shards apart, so the run ends.
+// primary of the imported slot. One of the two must then take a new shard id.
 bool MigrationScenario::has_split_shard() const {
     std::set<std::string> shards;
     return std::any_of(members_.begin(), members_.end(), [&shards](const ClusterMember* one) {
@@ -38,7 +38,7 @@ bool MigrationScenario::has_split_shard() const {
 
 void MigrationScenario::run(int rounds) {
     if (world_.error().empty()) set_up();
-    for (int i = 0; i < rounds && world_.error().empty() && !has_split_shard(); ++i) run_round();
+    for (int i = 0; i < rounds && world_.error().empty(); ++i) run_round();
     if (keys_.committed_writes() == 0) world_.fail("no client write was committed");
 }
 
@@ -89,13 +89,16 @@ void MigrationScenario::run_round() {
     }
     world_.end_faults();
     for (int i = 0; i < 2 * kMaxSteps && world_.error().empty() && !is_done(); ++i) step();
-    if (!is_done() && has_split_shard()) return world_.trace("a shard has split: nothing can be committed in it");
     if (!is_done()) return world_.fail("a key stays locked");
     if (!settle(has_faults)) return;
     check_ownership(has_faults);
     tools_.clear();
     if (!world_.error().empty()) return;
     for (const unsigned slot : slots_) repair(slot);
+    // MIGRATE keeps a key locked until its deletion is committed, and so are all earlier writes of the source.
+    clients_write_ = false;
+    for (int i = 0; i < kMaxSteps && world_.error().empty() && keys_.has_uncommitted_writes(); ++i) step();
+    clients_write_ = true;
     if (settle(false)) keys_.check_owners();
 }
 
@@ -200,6 +203,7 @@ bool MigrationScenario::settle(bool may_assign) {
         std::string reason = world_.disagreement();
         if (std::any_of(members_.begin(), members_.end(), [](const ClusterMember* one) { return one->is_held(); }))
             reason = "writes are paused";
+        if (has_split_shard()) reason = "two primaries with slots have one shard id";
         for (const unsigned slot : slots_) {
             if (owner_of(slot) != nullptr) continue;
             reason = fmt::format("no node claims slot {}", slot);
@@ -250,7 +254,10 @@ void MigrationScenario::repair(unsigned slot) {
         if (one == owner || one->self().is_replica) continue;
         const std::vector<MigrationKeys::Key> present = keys_.keys_in(*owner, slot);
         for (const MigrationKeys::Key key : keys_.keys_in(*one, slot)) {
-            if (std::find(present.begin(), present.end(), key) == present.end()) keys_.copy(*one, *owner, slot, key);
+            if (std::find(present.begin(), present.end(), key) == present.end()) {
+                world_.trace(fmt::format("the operator moves key {} from {} to {}", key, one->number, owner->number));
+                keys_.copy(*one, *owner, slot, key);
+            }
             keys_.remove(*one, slot, key);
         }
     }

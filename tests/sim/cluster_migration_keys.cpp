@@ -123,9 +123,22 @@ void MigrationKeys::write() {
     if (id) uncommitted_.push_back(put(*server, tracked.slot, {.key = key, .number = version_of(*id).number + 1}));
 }
 
+// A replaced primary normally loses such a write by resynchronizing. If it stays a primary, the write remains in its log,
+// and must not count as committed when the shard splits.
+bool MigrationKeys::is_lost_in_failover(const LogEntry& entry) const {
+    const ClusterMember& writer = *entry.member;
+    if (!writer.is_alive() || writer.self().is_replica) return false;
+    const unsigned slot = tracked_.at(version_of(entry.id).key).slot;
+    if (writer.self().slots.test(slot) || entry.member->node().nodes().arrives_from(slot) != nullptr) return false;
+    return std::any_of(members_.begin(), members_.end(), [&](const ClusterMember* one) {
+        return shard_of(*one) == shard_of(writer) && last_seen_[static_cast<std::size_t>(one->number)].is_primary &&
+               !entry.is_on(*one);
+    });
+}
+
 void MigrationKeys::commit() {
     std::erase_if(uncommitted_, [this](const LogEntry& entry) {
-        if (!entry.is_on(*entry.member)) return true;
+        if (!entry.is_on(*entry.member) || is_lost_in_failover(entry)) return true;
         if (!is_committed(entry)) return false;
         const Version version = version_of(entry.id);
         Tracked& tracked = tracked_.at(version.key);

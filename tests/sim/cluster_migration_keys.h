@@ -66,6 +66,7 @@ class MigrationKeys {
         return last_seen_[static_cast<std::size_t>(member.number)].shard;
     }
 
+    [[nodiscard]] bool has_uncommitted_writes() const { return !uncommitted_.empty(); }
     [[nodiscard]] std::uint64_t committed_writes() const { return committed_writes_; }
 
   private:
@@ -92,6 +93,7 @@ class MigrationKeys {
     // The node that executes a write of an existing key, if the client asks `first` and follows redirects.
     [[nodiscard]] ClusterMember* route(ClusterMember& first, unsigned slot, Key key) const;
     [[nodiscard]] bool is_deposed(const ClusterMember& member) const;
+    [[nodiscard]] bool is_lost_in_failover(const LogEntry& entry) const;
     void write();
     void commit();
     void check(Key key, const Tracked& tracked);
