@@ -200,6 +200,7 @@ Dispatcher::Verdict Dispatcher::gate_migrating(Session& session, Call& call) {
 }
 
 [[gnu::cold, gnu::noinline]] Dispatcher::Verdict Dispatcher::check_migrating(Session& session, Call& call) {
+    if (server_.migrations.awaits_lost_majority(session, call)) return refuse(errors::kNoReplicas);
     if (!server_.migrations.defer(session, call)) return Verdict::pass;
     if (session.asking == Asking::current_request) session.asking = Asking::no;  // that was for the previous request
     return Verdict::park;

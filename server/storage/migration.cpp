@@ -99,6 +99,10 @@ void Migration::on_info(const ReplyValue& reply) {
             "WAIT for the user on the target. INFO failed with: {}",
             request_.host, request_.port, reply.text);
     }
+    if (reply.text.find("\nconsistency_state:forming") != std::string::npos) {
+        failed_ = true;
+        return note_error("NOREPLICAS The target's group of voters has not formed. Add its replicas first");
+    }
     constexpr Bytes kField = "\nconsistency_voters:";
     const std::size_t at = reply.text.find(kField);
     if (at == std::string::npos) return;

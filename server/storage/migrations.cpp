@@ -73,6 +73,7 @@ class Migrations::Job final : public MigrationSource {
     bool fail(Bytes why);
 
     std::uint64_t session_id;  // 0: it has gone, or has its reply
+    bool is_stalled = false;   // commit() has timed out
 
     // MigrationSource
     Result<std::optional<Dumped>> dump(std::size_t key) override;
@@ -187,7 +188,7 @@ bool Migrations::Job::fail(Bytes why) {
 }
 
 std::int64_t Migrations::Job::next_look_us() const {
-    if (!is_transferring()) return session_id != 0 ? deadline_us_ : kNeverUs;
+    if (!is_transferring()) return is_stalled ? kNeverUs : deadline_us_;
     const bool resolving = link_->state() == OutgoingLink::State::resolving;
     return resolving ? std::min(deadline_us_, deps_.clock.steady_us() + kLookAgainUs) : deadline_us_;
 }
@@ -291,7 +292,11 @@ void Migrations::look_at_all() {
         if (job.is_transferring()) {
             ++i;
         } else if (job.must_commit() && !job.commit()) {
-            if (job.session_id != 0 && job.is_overdue() && job.fail(kNotCommitted)) answer(job);
+            if (job.is_overdue() && !std::exchange(job.is_stalled, true)) {
+                job.fail(kNotCommitted);
+                answer(job);
+                on_unlocked();  // the waiting requests are refused
+            }
             ++i;
         } else {
             const std::unique_ptr<Job> done = std::move(jobs_[i]);
@@ -329,11 +334,19 @@ bool Migrations::is_transferring() const {
     return std::any_of(jobs_.begin(), jobs_.end(), [](const auto& job) { return job->is_transferring(); });
 }
 
+bool Migrations::conflicts(const Job& job, const WriteSet& writes, int db) {
+    if (writes.is_unbounded && job.is_transferring()) return true;
+    if (!writes.changes_database && job.db_index() != db) return false;
+    return std::any_of(writes.keys.begin(), writes.keys.end(), [&job](Bytes key) { return job.locks(key); });
+}
+
 bool Migrations::conflicts(const WriteSet& writes, int db) const {
+    return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) { return conflicts(*job, writes, db); });
+}
+
+bool Migrations::awaits_lost_majority(Session& session, const Call& call) const {
     return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) {
-        if (writes.is_unbounded && job->is_transferring()) return true;
-        if (!writes.changes_database && job->db_index() != db) return false;
-        return std::any_of(writes.keys.begin(), writes.keys.end(), [&job](Bytes key) { return job->locks(key); });
+        return job->is_stalled && conflicts(*job, write_set_of(deps_.scripting, session, call), session.db_index);
     });
 }
 

@@ -57,6 +57,8 @@ class Migrations {
     [[nodiscard]] bool is_transferring() const;
     // Whether the request may modify a locked key.
     [[nodiscard]] bool conflicts(Session& session, const Call& call) const;
+    // Whether it may modify a key that stays locked until the voters have a majority again.
+    [[nodiscard]] bool awaits_lost_majority(Session& session, const Call& call) const;
     // Suspends the client if its request has to wait. It is admitted again when a migration ends.
     [[nodiscard]] bool defer(Session& session, const Call& call);
 
@@ -89,6 +91,7 @@ class Migrations {
     void look_at_all();
     [[nodiscard]] bool is_paused() const;
     [[nodiscard]] bool conflicts(const WriteSet& writes, int db) const;
+    [[nodiscard]] static bool conflicts(const Job& job, const WriteSet& writes, int db);
     Job& add(std::unique_ptr<Job> job);
     void on_unlocked();
     void answer(Job& job);

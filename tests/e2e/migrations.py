@@ -81,9 +81,9 @@ class ReplyDelay:
 
 
 @contextlib.contextmanager
-def delayed_migration(source, target, keys, *options):
+def delayed_migration(source, target, keys, *options, timeout_ms=LONG_MS):
     """Yields (client, proxy) once the target has the first key. The client's MIGRATE has no reply yet."""
     with contextlib.closing(ReplyDelay(target)) as proxy, source.client() as client:
-        client.send(*migrate_request(proxy.port, keys, *options))
+        client.send(*migrate_request(proxy.port, keys, *options, timeout_ms=timeout_ms))
         proxy.wait_until_holding()
         yield client, proxy

@@ -6,9 +6,9 @@ import threading
 
 import pytest
 
-from clusters import Router, agreed, ask, cluster, id_of, order, slot_of, view
+from clusters import Router, agreed, ask, cluster, form, id_of, join, order, slot_of, start_node, view
 from group import replication
-from keel import keel_only, plain_only, stopped, wait_for
+from keel import PATIENCE, keel_only, plain_only, stopped, wait_for
 from migrations import delayed_migration, migrate_request, open_slot, wait_until_blocked
 from resp import Error
 
@@ -157,7 +157,7 @@ def voting_shards(start_for_file):
     nodes = cluster(start_for_file, 2, 4, config={**PATIENT, "consistency-voters": 3})
     wait_for(lambda: all(replication(node)["consistency_state"] == "ready" for node in nodes), 30)
     with nodes[0].client() as c:
-        assert c.pipeline([["MSET", "{b}1", 1, "{b}2", 2], ["WAIT", 1, 0]])[1] >= 1
+        assert c.pipeline([["MSET", "{b}1", 1, "{b}2", 2, "{b}3", 3], ["WAIT", 1, 0]])[1] >= 1
     open_slot(nodes[0], nodes[1], SLOT)
     return nodes[:2], nodes[2::2], nodes[3::2]
 
@@ -196,6 +196,33 @@ def test_writes_are_redirected_only_after_a_majority_of_the_source_has_the_delet
             writer.send("INCR", "{b}2")
             wait_until_blocked(source, 2)
         assert [migrate.read(), writer.read()] == ["OK", ask_error(target)]
+
+
+def test_a_write_to_a_moved_key_is_refused_once_migrate_has_timed_out(voting_shards):
+    (source, target), source_replicas, _ = voting_shards
+    for primary in (source, target):
+        until_accepted(primary)
+    with source.client() as c, delayed_migration(source, target, ["{b}3"], timeout_ms=int(3000 * PATIENCE)) as (migrate, proxy):
+        with all_stopped(source_replicas):
+            proxy.release()
+            assert c("INCR", "{b}3").code == "NOREPLICAS"
+            assert "The keys were moved" in str(migrate.read())
+        wait_for(lambda: c("INCR", "{b}3") == ask_error(target), 30)
+
+
+def test_no_key_moves_to_a_group_of_voters_that_has_not_formed(start):
+    source, target, *replicas = nodes = [start_node(start, config={**PATIENT, "consistency-voters": 3}) for _ in range(4)]
+    form([source, target])
+    join(nodes)
+    for replica in replicas:
+        order(replica, "REPLICATE", id_of(source))
+    until_accepted(source)
+    agreed(nodes)
+    with source.client() as c:
+        assert c("SET", "b", 1) == "OK"
+        open_slot(source, target, SLOT)
+        assert c(*migrate_request(target.port, ["b"])).code == "NOREPLICAS"
+        assert (c("GET", "b"), target.info("keyspace")) == (b"1", {})
 
 
 def test_a_primary_that_no_majority_has_acknowledged_redirects_no_write(voting_shards):
