@@ -78,6 +78,7 @@ void ThisNode::begin() {
         host_.replicate_from(*self.primary);
     } else if (self.is_replica) {  // of a node that is not in nodes.conf
         nodes_.make_primary(self);
+        self.shard = new_id();
     } else {
         go_silent_if_empty(now);
     }
@@ -212,6 +213,7 @@ void ThisNode::tick() {
     detector_.tick(now);
     poll_silence(now);
     poll_failover(now);
+    voter_leadership_.tick(is_up_, now);
     rejoin_lost_primary();
     migration_.tick(now);
     if (Node* const owner = retention_.poll()) follow_slot_owner(*owner);

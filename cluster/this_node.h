@@ -37,6 +37,7 @@
 #include "cluster/shard_copy.h"
 #include "cluster/slot_migration.h"
 #include "cluster/vote_granter.h"
+#include "cluster/voter_leadership.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 
@@ -251,12 +252,14 @@ class ThisNode final : private Bus {
     VoteGranter vote_granter_{context_, unclaimed_};
     SlotMigration migration_{context_};
     KeyRetention retention_{context_};
+    VoterLeadership voter_leadership_{context_};
 
     bool is_up_ = false;
     std::string why_down_ = "this node has just started";
     std::string lost_primary_;     // the id of a primary that has forgotten this replica
     bool was_in_cluster_ = false;  // so another node may have replaced it since
     bool is_silent_ = false;
+    bool has_lost_history_ = false;  // while silent: the offset is that of data which a full sync has deleted
     std::int64_t silent_since_us_ = 0;
     std::int64_t own_fail_sent_us_ = 0;
     std::int64_t begun_us_ = 0;

@@ -50,8 +50,6 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         [[nodiscard]] virtual bool may_connect() const { return true; }
         // Where the link to the primary leads; empty: there is none.
         [[nodiscard]] virtual std::string primary_ip() const { return {}; }
-        // Cluster mode: the primary that the cluster has assigned to this replica.
-        [[nodiscard]] virtual std::optional<Address> assigned_primary() const { return std::nullopt; }
         // Cluster mode: a primary that shuts down has named its successor. The arguments are node ids.
         virtual void on_shutdown_failover(Bytes /*primary*/, Bytes /*replica*/) {}
         // Takes a new voter id that belongs to no group, durably.

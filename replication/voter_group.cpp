@@ -348,6 +348,7 @@ void VoterGroup::on_answer(const std::string& voter, Bytes line) {
 // ---- As a candidate
 
 bool VoterGroup::is_eligible() const {
+    if (host_.assigned_primary()) return false;  // the cluster's election comes first
     return is_voter() && settings_.replication.priority > 0 && host_.is_disk_writable() && is_saved();
 }
 

@@ -87,6 +87,8 @@ class VoterGroup final : private Election::Owner {
         [[nodiscard]] virtual bool is_stream_frozen() const { return false; }
         // Where other servers reach this one. The host is empty if it is not known.
         [[nodiscard]] virtual Address own_address() const { return {}; }
+        // Cluster mode: the primary that the cluster has assigned to this replica.
+        [[nodiscard]] virtual std::optional<Address> assigned_primary() const { return std::nullopt; }
         [[nodiscard]] virtual std::string new_id() = 0;
         [[nodiscard]] virtual const VoterRules& voter_rules() const;
     };

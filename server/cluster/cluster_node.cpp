@@ -229,7 +229,8 @@ void ClusterNode::replicate_from(const cluster::Node& primary) {
     const bool tls = deps_.settings.tls.replication;
     const std::int32_t port = tls ? primary.at.tls_port : primary.at.port;
     if (primary.at.ip.empty() || port == 0) return primary_id_.clear();  // called again when the address is known
-    deps_.replicator.set_cluster_primary({primary.at.ip, port});
+    const repl::Address address{primary.at.ip, port};
+    deps_.replicator.set_cluster_primary(&address);
     Replication& settings = deps_.config.edit(deps_.settings.replication);
     const bool is_same =
         primary_id_ == primary.id && settings.primary_host == primary.at.ip && settings.primary_port == port;
@@ -242,6 +243,7 @@ void ClusterNode::replicate_from(const cluster::Node& primary) {
 
 void ClusterNode::promote() {
     primary_id_.clear();
+    deps_.replicator.set_cluster_primary(nullptr);
     Replication& settings = deps_.config.edit(deps_.settings.replication);
     settings.primary_host.clear();
     settings.primary_port = 0;

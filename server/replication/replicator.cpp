@@ -74,7 +74,9 @@ void Replicator::set_primary_check(std::function<bool()> is_reachable) {
     parts_->is_primary_reachable = std::move(is_reachable);
 }
 
-void Replicator::set_cluster_primary(const repl::Address& primary) { parts_->cluster_primary = primary; }
+void Replicator::set_cluster_primary(const repl::Address* primary) {
+    parts_->cluster_primary = primary != nullptr ? std::optional{*primary} : std::nullopt;
+}
 
 void Replicator::set_cluster_node_id(std::function<std::string()> id) { parts_->get_cluster_node_id = std::move(id); }
 

@@ -66,7 +66,8 @@ class Replicator final : public ReplicationHooks {
     // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.
     void set_shutdown_failover_handler(std::function<void(Bytes primary, Bytes replica)> handler);
     // Cluster mode: the primary of this node's shard. A voter leaves its group if that primary is not in it.
-    void set_cluster_primary(const repl::Address& primary);
+    // Null: this node is about to become the primary.
+    void set_cluster_primary(const repl::Address* primary);
     // The data is loaded: takes up the role that the settings say. An error: it can't tell what it promised as a voter.
     [[nodiscard]] Status begin();
 
