@@ -15,7 +15,9 @@ constexpr ErrorText kTargetIsReplica{"ERR Target node is not a master"};
 constexpr ErrorText kTargetIsSelf{"ERR Target node is myself"};
 
 bool has_replaced(const Node& primary, const Node& former) {
-    return &former != &primary && in_one_shard(former, primary) && (former.is_replica || former.epoch < primary.epoch);
+    // Two primaries with slots can share a shard id, for example after CLUSTER RESET on Redis or an older release.
+    return &former != &primary && in_one_shard(former, primary) &&
+           (former.is_replica || (former.slot_count == 0 && former.epoch < primary.epoch));
 }
 
 }  // namespace
@@ -110,7 +112,9 @@ bool SlotMigration::yields(unsigned slot, const Node& claimant, bool has_greater
 void SlotMigration::on_new_owner(unsigned slot, Node& owner) {
     Nodes& nodes = cx_.nodes;
     if (!in_one_shard(owner, nodes.self())) {
-        if (nodes.leaves_to(slot) != nullptr && cx_.host.has_keys(slot)) interrupted_.set(slot);
+        // `redis-cli --cluster fix` runs DELSLOTS first, and must be able to assign the slot afterwards.
+        const bool was_migrating = nodes.leaves_to(slot) != nullptr && nodes.owner(slot) == &nodes.leader();
+        if (was_migrating && cx_.host.has_keys(slot)) interrupted_.set(slot);
         nodes.set_leaving(slot, nullptr);
     }
     imported_.erase(slot);

@@ -119,7 +119,7 @@ Status ThisNode::check_reset() const {
 void ThisNode::reset(bool hard) {
     Node& self = nodes_.self();
     // An empty primary with the old shard id would be mistaken for a successor of the shard's primary.
-    if (hard || self.is_replica) self.shard = new_id();
+    self.shard = new_id();
     become_primary();
     migration_.reset();
     for (Node* const node : nodes_.others()) remove_node(*node);

@@ -279,10 +279,19 @@ void ThisNode::handle_heartbeat(Node& sender, const Link& link, const Message& m
         const std::string& ip = message.ip.empty() ? sender.at.ip : message.ip;
         update_address(sender, endpoint(ip, message.port, message.other_port, message.bus_port));
     }
+    const bool was_replica = sender.is_replica;
+    const bool was_sibling = sender.primary == &nodes_.leader();
     handle_role(sender, message, now);
     if (!sender.is_replica) handle_slots(sender, message);
     handle_gossip(sender, message, now);
+    const std::string id = sender.id;
     handle_extensions(sender, message, now);
+    if (!was_replica || nodes_.find(id) == nullptr || sender.is_replica) return;
+    // The failover of a shard without slots changes no claim. The extensions have shown if the sender has left its shard.
+    if (message.slots.empty()) complete_imports(sender, migration_.on_claims(sender, message.slots));
+    const Node& leader = nodes_.leader();
+    if (was_sibling && leader.slot_count == 0 && leader.epoch < sender.epoch && in_one_shard(sender, nodes_.self()))
+        follow_slot_owner(sender);
 }
 
 void ThisNode::handle_gossip(Node& sender, const Message& message, std::int64_t now) {

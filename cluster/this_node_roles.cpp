@@ -3,12 +3,27 @@
 // Role changes of this node: promotion, demotion, replica migration, and the restart of a primary without its data.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "cluster/this_node.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 
 namespace keel::cluster {
+
+namespace {
+
+// Nodes that could replace this primary. They include a predecessor that has not learned of its demotion yet.
+std::vector<Node*> possible_successors(const Nodes& nodes) {
+    std::vector<Node*> found = nodes.others();
+    std::erase_if(found, [&self = nodes.self()](const Node* node) {
+        const bool is_member = node->primary == &self || (in_one_shard(*node, self) && node->slot_count == 0);
+        return !is_member || node->no_failover;
+    });
+    return found;
+}
+
+}  // namespace
 
 void ThisNode::poll_failover(std::int64_t now) {
     copy_.update(now);
@@ -83,8 +98,10 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
     nodes_.self().slots.without(known).each([&](unsigned slot) { assign(slot, nullptr); });
     log_notice("Resuming as the primary of {} slots with config epoch {}, as recorded by other nodes", slots.count(),
                epoch);
+    const bool was_loading = !host_.data().is_complete;
     take_slots(slots, epoch);
     go_silent_if_empty(now);
+    if (is_silent_ && was_loading) has_lost_history_ = true;
     config_changed();
     broadcast_pong(Audience::all);
     return true;
@@ -94,12 +111,11 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
 
 // Its replicas would resync and lose their data too.
 void ThisNode::go_silent_if_empty(std::int64_t now) {
-    const Node& self = nodes_.self();
-    if (is_silent_ || self.slot_count == 0 || !self.has_failover_candidate() || !host_.data().is_empty) return;
+    const std::size_t replicas = possible_successors(nodes_).size();
+    if (is_silent_ || nodes_.self().slot_count == 0 || replicas == 0 || !host_.data().is_empty) return;
     is_silent_ = true;
     silent_since_us_ = now;
-    log_warning("This primary has started without data. Checking whether one of its {} replicas has data",
-                self.replicas.size());
+    log_warning("This primary has started without data. Checking whether one of its {} replicas has data", replicas);
 }
 
 // A replica with a greater offset proves that writes were lost here. This node then reports FAIL about itself, which starts
@@ -107,14 +123,16 @@ void ThisNode::go_silent_if_empty(std::int64_t now) {
 void ThisNode::poll_silence(std::int64_t now) {
     if (!is_silent_) return;
     Node& self = nodes_.self();
-    const std::uint64_t offset = host_.data().offset;
+    const std::uint64_t offset = has_lost_history_ ? 0 : host_.data().offset;
     const bool is_early = now - silent_since_us_ < kStartDelayUs;  // it could not serve yet anyway
     bool is_behind = false;
     bool awaits_replica = false;
-    for (const Node* const replica : self.replicas) {
-        if (!replica->is_up() || replica->no_failover) continue;
-        is_behind = is_behind || replica->offset > offset;
-        awaits_replica = awaits_replica || (replica->data_received_us == 0 && (is_early || replica->failures == 0));
+    for (const Node* const replica : possible_successors(nodes_)) {
+        // The FAIL flag may come from nodes.conf, and is cleared only by a PONG.
+        const bool is_unheard = replica->data_received_us == 0;
+        const bool is_running = replica->is_up() || (!is_unheard && now - replica->data_received_us <= timeout_us());
+        is_behind = is_behind || (is_running && replica->offset > offset);
+        awaits_replica = awaits_replica || (is_unheard && (is_early || (is_running && replica->failures == 0)));
     }
     self.has_lost_data = is_behind;
     if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us()) {
@@ -130,7 +148,7 @@ void ThisNode::poll_silence(std::int64_t now) {
 
 void ThisNode::end_silence() {
     if (!std::exchange(is_silent_, false)) return;
-    nodes_.self().has_lost_data = false;
+    nodes_.self().has_lost_data = has_lost_history_ = false;
     for (Node* const node : nodes_.others()) {  // their PINGs are still unanswered
         if (node->inbound != 0) send_heartbeat(node->inbound, Kind::pong, node);
     }

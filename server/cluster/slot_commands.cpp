@@ -261,6 +261,12 @@ Status ClusterCommands::setslot(Context& cx) {
         log_notice("Ignoring CLUSTER SETSLOT {} from the primary: {}", order.slot, valid.error().text());
         return {};
     }
+    if (order.action == Action::importing && !cx.caller->is_obeyed && cluster->has_keys(order.slot) &&
+        cluster::is_unowned(cluster->rules().nodes(), order.slot))
+        log_warning(
+            "Importing slot {}, of which this node already has keys. Clients will see them; if they are outdated, run "
+            "CLUSTER FLUSHSLOT {} here before migrating any key",
+            order.slot, order.slot);
     cluster->orders().begin(cx, order, timeout_ms);
     return {};
 }

@@ -106,6 +106,29 @@ TEST_CASE_METHOD(MigrationFixture, "slot migration: only the answer to the curre
     CHECK_FALSE(migration.source_report(2, 5, 6).value());
 }
 
+TEST_CASE_METHOD(MigrationFixture, "slot migration: after DELSLOTS, a source with keys accepts the new owner") {
+    has_any = true;
+    run(Action::migrating, 1, other);
+    const bool is_released = GENERATE(false, true);
+    if (is_released) {
+        migration.forget(1);
+        nodes.assign(1, nullptr);
+    }
+    migration.on_new_owner(1, other);
+    nodes.assign(1, &other);
+    CHECK(migration.check({.action = Action::node, .slot = 1, .node = other.id}).has_value() == is_released);
+}
+
+TEST_CASE_METHOD(MigrationFixture, "slot migration: a second primary with the shard id of the source ends no import") {
+    run(Action::importing, 2, other);
+    Node& reused = nodes.add("c");
+    reused.shard = other.shard;
+    reused.epoch = other.epoch + 1;
+    nodes.assign(3, &reused);
+    CHECK(migration.on_claims(reused, reused.slots).empty());
+    CHECK(nodes.arrives_from(2) == &other);
+}
+
 TEST_CASE_METHOD(MigrationFixture, "key retention: a node with keys follows only a node of its own shard") {
     has_any = true;
     nodes.assign(1, &other);

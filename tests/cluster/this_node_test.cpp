@@ -357,3 +357,23 @@ TEST_CASE("cluster node: a manual failover does not rely on a pause that has end
     announce(20, true);
     CHECK(pair.node.current_epoch() == epoch + 1);
 }
+
+TEST_CASE("cluster node: a replica that resumes as primary during a full sync waits for its former primary") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    pair.follow_other();
+    const bool is_marked_fail = GENERATE(false, true);
+    pair.node.nodes().find(kOther)->is_fail = is_marked_fail;
+    pair.host.state = {.offset = 20, .is_empty = true, .is_complete = false};
+    Message update = pair.message(Kind::update);
+    update.offset = 10;
+    update.current_epoch = update.subject_epoch = 5;
+    update.subject = pair.node.nodes().self().id;
+    update.subject_slots = update.slots;
+    CHECK(pair.hear(link, update));
+    REQUIRE(pair.node.nodes().self().is_voting_primary());
+    pair.pass(500);
+    CHECK(pair.node.is_silent());
+    CHECK(pair.node.nodes().self().has_lost_data);
+}

@@ -7,7 +7,7 @@ import pytest
 
 from clusters import (Router, agreed, ask, at, binary, cli, cluster, cluster_info, form, has_slot, id_of, join, missing, order,
                       primary_of, slot_of, start_again, start_node, stop, view)
-from group import replication
+from group import replication, together
 from keel import keel_only, plain_only, stopped, wait_for
 from migrations import move_keys, open_slot
 from resp import Error
@@ -53,6 +53,7 @@ def test_stable_in_the_middle_of_a_migration(start, both):
     assert_keeps_and_reports(target, 4)
     if both:  # the tool repairs only open slots
         order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+        target.wait_log("Importing slot %d, of which this node already has keys" % SLOT)
     assert_fix_recovers(nodes)
 
 
@@ -155,6 +156,29 @@ def test_a_target_whose_replica_takes_over_without_the_slot_becomes_a_shard_of_i
     order(replica, "SETSLOT", SLOT, "IMPORTING", id_of(target))
     order(replica, "SETSLOT", SLOT, "NODE", id_of(replica))
     assert_keeps_and_reports(target, len(DATA))
+
+
+@pytest.mark.parametrize("voters", [0, 3])
+def test_a_replica_replaces_a_target_that_imports_its_first_slot(start, voters):
+    source, target, *replicas = nodes = [start_node(start, config={"consistency-voters": count, "appendonly": "yes"})
+                                         for count in (voters and 1, voters, voters, voters)]
+    form([source])
+    join(nodes)
+    for replica in replicas:
+        order(replica, "REPLICATE", id_of(target))
+    agreed(nodes)
+    wait_for(lambda: replication(target).get("consistency_state", "ready") == "ready", 30)
+    store(source, DATA)
+    open_slot(source, target, SLOT)
+    move_keys(source, target, SLOT, 4)
+    together(target, *replicas)
+    stop(target)
+    successor = wait_for(lambda: next((one for one in replicas if replication(one)["role"] == "master"), None), 60)
+    assert missing([source, *replicas], DATA) == []
+    start_again(target)
+    wait_for(lambda: view(source)[id_of(target)].primary == id_of(successor), 30)
+    agreed(nodes)
+    assert missing(nodes, DATA) == []
 
 
 def test_a_target_with_voters_completes_an_import_only_with_their_majority(start):

@@ -3,7 +3,7 @@
 import pathlib
 import signal
 
-from clusters import agreed, at, cli, cluster, fill, id_of, missing, order
+from clusters import agreed, ask, at, cli, cluster, fill, id_of, missing, order, view
 from group import replication, restarted, together
 from keel import keel_only, plain_only, wait_for
 
@@ -35,3 +35,14 @@ def test_a_reset_replica_restarts_from_its_aof(start):
     assert restarted(replica).info("keyspace") == {}
     aof = b"".join(file.read_bytes() for file in pathlib.Path(replica.dir).glob("appendonlydir/*.incr.aof"))
     assert b"FLUSHALL" in aof and b"RESET" not in aof
+
+
+def test_a_node_that_leaves_its_shard_takes_a_new_shard_id(start):
+    """Otherwise it would be mistaken for the successor of its former primary, once it has slots."""
+    primary, replica = cluster(start, 1, 1)
+    shard = ask(primary, "MYSHARDID")
+    order(primary, "FORGET", id_of(replica))
+    wait_for(lambda: id_of(primary) not in view(replica), 20)
+    assert ask(restarted(replica), "MYSHARDID") != shard
+    order(primary, "RESET", "SOFT")
+    assert ask(primary, "MYSHARDID") != shard
