@@ -69,6 +69,11 @@ Node* KeyRetention::poll() {
     return next;
 }
 
+bool KeyRetention::has_successor() const {
+    const Node* const successor = find_successor(cx_.nodes);
+    return successor != nullptr && successor->slot_count > 0;
+}
+
 // A replaced primary also keeps slots that were migrated in its absence, until it receives their owner's claim. Each
 // reachable node must therefore have had the chance to correct it.
 const Node* KeyRetention::poll_split(bool is_up, std::int64_t now) {

@@ -37,6 +37,8 @@ class KeyRetention {
     void on_partly_replaced(const Node& successor);
     // The node to replicate from, once that has become safe.
     [[nodiscard]] Node* poll();
+    // Whether another primary of this shard has slots and a greater config epoch.
+    [[nodiscard]] bool has_successor() const;
     // The other primary of a split shard, once this node must take a new shard id. `is_up`: the cluster state is ok here.
     [[nodiscard]] const Node* poll_split(bool is_up, std::int64_t now);
     void leave_shard(const Node& other, const std::string& new_shard);

@@ -216,6 +216,13 @@ void ThisNode::tick() {
     voter_leadership_.tick(is_up_, now);
     rejoin_lost_primary();
     migration_.tick(now);
+    if (std::exchange(has_deferred_imports_, false)) {
+        for (Node* const node : nodes_.others()) {
+            if (!node->is_replica && node->data_received_us != 0)
+                complete_imports(*node, node->slots.without(unclaimed_));
+        }
+        if (!has_deferred_imports_) config_changed();
+    }
     if (Node* const owner = retention_.poll()) follow_slot_owner(*owner);
     if (const Node* const other = retention_.poll_split(is_up_, now)) retention_.leave_shard(*other, new_id());
     avoid_chained_replication();

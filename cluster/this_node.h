@@ -214,7 +214,7 @@ class ThisNode final : private Bus {
         nodes_.assign(slot, node);
         unclaimed_.clear(slot);
     }
-    void complete_imports(const Node& source, const SlotSet& slots);
+    void complete_imports(Node& source, const SlotSet& claimed);
     void follow_slot_owner(Node& owner);
     void resolve_epoch_collision(const Node& sender);
 
@@ -258,6 +258,7 @@ class ThisNode final : private Bus {
     std::string why_down_ = "this node has just started";
     std::string lost_primary_;     // the id of a primary that has forgotten this replica
     bool was_in_cluster_ = false;  // so another node may have replaced it since
+    bool has_deferred_imports_ = false;
     bool is_silent_ = false;
     bool has_lost_history_ = false;  // while silent: the offset is that of data which a full sync has deleted
     std::int64_t silent_since_us_ = 0;

@@ -288,7 +288,7 @@ void ThisNode::handle_heartbeat(Node& sender, const Link& link, const Message& m
     handle_extensions(sender, message, now);
     if (!was_replica || nodes_.find(id) == nullptr || sender.is_replica) return;
     // The failover of a shard without slots changes no claim. The extensions have shown if the sender has left its shard.
-    if (message.slots.empty()) complete_imports(sender, migration_.on_claims(sender, message.slots));
+    if (message.slots.empty()) complete_imports(sender, message.slots);
     const Node& leader = nodes_.leader();
     if (was_sibling && leader.slot_count == 0 && leader.epoch < sender.epoch && in_one_shard(sender, nodes_.self()))
         follow_slot_owner(sender);

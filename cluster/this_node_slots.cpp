@@ -31,7 +31,7 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     before.each([&](unsigned slot) {
         if (!slots.test(slot)) unclaimed_.set(slot);
     });
-    complete_imports(node, migration_.on_claims(node, slots));
+    complete_imports(node, slots);
     const bool same_shard = in_one_shard(node, self);
     const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
     const bool has_new_primary =
@@ -51,8 +51,17 @@ void ThisNode::follow_slot_owner(Node& owner) {
     become_replica_of(owner);
 }
 
-void ThisNode::complete_imports(const Node& source, const SlotSet& slots) {
-    slots.each([&](unsigned slot) {
+// Completing an import takes a new epoch. A primary that was replaced during its absence would take the slot from its
+// successor, so it first waits for configuration updates.
+void ThisNode::complete_imports(Node& source, const SlotSet& claimed) {
+    const std::int64_t now = clock_.steady_us();
+    const bool was_absent = now - begun_us_ < kStartDelayUs || now - ticked_us_ > timeout_us() ||
+                            (minority_us_ != 0 && now - minority_us_ < kStartDelayUs);
+    if (!nodes_.self().is_replica && !nodes_.arriving().empty() && (was_absent || retention_.has_successor())) {
+        has_deferred_imports_ = true;
+        return;
+    }
+    migration_.on_claims(source, claimed).each([&](unsigned slot) {
         log_notice("Node {} no longer claims slot {}, which this node was importing from it; taking the slot",
                    source.text(), slot);
         assign(slot, &nodes_.self());

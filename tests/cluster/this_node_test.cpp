@@ -377,3 +377,18 @@ TEST_CASE("cluster node: a replica that resumes as primary during a full sync wa
     CHECK(pair.node.is_silent());
     CHECK(pair.node.nodes().self().has_lost_data);
 }
+
+TEST_CASE("cluster node: a primary that has just restarted does not complete an import on its own") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    pair.node.set_slot({.action = SetSlot::Action::importing, .slot = 100, .node = kOther});
+    Message pong = pair.message(Kind::pong);
+    pong.slots.clear(100);
+    for (int ms = 0; ms < 5000; ms += 100) {
+        CHECK(pair.hear(link, pong));
+        if (ms < 2000) CHECK_FALSE(pair.node.nodes().self().slots.test(100));
+        pair.pass(100);
+    }
+    CHECK(pair.node.nodes().self().slots.test(100));
+}

@@ -248,7 +248,14 @@ void MigrationScenario::check_ownership(bool had_faults) {
 void MigrationScenario::repair(unsigned slot) {
     ClusterMember* const owner = owner_of(slot);
     if (owner == nullptr) return world_.fail(fmt::format("no node claims slot {}", slot));
-    for (ClusterMember* const one : members_) {
+    // Both halves of a split shard have the keys that it was importing. The valid copy is the one that the owner redirects to.
+    const cluster::Node* const target = owner->node().nodes().leaves_to(slot);
+    const auto rank = [target](const ClusterMember* one) {
+        return std::pair{target != nullptr && target->id == one->self().id, one->self().epoch};
+    };
+    std::vector<ClusterMember*> holders = members_;
+    std::stable_sort(holders.begin(), holders.end(), [&rank](auto* a, auto* b) { return rank(a) > rank(b); });
+    for (ClusterMember* const one : holders) {
         log_role(static_cast<char>('0' + one->number));
         one->node().set_slot({.action = cluster::SetSlot::Action::stable, .slot = slot, .node = {}});
         if (one == owner || one->self().is_replica) continue;

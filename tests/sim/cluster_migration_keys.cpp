@@ -129,7 +129,7 @@ bool MigrationKeys::is_lost_in_failover(const LogEntry& entry) const {
     const ClusterMember& writer = *entry.member;
     if (!writer.is_alive() || writer.self().is_replica) return false;
     const unsigned slot = tracked_.at(version_of(entry.id).key).slot;
-    if (writer.self().slots.test(slot) || entry.member->node().nodes().arrives_from(slot) != nullptr) return false;
+    if (writer.self().slots.test(slot)) return false;
     return std::any_of(members_.begin(), members_.end(), [&](const ClusterMember* one) {
         return shard_of(*one) == shard_of(writer) && last_seen_[static_cast<std::size_t>(one->number)].is_primary &&
                !entry.is_on(*one);
