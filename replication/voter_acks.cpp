@@ -99,6 +99,8 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
     const std::int64_t now_us = clock_.steady_us();
     // With a low `hz`, acknowledgements are no more frequent than these calls.
     const std::int64_t pause_us = checked_us_ == 0 ? 0 : now_us - checked_us_;
+    // A successor may have connected between the election and the first call.
+    const std::int64_t listed_us = checked_us_ == 0 ? epoch_start_us_ : now_us;
     checked_us_ = now_us;
     const std::int64_t timeout_us = std::max(kQuorumTimeoutUs, 4 * pause_us);
     // A command that stalled this server stalls the voters for as long.
@@ -106,7 +108,7 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
     std::erase_if(last_ack_us_, [&list](const auto& entry) { return list.find(entry.first) == nullptr; });
     std::vector<std::int64_t> times;
     for (const Voter& voter : list.all) {
-        last_ack_us_.try_emplace(voter.id, now_us);
+        last_ack_us_.try_emplace(voter.id, listed_us);
         if (voter.id == own_id) {
             times.push_back(now_us);
         } else if (const Replica* const replica = find(voter)) {

@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -80,6 +81,21 @@ def test_a_rolling_restart_on_new_addresses(start, volumes):
     promote(servers[2])
     write(servers[2], "later")
     assert has(servers[2], "k0", "k1", "k2")
+
+
+def test_a_successor_that_connects_right_after_an_election(start):
+    """With `hz 1` it connects before the new primary first checks its voters."""
+    servers = group(start)
+    successor = start(VOTERS)
+    with servers[1].client() as c, successor.client() as d:
+        assert c("CONFIG", "SET", "hz", 1, "consistency-replace-time", 3600) == "OK"
+        time.sleep(0.15)  # the new interval begins with the next check
+        stop(servers[0])
+        promote(servers[1])
+        assert d("REPLICAOF", "127.0.0.1", servers[1].port) == "OK"
+        linked(successor)
+        assert c("CONFIG", "SET", "hz", 10) == "OK"
+    wait_until_listed([servers[1], servers[2], successor])
 
 
 def test_all_voters_restart_on_new_addresses_at_once(start):
