@@ -246,6 +246,7 @@ void Group::note_leader(std::uint64_t epoch, int server, const std::string& data
 // FAILOVER loses no write.
 void Group::note_takeover(int number, int old_primary) {
     ++figures_.takeovers;
+    if (old_primary < 0) return;  // it has closed the connection
     SimServer& old = server(old_primary);
     if (old.alive() && old.failover().active() && old.data() != server(number).data())
         fail(fmt::format("{} took over from {} with different data", number, old_primary));
