@@ -152,6 +152,8 @@ void Election::handle_vote(const std::string& voter, Bytes words) {
     auto voters = VoterList::parse(words);
     if (!is_valid || !voters || state_ != State::candidate || epoch != epoch_) return;
     learn(*voters);
+    // This server has won the epoch before, and was restored from a disk that does not show it.
+    if (vote.end.epoch >= epoch_) return handle_rejection(vote.end.epoch);
     votes_.insert_or_assign(voter, vote);
     voted_us_ = clock_.steady_us();
     evaluate();
