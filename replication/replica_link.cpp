@@ -194,7 +194,7 @@ void ReplicaLink::on_connected() {
 }
 
 void ReplicaLink::on_lost(Bytes why) {
-    is_takeover_unanswered_ = false;
+    if (state_ == State::asking) is_takeover_unanswered_ = false;  // a later attempt that fails proves nothing
     if (state_ == State::idle || !connected_) {
         if (state_ == State::connecting) fail(fmt::format("can't connect: {}", why));
         return;
@@ -384,6 +384,7 @@ void ReplicaLink::on_greeted() {
         log_notice("Partial resynchronization not possible (no cached master)");
         append_request(out, {"PSYNC", "?", "-1"});
     }
+    KEEL_CHECK(state_ == State::introducing);
     is_takeover_unanswered_ = asks_takeover_;
     expected_.assign(1, Reply::psync);
     state_ = State::asking;

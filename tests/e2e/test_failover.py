@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """FAILOVER: the role goes to a replica that has every write, and comes back."""
 import os
+import re
 import signal
+import socket
 import time
 
 import pytest
@@ -144,6 +146,25 @@ def test_a_replica_that_refuses(start):
         assert c("FAILOVER") == "OK"
         wait_for(lambda: "FAILOVER aborted" in first.log(), 30)
         assert leads(first) and c("SET", "k", 1) == "OK"
+
+
+def test_an_unanswered_promotion_request_is_not_abandoned(start):
+    """The target may be a primary, and failed attempts to reconnect do not show otherwise."""
+    first = primary(start, {"repl-timeout": 3, "repl-ping-replica-period": 1})
+    with socket.create_server(("127.0.0.1", keel.free_port())) as target, first.client() as c:
+        target.settimeout(20)
+        linked(replica_of(start, first, {"replica-announce-port": target.getsockname()[1]}))
+        assert c("FAILOVER") == "OK"
+        with target.accept()[0] as link:
+            while b"PSYNC" not in (requests := link.recv(65536)):
+                assert requests
+                link.sendall(b"+OK\r\n" * len(re.findall(rb"(?m)^\*\d+\r", requests)))
+            first.wait_log("no data received", 20)
+        for _ in range(4):  # one attempt per second, so the five seconds for the promotion are over
+            target.accept()[0].close()
+        assert replication(first)["master_failover_state"] == "failover-in-progress"
+        assert c("FAILOVER", "ABORT") == "OK"
+        wait_for(lambda: leads(first))
 
 
 def test_refusals(start):
