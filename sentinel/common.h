@@ -7,6 +7,8 @@
 #include <set>
 #include <string>
 
+#include "replication/position.h"
+
 namespace keel::sentinel {
 
 inline constexpr std::int64_t kMsUs = 1000;
@@ -39,6 +41,10 @@ struct Common {
     std::uint64_t next_number = 1;
     Times times;
     std::set<std::string> announced;  // "ip port" in the hello messages of this Sentinel
+
+    [[nodiscard]] bool has_announced(const repl::Address& address) const {
+        return announced.contains(address.host + " " + std::to_string(address.port));
+    }
 };
 
 }  // namespace keel::sentinel

@@ -111,7 +111,9 @@ const repl::Address& Group::current() const {
 }
 
 std::size_t Group::usable_sentinels() const {
-    const auto usable = [](const auto& sentinel) { return sentinel->is_connected && !sentinel->is_sdown; };
+    const auto usable = [this](const auto& sentinel) {
+        return sentinel->is_connected && !sentinel->is_sdown && !common_.has_announced(host_.shown(sentinel->address));
+    };
     return 1 + static_cast<std::size_t>(std::count_if(sentinels_.begin(), sentinels_.end(), usable));
 }
 

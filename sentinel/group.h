@@ -212,6 +212,7 @@ class Group {
     void log_missing_votes();
     void select_replica();
     void handle_failover_reply(const Answer& answer);
+    void request_handover();
     void promote_directly(const std::string& reason);
     void await_promotion();
     void announce_promotion();
@@ -250,6 +251,7 @@ class Group {
     std::uint64_t failover_epoch_ = 0;
     bool is_forced_ = false;
     Handover handover_ = Handover::none;
+    std::int64_t handover_sent_us_ = 0;
     Instance* promoted_ = nullptr;  // one of `replicas_`
     std::string promoted_run_id_;
     std::int64_t next_attempt_us_ = 0;

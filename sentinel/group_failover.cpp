@@ -18,6 +18,7 @@ constexpr std::int64_t kMaxSelectionUs = 5 * kSecondUs;  // the wait for the rep
 constexpr std::int64_t kMaxPromotionUs = 20 * kSecondUs;
 constexpr std::int64_t kHandoverMs = 5000;               // the longest pause of writes for a lagging replica
 constexpr std::int64_t kUnresponsiveUs = 2 * kSecondUs;  // a primary that is silent for so long can't hand over
+constexpr std::int64_t kStoppedUs = kSecondUs / 4;       // the same for one that accepts no new connection
 constexpr std::uint64_t kRetryUs = 2'000'000;            // after a failed attempt, plus a random part of the same size
 constexpr std::int64_t kOtherLeaderUs = 10 * kSecondUs;  // no attempt for so long after voting for another Sentinel
 
@@ -152,19 +153,23 @@ void Group::select_replica() {
     set_state(State::wait_promotion);
     emit_event(Host::Level::warning, "+selected-slave", *promoted_);
     emit_event(Host::Level::notice, "+failover-state-send-slaveof-noone", *promoted_);
-    const repl::Address* const target = listed_address(*promoted_, *primary_);
-    if (!is_forced_ || primary_->is_sdown) {
+    if (!is_forced_ || primary_->is_sdown)
         send_replicaof(*promoted_, "NO", "ONE");
-    } else if (!primary_->report.is_primary || target == nullptr) {
-        promote_directly("the selected replica is not connected to it");
-    } else {
-        handover_ = Handover::requested;
-        host_.send(*primary_, RequestKind::failover,
-                   {"FAILOVER", "TO", target->host, std::to_string(target->port), "TIMEOUT",
-                    std::to_string(std::min(kHandoverMs, settings_.failover_timeout_ms))});
-    }
+    else
+        request_handover();
     emit_event(Host::Level::notice, "+failover-state-wait-promotion", *promoted_);
     promoted_->info_sent_us = 0;
+}
+
+void Group::request_handover() {
+    const repl::Address* const target = listed_address(*promoted_, *primary_);
+    if (!primary_->report.is_primary || target == nullptr)
+        return promote_directly("the selected replica is not connected to it");
+    handover_ = Handover::requested;
+    handover_sent_us_ = clock_.steady_us();
+    host_.send(*primary_, RequestKind::failover,
+               {"FAILOVER", "TO", target->host, std::to_string(target->port), "TIMEOUT",
+                std::to_string(std::min(kHandoverMs, settings_.failover_timeout_ms))});
 }
 
 void Group::handle_failover_reply(const Answer& answer) {
@@ -202,9 +207,16 @@ void Group::await_promotion() {
         if (waited_us >= std::min(timeout_us, kMaxPromotionUs)) abort("did not become a primary in time");
         return;
     }
+    // A primary that is stopped during the handover may restart at any moment, and would accept writes again.
+    if (promoted_->has_current_report()) {
+        if (!primary_->is_connected && now_us - primary_->disconnected_us >= kStoppedUs)
+            return promote_directly("it has closed the connection");
+        if (primary_->has_current_report() && primary_->report.is_primary && primary_->connected_us > handover_sent_us_)
+            return request_handover();
+    }
     // CLIENT PAUSE blocks the connection at the first hello message.
     if (primary_->silence_us(now_us) >= kUnresponsiveUs ||
-        (handover_ == Handover::requested && waited_us >= kUnresponsiveUs)) {
+        (handover_ == Handover::requested && now_us - handover_sent_us_ >= kUnresponsiveUs)) {
         if (promoted_->has_current_report()) return promote_directly("it does not reply");
     }
     if (waited_us >= std::min(timeout_us, kHandoverMs * kMsUs) + kUnresponsiveUs)

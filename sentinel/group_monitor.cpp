@@ -96,6 +96,8 @@ void Group::ask_other_sentinels(bool at_once) {
         }
         const bool is_due = at_once || now_us - sentinel->down_query_us >= period_us;
         if ((!primary_->is_sdown && !wants_votes) || !sentinel->is_connected || !is_due) continue;
+        // This Sentinel has taken over the other's address, and would count its own opinion and vote twice.
+        if (common_.has_announced(host_.shown(sentinel->address))) continue;
         sentinel->down_query_us = now_us;
         const repl::Address at = host_.shown(primary_->address);
         // The failover of another group may have raised the current epoch.

@@ -25,10 +25,11 @@ void Group::classify(Instance& server) {
         return;
     }
     const auto is_ours = [this](const repl::Address& address) { return is_member(address); };
-    const bool has_foreign_link =
-        report.is_primary
-            ? !report.replicas.empty() && std::none_of(report.replicas.begin(), report.replicas.end(), is_ours)
-            : report.link_up && !is_member(report.primary);
+    // A member that returned empty may have a replica that returned at a new address.
+    const bool has_foreign_link = report.is_primary
+                                      ? !report.began_empty && !report.replicas.empty() &&
+                                            std::none_of(report.replicas.begin(), report.replicas.end(), is_ours)
+                                      : report.link_up && !is_member(report.primary);
     if (!has_foreign_link) return;
     const bool is_new = !is_foreign(server);
     server.foreign_us = clock_.steady_us();

@@ -82,7 +82,8 @@ Instance* Group::best_replica(std::int64_t since_us, bool is_forced) const {
 
 bool Group::has_replica_with_data(std::int64_t since_us) const {
     return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
-        return replica->report.has_keys && lineage_.includes(replica->report) &&
+        // Voters do not replicate from a server outside their group, even if they have no keys.
+        return (replica->report.has_keys || replica->report.is_voter) && lineage_.includes(replica->report) &&
                disqualification(*replica, since_us, false) == nullptr;
     });
 }

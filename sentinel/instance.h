@@ -57,6 +57,7 @@ struct Instance {
 
     bool is_connected = false;
     std::int64_t connected_us = 0;
+    std::int64_t disconnected_us = 0;
     std::int64_t last_ok_reply_us = 0;  // to PING
     std::int64_t last_reply_us = 0;     // to PING, errors included
     std::int64_t ping_pending_us = 0;   // the oldest PING without a valid reply

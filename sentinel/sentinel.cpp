@@ -53,7 +53,10 @@ void Sentinel::on_connected(const std::string& name, std::uint64_t instance) {
 }
 
 void Sentinel::on_lost(const std::string& name, std::uint64_t instance) {
-    with(name, instance, [](Group&, Instance& found) { found.is_connected = false; });
+    with(name, instance, [this](Group&, Instance& found) {
+        found.is_connected = false;
+        found.disconnected_us = clock_.steady_us();
+    });
 }
 
 void Sentinel::on_answer(const std::string& name, std::uint64_t instance, RequestKind request, const Answer& answer) {
@@ -73,7 +76,7 @@ void Sentinel::on_hello(Bytes text) {
 void Sentinel::on_own_id(const Hello& hello) {
     constexpr std::int64_t kNewUs = 60 * kSecondUs;
     constexpr std::int64_t kPatienceUs = 10 * kSecondUs;
-    if (common_.announced.contains(fmt::format("{} {}", hello.from.host, hello.from.port))) return;
+    if (common_.has_announced(hello.from)) return;
     const std::int64_t now_us = clock_.steady_us();
     if (twin_us_ == 0) twin_us_ = now_us;
     if (now_us - started_us_ > kNewUs && now_us - twin_us_ < kPatienceUs) return;

@@ -7,7 +7,7 @@ import time
 
 from faults import hurt
 from group import QUICK, linked, replication, together
-from keel import free_port, keel_only, wait_for
+from keel import free_port, keel_only, stopped, wait_for
 from resp import Closed, Error
 from sentinels import acquainted, address_of, ask, fields, named_by, replaced, start_sentinel, start_servers
 
@@ -96,9 +96,14 @@ def test_a_server_of_another_group_is_left_alone(start, time_limit):
     port = servers[2].port
     servers[2].kill()
     servers[2].wait_exit()
-    others = [start(dict(QUICK, port=port))]  # it has the address now, with a replica of its own
+    source = start(QUICK)
+    fill(source, 20)
+    others = [start(dict(QUICK, port=port, replicaof="127.0.0.1 %d" % source.port))]  # it has the address now
     others.append(start(dict(QUICK, replicaof="127.0.0.1 %d" % port)))
-    fill(others[0], 20)
+    linked(*others)
+    with stopped(sentinel), others[0].client() as c:
+        assert c("REPLICAOF", "NO", "ONE") == "OK"
+        wait_for(lambda: "state=online" in str(others[0].info("replication")), 20)
     linked(others[1])
     sentinel.wait_log("-foreign-data slave 127.0.0.1:%d" % port, 20)
     began = time.monotonic()

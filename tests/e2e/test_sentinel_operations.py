@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from group import QUICK, linked, replication, together
-from keel import keel_only, stopped, wait_for
+from keel import free_port, keel_only, stopped, wait_for
 from resp import Closed, Error
 from sentinels import acquainted, address_of, ask, binary, fields, named_by, replaced, start_sentinel, start_servers
 
@@ -160,6 +160,32 @@ def test_a_sentinel_that_is_configured_with_a_replica_adopts_the_primary(start):
     assert "+try-failover" not in sentinels[1].log()
 
 
+def test_an_empty_old_primary_with_a_replica_at_a_new_address_is_demoted(start):
+    servers = filled_group(start, config=AOF)
+    sentinel = monitor(start, servers)
+    shorten_periods(sentinel)
+    crash(servers[0])
+    replaced(servers, [sentinel], servers[0])
+    with stopped(sentinel):
+        restart(servers[0], empty=True)
+        linked(start(dict(QUICK, replicaof="127.0.0.1 %d" % servers[0].port)))
+        assert call(servers[0], "SET", "new", 1) == "OK"
+    wait_demoted(servers[0], servers[1])
+
+
+def test_an_empty_primary_is_replaced_by_a_voter_without_keys(start):
+    """The voters do not replicate from it, so accepting it would leave two primaries."""
+    servers = filled_group(start, 3, config={"consistency-voters": 3}, keys=0)
+    sentinel = monitor(start, servers)
+    with stopped(sentinel):
+        crash(servers[0])
+        os.unlink(servers[0].file("dump.rdb.voter"))
+        restart(servers[0], empty=True)
+    sentinel.wait_log("Marking it as down|stays the primary", 30)
+    assert "stays the primary" not in sentinel.log()
+    wait_demoted(servers[0], replaced(servers, [sentinel], servers[0]))
+
+
 # --- Reused addresses ---
 @pytest.mark.parametrize("dead", [2, 0], ids=["replica", "primary"])
 def test_a_replica_of_another_group_with_the_same_name_gets_a_members_address(start, dead):
@@ -180,6 +206,18 @@ def test_a_replica_of_another_group_with_the_same_name_gets_a_members_address(st
     assert [call(server, "DBSIZE") for server in alive + others] == [100, 100, 7, 7]
     assert named_by(other_sentinel) == address_of(others[0])
     assert ask(sentinel, "SENTINELS", "group") == ask(other_sentinel, "SENTINELS", "group") == []
+
+
+def test_a_sentinel_at_the_address_of_a_known_one_does_not_count_twice(start):
+    servers = filled_group(start)
+    port = free_port()
+    sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=2, config={
+        "port": port, "sentinel known-sentinel": "group 127.0.0.1 %d %s" % (port, "a" * 40)})
+    wait_for(lambda: fields(ask(sentinel, "SENTINELS", "group")[0])["flags"] == "sentinel", 20)
+    crash(servers[0])
+    wait_for(lambda: int(fields(ask(sentinel, "MASTER", "group")).get("s-down-time", 0)) > 1500 or "+odown" in sentinel.log())
+    assert "+odown" not in sentinel.log()
+    assert ask(sentinel, "CKQUORUM", "group").startswith("NOQUORUM")
 
 
 def test_a_server_with_another_password_gets_the_primarys_address(start):
@@ -209,6 +247,17 @@ def test_a_failover_succeeds_while_writes_are_paused(start):
     assert call(servers[0], "CLIENT", "UNPAUSE") == "OK"
     together(servers[1], servers[0])
     assert call(servers[1], "DBSIZE") == 100
+
+
+def test_a_planned_failover_of_a_primary_that_has_just_stopped(start):
+    """A pre-stop hook that does not wait. The primary may restart at any moment, and would take writes again."""
+    servers = filled_group(start)
+    sentinel = monitor(start, servers, config={"sentinel down-after-milliseconds": "group 600000"})
+    with stopped(servers[1]):  # Sentinel waits for its INFO
+        assert ask(sentinel, "FAILOVER", "group") == "OK"
+        crash(servers[0])
+    assert replaced(servers, [sentinel], servers[0]) is servers[1]
+    assert "can't hand over: it has closed the connection" in sentinel.log()
 
 
 def test_a_planned_failover_hands_over_to_a_replica_that_has_just_reconnected(start):

@@ -91,8 +91,15 @@ class SentinelRoutines {
                    monitored.usable_sentinels() == set_.all_.size();
         };
         if (!converge() ||
-            !await("discovery", [&] { return std::all_of(set_.all_.begin(), set_.all_.end(), knows_all); }))
+            !await("discovery", [&] { return std::all_of(set_.all_.begin(), set_.all_.end(), knows_all); })) {
+            for (const auto& one : set_.all_) {
+                const sentinel::Group& monitored = one->monitored();
+                one->log(fmt::format("knows {} replicas and {} Sentinels, of which {} are usable",
+                                     monitored.replicas().size(), monitored.sentinels().size() + 1,
+                                     monitored.usable_sentinels()));
+            }
             return false;
+        }
         primary_ = group_.current_primary();
         replica_ = (primary_ + 1 + static_cast<int>(random(static_cast<std::uint64_t>(servers() - 1)))) % servers();
         group_.back_up(replica_);

@@ -180,7 +180,8 @@ void SentinelSet::forget_unused_addresses() {
         std::vector<repl::Address> unused;
         for (const auto* const members : {&monitored.replicas(), &monitored.sentinels()}) {
             for (const auto& member : *members) {
-                if (!listener_at(member->address)) unused.push_back(member->address);
+                if (!listener_at(member->address) || member->address == sentinel->address())
+                    unused.push_back(member->address);
             }
         }
         for (const repl::Address& address : unused) monitored.forget(address);
