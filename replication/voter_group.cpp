@@ -45,6 +45,7 @@ struct VoterGroup::Request {
         higher_epoch,    // the sender has voted in an epoch above the primary's, which has no primary
         transfer_probe,  // FAILOVER: can this voter take over?
         transfer,        // FAILOVER: start an election
+        health,          // see voter_probes.h
     };
 
     Kind kind;
@@ -57,7 +58,7 @@ struct VoterGroup::Request {
     static std::optional<Request> parse(Bytes text) {
         Request out{};
         const Bytes verb = take_word(text, ' ');
-        constexpr std::array<Bytes, 7> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead"};
+        constexpr std::array<Bytes, 8> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead", "health"};
         const auto found = std::find(kVerbs.begin(), kVerbs.end(), verb);
         if (found == kVerbs.end()) return std::nullopt;
         out.kind = static_cast<Kind>(found - kVerbs.begin());
@@ -89,7 +90,8 @@ VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const
       random_(random),
       rules_(host.voter_rules()),
       election_(*this, clock, random, rules_),
-      acks_(replicas, clock) {}
+      acks_(replicas, clock),
+      probes_(clock) {}
 
 // ---- Life cycle
 
@@ -281,6 +283,11 @@ void VoterGroup::on_question(Bytes text, Bytes from, const Reply& reply) {
         case Request::Kind::transfer:
             if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable()) node_.campaign_soon();
             break;
+        case Request::Kind::health: {
+            VoterHealth health = settings_.replication.priority > 0 ? VoterHealth::ok : VoterHealth::priority_zero;
+            if (!host_.is_disk_writable() || save_again_us_ != 0) health = VoterHealth::disk_error;
+            return reply(fmt::format("+HEALTH {}", health_name(health)));
+        }
     }
     reply("+OK");
 }
@@ -342,6 +349,7 @@ void VoterGroup::on_answer(const std::string& voter, Bytes line) {
         return send("lead", acks_.epoch(), *successor);
     }
     if (successor != nullptr && line.starts_with("-MISCONF")) transfer_refusal_ = line;
+    probes_.on_answer(voter, line);
     election_.on_answer(voter, line);
 }
 
@@ -408,11 +416,15 @@ LogEnd VoterGroup::end_in(Bytes greeting) {
 }
 
 bool VoterGroup::follow_named_primary(Bytes greeting) {
-    if (!is_voter()) return false;
-    const Voter* const primary = record_.voters.find(find_word(greeting, "leader:").value_or(Bytes{}));
+    const auto list = list_in(greeting);
+    // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. A new
+    // server is needed at the primary if the group lacks a voter.
+    const bool is_needed = active_ && !has_list() && list && find_word(greeting, "status:") == "0";
+    if (!is_voter() && !is_needed && !(has_list() && end_in(greeting) < node_.log_end())) return false;
+    const Bytes id = find_word(greeting, "leader:").value_or(Bytes{});
+    const Voter* const primary = is_needed ? list->find(id) : record_.voters.find(id);
     if (primary == nullptr || primary->id == record_.id) return false;
     // The sender has a link to the primary, so its list has the newer address.
-    const auto list = list_in(greeting);
     const Voter* const listed = list ? list->find(primary->id) : nullptr;
     const Address address = listed != nullptr ? listed->address : address_of(*primary);
     log_notice("{}:{} is the primary: replicating from it", address.host, address.port);
@@ -508,17 +520,23 @@ bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
     return own + acks_.count(record_.voters, record_.id, list_offset_, medium) >= record_.voters.majority();
 }
 
-// The other voters are a majority, and can reach each other. A single voter is as safe as it was configured to be.
+// The other voters are a majority that can vote, and one of them would start an election. A single voter is as safe as it was
+// configured to be.
 bool VoterGroup::survives_loss_of_primary() const {
     const VoterList& list = record_.voters;
     if (!list.formed || lacks_majority_ || !leads_current_epoch()) return false;
     if (list.all.size() == 1) return settings_.replication.consistency_voters == 1;
-    const auto up_to_date = std::count_if(list.all.begin(), list.all.end(), [this](const Voter& voter) {
+    std::size_t votes = 0;
+    bool has_candidate = false;
+    for (const Voter& voter : list.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
-        return replica != nullptr && replica->confirmed >= list_offset_;
-    });
+        if (replica == nullptr || replica->confirmed < list_offset_) continue;
+        const VoterHealth health = probes_.health(voter);
+        if (health == VoterHealth::ok || health == VoterHealth::priority_zero) ++votes;
+        has_candidate = has_candidate || health == VoterHealth::ok;
+    }
     const bool is_changing = list.all.size() > static_cast<std::size_t>(settings_.replication.consistency_voters);
-    return static_cast<std::size_t>(up_to_date) >= list.majority() && !is_changing && !membership().update_addresses();
+    return votes >= list.majority() && has_candidate && !is_changing && !membership().update_addresses();
 }
 
 Membership VoterGroup::membership() const {
@@ -653,10 +671,17 @@ void VoterGroup::maybe_publish_status() {
     status_.offset = node_.log_end().offset;
 }
 
-// A voter that was down while all others changed their addresses cannot find the group.
-void VoterGroup::contact_absent_voters() {
+void VoterGroup::contact_voters() {
+    if (!leads_current_epoch()) return;
+    probes_.retain(record_.voters);
+    for (const Voter& voter : record_.voters.all) {
+        const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
+        if (replica != nullptr && probes_.begin_probe(voter, replica->session))
+            host_.send_to_voter(voter, request("health", acks_.epoch(), voter));
+    }
+    // A voter that was down while all others changed their addresses cannot find the group.
     const std::int64_t now_us = clock_.steady_us();
-    if (!leads_current_epoch() || now_us - contacted_us_ < kElectionTimeoutUs / 3) return;
+    if (!record_.voters.formed || now_us - contacted_us_ < kElectionTimeoutUs / 3) return;
     contacted_us_ = now_us;
     for (const Voter& voter : record_.voters.all) {
         const bool is_lost = acks_.is_absent(voter) && now_us - acks_.last_ack_us(voter) >= kElectionTimeoutUs;
@@ -669,12 +694,11 @@ void VoterGroup::contact_absent_voters() {
 void VoterGroup::tick_as_primary() {
     if (record_.voters.any()) check_quorum();
     if (!node_.leads() || election_.is_candidate() || host_.is_stream_frozen()) return;
-    if (record_.voters.formed) {
+    if (record_.voters.formed)
         maybe_change_list();
-        contact_absent_voters();
-    } else {
+    else
         maybe_form();
-    }
+    contact_voters();
     maybe_publish_status();
 }
 

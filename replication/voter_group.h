@@ -20,7 +20,8 @@
 //      on disk, for voters with an AOF. So any two successive majorities share a voter, also after a power loss.
 //   5. Without a list a server behaves like Redis: it becomes primary on command.
 //
-// Not here: counting acknowledgements (voter_acks.h), choosing the next voter (membership.h).
+// Not here: counting acknowledgements (voter_acks.h), probing voters (voter_probes.h), choosing the next voter
+// (membership.h).
 #pragma once
 
 #include <cstdint>
@@ -36,6 +37,7 @@
 #include "replication/membership.h"
 #include "replication/replicas.h"
 #include "replication/voter_acks.h"
+#include "replication/voter_probes.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -174,6 +176,7 @@ class VoterGroup final : private Election::Owner {
     // Why the voter cannot take over; empty: it has not refused.
     [[nodiscard]] const std::string& transfer_refusal() const { return transfer_refusal_; }
     [[nodiscard]] bool is_online(const Voter& voter) const { return acks_.find_responsive(voter) != nullptr; }
+    [[nodiscard]] VoterHealth health(const Voter& voter) const { return probes_.health(voter); }
     // No majority has responded for a second, so writes could be lost.
     [[nodiscard]] bool lacks_majority() const { return lacks_majority_; }
     // Sentinel could promote this replica without an election, so INFO must not list it as `slaveN`.
@@ -225,7 +228,7 @@ class VoterGroup final : private Election::Owner {
     void maybe_change_list();
     [[nodiscard]] SyncedOffsets sample_synced_offsets() const;
     void maybe_publish_status();
-    void contact_absent_voters();
+    void contact_voters();
     void tick_as_primary();
 
     Member& node_;
@@ -237,6 +240,7 @@ class VoterGroup final : private Election::Owner {
     const VoterRules& rules_;
     Election election_;
     VoterAcks acks_;
+    VoterProbes probes_;
 
     bool active_ = false;
     VoterRecord record_;

@@ -176,10 +176,13 @@ void write_replicas(const Server& server, InfoText& out) {
 }
 
 // The primary knows of each voter whether it confirms.
-Bytes voter_connection(const repl::Node& node, const repl::Voter& voter) {
+std::string voter_connection(const repl::Node& node, const repl::Voter& voter) {
     if (voter.id == node.voters().record().id) return ",self=1";
     if (node.follows()) return "";
-    return node.voters().is_online(voter) ? ",state=online" : ",state=away";
+    if (!node.voters().is_online(voter)) return ",state=away";
+    const repl::VoterHealth health = node.voters().health(voter);
+    if (health == repl::VoterHealth::ok) return ",state=online";
+    return fmt::format(",state=online,problem={}", repl::health_name(health));
 }
 
 void write_voters(const repl::Node& node, InfoText& out) {

@@ -63,6 +63,42 @@ def test_ready_means_that_the_primary_may_be_lost(start):
     ready(servers)
 
 
+def problems(server):
+    return sorted(value.partition("problem=")[2] for value in replication(server).values() if "problem=" in value)
+
+
+def test_ready_needs_a_voter_that_would_start_an_election(start):
+    servers = group(start)
+    for count, expected in (1, "ready"), (2, "degraded"):
+        with servers[count].client() as c:
+            assert c("CONFIG", "SET", "replica-priority", 0) == "OK"
+        wait_for(lambda: problems(servers[0]) == ["priority-0"] * count)
+        ready(servers, expected=expected)
+
+
+@pytest.mark.parametrize("config", [{"requirepass": "other"}, {"replica-announce-ip": "127.0.0.2"}], ids=["password", "address"])
+def test_ready_needs_voters_that_accept_connections(start, config):
+    first = start(VOTERS)
+    for more in {}, config:
+        start(dict(VOTERS, replicaof=address(first), **more))
+    wait_for(lambda: state(first) != "forming")
+    write(first, "k")
+    wait_for(lambda: problems(first) == ["unreachable"])
+    assert state(first) == "degraded"
+
+
+def test_a_new_voter_that_is_pointed_at_a_replica_joins_the_group(start):
+    servers = group(start)
+    stop(servers[2])
+    ready(servers[:2], expected="degraded")
+    servers[2] = start(dict(VOTERS, replicaof=address(servers[1])))
+    ready(servers)
+    wait_until_listed(servers)
+    spare = start(dict(VOTERS, replicaof=address(servers[1])))
+    linked(spare)
+    assert replication(spare)["master_port"] == str(servers[1].port)
+
+
 @pytest.mark.parametrize("volumes", ["kept", "empty"])
 def test_a_rolling_restart_on_new_addresses(start, volumes):
     servers = group(start, config=AOF)
@@ -174,6 +210,18 @@ def test_a_voter_with_a_full_disk_does_not_take_over_later(start, command):
             wait_for(lambda: replication(first)["consistency_epoch"] == replication(servers[1])["consistency_epoch"])
         write(first, "k")
     assert ready(servers) is first
+
+
+def test_ready_needs_voters_that_can_write_to_their_disks(start):
+    first = start(VOTERS)
+    config = dict(VOTERS, replicaof=address(first), **AOF)
+    servers = [first, start(config, surroundings=[SmallDisk(1)]), start(config)]
+    ready(servers)
+    with full_disk(servers[1]), first.client() as c:
+        assert c("SET", "k", "x" * 100000) == "OK"
+        wait_for(lambda: problems(first) == ["disk-error"])
+        assert state(first) == "degraded"
+    ready(servers)
 
 
 def test_a_primary_that_is_pointed_at_its_own_replica(start):

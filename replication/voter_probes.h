@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The primary's periodic check that each voter could take part in an election.
+//
+// Acknowledgements do not show that: they use the connection that the voter opened, whereas a candidate connects to the
+// voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the voter's state.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "protocol/base/clock.h"
+#include "replication/voters.h"
+
+namespace keel::repl {
+
+enum class VoterHealth : std::uint8_t {
+    unreachable,
+    disk_error,     // cannot record a vote
+    priority_zero,  // votes, but starts no election
+    ok,
+};
+
+// The name in the reply to a probe and in INFO.
+[[nodiscard]] Bytes health_name(VoterHealth health);
+
+class VoterProbes {
+  public:
+    explicit VoterProbes(const Clock& clock) : clock_(clock) {}
+
+    // Returns true if the caller must send a probe now. `session` identifies the voter's replication connection.
+    [[nodiscard]] bool begin_probe(const Voter& voter, std::uint64_t session);
+    void on_answer(const std::string& voter, Bytes line);
+    // Forgets the servers that are not in the list.
+    void retain(const VoterList& list);
+    [[nodiscard]] VoterHealth health(const Voter& voter) const;
+
+  private:
+    struct Probe {
+        Address address;
+        std::uint64_t session = 0;
+        std::int64_t next_us = 0;
+        std::int64_t answered_us = 0;
+        VoterHealth health = VoterHealth::unreachable;
+    };
+
+    const Clock& clock_;
+    std::map<std::string, Probe> probes_;  // by voter id
+};
+
+}  // namespace keel::repl
