@@ -31,7 +31,7 @@ Status check_takeover(const Node& node, const Replica* old_primary, const Positi
     if (!node.follows()) return kIsPrimary;
     if (node.voters().has_list()) return kHasVoters;
     if (position.id != node.history().id()) return kOtherHistory;
-    if (!node.can_lead_now()) return kNotSynced;
+    if (!node.can_be_promoted_now()) return kNotSynced;
     if (old_primary == nullptr || node.replicas().refuses(*old_primary, position)) return kCannotServe;
     return {};
 }

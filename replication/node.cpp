@@ -34,26 +34,26 @@ Node::Node(Host& host, StreamTarget& data, const Identity& identity, const Setti
 
 void Node::follow(const Address& primary, bool takes_over) {
     voters_.withdraw();
-    leads_when_idle_ = asked_to_lead_ = fetches_ = false;
-    follows_ = true;
-    if (!takes_over) leaving_.clear();
+    promote_when_idle_ = transfer_requested_ = fetches_ = false;
+    is_replica_ = true;
+    if (!takes_over) redirected_.clear();
     link_.follow(primary, takes_over);
     if (takes_over) link_.tick();  // at once: clients wait
 }
 
 void Node::promote(Election::Reason reason) {
-    if (!follows_ && voters_.lacks_majority()) voters_.campaign(reason);  // voters may be in a later epoch
-    if (!follows_) return;
+    if (!is_replica_ && voters_.lacks_majority()) voters_.campaign(reason);  // voters may be in a later epoch
+    if (!is_replica_) return;
     link_.finish();
-    leads_when_idle_ = link_.state() != ReplicaLink::State::idle;
-    if (leads_when_idle_)
+    promote_when_idle_ = link_.state() != ReplicaLink::State::idle;
+    if (promote_when_idle_)
         log_notice("This server becomes primary as soon as what it has received is loaded and applied");
     else
         campaign_or_promote(reason);
 }
 
 void Node::campaign_or_promote(Election::Reason reason) {
-    leads_when_idle_ = false;
+    promote_when_idle_ = false;
     if (voters_.has_list())
         voters_.campaign(reason);
     else
@@ -63,21 +63,21 @@ void Node::campaign_or_promote(Election::Reason reason) {
 // Replicas have to learn the new id. They come back, and go on without a snapshot.
 void Node::become_primary(std::uint64_t epoch) {
     KEEL_CHECK(!link_.up() && !fetches_);
-    leaving_.clear();  // replicas that come late stay here
-    follows_ = leads_when_idle_ = false;
+    redirected_.clear();  // replicas that come late stay here
+    is_replica_ = promote_when_idle_ = false;
     diverged_from_.clear();
     reader_.begin(reader_.database());  // half a transaction of the old primary is given up
-    if (known_ && !std::exchange(has_own_writes_, false))
+    if (has_history_ && !std::exchange(has_own_writes_, false))
         history_.branch(host_.new_id(), epoch);
     else
         history_.begin(host_.new_id(), history_.offset(), epoch);
-    known_ = true;
+    has_history_ = true;
     begin_backlog();
     if (history_.previous() == nullptr) backlog_.begin(history_.offset(), settings_.replication.backlog_bytes);
     replicas_.close_all();
     log_notice("Setting secondary replication ID, valid up to offset: {}. New replication ID is {}",
                history_.first() + 1, history_.id());
-    host_.on_leads();
+    host_.on_became_primary();
     write_epoch_record();
 }
 
@@ -87,7 +87,7 @@ void Node::write_epoch_record() {
 
 // A control record, which Redis' replicas take for a ping.
 void Node::write_record(const std::string& text) {
-    KEEL_CHECK(!follows_);
+    KEEL_CHECK(!is_replica_);
     std::string record;
     append_request(record, {"PING", fmt::format("{}{}", StreamReader::kRecord, text)});
     host_.tell_replicas(record);
@@ -111,9 +111,9 @@ void Node::on_record(Bytes text) {
     }
 }
 
-bool Node::can_lead_now() const {
+bool Node::can_be_promoted_now() const {
     const ReplicaLink::State state = link_.state();
-    return known_ && !link_.has_stored() &&
+    return has_history_ && !link_.has_stored() &&
            (state == ReplicaLink::State::idle || state == ReplicaLink::State::streaming);
 }
 
@@ -121,7 +121,7 @@ bool Node::can_lead_now() const {
 
 void Node::begin_backlog() {
     if (!backlog_.active()) backlog_.begin(history_.offset(), settings_.replication.backlog_bytes);
-    alone_since_us_ = clock_.steady_us();
+    no_replicas_since_us_ = clock_.steady_us();
     host_.need_stream(true);
 }
 
@@ -131,22 +131,22 @@ void Node::append(Bytes bytes) {
 }
 
 void Node::begin_history() {
-    if (std::exchange(known_, true)) return;
+    if (std::exchange(has_history_, true)) return;
     history_.begin(host_.new_id(), history_.offset(), history_.epoch());
 }
 
 void Node::end_history() {
-    if (!follows_) known_ = false;
+    if (!is_replica_) has_history_ = false;
 }
 
 void Node::break_history() {
-    if (follows_) {
+    if (is_replica_) {
         on_diverged();
         replicas_.close_all();
         return link_.restart("the data was modified locally, so a full resynchronization follows");
     }
     began_empty_ = false;
-    if (!known_) return;
+    if (!has_history_) return;
     history_.begin(host_.new_id(), history_.offset(), history_.epoch());
     if (!backlog_.active()) return;
     backlog_.begin(history_.offset(), settings_.replication.backlog_bytes);
@@ -160,21 +160,21 @@ void Node::change_id() {
 
 std::optional<Place> Node::place(int own_db) const {
     // Without a backlog no replica could ask for it.
-    if (!known_ || !backlog_.active() || has_own_writes_ || link_.state() == ReplicaLink::State::loading)
+    if (!has_history_ || !backlog_.active() || has_own_writes_ || link_.state() == ReplicaLink::State::loading)
         return std::nullopt;
-    return Place{history_, follows_ ? reader_.database() : own_db};
+    return Place{history_, is_replica_ ? reader_.database() : own_db};
 }
 
 void Node::restore(const Place& place, bool leads) {
     history_ = place.history;
-    known_ = true;
+    has_history_ = true;
     reader_.begin(place.db);
     if (leads && !voters_.has_list()) history_.branch(host_.new_id(), history_.epoch() + 1);
     begin_backlog();
 }
 
 std::string Node::divergence_text() const {
-    if (!follows_ || diverged_from_.empty()) return {};
+    if (!is_replica_ || diverged_from_.empty()) return {};
     return fmt::format("{}{}", kDivergedPrefix, diverged_from_);
 }
 
@@ -188,41 +188,42 @@ void Node::restore_divergence(Bytes text) {
 std::string Node::greeting(const Replica& replica) {
     voters_.note_address(replica.voter, {replica.host, replica.port});
     std::string out;
-    if (began_empty_ && !follows_ && history_.previous() == nullptr)
+    if (began_empty_ && !is_replica_ && history_.previous() == nullptr)
         out = fmt::format("began-empty:{} ", history_.id());
-    if (link_.was_up() && std::erase(leaving_, replica.node) > 0 && !voters_.has_list())
-        out += fmt::format("moved:{},{} ", leaving_to_.port, leaving_to_.host);
+    if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
+        out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
     return out + voters_.greeting() + via();
 }
 
 void Node::redirect_replicas(const Address& primary) {
-    leaving_.clear();
-    leaving_to_ = primary;
+    redirected_.clear();
+    redirect_target_ = primary;
     for (const auto& replica : replicas_.all()) {
         const bool is_itself = replica->host == primary.host && replica->port == primary.port;
         // Another machine has an address for the new primary that this one does not know.
         const bool reaches = !primary.is_loopback() || Address{replica->host}.is_loopback();
-        if (replica->is_online() && !replica->node.empty() && !is_itself && reaches) leaving_.push_back(replica->node);
+        if (replica->is_online() && !replica->node.empty() && !is_itself && reaches)
+            redirected_.push_back(replica->node);
     }
 }
 
 std::string Node::via() const {
     std::string out = "via:" + identity_.node;
-    if (!follows_) return out;
+    if (!is_replica_) return out;
     for (const std::string& id : link_.above()) out += "," + id;
     return out;
 }
 
 std::optional<std::string> Node::sync(Replica& replica, const Position& position) {
-    const bool serves = follows_ && known_ && !link_.up() && voters_.serves(replica);
+    const bool serves = is_replica_ && has_history_ && !link_.up() && voters_.serves(replica);
     const std::vector<std::string>& above = link_.above();
-    const bool ring = follows_ && std::find(above.begin(), above.end(), replica.node) != above.end();
+    const bool ring = is_replica_ && std::find(above.begin(), above.end(), replica.node) != above.end();
     const Address& primary = link_.primary();
-    if (follows_ && !serves && replica.port == primary.port &&
+    if (is_replica_ && !serves && replica.port == primary.port &&
         (replica.host == primary.host || replica.host == host_.primary_ip()))
         link_.asked_by_primary();
     // While it fetches from a voter it has less than others may have.
-    if (follows_ && !serves && (ring || fetches_ || !link_.up()))
+    if (is_replica_ && !serves && (ring || fetches_ || !link_.up()))
         return fmt::format("-NOMASTERLINK Can't SYNC while not connected with my master {}\r\n", via());
     if (!backlog_.active()) {
         begin_history();
@@ -238,13 +239,13 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
 // ---- The link to the primary
 
 std::optional<Position> Node::position() const {
-    if (!known_) return std::nullopt;
+    if (!has_history_) return std::nullopt;
     return history_.position();
 }
 
 void Node::on_diverged() {
-    if (known_ && diverged_from_.empty()) diverged_from_ = history_.id();
-    known_ = false;
+    if (has_history_ && diverged_from_.empty()) diverged_from_ = history_.id();
+    has_history_ = false;
     voters_.note_loss();
 }
 
@@ -257,7 +258,7 @@ void Node::resume(const std::string& id) {
 }
 
 void Node::on_loaded(const Status& loaded, int db, const std::optional<History>& history) {
-    known_ = loaded.has_value();
+    has_history_ = loaded.has_value();
     diverged_from_.clear();
     if (!loaded) voters_.note_loss();
     began_empty_ = false;
@@ -285,18 +286,19 @@ void Node::on_applied(const AppliedPart& part) {
 
 void Node::tick() {
     KEEL_CHECK(!backlog_.active() || backlog_.end() == history_.offset());
-    KEEL_CHECK(follows_ || !link_.up());
+    KEEL_CHECK(is_replica_ || !link_.up());
     link_.tick();
-    if (leads_when_idle_ && link_.state() == ReplicaLink::State::idle) campaign_or_promote(Election::Reason::requested);
+    if (promote_when_idle_ && link_.state() == ReplicaLink::State::idle)
+        campaign_or_promote(Election::Reason::requested);
     voters_.tick();
     // A voter whose link is up assumes that there is a primary, and refuses a pre-vote.
-    if (follows_ && voters_.has_list() && !has_primary_link()) replicas_.close_voters();
-    replicas_.tick(!follows_);
-    if (!follows_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
+    if (is_replica_ && voters_.has_list() && !has_primary_link()) replicas_.close_voters();
+    replicas_.tick(!is_replica_);
+    if (!is_replica_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
     const std::int64_t now_us = clock_.steady_us();
-    if (replicas_.count() > 0) alone_since_us_ = now_us;
+    if (replicas_.count() > 0) no_replicas_since_us_ = now_us;
     const std::int64_t ttl_us = settings_.replication.backlog_ttl_s * 1'000'000;
-    if (follows_ || !backlog_.active() || ttl_us == 0 || now_us - alone_since_us_ <= ttl_us) return;
+    if (is_replica_ || !backlog_.active() || ttl_us == 0 || now_us - no_replicas_since_us_ <= ttl_us) return;
     if (voters_.has_list()) return;  // this server could not say any more where its data ends
     log_notice("Replication backlog freed after {} seconds without connected replicas.",
                settings_.replication.backlog_ttl_s);

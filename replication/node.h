@@ -37,7 +37,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         virtual void need_stream(bool needed) = 0;
         // This server is primary from now on: the stream goes on with its own commands, of which the first selects its
         // database.
-        virtual void on_leads() = 0;
+        virtual void on_became_primary() = 0;
         // The history has another id or epoch: what is saved has to know it.
         virtual void on_new_id() = 0;
         // A part of the primary's stream was applied: for the AOF.
@@ -66,12 +66,12 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // Takes effect at once, or when a snapshot that is being loaded is there as a whole.
     void lead() { promote(Election::Reason::requested); }
     // The same for a server that was primary when it ended: in a group with voters it asks first whether another one is.
-    void lead_again();
+    void resume_as_primary();
     // `consistency-voters` was switched on or off. `was_candidate`: this server was trying to become primary.
     void on_voters_switched(bool was_candidate);
-    [[nodiscard]] bool follows() const { return follows_; }
+    [[nodiscard]] bool follows() const { return is_replica_; }
     // lead() would take effect at once, with all data.
-    [[nodiscard]] bool can_lead_now() const;
+    [[nodiscard]] bool can_be_promoted_now() const;
 
     // ---- The stream
 
@@ -129,7 +129,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] VoterGroup& voters() { return voters_; }
     [[nodiscard]] const VoterGroup& voters() const { return voters_; }
     // Replicas that have the stream up to `offset`, in memory or on their disks. In a group with voters only those count.
-    [[nodiscard]] std::int64_t count_confirmed(std::uint64_t offset, bool on_disk) const;
+    [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
 
     // ---- Time
 
@@ -160,12 +160,12 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // node_voters.cpp: ReplicaLink::Owner,
     [[nodiscard]] std::vector<std::string> abilities() const override;
     bool accepts(Bytes greeting) override;
-    bool follow_redirect(Bytes greeting);
+    bool apply_redirect(Bytes greeting);
     void change_group(const Address& assigned);
-    [[nodiscard]] std::optional<std::uint64_t> confirmed_epoch() const override { return voters_.confirmed_epoch(); }
+    [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const override { return voters_.ack_epoch(); }
     // ... and VoterGroup::Member
-    [[nodiscard]] bool leads() const override { return !follows_; }
-    [[nodiscard]] bool has_primary_link() const override { return follows_ && !fetches_ && link_.up(); }
+    [[nodiscard]] bool leads() const override { return !is_replica_; }
+    [[nodiscard]] bool has_primary_link() const override { return is_replica_ && !fetches_ && link_.up(); }
     [[nodiscard]] bool is_loading() const override;
     [[nodiscard]] bool leave_primary() override;
     void fetch_from(const Address& voter, const LogEnd& end) override;
@@ -177,10 +177,10 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void reconnect(std::int64_t in_us) override { link_.retry_in(in_us); }
     [[nodiscard]] const Address& primary() const override { return link_.primary(); }
     [[nodiscard]] bool replicates_from(const Address& primary) const override {
-        return follows_ && !fetches_ && link_.is_enabled() && link_.primary() == primary;
+        return is_replica_ && !fetches_ && link_.is_enabled() && link_.primary() == primary;
     }
     void on_leaderless() override { voters_.note_leaderless(); }
-    void campaign_soon() override { asked_to_lead_ = true; }
+    void campaign_soon() override { transfer_requested_ = true; }
 
     void promote(Election::Reason reason);
     void campaign_or_promote(Election::Reason reason);
@@ -198,18 +198,18 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     StreamReader reader_;
     ReplicaLink link_;
     VoterGroup voters_;
-    bool follows_ = false;
-    std::vector<std::string> leaving_;  // run ids of replicas that are to go,
-    Address leaving_to_;                //   and where
-    bool fetches_ = false;              // from a voter, to lead with its data
-    LogEnd fetched_end_;                // where that ends
-    bool asked_to_lead_ = false;        // by its primary: send() goes on
-    bool leads_when_idle_ = false;      // as soon as all that was received is applied
-    bool known_ = false;                // the history names the data
-    bool began_empty_ = false;          // ... from the first command on
+    bool is_replica_ = false;
+    std::vector<std::string> redirected_;  // run ids of replicas that are to go,
+    Address redirect_target_;              //   and where
+    bool fetches_ = false;                 // from a voter, to lead with its data
+    LogEnd fetched_end_;                   // where that ends
+    bool transfer_requested_ = false;      // by its primary: send() goes on
+    bool promote_when_idle_ = false;       // as soon as all that was received is applied
+    bool has_history_ = false;             // the history names the data
+    bool began_empty_ = false;             // ... from the first command on
     bool has_own_writes_ = false;
-    std::string diverged_from_;        // a replication ID, until a full sync or a promotion
-    std::int64_t alone_since_us_ = 0;  // no replica is connected
+    std::string diverged_from_;              // a replication ID, until a full sync or a promotion
+    std::int64_t no_replicas_since_us_ = 0;  // no replica is connected
 };
 
 }  // namespace keel::repl

@@ -18,26 +18,26 @@ void Node::join_voters(VoterRecord record, const std::optional<Place>& loaded) {
     voters_.begin(std::move(record), has_all);
 }
 
-void Node::lead_again() {
+void Node::resume_as_primary() {
     if (!voters_.has_list()) return;
-    follows_ = true;
+    is_replica_ = true;
     voters_.campaign(Election::Reason::no_primary);
 }
 
 void Node::on_voters_switched(bool was_candidate) {
-    if (!follows_) return;
+    if (!is_replica_) return;
     if (!was_candidate) return follow(Address{link_.primary()});  // the handshake reports it to the primary
     fetches_ = false;
     lead();
 }
 
-std::int64_t Node::count_confirmed(std::uint64_t offset, bool on_disk) const {
-    return voters_.active() ? voters_.count_confirmed(offset, on_disk) : replicas_.count_confirmed(offset, on_disk);
+std::int64_t Node::count_acked(std::uint64_t offset, bool on_disk) const {
+    return voters_.active() ? voters_.count_acked(offset, on_disk) : replicas_.count_acked(offset, on_disk);
 }
 
 void Node::send() {
-    if (asked_to_lead_) {
-        asked_to_lead_ = false;
+    if (transfer_requested_) {
+        transfer_requested_ = false;
         log_notice("FAILOVER: the primary requests an election");
         promote(Election::Reason::handover);
     }
@@ -56,7 +56,7 @@ std::vector<std::string> Node::abilities() const {
 }
 
 // The primary has handed its role over. A replica that was pointed at it since then stays.
-bool Node::follow_redirect(Bytes greeting) {
+bool Node::apply_redirect(Bytes greeting) {
     constexpr Bytes kWord = "moved:";
     const std::size_t at = greeting.find(kWord);
     if (at == Bytes::npos || !link_.was_up()) return false;
@@ -91,7 +91,7 @@ bool Node::accepts(Bytes greeting) {
         change_group(*assigned);
         return false;
     }
-    if (voters_.follow_named_primary(greeting) || follow_redirect(greeting)) return false;
+    if (voters_.switch_to_named_primary(greeting) || apply_redirect(greeting)) return false;
     const auto objection = voters_.accept_primary(greeting);
     if (objection) link_.refuse("cannot replicate from this primary: " + *objection);
     return !objection;
@@ -99,12 +99,12 @@ bool Node::accepts(Bytes greeting) {
 
 // ---- VoterGroup::Member
 
-LogEnd Node::log_end() const { return known_ ? LogEnd{history_.epoch(), history_.offset()} : LogEnd{}; }
+LogEnd Node::log_end() const { return has_history_ ? LogEnd{history_.epoch(), history_.offset()} : LogEnd{}; }
 
 bool Node::is_loading() const { return link_.state() == ReplicaLink::State::loading; }
 
 bool Node::leave_primary() {
-    if (!follows_) return true;
+    if (!is_replica_) return true;
     if (is_loading()) return false;
     fetches_ = false;
     link_.stop();
@@ -112,7 +112,7 @@ bool Node::leave_primary() {
 }
 
 void Node::fetch_from(const Address& voter, const LogEnd& end) {
-    if (follows_)
+    if (is_replica_)
         follow(voter);
     else
         host_.switch_primary(voter);

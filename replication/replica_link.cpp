@@ -60,20 +60,20 @@ void ReplicaLink::follow(const Address& primary, bool takes_over) {
     asks_takeover_ = takes_over;
     is_takeover_unanswered_ = false;
     takeover_refusal_.clear();
-    follows_ = true;
-    is_familiar_ = false;
+    is_enabled_ = true;
+    has_primary_data_ = false;
     was_up_ = false;
     keeps_since_us_ = 0;
     full_failures_ = rejections_ = 0;
     backoff_until_us_ = 0;
     last_error_.clear();
-    above_.clear();
+    upstream_ids_.clear();
     down_since_us_ = clock_.steady_us();
     if (!loads) go_idle(0);
 }
 
 void ReplicaLink::stop() {
-    follows_ = false;
+    is_enabled_ = false;
     if (state_ == State::idle) return;
     if (state_ == State::receiving) host_.stop_storing();
     host_.disconnect();
@@ -87,12 +87,12 @@ void ReplicaLink::stop() {
 void ReplicaLink::finish() {
     const bool has_more = state_ == State::loading || has_stored();
     if (!has_more) return stop();
-    follows_ = false;
+    is_enabled_ = false;
     host_.disconnect();
     connected_ = false;
 }
 
-void ReplicaLink::give_snapshot_up() {
+void ReplicaLink::abandon_snapshot() {
     if (state_ != State::loading) return;
     host_.disconnect();
     go_idle(0);
@@ -268,12 +268,12 @@ void ReplicaLink::on_line(Bytes line) {
         log_verbose("(Non critical) Master does not understand a REPLCONF option: {}", line);
     if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) denial_ = line;
     if (reply == Reply::configure && line.find("via:") != Bytes::npos) {
-        read_above(line);
+        read_upstream_ids(line);
         read_beginning(line);
         greeting_ += line;
         greeting_ += ' ';
     }
-    if (expected_.empty()) on_greeted();
+    if (expected_.empty()) on_handshake_done();
 }
 
 void ReplicaLink::on_ping(Bytes line) {
@@ -339,9 +339,9 @@ void ReplicaLink::read_beginning(Bytes line) {
 // Invariant 3. True: the link is idle, and tries again.
 bool ReplicaLink::keeps_old_data() {
     const std::optional<Position> position = owner_.position();
-    const bool is_same = (position && position->id == began_empty_) || followed_id_ == began_empty_ ||
+    const bool is_same = (position && position->id == began_empty_) || last_primary_replid_ == began_empty_ ||
                          owner_.diverged_from() == began_empty_;
-    if (!is_familiar_ || began_empty_.empty() || is_same || !owner_.has_data()) return false;
+    if (!has_primary_data_ || began_empty_.empty() || is_same || !owner_.has_data()) return false;
     const std::int64_t now_us = clock_.steady_us();
     const std::int64_t time_us = settings_.replication.keep_data_s * kSecond;
     const bool begins = keeps_since_us_ == 0;
@@ -366,7 +366,7 @@ bool ReplicaLink::keeps_old_data() {
     return true;
 }
 
-void ReplicaLink::on_greeted() {
+void ReplicaLink::on_handshake_done() {
     if (!ping_error_.empty()) return fail(ping_error_);
     // A voter has to know whom it follows. Others need no right to REPLCONF.
     if (!denial_.empty() && greeting_.empty() && !owner_.abilities().empty()) return on_refused(denial_);
@@ -427,14 +427,14 @@ void ReplicaLink::begin_snapshot() {
 }
 
 // A keel primary names itself and the servers that it follows: "via:<run id>,<run id>".
-void ReplicaLink::read_above(Bytes line) {
-    above_.clear();
+void ReplicaLink::read_upstream_ids(Bytes line) {
+    upstream_ids_.clear();
     const std::size_t via = line.find("via:");
     if (via == Bytes::npos) return;
     Bytes ids = line.substr(via + 4);
-    while (!ids.empty() && above_.size() < 64) {
+    while (!ids.empty() && upstream_ids_.size() < 64) {
         const std::size_t size = std::min(ids.find(','), ids.size());
-        above_.emplace_back(ids.substr(0, size));
+        upstream_ids_.emplace_back(ids.substr(0, size));
         ids.remove_prefix(std::min(size + 1, ids.size()));
     }
 }
@@ -447,11 +447,11 @@ void ReplicaLink::on_refused(Bytes line) {
         takeover_refusal_ = line;
     }
     if (line.starts_with("-NOMASTERLINK")) owner_.on_leaderless();
-    read_above(line);
-    const auto found = std::find(above_.begin(), above_.end(), identity_.node);
-    const bool itself = found == above_.begin();
-    if (found != above_.end()) {
-        above_.clear();
+    read_upstream_ids(line);
+    const auto found = std::find(upstream_ids_.begin(), upstream_ids_.end(), identity_.node);
+    const bool itself = found == upstream_ids_.begin();
+    if (found != upstream_ids_.end()) {
+        upstream_ids_.clear();
         if (itself) return fail("REPLICAOF points to this server's own address");
         return fail("replication cycle: no server is a primary. Send REPLICAOF NO ONE to one");
     }
@@ -564,7 +564,7 @@ void ReplicaLink::received_all() {
 
 void ReplicaLink::on_loaded(const Status& loaded, int db) {
     if (state_ != State::loading) return;
-    if (!loaded && follows_) {
+    if (!loaded && is_enabled_) {
         fail(loaded.error().text());
         if (snapshot_verified_) back_off();
         return;
@@ -577,10 +577,10 @@ void ReplicaLink::on_loaded(const Status& loaded, int db) {
 void ReplicaLink::begin_streaming(int db) {
     KEEL_CHECK(state_ == State::asking || state_ == State::loading);
     state_ = State::streaming;
-    is_familiar_ = true;
+    has_primary_data_ = true;
     was_up_ = true;
     keeps_since_us_ = 0;
-    if (const auto position = owner_.position()) followed_id_ = position->id;
+    if (const auto position = owner_.position()) last_primary_replid_ = position->id;
     last_error_.clear();
     reader_.begin(db);
     heard();
@@ -590,7 +590,7 @@ void ReplicaLink::begin_streaming(int db) {
 
 // ---- The stream
 
-std::uint64_t ReplicaLink::most_stored() const {
+std::uint64_t ReplicaLink::max_stored_bytes() const {
     const std::uint64_t own = settings_.replication.full_sync_buffer_limit_bytes;
     const std::uint64_t usual = settings_.clients.replica_output.hard_bytes;
     if (own != 0) return own;
@@ -602,7 +602,7 @@ std::uint64_t ReplicaLink::most_stored() const {
 std::size_t ReplicaLink::keep_stream(Bytes bytes) {
     constexpr std::size_t kPiece = 256 * 1024;
     const bool beside_snapshot = state_ == State::receiving && second_.phase == Second::Phase::none;
-    if (beside_snapshot && stored_bytes_ + bytes.size() > most_stored() && !std::exchange(stopped_stream_, true)) {
+    if (beside_snapshot && stored_bytes_ + bytes.size() > max_stored_bytes() && !std::exchange(stopped_stream_, true)) {
         log_notice(
             "`replica-full-sync-buffer-limit` reached with {} bytes: the primary buffers the replication stream until "
             "the snapshot is complete",
@@ -611,7 +611,7 @@ std::size_t ReplicaLink::keep_stream(Bytes bytes) {
         append_request(out, {"REPLCONF", "keel-stream", "stop"});
         host_.send(out);
     }
-    const std::uint64_t room = most_stored() - std::min<std::uint64_t>(most_stored(), stored_bytes_);
+    const std::uint64_t room = max_stored_bytes() - std::min<std::uint64_t>(max_stored_bytes(), stored_bytes_);
     const Bytes some = beside_snapshot ? bytes : bytes.substr(0, room);
     if (some.empty()) return 0;
     stored_is_part_ = false;
@@ -686,7 +686,7 @@ void ReplicaLink::acknowledge() {
     if (!up() || !position) return;
     std::vector<std::string> words{"REPLCONF", "ACK", std::to_string(position->offset)};
     if (const auto on_disk = owner_.on_disk()) words.insert(words.end(), {"FACK", std::to_string(*on_disk)});
-    if (const auto epoch = owner_.confirmed_epoch()) words.insert(words.end(), {"EPOCH", std::to_string(*epoch)});
+    if (const auto epoch = owner_.ack_epoch()) words.insert(words.end(), {"EPOCH", std::to_string(*epoch)});
     std::string out;
     append_request(out, std::vector<Bytes>{words.begin(), words.end()});
     host_.send(out);
@@ -708,36 +708,36 @@ void ReplicaLink::note_durable() {
 void ReplicaLink::tick() {
     const std::int64_t now_us = clock_.steady_us();
     // Nobody was heard while this process stood still.
-    const std::int64_t stood_us = now_us - std::exchange(ticked_us_, now_us);
-    if (stood_us > 3 * kSecond) {
-        heard_us_ = std::min(now_us, heard_us_ + stood_us);
-        second_.heard_us = std::min(now_us, second_.heard_us + stood_us);
+    const std::int64_t stall_us = now_us - std::exchange(ticked_us_, now_us);
+    if (stall_us > 3 * kSecond) {
+        last_io_us_ = std::min(now_us, last_io_us_ + stall_us);
+        second_.heard_us = std::min(now_us, second_.heard_us + stall_us);
     }
     if (state_ == State::streaming && !connected_ && !has_stored()) {  // all that was received is applied
         down_since_us_ = now_us;
         return go_idle(0);
     }
-    if (!follows_) return;
+    if (!is_enabled_) return;
     if (state_ == State::idle) {
         if (now_us < retry_at_us() || !owner_.may_connect()) return;
         if (keeps_since_us_ == 0) log_notice("Connecting to MASTER {}:{}", primary_.host, primary_.port);
         state_ = State::connecting;
-        heard_us_ = now_us;
+        last_io_us_ = now_us;
         return host_.connect(primary_);
     }
     const bool has_second = second_.phase != Second::Phase::none;
-    const bool is_full = has_second && stored_bytes_ >= most_stored();  // more is not read
+    const bool is_full = has_second && stored_bytes_ >= max_stored_bytes();  // more is not read
     const bool listens =
         connected_ && state_ != State::loading && (state_ != State::streaming || stored_bytes_ == 0) && !is_full;
-    const std::int64_t patience_us = settings_.replication.timeout_s * kSecond;
+    const std::int64_t timeout_us = settings_.replication.timeout_s * kSecond;
     // A primary that has still to make the snapshot may show signs of life on either connection.
-    const std::int64_t heard_us = has_second ? std::max(heard_us_, second_.heard_us) : heard_us_;
-    if ((listens || state_ == State::connecting) && now_us - heard_us > patience_us)
+    const std::int64_t heard_us = has_second ? std::max(last_io_us_, second_.heard_us) : last_io_us_;
+    if ((listens || state_ == State::connecting) && now_us - heard_us > timeout_us)
         return fail(fmt::format("no data received for {} s (`repl-timeout`)", settings_.replication.timeout_s));
-    if (has_second && now_us - second_.heard_us > patience_us)
+    if (has_second && now_us - second_.heard_us > timeout_us)
         return fail("no data received on the snapshot connection (`repl-timeout`)");
     // A primary with voters has to know soon when it is alone.
-    const std::int64_t period_us = owner_.confirmed_epoch() ? kSecond / 5 : kSecond;
+    const std::int64_t period_us = owner_.ack_epoch() ? kSecond / 5 : kSecond;
     if (now_us - acked_us_ < period_us || !connected_) return;
     if (state_ == State::streaming) {
         if (now_us - streams_since_us_ > 60 * kSecond) full_failures_ = 0;

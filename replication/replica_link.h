@@ -97,7 +97,7 @@ class ReplicaLink {
         // Whether to follow a primary that says this of itself. False: the link was refused, or leads elsewhere now.
         virtual bool accepts(Bytes /*greeting*/) { return true; }
         // In which its confirmations count for a vote; none: they don't.
-        [[nodiscard]] virtual std::optional<std::uint64_t> confirmed_epoch() const { return std::nullopt; }
+        [[nodiscard]] virtual std::optional<std::uint64_t> ack_epoch() const { return std::nullopt; }
     };
 
     ReplicaLink(Host& host, Owner& owner, StreamReader& reader, Identity identity, const SettingsView& settings,
@@ -114,7 +114,7 @@ class ReplicaLink {
     // is asked to lead.
     void follow(const Address& primary, bool takes_over = false);
     // This server's data came from that primary, before this process began.
-    void set_familiar() { is_familiar_ = true; }
+    void note_data_from_primary() { has_primary_data_ = true; }
     // It was asked, and has not answered.
     [[nodiscard]] bool asks_takeover() const { return asks_takeover_; }
     // PSYNC FAILOVER was sent, and the replica has neither answered nor closed the connection.
@@ -124,7 +124,7 @@ class ReplicaLink {
     // Follows nobody. Data that is being loaded is loaded to its end.
     void stop();
     // The snapshot that was to be loaded is not: the old data stays.
-    void give_snapshot_up();
+    void abandon_snapshot();
     // The same, and what was received is applied: then it is idle.
     void finish();
     // Connects anew, soon.
@@ -149,8 +149,8 @@ class ReplicaLink {
     void on_second_lost(Bytes why);
     [[nodiscard]] std::size_t take_second(Bytes received);
     // Bytes arrived, or wait until there is room for them.
-    void heard() { heard_us_ = clock_.steady_us(); }
-    void heard_second() { second_.heard_us = clock_.steady_us(); }
+    void heard() { last_io_us_ = clock_.steady_us(); }
+    void note_second_io() { second_.heard_us = clock_.steady_us(); }
     // The primary wants to follow this server.
     void asked_by_primary();
     // The snapshot is on disk and its checksum matches.
@@ -169,7 +169,7 @@ class ReplicaLink {
     [[nodiscard]] State state() const { return state_; }
     [[nodiscard]] const Address& primary() const { return primary_; }
     // False after stop().
-    [[nodiscard]] bool is_enabled() const { return follows_; }
+    [[nodiscard]] bool is_enabled() const { return is_enabled_; }
     [[nodiscard]] bool up() const { return state_ == State::streaming && connected_; }
     // It was since follow(), if only for a moment: all data of this primary has been here.
     [[nodiscard]] bool was_up() const { return was_up_; }
@@ -181,7 +181,7 @@ class ReplicaLink {
     }
     // Applies up to about `most` bytes of it. To be called before take().
     void take_stored(std::size_t most);
-    [[nodiscard]] std::int64_t heard_us() const { return heard_us_; }
+    [[nodiscard]] std::int64_t heard_us() const { return last_io_us_; }
     [[nodiscard]] std::int64_t down_since_us() const { return down_since_us_; }
     // While idle: the time of the next connection attempt.
     [[nodiscard]] std::int64_t retry_at_us() const { return std::max(retry_us_, backoff_until_us_); }
@@ -194,7 +194,7 @@ class ReplicaLink {
     // Why the last try failed; empty: it did not.
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
     // Run ids of our primary, and of the servers that it follows, as it said.
-    [[nodiscard]] const std::vector<std::string>& above() const { return above_; }
+    [[nodiscard]] const std::vector<std::string>& above() const { return upstream_ids_; }
     // Replicated commands that this server could not apply.
     [[nodiscard]] std::uint64_t failed_commands() const { return failed_commands_; }
     // At which others reach this server.
@@ -217,8 +217,8 @@ class ReplicaLink {
     std::size_t take_line(Bytes input);
     void on_line(Bytes line);
     void on_ping(Bytes line);
-    void on_greeted();
-    void read_above(Bytes line);
+    void on_handshake_done();
+    void read_upstream_ids(Bytes line);
     void read_beginning(Bytes line);
     void on_psync(Bytes line);
     void on_refused(Bytes line);
@@ -228,7 +228,7 @@ class ReplicaLink {
     void begin_second(Bytes first_session);
     void end_second();
     std::size_t take_second_line(Bytes input);
-    bool read_place(Bytes line);
+    bool read_snapshot_offset(Bytes line);
     std::size_t take_before_stream(Bytes input);
     std::size_t take_header(Bytes input);
     std::size_t take_snapshot(Bytes input);
@@ -247,7 +247,7 @@ class ReplicaLink {
     void go_idle(std::int64_t retry_in_us);
     void forget_stored();
     [[nodiscard]] std::int64_t full_retry_us();
-    [[nodiscard]] std::uint64_t most_stored() const;
+    [[nodiscard]] std::uint64_t max_stored_bytes() const;
 
     Host& host_;
     Owner& owner_;
@@ -259,13 +259,13 @@ class ReplicaLink {
 
     State state_ = State::idle;
     Address primary_;
-    bool follows_ = false;
+    bool is_enabled_ = false;
     bool asks_takeover_ = false;
     bool is_takeover_unanswered_ = false;
     std::string takeover_refusal_;
     bool connected_ = false;     // false while loading or streaming: what was stored is all there is
     std::int64_t retry_us_ = 0;  // idle: connects then
-    std::int64_t heard_us_ = 0;
+    std::int64_t last_io_us_ = 0;
     std::int64_t ticked_us_ = 0;
     std::int64_t asked_by_primary_us_ = -3'600'000'000;
     std::int64_t down_since_us_ = 0;
@@ -274,12 +274,12 @@ class ReplicaLink {
     std::deque<Reply> expected_;
     std::string last_error_;
     std::string ping_error_;  // of this handshake
-    std::vector<std::string> above_;
+    std::vector<std::string> upstream_ids_;
     std::string greeting_;             // what the primary said of itself
     std::string denial_;               // ... or why it did not
-    bool is_familiar_ = false;         // the data is of this primary
+    bool has_primary_data_ = false;    // the data is of this primary
     bool was_up_ = false;              // since follow()
-    std::string followed_id_;          // of the history that it last followed
+    std::string last_primary_replid_;  // of the history that it last followed
     std::string began_empty_;          // the id of its history, if that began without data
     std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
     int full_failures_ = 0;            // since the link last held for a minute

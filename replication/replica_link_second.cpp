@@ -61,7 +61,7 @@ void ReplicaLink::on_second_lost(Bytes why) {
 
 std::size_t ReplicaLink::take_second(Bytes received) {
     std::size_t taken = 0;
-    heard_second();
+    note_second_io();
     while (taken < received.size() && second_.phase != Second::Phase::none) {
         const Bytes input = received.substr(taken);
         const std::size_t some = second_.phase == Second::Phase::snapshot
@@ -95,13 +95,13 @@ std::size_t ReplicaLink::take_second_line(Bytes input) {
         host_.send_second(out);
         return newline + 1;
     }
-    if (!read_place(line)) return 0;
+    if (!read_snapshot_offset(line)) return 0;
     second_.phase = Second::Phase::snapshot;
     return newline + 1;
 }
 
 // $ENDOFF:<offset> <id> <database> <session>, or +FULLRESYNC <id> <offset>
-bool ReplicaLink::read_place(Bytes line) {
+bool ReplicaLink::read_snapshot_offset(Bytes line) {
     constexpr Bytes kEnd = "$ENDOFF:";
     constexpr Bytes kFull = "+FULLRESYNC ";
     const bool is_valkey = line.starts_with(kEnd);

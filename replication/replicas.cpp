@@ -72,7 +72,7 @@ Replica& Replicas::at(std::uint64_t session, ReplicaOutput& output) {
     Replica& made = *replicas_.emplace_back(std::make_unique<Replica>());
     made.session = session;
     made.output = &output;
-    made.moved_us = made.connected_us = clock_.steady_us();
+    made.progress_us = made.connected_us = clock_.steady_us();
     return made;
 }
 
@@ -118,7 +118,7 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
             replica.name(), position.id, position.offset, history_.id(), history_.offset(),
             before == nullptr ? "none" : before->id, before == nullptr ? 0 : history_.first());
     }
-    if (position.offset < field_deadlines_end_ && !knows_field_deadlines(replica))
+    if (position.offset < field_ttls_end_ && !supports_field_ttls(replica))
         return fmt::format(
             "Partial resynchronization not accepted: the backlog has hash field TTLs, which replica {} does not "
             "support",
@@ -137,7 +137,7 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
 Snapshot::CompatibleWith Replicas::form_for(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
     const Form configured = settings_.snapshot.compatible_with;
-    if (replica.takes_frames) return replica.loads_rdb14 ? Form::oldest : Form::oldest_up_to_redis86;
+    if (replica.supports_frames) return replica.loads_rdb14 ? Form::oldest : Form::oldest_up_to_redis86;
     if (configured == Form::redis88 && replica.version.empty()) return configured;
     if (replica.is_redis8 || replica.first_session != 0) return Form::redis74;
     if (is_valkey9(replica)) return Form::valkey9;
@@ -154,7 +154,7 @@ void Replicas::warn_of_omitted_state(const Replica& replica) const {
             "with an empty name. Upgrade the replica",
             replica.name());
     }
-    const bool may_be_redis88 = replica.version.empty() && !replica.takes_frames && form != Form::oldest;
+    const bool may_be_redis88 = replica.version.empty() && !replica.supports_frames && form != Form::oldest;
     if (may_be_redis88 && settings_.snapshot.compatible_with == Form::oldest &&
         (Redis86Part::any() || Redis88Part::any())) {
         log_warning(
@@ -165,17 +165,17 @@ void Replicas::warn_of_omitted_state(const Replica& replica) const {
     }
 }
 
-bool Replicas::knows_field_deadlines(const Replica& replica) const {
+bool Replicas::supports_field_ttls(const Replica& replica) const {
     return form_for(replica) != Snapshot::CompatibleWith::redis70;
 }
 
-void Replicas::look_for_field_deadlines() {
-    const std::uint64_t changes = host_.field_deadline_changes();
-    if (std::exchange(field_deadline_changes_, changes) != changes) field_deadlines_end_ = backlog_.end();
+void Replicas::detect_field_ttls() {
+    const std::uint64_t changes = host_.field_ttl_changes();
+    if (std::exchange(field_ttl_changes_, changes) != changes) field_ttls_end_ = backlog_.end();
 }
 
 Error Replicas::refuse(const Replica& replica) {
-    const auto key = host_.key_with_field_deadlines();
+    const auto key = host_.key_with_field_ttls();
     std::string why = fmt::format(
         "replica {} does not support hash field TTLs{}. keel and Valkey 9.0 support them, and so "
         "does Redis 8.0, which must announce it with `repl-rdb-channel yes`",
@@ -193,12 +193,12 @@ Error Replicas::refuse(const Replica& replica) {
 // ----
 
 bool Replicas::refuses(const Replica& replica, const Position& position) const {
-    if (knows_field_deadlines(replica)) return false;
-    return (position.id.empty() || obstacle(replica, position)) && host_.key_with_field_deadlines();
+    if (supports_field_ttls(replica)) return false;
+    return (position.id.empty() || obstacle(replica, position)) && host_.key_with_field_ttls();
 }
 
 Status Replicas::sync(Replica& replica, const Position& position) {
-    look_for_field_deadlines();
+    detect_field_ttls();
     if (refuses(replica, position)) return refuse(replica);
     const auto why_all = position.id.empty() ? std::string{} : obstacle(replica, position);
     log_notice("Replica {} asks for synchronization", replica.name());
@@ -218,14 +218,14 @@ Status Replicas::sync(Replica& replica, const Position& position) {
     ++figures_.full;
     log_notice("Full resync requested by replica {}", replica.name());
     replica.state = Replica::State::waiting;
-    replica.since_us = replica.moved_us = clock_.steady_us();
+    replica.since_us = replica.progress_us = clock_.steady_us();
     return {};
 }
 
 // The replica comes back with a second connection for the snapshot.
 bool Replicas::offers_second(Replica& replica) const {
     const Replication& settings = settings_.replication;
-    if (replica.is_second || replica.wants_only_snapshot || replica.takes_frames) return false;
+    if (replica.is_second || replica.wants_only_snapshot || replica.supports_frames) return false;
     if (settings.dual_channel && replica.is_dual)
         replica.output->write("+DUALCHANNELSYNC\r\n");
     else if (settings.rdb_channel && replica.is_redis8)
@@ -238,7 +238,7 @@ bool Replicas::offers_second(Replica& replica) const {
 }
 
 // Redis' replicas store it until the snapshot is loaded. Valkey's ask for it.
-void Replicas::begin_stream_beside(Replica& second) {
+void Replicas::begin_parallel_stream(Replica& second) {
     if (second.first_session == 0) return;
     second.is_only_snapshot = true;
     Replica* const first = find(second.first_session);
@@ -248,7 +248,7 @@ void Replicas::begin_stream_beside(Replica& second) {
     first->offered_us = 0;
     first->offset = history_.offset();
     first->acked_us = 0;  // not good for anything before it has said something
-    first->moved_us = clock_.steady_us();
+    first->progress_us = clock_.steady_us();
 }
 
 bool Replicas::has_second(const Replica& first) const {
@@ -264,11 +264,11 @@ void Replicas::resume(Replica& replica, std::uint64_t offset) {
     replica.stores_stream = replica.offered_us != 0;
     Replica* const second = replica.second_session == 0 ? nullptr : find(replica.second_session);
     if (second != nullptr && second->is_second && second->host == replica.host) second->is_only_snapshot = true;
-    replica.output->write(replica.takes_id ? fmt::format("+CONTINUE {}\r\n", history_.id()) : "+CONTINUE\r\n");
+    replica.output->write(replica.supports_psync2 ? fmt::format("+CONTINUE {}\r\n", history_.id()) : "+CONTINUE\r\n");
     replica.state = Replica::State::online;
     replica.offered_us = 0;
     replica.offset = replica.acked = offset;
-    replica.acked_us = replica.moved_us = clock_.steady_us();
+    replica.acked_us = replica.progress_us = clock_.steady_us();
 }
 
 Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
@@ -289,9 +289,9 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
                                      value.size())};
         replica.host = value;
     } else if (equal_nocase(name, "capa")) {
-        replica.takes_marks = replica.takes_marks || equal_nocase(value, "eof");
-        replica.takes_id = replica.takes_id || equal_nocase(value, "psync2");
-        replica.takes_frames = replica.takes_frames || equal_nocase(value, "keel1");
+        replica.supports_eof = replica.supports_eof || equal_nocase(value, "eof");
+        replica.supports_psync2 = replica.supports_psync2 || equal_nocase(value, "psync2");
+        replica.supports_frames = replica.supports_frames || equal_nocase(value, "keel1");
         replica.loads_rdb14 = replica.loads_rdb14 || equal_nocase(value, "keel-rdb14");
         replica.knows_voters = replica.knows_voters || equal_nocase(value, "keel-voters");
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
@@ -334,8 +334,8 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
     if (ack.epoch != 0) {
         replica.epoch = ack.epoch;
         replica.confirmed = replica.acked;
-        replica.confirmed_on_disk = replica.on_disk;
-        replica.confirmed_us = replica.acked_us;
+        replica.epoch_fsynced = replica.on_disk;
+        replica.epoch_acked_us = replica.acked_us;
     }
     replica.stores_stream = false;
     if (!replica.settling || replica.wants_only_snapshot) return;
@@ -346,9 +346,10 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
 
 // ---- The snapshot
 
-SnapshotWish Replicas::wish_of(const Replica& replica) const {
-    return {
-        .sized = !replica.takes_marks && !replica.takes_frames, .filter = replica.filter, .form = form_for(replica)};
+SnapshotRequest Replicas::snapshot_request_of(const Replica& replica) const {
+    return {.sized = !replica.supports_eof && !replica.supports_frames,
+            .filter = replica.filter,
+            .form = form_for(replica)};
 }
 
 // One snapshot for all who wait for the same kind.
@@ -356,18 +357,19 @@ void Replicas::begin_snapshot() {
     KEEL_CHECK(!sends_snapshot_);
     const auto first = std::find_if(replicas_.begin(), replicas_.end(),
                                     [](const auto& replica) { return replica->state == Replica::State::waiting; });
-    const SnapshotWish wish = wish_of(**first);
+    const SnapshotRequest wish = snapshot_request_of(**first);
     if (!host_.begin_snapshot(wish)) return;
     sends_snapshot_ = true;
     snapshot_bytes_ = 0;
     full_since_us_ = 0;
     mark_ = random_mark(random_);
     for (const auto& replica : replicas_) {
-        if (replica->state == Replica::State::waiting && wish_of(*replica) == wish) greet_with_snapshot(*replica);
+        if (replica->state == Replica::State::waiting && snapshot_request_of(*replica) == wish)
+            begin_full_resync(*replica);
     }
 }
 
-void Replicas::greet_with_snapshot(Replica& replica) {
+void Replicas::begin_full_resync(Replica& replica) {
     KEEL_CHECK(sends_snapshot_ && replica.state == Replica::State::waiting);
     warn_of_omitted_state(replica);
     if (!replica.wants_no_reply)
@@ -376,21 +378,21 @@ void Replicas::greet_with_snapshot(Replica& replica) {
         replica.output->write(fmt::format("$ENDOFF:{} {} {} {}\r\n", history_.offset(), history_.id(),
                                           host_.stream_database(), replica.session));
     replica.is_only_snapshot = replica.wants_only_snapshot && !replica.is_second;
-    begin_stream_beside(replica);
-    if (replica.takes_frames)
+    begin_parallel_stream(replica);
+    if (replica.supports_frames)
         replica.output->write(kFramesBegin);
-    else if (replica.takes_marks)
+    else if (replica.supports_eof)
         replica.output->write(fmt::format("$EOF:{}\r\n", mark_));
     replica.state = Replica::State::receiving;
     replica.offset = history_.offset();
     replica.acked = replica.on_disk = replica.epoch = 0;  // before it has loaded the snapshot it has nothing
-    replica.moved_us = clock_.steady_us();
+    replica.progress_us = clock_.steady_us();
 }
 
 void Replicas::snapshot_size(std::uint64_t bytes) {
     for (const auto& replica : replicas_) {
         const bool receives = replica->state == Replica::State::receiving && !replica->settling;
-        if (receives && wish_of(*replica).sized) replica->output->write(fmt::format("${}\r\n", bytes));
+        if (receives && snapshot_request_of(*replica).sized) replica->output->write(fmt::format("${}\r\n", bytes));
     }
 }
 
@@ -405,7 +407,7 @@ void Replicas::snapshot_piece(Block& block, std::size_t size) {
     snapshot_bytes_ += size;
     for (const auto& replica : replicas_) {
         if (replica->state != Replica::State::receiving || replica->settling) continue;
-        if (replica->takes_frames) write_frame(*replica->output, FrameKind::snapshot, size);
+        if (replica->supports_frames) write_frame(*replica->output, FrameKind::snapshot, size);
         pass(*replica->output, block, 0, size);
     }
 }
@@ -423,12 +425,12 @@ void Replicas::snapshot_ended(bool whole) {
 
 void Replicas::end_snapshot(Replica& replica) {
     KEEL_CHECK(replica.state == Replica::State::receiving && !replica.settling);
-    if (replica.takes_frames) {
+    if (replica.supports_frames) {
         write_frame(*replica.output, FrameKind::end, sizeof(snapshot_bytes_));
         std::array<char, sizeof(snapshot_bytes_)> size{};
         store_le(size.data(), snapshot_bytes_);
         replica.output->write({size.data(), size.size()});
-    } else if (replica.takes_marks) {
+    } else if (replica.supports_eof) {
         replica.output->write(mark_);
         replica.settling = true;
     }
@@ -446,7 +448,7 @@ void Replicas::end_snapshot(Replica& replica) {
 
 bool Replicas::reads_stream(const Replica& replica) {
     return replica.state == Replica::State::online ||
-           (replica.state == Replica::State::receiving && replica.takes_frames && !replica.stores_no_stream);
+           (replica.state == Replica::State::receiving && replica.supports_frames && !replica.stores_no_stream);
 }
 
 // What it has not read yet has to stay.
@@ -466,10 +468,10 @@ void Replicas::feed(Replica& replica) {
 }
 
 void Replicas::send() {
-    look_for_field_deadlines();
+    detect_field_ttls();
     for (const auto& replica : replicas_) {
-        if (replica->state == Replica::State::online && replica->offset < field_deadlines_end_ &&
-            !knows_field_deadlines(*replica))
+        if (replica->state == Replica::State::online && replica->offset < field_ttls_end_ &&
+            !supports_field_ttls(*replica))
             drop(*replica, refuse(*replica).text());
         if (reads_stream(*replica)) feed(*replica);
     }
@@ -528,11 +530,11 @@ void Replicas::drop(Replica& replica, Bytes why) {
 
 // ---- Time
 
-void Replicas::drop_silent(std::int64_t now_us) {
-    const std::int64_t patience_us = settings_.replication.timeout_s * kSecondUs;
+void Replicas::drop_timed_out(std::int64_t now_us) {
+    const std::int64_t timeout_us = settings_.replication.timeout_s * kSecondUs;
     for (const auto& replica : replicas_) {
         if (replica->offered_us != 0 && has_second(*replica)) replica->offered_us = now_us;
-        if (replica->offered_us != 0 && now_us - replica->offered_us > patience_us) {
+        if (replica->offered_us != 0 && now_us - replica->offered_us > timeout_us) {
             replica->offered_us = 0;
             drop(*replica, "it did not open the second connection for its snapshot");
         }
@@ -542,16 +544,16 @@ void Replicas::drop_silent(std::int64_t now_us) {
         if (replica->stores_stream) continue;
         // What we send says nothing of a replica that is online: the system takes it for one that is frozen, too. Others have
         // to read, and to speak when they have all. Those that came by SYNC never speak.
-        const std::size_t left = replica->output->unsent() + replica->output->on_the_way();
+        const std::size_t left = replica->output->unsent() + replica->output->in_flight_bytes();
         const bool has_all = replica->state == Replica::State::online || (replica->settling && left == 0);
         const bool speaks = has_all && !replica->wants_no_reply;
-        const std::uint64_t arrived = replica->output->sent() - replica->output->on_the_way();
+        const std::uint64_t arrived = replica->output->sent() - replica->output->in_flight_bytes();
         const std::uint64_t progress = replica->output->received() + (speaks ? 0 : arrived);
         if (progress != replica->progress || (!speaks && left == 0)) {
             replica->progress = progress;
-            replica->moved_us = now_us;
+            replica->progress_us = now_us;
         }
-        if (now_us - replica->moved_us <= patience_us) continue;
+        if (now_us - replica->progress_us <= timeout_us) continue;
         drop(*replica, fmt::format("no data received for {} s (`repl-timeout`)", settings_.replication.timeout_s));
     }
 }
@@ -583,12 +585,12 @@ void Replicas::drop_slowest_reader(std::int64_t now_us) {
 void Replicas::tick(bool leads) {
     const std::int64_t now_us = clock_.steady_us();
     // Nobody was heard while this process stood still.
-    const std::int64_t stood_us = now_us - std::exchange(ticked_us_, now_us);
-    if (stood_us > 3 * kSecondUs) {
-        for (const auto& replica : replicas_) replica->moved_us = std::min(now_us, replica->moved_us + stood_us);
+    const std::int64_t stall_us = now_us - std::exchange(ticked_us_, now_us);
+    if (stall_us > 3 * kSecondUs) {
+        for (const auto& replica : replicas_) replica->progress_us = std::min(now_us, replica->progress_us + stall_us);
     }
     const Replication& settings = settings_.replication;
-    drop_silent(now_us);
+    drop_timed_out(now_us);
     if (now_us - waved_us_ >= kSecondUs) {
         waved_us_ = now_us;
         for (const auto& replica : replicas_) {
@@ -621,7 +623,7 @@ std::size_t Replicas::count() const {
     }));
 }
 
-std::int64_t Replicas::count_confirmed(std::uint64_t offset, bool on_disk) const {
+std::int64_t Replicas::count_acked(std::uint64_t offset, bool on_disk) const {
     // A write from before the stream began has offset 0. A replica has it once it has acknowledged its snapshot.
     offset = std::max<std::uint64_t>(offset, 1);
     return std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {

@@ -22,7 +22,7 @@
 //      Beyond that the slowest is disconnected. It keeps repl-backlog-size in any case.
 //   3. A replica goes on without a snapshot only if its position is in our history and the backlog has the rest.
 //
-//   4. Deadlines of hash fields never reach a replica that may not know them (knows_field_deadlines()).
+//   4. Deadlines of hash fields never reach a replica that may not know them (supports_field_ttls()).
 //
 // Not here: sockets (Output), making a snapshot (Host).
 #pragma once
@@ -57,7 +57,7 @@ class ReplicaOutput {
     virtual void close_when_sent() = 0;
     [[nodiscard]] virtual std::size_t unsent() const = 0;
     // Sent, and not known to have arrived: the system holds it.
-    [[nodiscard]] virtual std::size_t on_the_way() const { return 0; }
+    [[nodiscard]] virtual std::size_t in_flight_bytes() const { return 0; }
     // Bytes so far, in either direction.
     [[nodiscard]] virtual std::uint64_t sent() const = 0;
     [[nodiscard]] virtual std::uint64_t received() const = 0;
@@ -84,10 +84,10 @@ struct Replica {
     std::uint64_t first_session = 0;   // that one; Redis' only
     std::uint64_t second_session = 0;  // of a first one; Valkey's only
     std::int64_t offered_us = 0;       // since then a second connection is expected; 0: it is not
-    bool takes_marks = false;          // capa eof
-    bool takes_frames = false;         // capa keel1
+    bool supports_eof = false;         // capa eof
+    bool supports_frames = false;      // capa keel1
     bool loads_rdb14 = false;          // capa keel-rdb14
-    bool takes_id = false;             // capa psync2: +CONTINUE may name a new id
+    bool supports_psync2 = false;      // capa psync2: +CONTINUE may name a new id
     bool wants_no_reply = false;       // SYNC: the snapshot is all the answer
     bool wants_only_snapshot = false;  // rdb-only: a backup tool
     bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
@@ -105,10 +105,10 @@ struct Replica {
     bool fetches = false;        // it wants to lead, and gets here what it lacks
     std::uint64_t epoch = 0;     // in which it confirmed the following; 0: it has not
     std::uint64_t confirmed = 0;
-    std::uint64_t confirmed_on_disk = 0;
-    std::int64_t confirmed_us = 0;
-    std::int64_t since_us = 0;  // it asked for a snapshot
-    std::int64_t moved_us = 0;  // when it last showed a sign of life
+    std::uint64_t epoch_fsynced = 0;
+    std::int64_t epoch_acked_us = 0;
+    std::int64_t since_us = 0;     // it asked for a snapshot
+    std::int64_t progress_us = 0;  // when it last showed a sign of life
     std::uint64_t progress = 0;
     bool stores_no_stream = false;  // while it receives its snapshot: what it could store is full
     bool settling = false;          // it has the snapshot's end still to confirm, before the stream may follow
@@ -120,11 +120,11 @@ struct Replica {
     [[nodiscard]] std::string name() const;  // "host:port", for the log
 };
 
-struct SnapshotWish {
+struct SnapshotRequest {
     bool sized = false;  // snapshot_size() comes first
     SnapshotFilter filter = SnapshotFilter::none;
     Snapshot::CompatibleWith form = Snapshot::CompatibleWith::oldest;
-    bool operator==(const SnapshotWish&) const = default;
+    bool operator==(const SnapshotRequest&) const = default;
 };
 
 class Replicas {
@@ -133,16 +133,16 @@ class Replicas {
       public:
         virtual ~Host() = default;
         // Begins a snapshot of the data as it is now: snapshot_piece() and snapshot_ended() follow. False: not now.
-        virtual bool begin_snapshot(const SnapshotWish& wish) = 0;
+        virtual bool begin_snapshot(const SnapshotRequest& wish) = 0;
         virtual void stop_snapshot() = 0;
         // Puts a command into the stream that only replicas need.
         virtual void tell_replicas(Bytes command) = 0;
         // The database that the stream has selected; -1: it begins with a SELECT.
         [[nodiscard]] virtual int stream_database() const { return -1; }
         // Grows when the deadline of a hash field changes.
-        [[nodiscard]] virtual std::uint64_t field_deadline_changes() const { return 0; }
+        [[nodiscard]] virtual std::uint64_t field_ttl_changes() const { return 0; }
         // A key that has such deadlines; none: there is no such key.
-        [[nodiscard]] virtual std::optional<std::string> key_with_field_deadlines() const { return std::nullopt; }
+        [[nodiscard]] virtual std::optional<std::string> key_with_field_ttls() const { return std::nullopt; }
     };
 
     Replicas(Host& host, const History& history, Backlog& backlog, const SettingsView& settings, const Clock& clock,
@@ -196,7 +196,7 @@ class Replicas {
     // Online replicas whose lag, in whole seconds, is at most min-replicas-max-lag.
     [[nodiscard]] std::size_t count_good() const;
     // How many have the stream up to `offset`, in memory or on their disks.
-    [[nodiscard]] std::int64_t count_confirmed(std::uint64_t offset, bool on_disk) const;
+    [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Bytes that the backlog holds only because connected replicas lack them.
     [[nodiscard]] std::uint64_t held_bytes() const;
 
@@ -214,16 +214,16 @@ class Replicas {
     [[nodiscard]] std::optional<std::string> obstacle(const Replica& replica, const Position& position) const;
     void resume(Replica& replica, std::uint64_t offset);
     [[nodiscard]] bool offers_second(Replica& replica) const;
-    void begin_stream_beside(Replica& second);
+    void begin_parallel_stream(Replica& second);
     [[nodiscard]] bool has_second(const Replica& first) const;
     [[nodiscard]] Snapshot::CompatibleWith form_for(const Replica& replica) const;
     void warn_of_omitted_state(const Replica& replica) const;
-    [[nodiscard]] bool knows_field_deadlines(const Replica& replica) const;
-    void look_for_field_deadlines();
+    [[nodiscard]] bool supports_field_ttls(const Replica& replica) const;
+    void detect_field_ttls();
     Error refuse(const Replica& replica);
-    [[nodiscard]] SnapshotWish wish_of(const Replica& replica) const;
+    [[nodiscard]] SnapshotRequest snapshot_request_of(const Replica& replica) const;
     void begin_snapshot();
-    void greet_with_snapshot(Replica& replica);
+    void begin_full_resync(Replica& replica);
     void end_snapshot(Replica& replica);
     void feed(Replica& replica);
     [[nodiscard]] static bool reads_stream(const Replica& replica);
@@ -231,7 +231,7 @@ class Replicas {
     [[nodiscard]] std::uint64_t lowest_offset() const;
     void limit_backlog();
     void drop(Replica& replica, Bytes why);
-    void drop_silent(std::int64_t now_us);
+    void drop_timed_out(std::int64_t now_us);
     void drop_slowest_reader(std::int64_t now_us);
 
     Host& host_;
@@ -250,8 +250,8 @@ class Replicas {
     std::int64_t pinged_us_ = 0;
     std::int64_t waved_us_ = 0;  // replicas that wait for a snapshot were last sent a sign of life
     Figures figures_;
-    std::uint64_t field_deadline_changes_ = 0;
-    std::uint64_t field_deadlines_end_ = 0;  // behind the last command of the stream that changed one
+    std::uint64_t field_ttl_changes_ = 0;
+    std::uint64_t field_ttls_end_ = 0;  // behind the last command of the stream that changed one
     std::string last_refusal_;
     std::int64_t refused_us_ = 0;
 };

@@ -24,8 +24,8 @@ void VoterAcks::begin_epoch(std::uint64_t epoch) {
 // Invariant 2: a data directory was copied with its voter file.
 bool VoterAcks::is_duplicate(const Replica& one, const Replica& other) const {
     const std::int64_t recent_us = clock_.steady_us() - kQuorumTimeoutUs;
-    return one.voter == other.voter && one.node != other.node && one.confirmed_us >= recent_us &&
-           other.confirmed_us >= recent_us;
+    return one.voter == other.voter && one.node != other.node && one.epoch_acked_us >= recent_us &&
+           other.epoch_acked_us >= recent_us;
 }
 
 void VoterAcks::warn_of_duplicates() {
@@ -56,7 +56,7 @@ const Replica* VoterAcks::find(const Voter& voter) const {
 
 const Replica* VoterAcks::find_responsive(const Voter& voter) const {
     const Replica* const replica = find(voter);
-    return replica != nullptr && clock_.steady_us() - replica->confirmed_us < kAckTimeoutUs ? replica : nullptr;
+    return replica != nullptr && clock_.steady_us() - replica->epoch_acked_us < kAckTimeoutUs ? replica : nullptr;
 }
 
 bool VoterAcks::is_absent(const Voter& voter) const {
@@ -76,7 +76,7 @@ std::size_t VoterAcks::count(const VoterList& list, Bytes own_id, std::uint64_t 
         const Replica* const replica = voter.id == own_id ? nullptr : find(voter);
         if (replica == nullptr) return false;
         const bool on_disk = medium == Medium::disk || (medium == Medium::disk_if_any && replica->has_aof);
-        return (on_disk ? replica->confirmed_on_disk : replica->confirmed) >= offset;
+        return (on_disk ? replica->epoch_fsynced : replica->confirmed) >= offset;
     }));
 }
 
@@ -112,8 +112,8 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
         if (voter.id == own_id) {
             times.push_back(now_us);
         } else if (const Replica* const replica = find(voter)) {
-            last_ack_us_[voter.id] = replica->confirmed_us;
-            times.push_back(replica->confirmed_us);
+            last_ack_us_[voter.id] = replica->epoch_acked_us;
+            times.push_back(replica->epoch_acked_us);
         }
     }
     warn_of_duplicates();

@@ -117,7 +117,7 @@ void VoterGroup::stop() {
     election_.cancel();
     acks_.begin_epoch(0);
     active_ = lacks_majority_ = false;
-    followed_epoch_ = 0;
+    primary_epoch_ = 0;
     greeted_.reset();
     record_ = {};
     synced_ = {};
@@ -205,8 +205,8 @@ void VoterGroup::on_list(Bytes text) {
     adopt(*list);
     // The first list: until then epochs had no meaning.
     if (list->place.epoch <= record_.epoch) return;
-    followed_epoch_ = list->place.epoch;
-    set_vote(followed_epoch_, {});
+    primary_epoch_ = list->place.epoch;
+    set_vote(primary_epoch_, {});
     save();
 }
 
@@ -253,7 +253,7 @@ void VoterGroup::report_higher_epoch(const Voter& primary) {
     host_.send_to_voter(primary, request("ahead", record_.epoch, primary));
 }
 
-void VoterGroup::on_question(Bytes text, Bytes from, const Reply& reply) {
+void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
     if (!active_) return reply("-ERR this server is not a voter: it has `consistency-voters 0`");
     const auto request = Request::parse(text);
     if (!request) return reply("-ERR malformed voter request");
@@ -330,7 +330,7 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     if (leads || (node_.has_primary_link() && !followed_.empty())) {
         const Address at = leads ? host_.own_address() : node_.primary();
         return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
-                           leads ? acks_.epoch() : followed_epoch_, at.port, at.host, record_.voters.text());
+                           leads ? acks_.epoch() : primary_epoch_, at.port, at.host, record_.voters.text());
     }
     if (node_.has_primary_link() || node_.is_loading() || election_.is_candidate() || waits_for_other(candidate))
         return "-NO";
@@ -415,7 +415,7 @@ LogEnd VoterGroup::end_in(Bytes greeting) {
     return is_valid ? end : LogEnd{};
 }
 
-bool VoterGroup::follow_named_primary(Bytes greeting) {
+bool VoterGroup::switch_to_named_primary(Bytes greeting) {
     const auto list = list_in(greeting);
     // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. A new
     // server is needed at the primary if the group lacks a voter.
@@ -439,7 +439,7 @@ bool VoterGroup::is_from_other_group(Bytes greeting) const {
 }
 
 std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
-    followed_epoch_ = 0;
+    primary_epoch_ = 0;
     greeted_.reset();
     followed_ = find_word(greeting, "voter:").value_or(Bytes{});
     const auto list = list_in(greeting);
@@ -459,7 +459,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
         if (is_id(followed_) && followed_ != record_.id) report_higher_epoch({followed_, node_.primary()});
         return fmt::format("its epoch is {}, and this server has voted in epoch {}", epoch, record_.epoch);
     }
-    followed_epoch_ = epoch;
+    primary_epoch_ = epoch;
     catch_up_ = end_in(greeting);
     greeted_ = *list;
     if (!has_list()) adopt(*list);  // a new server, which is in no list yet
@@ -477,10 +477,10 @@ void VoterGroup::adopt_greeted_list() {
     greeted_.reset();
 }
 
-std::optional<std::uint64_t> VoterGroup::confirmed_epoch() const {
-    if (!rules_.cuts_old_primary && has_list() && followed_epoch_ != 0) return followed_epoch_;
+std::optional<std::uint64_t> VoterGroup::ack_epoch() const {
+    if (!rules_.cuts_old_primary && has_list() && primary_epoch_ != 0) return primary_epoch_;
     const bool has_record = !greeted_ || !rules_.needs_own_record;  // of the primary's epoch, too
-    const bool counts = has_list() && is_saved() && has_record && followed_epoch_ == record_.epoch;
+    const bool counts = has_list() && is_saved() && has_record && primary_epoch_ == record_.epoch;
     return counts ? std::optional{record_.epoch} : std::nullopt;
 }
 
@@ -505,7 +505,7 @@ void VoterGroup::transfer_leadership(const std::string& voter) {
     send("ready", acks_.epoch(), *successor);
 }
 
-std::int64_t VoterGroup::count_confirmed(std::uint64_t offset, bool on_disk) const {
+std::int64_t VoterGroup::count_acked(std::uint64_t offset, bool on_disk) const {
     if (!record_.voters.formed || !leads_current_epoch()) return 0;
     const auto medium = on_disk ? VoterAcks::Medium::disk : VoterAcks::Medium::memory;
     const std::size_t others = acks_.count(record_.voters, record_.id, std::max(offset, epoch_begins_), medium);
@@ -645,7 +645,7 @@ SyncedOffsets VoterGroup::sample_synced_offsets() const {
         if (voter.id == record_.id)
             offset = node_.on_disk().value_or(0);
         else if (const Replica* const replica = acks_.find(voter); replica != nullptr && replica->has_aof)
-            offset = replica->confirmed_on_disk;
+            offset = replica->epoch_fsynced;
         if (offset > epoch_begins_) sample.raise(voter.id, {acks_.epoch(), std::min(offset, status_.data_end)});
     }
     return sample;
@@ -711,7 +711,7 @@ void VoterGroup::tick() {
     if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
     if (node_.leads()) {
         tick_as_primary();
-    } else if (is_recovering_ && node_.has_primary_link() && followed_epoch_ == record_.epoch &&
+    } else if (is_recovering_ && node_.has_primary_link() && primary_epoch_ == record_.epoch &&
                node_.log_end().epoch == record_.epoch && node_.log_end() >= catch_up_) {
         is_recovering_ = false;
         log_notice("This voter has caught up with the primary");

@@ -132,7 +132,7 @@ class VoterGroup final : private Election::Owner {
     // ---- Input
 
     // REPLCONF keel-voter. `from`: the sender's host, unless the request names one.
-    void on_question(Bytes text, Bytes from, const Reply& reply);
+    void on_vote_message(Bytes text, Bytes from, const Reply& reply);
     void on_answer(const std::string& voter, Bytes line);
     void on_saved(const Status& saved);
     // Control records of the stream.
@@ -150,13 +150,13 @@ class VoterGroup final : private Election::Owner {
     // This server's part of the handshake reply to a keel replica.
     [[nodiscard]] std::string greeting() const;
     // Returns true if the greeting names another server as primary, which this one replicates from now.
-    bool follow_named_primary(Bytes greeting);
+    bool switch_to_named_primary(Bytes greeting);
     // This server has a voter list, and the sender does not belong to that group.
     [[nodiscard]] bool is_from_other_group(Bytes greeting) const;
     // Accepts the sender as primary, or returns why not.
     [[nodiscard]] std::optional<std::string> accept_primary(Bytes greeting);
     // The epoch in which its acknowledgements count; none: they do not.
-    [[nodiscard]] std::optional<std::uint64_t> confirmed_epoch() const;
+    [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const;
     // The candidate that has this server's vote may synchronize from it, although it has no primary.
     [[nodiscard]] bool serves(const Replica& replica) const;
     // The configured primary is reachable but is not a primary: shortens the election timeout.
@@ -169,7 +169,7 @@ class VoterGroup final : private Election::Owner {
     // ---- As a primary
 
     // Other voters that have the stream up to `offset`. `voters / 2` of them survive the loss of any minority.
-    [[nodiscard]] std::int64_t count_confirmed(std::uint64_t offset, bool on_disk) const;
+    [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Asks the voter to start an election, once it has shown that it runs and can write its voter file.
     void transfer_leadership(const std::string& voter);
     void cancel_transfer() { successor_.clear(); }
@@ -250,7 +250,7 @@ class VoterGroup final : private Election::Owner {
     bool primary_has_voters_ = false;
     bool is_group_ready_ = false;             // according to the last status record
     LogEnd catch_up_;                         // where the primary's data ended at the handshake
-    std::uint64_t followed_epoch_ = 0;        // of the primary that this server replicates from
+    std::uint64_t primary_epoch_ = 0;         // of the primary that this server replicates from
     std::string followed_;                    // its voter id
     std::optional<VoterList> greeted_;        // its list, until this server has the data that precedes it
     std::int64_t voted_us_ = -3'600'000'000;  // for another server

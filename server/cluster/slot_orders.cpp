@@ -62,7 +62,7 @@ bool SlotOrders::must_wait_for_replicas(const cluster::SetSlot& command) const {
 
 bool SlotOrders::majority_has(std::uint64_t offset) const {
     const repl::Node& node = deps_.replicator.node();
-    return std::cmp_greater_equal(node.count_confirmed(offset, false) + 1, node.voters().record().voters.majority());
+    return std::cmp_greater_equal(node.count_acked(offset, false) + 1, node.voters().record().voters.majority());
 }
 
 bool SlotOrders::all_have(std::uint64_t offset) const {

@@ -66,7 +66,7 @@ Error script_error(const Error& routed, const Call& call) {
 bool may_lose_deletions(const repl::Node& node) {
     const repl::VoterGroup& voters = node.voters();
     return voters.active() && voters.record().voters.formed &&
-           std::cmp_less(node.count_confirmed(0, false) + 1, voters.record().voters.majority());
+           std::cmp_less(node.count_acked(0, false) + 1, voters.record().voters.majority());
 }
 
 bool is_ipv6_client(const Session& session) { return session.local_address.starts_with('['); }

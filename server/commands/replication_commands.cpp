@@ -155,7 +155,7 @@ Status ReplicationCommands::replconf(Context& cx) {
             return {};
         }
         if (equal_nocase(name, "keel-voter")) {
-            server_.replicator.on_question(session, value);
+            server_.replicator.on_vote_message(session, value);
             return {};
         }
         Status done = server_.replicator.configure(session, name, value);

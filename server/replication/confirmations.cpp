@@ -20,7 +20,7 @@ bool Confirmations::is_durable_here(const Wish& wish) const {
 }
 
 std::int64_t Confirmations::replica_count(const Wish& wish) const {
-    return replicator_.node().count_confirmed(wish.offset, wish.on_disk);
+    return replicator_.node().count_acked(wish.offset, wish.on_disk);
 }
 
 bool Confirmations::holds(const Wish& wish) const {

@@ -23,7 +23,7 @@ void FullSync::finish() {
 }
 
 bool FullSync::work() {
-    if (stored_) look_at_received(*std::exchange(stored_, std::nullopt));
+    if (stored_) check_received(*std::exchange(stored_, std::nullopt));
     if (const auto readable = trial_.poll()) begin_loading(*readable);
     return loads_ && load_some();
 }
@@ -47,10 +47,10 @@ void FullSync::keep_old_data() {
     trial_.stop();
     receiver_.discard();
     stored_.reset();
-    node_.link().give_snapshot_up();
+    node_.link().abandon_snapshot();
 }
 
-void FullSync::look_at_received(const Status& received) {
+void FullSync::check_received(const Status& received) {
     if (received) node_.link().on_snapshot_verified();
     if (!received || !has_data() || !trial_.begin(receiver_.path())) begin_loading(received);
 }
@@ -64,14 +64,14 @@ void FullSync::begin_loading(const Status& readable) {
     had_data_ = deps_.role.has_data && has_data();
     deps_.role.has_data = false;
     const Status begun = deps_.snapshots.begin_loading(receiver_.path());
-    tell_of_new_data();
+    announce_new_data();
     if (!begun) return loaded(begun);
     log_notice("MASTER <-> REPLICA sync: Loading DB in memory");
     loads_ = true;
 }
 
 // Whatever clients knew of any key.
-void FullSync::tell_of_new_data() {
+void FullSync::announce_new_data() {
     Effects changes;
     changes.flushed(-1);
     if (deps_.watches.any()) deps_.watches.note(changes);
@@ -97,13 +97,13 @@ void FullSync::loaded(const Status& status) {
         deps_.keyspace.clear(true);  // a part of the data is worse than none
         static_cast<void>(deps_.scripting.libraries.flush());
         deps_.role.has_data = !had_data_;  // who had nothing is where it was
-        tell_of_new_data();
+        announce_new_data();
         return node_.on_loaded(status, 0);
     }
     receiver_.release();
     deps_.role.has_data = true;
     local_expiry_.clear();  // of keys that went with the old data
-    tell_of_new_data();
+    announce_new_data();
     const Status kept = deps_.settings.aof.enabled ? deps_.append_log.begin_with_file(receiver_.path())
                                                    : deps_.snapshots.keep_received(receiver_.path());
     if (!kept) log_warning("Loaded the primary's snapshot, but cannot save it to disk: {}", kept.error().text());

@@ -52,11 +52,11 @@ class FullSync {
     [[nodiscard]] bool has_data() const;
 
   private:
-    void look_at_received(const Status& received);
+    void check_received(const Status& received);
     void begin_loading(const Status& readable);
     bool load_some();
     void loaded(const Status& status);
-    void tell_of_new_data();
+    void announce_new_data();
 
     const ReplicationDependencies& deps_;
     repl::Node& node_;

@@ -47,7 +47,7 @@ bool PrimaryConnection::take_second() {
         second_opened_ = true;
         node_.link().on_second_connected();
     }
-    if (receiver_.is_full()) node_.link().heard_second();  // the disk is late, and not the primary
+    if (receiver_.is_full()) node_.link().note_second_io();  // the disk is late, and not the primary
     for (std::size_t share = 0; second_ != nullptr && !second_->received().empty() && !receiver_.is_full();) {
         if (share >= kLinkBytes) return true;
         const std::size_t taken = node_.link().take_second(second_->received());

@@ -25,7 +25,7 @@ class ReplicaSessions::Output final : public repl::ReplicaOutput {
     void close() override { home_.closing_.push_back(session_.id); }
     void close_when_sent() override { home_.clients_.close(session_, true); }
     [[nodiscard]] std::size_t unsent() const override { return session_.output.bytes(); }
-    [[nodiscard]] std::size_t on_the_way() const override {
+    [[nodiscard]] std::size_t in_flight_bytes() const override {
         int bytes = 0;
         return ::ioctl(session_.fd, SIOCOUTQ, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
     }

@@ -93,17 +93,17 @@ Status Replicator::begin() {
     parts.deps.config.edit(settings).primary_host = std::string{without_brackets(settings.primary_host)};
     const bool leads = settings.primary_host.empty();
     KEEL_TRY(parts.voters.join(parts.loaded.place));
-    look_at_activity();
+    check_activity();
     if (const auto place = std::exchange(parts.loaded.place, std::nullopt)) {
         parts.node.restore(*place, leads);
         parts.deps.append_log.note_new_history();
     }
     if (!leads) {
         follow(settings.primary_host, settings.primary_port);
-        parts.node.link().set_familiar();
+        parts.node.link().note_data_from_primary();
     } else if (parts.node.voters().has_list()) {
         asks_again_ = role_.is_replica = parts.deps.keyspace.is_replica = true;
-        parts.node.lead_again();
+        parts.node.resume_as_primary();
     } else if (!parts.full_sync.has_data()) {
         parts.node.note_empty_start();
     } else if (parts.node.voters().active()) {
@@ -151,7 +151,7 @@ void Replicator::lead() {
     parts.node.lead();
 }
 
-void Replicator::Parts::on_leads() {
+void Replicator::Parts::on_became_primary() {
     owner.role_.is_replica = owner.asks_again_ = deps.keyspace.is_replica = false;
     deps.config.edit(deps.settings.replication).primary_host.clear();  // nobody may have said so
     log_role('M');
@@ -171,12 +171,12 @@ void Replicator::Parts::on_leads() {
     owner.look_at_settings();
 }
 
-void Replicator::look_at_activity() {
+void Replicator::check_activity() {
     active_ = role_.is_replica || parts_->needs_stream || !parts_->sessions.empty() || parts_->node.voters().active();
 }
 
 void Replicator::look_at_settings() {
-    look_at_activity();
+    check_activity();
     const Replication& settings = parts_->deps.settings.replication;
     restricts_ = role_.is_replica || settings.min_replicas_to_write > 0 || settings.min_sentinels_to_write > 0 ||
                  parts_->node.voters().lacks_majority();
@@ -267,7 +267,7 @@ int Replicator::relayed_db() const {
 
 Status Replicator::configure(Session& session, Bytes name, Bytes value) {
     repl::Replica& replica = parts_->sessions.replica_of(session);
-    look_at_activity();
+    check_activity();
     return parts_->node.replicas().configure(replica, name, value);
 }
 
@@ -281,7 +281,7 @@ void Replicator::on_ack(Session& session, std::uint64_t offset, std::optional<st
 
 void Replicator::sync(Session& session, const std::string& id, std::uint64_t offset, bool plain) {
     repl::Replica& replica = parts_->sessions.replica_of(session);
-    look_at_activity();
+    check_activity();
     replica.wants_no_reply = plain;
     if (replica.state != repl::Replica::State::greeting) return;  // it is one already
     parts_->deps.stream.hand_over();
@@ -293,10 +293,10 @@ void Replicator::sync(Session& session, const std::string& id, std::uint64_t off
 }
 
 void Replicator::forget(const Session& session) {
-    if (parts_->sessions.remove(session)) look_at_activity();
+    if (parts_->sessions.remove(session)) check_activity();
 }
 
-bool Replicator::Parts::begin_snapshot(const repl::SnapshotWish& wish) {
+bool Replicator::Parts::begin_snapshot(const repl::SnapshotRequest& wish) {
     if (deps.source.running() || deps.append_log.child_running()) return false;
     if (deps.loading.active()) return false;
     deps.stream.hand_over();
@@ -308,7 +308,7 @@ bool Replicator::Parts::begin_snapshot(const repl::SnapshotWish& wish) {
     return true;
 }
 
-std::optional<std::string> Replicator::Parts::key_with_field_deadlines() const {
+std::optional<std::string> Replicator::Parts::key_with_field_ttls() const {
     for (int i = 0; i < deps.keyspace.count(); ++i) {
         if (const Entry* const entry = deps.keyspace.db(i).one_with_member_deadline()) return std::string{entry->key()};
     }
@@ -324,7 +324,7 @@ Status Replicator::look_at_voters() {
     const bool was_candidate = asks_again_ || node().voters().election().is_candidate();
     if (wanted) {
         KEEL_TRY(parts_->voters.join(place()));
-        look_at_activity();
+        check_activity();
     } else {
         parts_->voters.leave();
         look_at_settings();
@@ -364,7 +364,9 @@ repl::Address Replicator::Parts::own_address() const {
     return own;
 }
 
-void Replicator::on_question(Session& session, Bytes question) { parts_->voters.on_question(session, question); }
+void Replicator::on_vote_message(Session& session, Bytes question) {
+    parts_->voters.on_vote_message(session, question);
+}
 
 // ---- The link to the primary
 

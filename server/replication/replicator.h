@@ -114,7 +114,7 @@ class Replicator final : public ReplicationHooks {
     Status configure(Session& session, Bytes name, Bytes value);
     void on_ack(Session& session, std::uint64_t offset, std::optional<std::uint64_t> on_disk, std::uint64_t epoch);
     // REPLCONF keel-voter: the answer comes later.
-    void on_question(Session& session, Bytes question);
+    void on_vote_message(Session& session, Bytes question);
     // PSYNC. `offset`: how much of the stream it has; an empty id asks for all data. `plain`: SYNC, as old tools say it.
     void sync(Session& session, const std::string& id, std::uint64_t offset, bool plain = false);
     void forget(const Session& session);
@@ -151,7 +151,7 @@ class Replicator final : public ReplicationHooks {
 
   private:
     struct Parts;
-    void look_at_activity();
+    void check_activity();
 
     Role& role_;
     std::unique_ptr<Parts> parts_;

@@ -71,23 +71,21 @@ struct Replicator::Parts final : repl::Node::Host {
 
     // ---- ... and to replicas
 
-    bool begin_snapshot(const repl::SnapshotWish& wish) override;
+    bool begin_snapshot(const repl::SnapshotRequest& wish) override;
     void stop_snapshot() override { sender.stop(); }
     void tell_replicas(Bytes command) override {
         if (!owner.is_offset_frozen()) deps.stream.tell_replicas(command);
     }
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
-    [[nodiscard]] std::uint64_t field_deadline_changes() const override {
-        return deps.keyspace.member_deadline_changes;
-    }
-    [[nodiscard]] std::optional<std::string> key_with_field_deadlines() const override;
+    [[nodiscard]] std::uint64_t field_ttl_changes() const override { return deps.keyspace.member_deadline_changes; }
+    [[nodiscard]] std::optional<std::string> key_with_field_ttls() const override;
     void need_stream(bool needed) override {
         needs_stream = needed;
         owner.role_.feeds_replicas = needed && !node.follows();
-        owner.look_at_activity();
+        owner.check_activity();
         deps.stream.look_for_readers();
     }
-    void on_leads() override;
+    void on_became_primary() override;
     void on_new_id() override { deps.append_log.note_new_history(); }
     void on_applied(const repl::AppliedPart& part) override { deps.append_log.take_applied(part); }
     [[nodiscard]] std::string new_id() override { return secret_hex(40); }

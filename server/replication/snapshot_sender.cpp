@@ -48,7 +48,7 @@ class PipeSink final : public rdb::ByteSink {
     int pipe_;
 };
 
-Status write_for_replicas(rdb::SnapshotContent content, int data, int last_word, const repl::SnapshotWish& wish) {
+Status write_for_replicas(rdb::SnapshotContent content, int data, int last_word, const repl::SnapshotRequest& wish) {
     content.without_keys = wish.filter != repl::SnapshotFilter::none;
     if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
     content.form = wish.form;
@@ -90,7 +90,7 @@ Status open_nameless(const std::string& folder, Pipe& out) {
 
 bool SnapshotSender::running() const { return deps_.source.running(id_); }
 
-Status SnapshotSender::start(const repl::SnapshotWish& wish) {
+Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     Pipe data;
     Pipe last_word;
     by_file_ = wish.sized || !deps_.settings.replication.diskless_sync;
@@ -109,7 +109,7 @@ Status SnapshotSender::start(const repl::SnapshotWish& wish) {
     });
     ::close(data.to), ::close(last_word.to);
     pipe_ = data.from;
-    last_word_ = last_word.from;
+    final_status_ = last_word.from;
     if (!started) {
         close_pipes();
         return started.error();
@@ -117,16 +117,16 @@ Status SnapshotSender::start(const repl::SnapshotWish& wish) {
     id_ = *started;
     bytes_ = written_ = 0;
     is_written_ = false;
-    deps_.poller.add_wakeup(by_file_ ? last_word_ : pipe_);
+    deps_.poller.add_wakeup(by_file_ ? final_status_ : pipe_);
     log_notice("Background RDB transfer started by pid {}", id_);
     return {};
 }
 
 void SnapshotSender::close_pipes() {
     if (pipe_ == -1) return;
-    deps_.poller.remove_wakeup(by_file_ ? last_word_ : pipe_);
+    deps_.poller.remove_wakeup(by_file_ ? final_status_ : pipe_);
     ::close(std::exchange(pipe_, -1));
-    ::close(std::exchange(last_word_, -1));
+    ::close(std::exchange(final_status_, -1));
 }
 
 void SnapshotSender::stop() {
@@ -137,8 +137,8 @@ void SnapshotSender::stop() {
 }
 
 // The task says how much it wrote, or ends without a word: then that is 0. False: neither yet.
-bool SnapshotSender::hear_last_word() {
-    const ssize_t got = ::read(last_word_, &written_, sizeof(written_));
+bool SnapshotSender::read_final_status() {
+    const ssize_t got = ::read(final_status_, &written_, sizeof(written_));
     return got >= 0 || errno != EAGAIN;
 }
 
@@ -150,7 +150,7 @@ void SnapshotSender::end(repl::Replicas& replicas, bool whole) {
 bool SnapshotSender::pump(repl::Replicas& replicas) {
     if (pipe_ == -1) return false;
     if (by_file_ && !is_written_) {
-        is_written_ = hear_last_word();
+        is_written_ = read_final_status();
         if (!is_written_) return false;
         if (written_ == 0) return end(replicas, false), false;
         replicas.snapshot_size(written_);
@@ -163,7 +163,7 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
         if (got < 0 && errno == EINTR) continue;
         if (got < 0 && errno == EAGAIN) return false;
         if (got <= 0) {
-            const bool told = by_file_ || hear_last_word();
+            const bool told = by_file_ || read_final_status();
             return end(replicas, got == 0 && told && bytes_ == written_), false;
         }
         block->size = static_cast<std::uint64_t>(got);

@@ -18,7 +18,7 @@ namespace keel {
 struct ReplicationDependencies;
 namespace repl {
 class Replicas;
-struct SnapshotWish;
+struct SnapshotRequest;
 }  // namespace repl
 
 class SnapshotSender {
@@ -29,7 +29,7 @@ class SnapshotSender {
     SnapshotSender& operator=(const SnapshotSender&) = delete;
 
     // The snapshot is of the data as it is now.
-    Status start(const repl::SnapshotWish& wish);
+    Status start(const repl::SnapshotRequest& wish);
     void stop();
     // Passes on what the child has written, a turn's share. True: there is more at once.
     bool pump(repl::Replicas& replicas);
@@ -40,13 +40,13 @@ class SnapshotSender {
 
   private:
     void close_pipes();
-    [[nodiscard]] bool hear_last_word();
+    [[nodiscard]] bool read_final_status();
     void end(repl::Replicas& replicas, bool whole);
 
     const ReplicationDependencies& deps_;
     int id_ = 0;  // of the last task
     int pipe_ = -1;
-    int last_word_ = -1;
+    int final_status_ = -1;
     bool by_file_ = false;  // pipe_ is a file, which can be read once it is whole
     bool is_written_ = false;
     std::uint64_t bytes_ = 0;  // read so far

@@ -72,9 +72,9 @@ void VoterIo::ask(const repl::Voter& voter, const std::string& question) {
     links_.ask(voter, question, deps_.clock.steady_us());
 }
 
-void VoterIo::on_question(Session& session, Bytes question) {
+void VoterIo::on_vote_message(Session& session, Bytes question) {
     const Bytes from = host_part(session.peer_address);
-    node_.voters().on_question(question, from, [this, id = session.id](const std::string& line) {
+    node_.voters().on_vote_message(question, from, [this, id = session.id](const std::string& line) {
         Session* const asker = deps_.clients.find(id);
         if (asker == nullptr || asker->closing) return;
         asker->output.append(line + "\r\n");

@@ -32,7 +32,7 @@ class VoterIo {
     void save(const std::string& text) { file_.save(text); }
     void ask(const repl::Voter& voter, const std::string& question);
     // REPLCONF keel-voter. The reply may be sent later.
-    void on_question(Session& session, Bytes question);
+    void on_vote_message(Session& session, Bytes question);
     // Once per event-loop iteration.
     void work();
     void cron();

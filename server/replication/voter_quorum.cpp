@@ -25,7 +25,7 @@ std::uint64_t VoterQuorum::request_acks() {
 bool VoterQuorum::majority_has(std::uint64_t offset) const {
     const repl::Node& node = deps_.replicator.node();
     return !has_voters() ||
-           std::cmp_greater_equal(node.count_confirmed(offset, false) + 1, node.voters().record().voters.majority());
+           std::cmp_greater_equal(node.count_acked(offset, false) + 1, node.voters().record().voters.majority());
 }
 
 }  // namespace keel

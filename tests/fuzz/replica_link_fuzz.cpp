@@ -62,11 +62,11 @@ class Replica final : public repl::Node::Host {
     Status store(Bytes bytes) override { return snapshot_ += bytes, Status{}; }
     void stop_storing() override {}
     void load(const repl::Position&) override { loads_ = true; }
-    bool begin_snapshot(const repl::SnapshotWish&) override { return false; }
+    bool begin_snapshot(const repl::SnapshotRequest&) override { return false; }
     void stop_snapshot() override {}
     void tell_replicas(Bytes) override {}
     void need_stream(bool) override {}
-    void on_leads() override {}
+    void on_became_primary() override {}
     void on_new_id() override {}
     void on_applied(const repl::AppliedPart&) override {}
     [[nodiscard]] std::string new_id() override { return std::string(40, 'a'); }

@@ -61,11 +61,11 @@ class Voter final : public repl::Node::Host {
     Status store(Bytes) override { return {}; }
     void stop_storing() override {}
     void load(const repl::Position&) override {}
-    bool begin_snapshot(const repl::SnapshotWish&) override { return false; }
+    bool begin_snapshot(const repl::SnapshotRequest&) override { return false; }
     void stop_snapshot() override {}
     void tell_replicas(Bytes) override {}
     void need_stream(bool) override {}
-    void on_leads() override {}
+    void on_became_primary() override {}
     void on_new_id() override {}
     void on_applied(const repl::AppliedPart&) override {}
     [[nodiscard]] std::string new_id() override { return std::string(40, 'd'); }
@@ -76,11 +76,12 @@ class Voter final : public repl::Node::Host {
     void ask(Bytes question) {
         Bytes rest = question;
         for (int i = 0; i < 3; ++i) static_cast<void>(repl::take_word(rest, ' '));
-        node_.voters().on_question(question, "peer", [this, by = std::string{repl::take_word(rest, ',')}](Bytes reply) {
-            if (repl::take_word(reply, ' ') != "+PROMISE") return;
-            const auto [at, fresh] = promised_.emplace(repl::take_word(reply, ' '), by);
-            KEEL_CHECK(fresh || at->second == by);
-        });
+        node_.voters().on_vote_message(question, "peer",
+                                       [this, by = std::string{repl::take_word(rest, ',')}](Bytes reply) {
+                                           if (repl::take_word(reply, ' ') != "+PROMISE") return;
+                                           const auto [at, fresh] = promised_.emplace(repl::take_word(reply, ' '), by);
+                                           KEEL_CHECK(fresh || at->second == by);
+                                       });
     }
     static const SettingsView& settings() {
         static const Settings all = [] {

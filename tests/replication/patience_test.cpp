@@ -24,7 +24,7 @@ struct Peer final : ReplicaOutput {
     void close() override { closed = true; }
     void close_when_sent() override { closes = true; }
     [[nodiscard]] std::size_t unsent() const override { return waiting; }
-    [[nodiscard]] std::size_t on_the_way() const override { return travelling; }
+    [[nodiscard]] std::size_t in_flight_bytes() const override { return travelling; }
     [[nodiscard]] std::uint64_t sent() const override { return got.size() - waiting; }
     [[nodiscard]] std::uint64_t received() const override { return said; }
     void take(Bytes bytes) {
@@ -48,7 +48,7 @@ struct Primary final : Replicas::Host {
         settings.replication.rdb_channel = settings.replication.dual_channel = true;
         backlog.begin(0, settings.replication.backlog_bytes);
     }
-    bool begin_snapshot(const SnapshotWish&) override { return can_fork; }
+    bool begin_snapshot(const SnapshotRequest&) override { return can_fork; }
     void stop_snapshot() override {}
     void tell_replicas(Bytes command) override { append(command); }
     void append(Bytes bytes) {
@@ -282,11 +282,11 @@ struct Follower final : Node::Host {
     Status store(Bytes) override { return {}; }
     void stop_storing() override {}
     void load(const Position&) override {}
-    bool begin_snapshot(const SnapshotWish&) override { return false; }
+    bool begin_snapshot(const SnapshotRequest&) override { return false; }
     void stop_snapshot() override {}
     void tell_replicas(Bytes) override {}
     void need_stream(bool) override {}
-    void on_leads() override {}
+    void on_became_primary() override {}
     void on_new_id() override {}
     void on_applied(const AppliedPart&) override {}
     [[nodiscard]] std::string new_id() override { return std::string(40, 'a'); }

@@ -104,9 +104,9 @@ void SimServer::start() {
         node_->begin_history();
     if (primary_) {
         node_->follow(*primary_);
-        node_->link().set_familiar();
+        node_->link().note_data_from_primary();
     } else {
-        node_->lead_again();
+        node_->resume_as_primary();
         if (!node_->follows() && !has_data()) node_->note_empty_start();
     }
     save();
@@ -266,9 +266,10 @@ void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
         }
         return;
     }
-    node_->voters().on_question(text, "sim", [this, from, id = node_->voters().record().id](const std::string& line) {
-        group_.post(number_, from, true, id + " " + line);
-    });
+    node_->voters().on_vote_message(text, "sim",
+                                    [this, from, id = node_->voters().record().id](const std::string& line) {
+                                        group_.post(number_, from, true, id + " " + line);
+                                    });
 }
 
 // ---- FAILOVER
@@ -308,7 +309,7 @@ void SimServer::look_at_waits() {
     if (!voters.formed) return;
     std::erase_if(waits_, [&](const Wait& wait) {
         if (disks && on_disk().value_or(0) < wait.offset) return false;
-        const std::int64_t others = node_->count_confirmed(wait.offset, disks);
+        const std::int64_t others = node_->count_acked(wait.offset, disks);
         if (others + 1 < static_cast<std::int64_t>(voters.majority())) return false;
         group_.note_confirmed(node_->history().epoch(), wait.key);
         return true;
@@ -396,7 +397,7 @@ void SimServer::need_stream(bool needed) {
     if (!aof_ && node_) node_->end_history();
 }
 
-void SimServer::on_leads() {
+void SimServer::on_became_primary() {
     is_history_due_ = true;
     primary_.reset();
     stream_.reselect();
@@ -514,7 +515,7 @@ void SimServer::psync(Peer& peer, repl::Replica& replica, std::span<const Bytes>
     if (const auto refusal = node_->sync(replica, position)) peer.output.write(*refusal);
 }
 
-bool SimServer::begin_snapshot(const repl::SnapshotWish&) {
+bool SimServer::begin_snapshot(const repl::SnapshotRequest&) {
     if (sending_ || loaded_us_ != 0 || group_.chance(10)) return false;
     hand_over();
     stream_.reselect();

@@ -98,11 +98,11 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     Status store(Bytes bytes) override;
     void stop_storing() override { received_.clear(); }
     void load(const repl::Position& position) override;
-    bool begin_snapshot(const repl::SnapshotWish& wish) override;
+    bool begin_snapshot(const repl::SnapshotRequest& wish) override;
     void stop_snapshot() override { sending_ = false; }
     void tell_replicas(Bytes command) override;
     void need_stream(bool needed) override;
-    void on_leads() override;
+    void on_became_primary() override;
     void on_new_id() override { is_history_due_ = true; }
     void on_applied(const repl::AppliedPart& part) override;
     [[nodiscard]] std::string new_id() override { return group_.new_id(); }
