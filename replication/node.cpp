@@ -198,8 +198,10 @@ std::string Node::greeting(const Replica& replica) {
 void Node::redirect_replicas(const Address& primary) {
     redirected_.clear();
     redirect_target_ = primary;
+    successor_run_id_.clear();
     for (const auto& replica : replicas_.all()) {
         const bool is_itself = replica->host == primary.host && replica->port == primary.port;
+        if (is_itself && replica->is_online()) successor_run_id_ = replica->node;
         // Another machine has an address for the new primary that this one does not know.
         const bool reaches = !primary.is_loopback() || Address{replica->host}.is_loopback();
         if (replica->is_online() && !replica->node.empty() && !is_itself && reaches)
@@ -249,7 +251,9 @@ void Node::on_diverged() {
     voters_.note_loss();
 }
 
+// A voter whose handshake began before the link was up has not been sent to the primary, and would stay here.
 void Node::resume(const std::string& id) {
+    if (voters_.has_list()) replicas_.close_voters(true);
     begin_backlog();
     if (id.empty() || id == history_.id()) return;
     history_.branch(id, history_.epoch());
@@ -273,7 +277,8 @@ void Node::on_loaded(const Status& loaded, int db, const std::optional<History>&
         reader_.begin(db);
         begin_backlog();
     }
-    replicas_.close_all();  // their data was a copy of what is gone
+    replicas_.close_all();                                 // their data was a copy of what is gone
+    if (voters_.has_list()) replicas_.close_voters(true);  // as in resume()
     link_.on_loaded(loaded, db);
 }
 
@@ -292,7 +297,7 @@ void Node::tick() {
         campaign_or_promote(Election::Reason::requested);
     voters_.tick();
     // A voter whose link is up assumes that there is a primary, and refuses a pre-vote.
-    if (is_replica_ && voters_.has_list() && !has_primary_link()) replicas_.close_voters();
+    if (is_replica_ && voters_.has_list() && !has_primary_link()) replicas_.close_voters(false);
     replicas_.tick(!is_replica_);
     if (!is_replica_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
     const std::int64_t now_us = clock_.steady_us();

@@ -87,6 +87,11 @@ bool Node::accepts(Bytes greeting) {
         if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
         return has_all;
     }
+    const bool may_abort = link_.asks_takeover() && !link_.is_takeover_unanswered() && !successor_run_id_.empty();
+    if (may_abort && !link_.above().empty() && link_.above().front() != successor_run_id_) {
+        link_.refuse("the FAILOVER target has restarted, and may have lost writes");
+        return false;
+    }
     if (const auto assigned = host_.assigned_primary(); assigned && voters_.is_from_other_group(greeting)) {
         change_group(*assigned);
         return false;

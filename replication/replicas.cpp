@@ -101,10 +101,13 @@ void Replicas::close_all() {
     }
 }
 
-void Replicas::close_voters() {
+void Replicas::close_voters(bool include_handshakes) {
     for (const auto& replica : replicas_) {
-        if (replica->is_online() && !replica->voter.empty() && !replica->fetches)
+        if (replica->voter.empty() || replica->fetches) continue;
+        if (replica->is_online())
             drop(*replica, "this server has no link to a primary");
+        else if (include_handshakes && replica->state == Replica::State::greeting)
+            replica->output->close();
     }
 }
 

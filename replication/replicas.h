@@ -157,8 +157,9 @@ class Replicas {
     void remove(std::uint64_t session);
     // Ends the connections of all that have asked for data: they come back, and ask what they may go on with.
     void close_all();
-    // The same for replicas that take part in voting, except a candidate that fetches data.
-    void close_voters();
+    // The same for replicas that take part in voting, except a candidate that fetches data. `include_handshakes`: also
+    // those that have not sent PSYNC yet.
+    void close_voters(bool include_handshakes);
 
     // REPLCONF name value: what a replica says of itself. An error: no replica says that.
     [[nodiscard]] Status configure(Replica& replica, Bytes name, Bytes value);

@@ -416,16 +416,20 @@ LogEnd VoterGroup::end_in(Bytes greeting) {
 }
 
 bool VoterGroup::switch_to_named_primary(Bytes greeting) {
-    const auto list = list_in(greeting);
-    // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. A new
-    // server is needed at the primary if the group lacks a voter.
-    const bool is_needed = active_ && !has_list() && list && find_word(greeting, "status:") == "0";
-    if (!is_voter() && !is_needed && !(has_list() && end_in(greeting) < node_.log_end())) return false;
+    if (!active_) return false;
+    // The sender has a link to the primary, so its list is the newer one.
+    const VoterList list = list_in(greeting).value_or(VoterList{});
+    const bool is_own_group = !is_from_other_group(greeting);
+    const bool is_listed = is_voter() || list.find(record_.id) != nullptr;
+    // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. It is
+    // needed at the primary if the group lacks a voter.
+    const bool is_needed = find_word(greeting, "status:") == "0";
+    const bool has_newer_data = has_list() && end_in(greeting) < node_.log_end();
+    if (!is_listed && !is_needed && !has_newer_data) return false;
     const Bytes id = find_word(greeting, "leader:").value_or(Bytes{});
-    const Voter* const primary = is_needed ? list->find(id) : record_.voters.find(id);
+    const Voter* const listed = is_own_group ? list.find(id) : nullptr;
+    const Voter* const primary = listed != nullptr ? listed : record_.voters.find(id);
     if (primary == nullptr || primary->id == record_.id) return false;
-    // The sender has a link to the primary, so its list has the newer address.
-    const Voter* const listed = list ? list->find(primary->id) : nullptr;
     const Address address = listed != nullptr ? listed->address : address_of(*primary);
     log_notice("{}:{} is the primary: replicating from it", address.host, address.port);
     host_.switch_primary(address);

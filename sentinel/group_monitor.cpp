@@ -202,7 +202,8 @@ void Group::handle_info(Instance& server, const std::string& text) {
     check_primary_data();
     if (report.is_primary && primary_data_ != PrimaryData::unchecked && !is_foreign(server)) {
         for (const repl::Address& replica : report.replicas) discover_replica(host_.known_as(replica));
-        before_reset_ = {};
+        before_reset_.replicas.clear();
+        before_reset_.sentinels.clear();
     } else if (report.link_up && lineage_.includes(report)) {  // this Sentinel has missed a failover
         discover_replica(host_.known_as(report.primary));
     }

@@ -103,7 +103,8 @@ void SentinelSet::step_foreign() {
     if (now_us - foreign_->published_us < sentinel::kSecondUs / 4) return;
     foreign_->published_us = now_us;
     const repl::Address primary = foreign_->is_primary ? foreign_->address : repl::Address{"sim", kForeignPort};
-    const sentinel::Hello hello{{"sim", kForeignPort + 1}, kForeignId, 100'000, "group", primary, 100'000};
+    const repl::Address from{"sim", kForeignPort + 1};
+    const sentinel::Hello hello{from, kForeignId, 100'000, "group", primary, 100'000};
     for (const auto& sentinel : all_) {
         sentinel->deliver_hello({}, hello.text());
         for (const auto& known : sentinel->monitored().sentinels()) {
