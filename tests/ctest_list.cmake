@@ -75,9 +75,12 @@ add_cpu_test(sim.operators.sentinels.voters
              $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --voters 3 --seeds ${operator_seeds} --steps 600)
 set(sim_tests sim sim.voters sim.voters.disks sim.voters.five sim.sentinels sim.sentinels.voters
               sim.operators sim.operators.voters sim.operators.disks sim.operators.sentinels sim.operators.sentinels.voters)
-# A group that lacks one of its rules has to lose a confirmed write.
+# A group that lacks one of its rules has to lose a confirmed write. Where that is rare, the search starts at a seed that once
+# did; an outdated seed only costs time.
+set(from_old-primary-cut --from 452)
+set(from_votes-on-disk --from 651)
 foreach(rule epochs-compared old-primary-cut own-record one-change recovering promise-on-disk only-keel)
-  add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds 20000 --steps 1500 --without ${rule})
+  add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds 20000 --steps 1500 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.without.${rule})
 endforeach()
 foreach(rule own-record one-change)
@@ -112,7 +115,7 @@ add_cpu_test(sim.cluster.mass_failure $<TARGET_FILE:keel_cluster_sim> --mass 1 -
              --seeds ${mass_seeds})
 list(APPEND sim_tests sim.cluster.mass_failure)
 foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
-  add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule})
+  add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
 # Key migration under faults. Without either of MIGRATE's waits for a majority, a write must be lost.
