@@ -317,8 +317,10 @@ def test_a_ring_with_redis_is_named(start):
     peer = primary(start, {"repl-timeout": 3}, binary=keel.PEER)
     server = replica_of(start, peer, {"repl-timeout": 3})
     linked(server)
-    with peer.client() as c:
+    # The error needs both links down. Left to their timeouts, they can keep reconnecting in turn.
+    with keel.stopped(server), peer.client() as c:
         c("REPLICAOF", "127.0.0.1", server.port)
+        c("CLIENT", "KILL", "TYPE", "replica")
     server.wait_log("is trying to replicate from this server, its own replica")
     wait_for(lambda: "the primary replicates from this server" in replication(server).get("master_link_error", ""), 20)
 
