@@ -284,7 +284,9 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable()) node_.campaign_soon();
             break;
         case Request::Kind::health: {
-            VoterHealth health = settings_.replication.priority > 0 ? VoterHealth::ok : VoterHealth::priority_zero;
+            const bool ignores_priority = host_.assigned_primary().has_value();  // as the cluster's elections do
+            VoterHealth health =
+                settings_.replication.priority > 0 || ignores_priority ? VoterHealth::ok : VoterHealth::priority_zero;
             if (!host_.is_disk_writable() || save_again_us_ != 0) health = VoterHealth::disk_error;
             return reply(fmt::format("+HEALTH {}", health_name(health)));
         }

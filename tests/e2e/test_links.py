@@ -28,12 +28,13 @@ def open_replica_link(start, port, config, hosts):
 
 def open_voter_link(start, port, config, hosts):
     voter = dict(QUICK, **{"consistency-voters": 3})
-    primary = start(voter)
+    primary = start(voter, surroundings=[PrivateHosts("127.0.0.9 %s" % NAME)])
     voter["replicaof"] = "127.0.0.1 %d" % primary.port
     source = config.pop("bind-source-addr")
     candidate = start({**voter, **config}, surroundings=[hosts])
     other = start({**voter, "replica-announce-ip": NAME, "replica-announce-port": port})
-    wait_for(lambda: all(replication(one)["consistency_state"] == "ready" for one in (primary, candidate, other)), 30)
+    # The group is not ready, because the primary cannot reach `other` at that address.
+    wait_for(lambda: all(replication(one)["consistency_state"] == "degraded" for one in (primary, candidate, other)), 30)
     primary.kill(signal.SIGKILL)
     with candidate.client() as c:
         assert c("CONFIG", "SET", "tls-replication", "yes", "masteruser", "link", "masterauth", "secret",
