@@ -167,6 +167,8 @@ def test_a_replica_replaces_a_target_that_imports_its_first_slot(start, voters):
     for replica in replicas:
         order(replica, "REPLICATE", id_of(target))
     agreed(nodes)
+    # A node that has just joined announces its shard id with its next heartbeat.
+    wait_for(lambda: all(len(ask(node, "SHARDS")) == 2 for node in nodes), 30)
     wait_for(lambda: replication(target).get("consistency_state", "ready") == "ready", 30)
     store(source, DATA)
     open_slot(source, target, SLOT)
