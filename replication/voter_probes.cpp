@@ -37,7 +37,8 @@ void VoterProbes::on_answer(const std::string& voter, Bytes line) {
         probe.next_us = clock_.steady_us() + kProbeTimeoutUs;  // each refusal is logged
         return;
     }
-    const bool is_older_release = line == "-ERR malformed voter request";
+    const bool is_older_release =
+        line == "-ERR what a voter is asked has another form" || line == "-ERR malformed voter request";
     if (take_word(line, ' ') != "+HEALTH" && !is_older_release) return;
     probe.answered_us = clock_.steady_us();
     probe.health = VoterHealth::ok;
