@@ -61,8 +61,10 @@ std::optional<Voter> Membership::next_voter() const {
 
 std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
     std::vector<Voter> voters = list.all;
-    if (voters.size() > static_cast<std::size_t>(settings.consistency_voters)) {
-        const Voter* const removed = least_recently_seen();
+    const auto left = std::find_if(list.all.begin(), list.all.end(), [this](const Voter& one) { return acks.has_left(one); });
+    const bool has_departure = left != list.all.end() && voters.size() > 1;
+    if (has_departure || voters.size() > static_cast<std::size_t>(settings.consistency_voters)) {
+        const Voter* const removed = has_departure ? &*left : least_recently_seen();
         if (removed == nullptr) return std::nullopt;
         log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);
         std::erase(voters, *removed);

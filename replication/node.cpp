@@ -33,7 +33,7 @@ Node::Node(Host& host, StreamTarget& data, const Identity& identity, const Setti
 // ---- The role
 
 void Node::follow(const Address& primary, bool takes_over) {
-    voters_.withdraw();
+    voters_.election().cancel();
     promote_when_idle_ = transfer_requested_ = fetches_ = false;
     is_replica_ = true;
     if (!takes_over) redirected_.clear();
@@ -42,7 +42,7 @@ void Node::follow(const Address& primary, bool takes_over) {
 }
 
 void Node::promote(Election::Reason reason) {
-    if (!is_replica_ && voters_.lacks_majority()) voters_.campaign(reason);  // voters may be in a later epoch
+    if (!is_replica_ && voters_.lacks_majority()) voters_.election().begin(reason);  // voters may be in a later epoch
     if (!is_replica_) return;
     link_.finish();
     promote_when_idle_ = link_.state() != ReplicaLink::State::idle;
@@ -55,7 +55,7 @@ void Node::promote(Election::Reason reason) {
 void Node::campaign_or_promote(Election::Reason reason) {
     promote_when_idle_ = false;
     if (voters_.has_list())
-        voters_.campaign(reason);
+        voters_.election().begin(reason);
     else
         become_primary(history_.epoch() + 1);
 }

@@ -21,7 +21,7 @@ void Node::join_voters(VoterRecord record, const std::optional<Place>& loaded) {
 void Node::resume_as_primary() {
     if (!voters_.has_list()) return;
     is_replica_ = true;
-    voters_.campaign(Election::Reason::no_primary);
+    voters_.election().begin(Election::Reason::no_primary);
 }
 
 void Node::on_voters_switched(bool was_candidate) {
@@ -41,7 +41,7 @@ void Node::send() {
         log_notice("FAILOVER: the primary requests an election");
         promote(Election::Reason::handover);
     }
-    if (voters_.election().active()) voters_.poll_election();
+    if (voters_.election().active()) voters_.election().tick();
     replicas_.send();
 }
 
@@ -83,7 +83,7 @@ void Node::change_group(const Address& assigned) {
 
 bool Node::accepts(Bytes greeting) {
     if (fetches_) {  // it may have ended since it promised, and have less
-        const bool has_all = VoterGroup::end_in(greeting) >= fetched_end_;
+        const bool has_all = log_end_in(greeting) >= fetched_end_;
         if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
         return has_all;
     }

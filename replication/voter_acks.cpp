@@ -19,6 +19,7 @@ void VoterAcks::begin_epoch(std::uint64_t epoch) {
     epoch_start_us_ = quorum_us_ = clock_.steady_us();
     checked_us_ = grace_until_us_ = 0;
     last_ack_us_.clear();
+    departed_.clear();
 }
 
 // Invariant 2: a data directory was copied with its voter file.
@@ -49,6 +50,7 @@ const Replica* VoterAcks::find(const Voter& voter) const {
     const auto found =
         std::find_if(all.rbegin(), all.rend(), [&voter](const auto& replica) { return replica->voter == voter.id; });
     if (epoch_ == 0 || found == all.rend() || !(*found)->is_online() || (*found)->epoch != epoch_) return nullptr;
+    if (has_left(voter)) return nullptr;
     const bool has_duplicate =
         std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_duplicate(**found, *other); });
     return has_duplicate ? nullptr : found->get();

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,10 @@ class VoterAcks {
     // This server leads `epoch` from now on; 0: it leads none.
     void begin_epoch(std::uint64_t epoch);
     [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
+
+    // The voter has discarded its id, without a vote in a later epoch.
+    void note_departure(const std::string& voter) { departed_.insert(voter); }
+    [[nodiscard]] bool has_left(const Voter& voter) const { return departed_.contains(voter.id); }
 
     // The voter's newest connection, if it has acknowledged anything in this epoch.
     [[nodiscard]] const Replica* find(const Voter& voter) const;
@@ -65,6 +70,7 @@ class VoterAcks {
     std::int64_t grace_until_us_ = 0;  // voters may still be running a command that was slow here
     std::int64_t warned_us_ = -3'600'000'000;
     std::map<std::string, std::int64_t> last_ack_us_;  // by voter id
+    std::set<std::string> departed_;
 };
 
 }  // namespace keel::repl

@@ -34,6 +34,11 @@ std::optional<VoterList> list_in(Bytes greeting) {
     return VoterList::parse(find_word(greeting, "voters:").value_or(Bytes{}));
 }
 
+std::string request_text(Bytes verb, std::uint64_t epoch, const Voter& to, const Voter& from, const VoterList& list) {
+    return fmt::format("{} {:x} {} {},{},{} {}", verb, epoch, to.id, from.id, from.address.port, from.address.host,
+                       list.text());
+}
+
 }  // namespace
 
 struct VoterGroup::Request {
@@ -46,6 +51,7 @@ struct VoterGroup::Request {
         transfer_probe,  // FAILOVER: can this voter take over?
         transfer,        // FAILOVER: start an election
         health,          // see voter_probes.h
+        departure,       // the sender has discarded its voter id, which had voted in this epoch at most
     };
 
     Kind kind;
@@ -58,7 +64,7 @@ struct VoterGroup::Request {
     static std::optional<Request> parse(Bytes text) {
         Request out{};
         const Bytes verb = take_word(text, ' ');
-        constexpr std::array<Bytes, 8> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead", "health"};
+        constexpr std::array<Bytes, 9> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead", "health", "left"};
         const auto found = std::find(kVerbs.begin(), kVerbs.end(), verb);
         if (found == kVerbs.end()) return std::nullopt;
         out.kind = static_cast<Kind>(found - kVerbs.begin());
@@ -125,6 +131,14 @@ void VoterGroup::stop() {
     seen_at_.clear();
     waiting_.clear();
     probe_reply_ = {};
+}
+
+void VoterGroup::leave(VoterRecord record) {
+    for (const Voter& voter : record_.voters.all) {
+        if (voter.id != record_.id && !node_.leads()) send("left", record_.epoch, voter);
+    }
+    stop();
+    begin(std::move(record), false);
 }
 
 Bytes VoterGroup::state() const {
@@ -224,7 +238,14 @@ void VoterGroup::on_status(Bytes text) {
 // ---- Addresses
 
 void VoterGroup::note_address(const std::string& voter, const Address& address) {
-    if (record_.voters.find(voter) != nullptr) seen_at_[voter] = address;
+    if (record_.voters.find(voter) == nullptr) return;
+    seen_at_[voter] = address;
+    // The candidate that has this server's vote may know only an old address of that voter, and would continue without its
+    // vote. A pre-vote in the voter's name changes nothing but the address.
+    const Voter* const candidate = record_.voters.find(record_.candidate);
+    if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter)) return;
+    host_.send_to_voter({candidate->id, address_of(*candidate)},
+                        request_text("try", record_.epoch, *candidate, {voter, address}, record_.voters));
 }
 
 Address VoterGroup::address_of(const Voter& voter) const {
@@ -235,9 +256,7 @@ Address VoterGroup::address_of(const Voter& voter) const {
 // ---- Requests between voters
 
 std::string VoterGroup::request(Bytes verb, std::uint64_t epoch, const Voter& voter) const {
-    const Address own = host_.own_address();
-    return fmt::format("{} {:x} {} {},{},{} {}", verb, epoch, voter.id, record_.id, own.port, own.host,
-                       record_.voters.text());
+    return request_text(verb, epoch, voter, {record_.id, host_.own_address()}, record_.voters);
 }
 
 void VoterGroup::send(Bytes verb, std::uint64_t epoch, const Voter& voter) {
@@ -290,6 +309,10 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             if (!host_.is_disk_writable() || save_again_us_ != 0) health = VoterHealth::disk_error;
             return reply(fmt::format("+HEALTH {}", health_name(health)));
         }
+        case Request::Kind::departure:
+            if (request->epoch <= acks_.epoch() && own.find(request->sender.id) != nullptr)
+                acks_.note_departure(request->sender.id);
+            break;
     }
     reply("+OK");
 }
@@ -410,7 +433,7 @@ std::string VoterGroup::greeting() const {
                        end.offset, record_.voters.text());
 }
 
-LogEnd VoterGroup::end_in(Bytes greeting) {
+LogEnd log_end_in(Bytes greeting) {
     Bytes word = find_word(greeting, "end:").value_or(Bytes{});
     LogEnd end;
     const bool is_valid = read_epoch(take_word(word, ','), end.epoch) && read_hex(word, end.offset);
@@ -426,7 +449,7 @@ bool VoterGroup::switch_to_named_primary(Bytes greeting) {
     // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. It is
     // needed at the primary if the group lacks a voter.
     const bool is_needed = find_word(greeting, "status:") == "0";
-    const bool has_newer_data = has_list() && end_in(greeting) < node_.log_end();
+    const bool has_newer_data = has_list() && log_end_in(greeting) < node_.log_end();
     if (!is_listed && !is_needed && !has_newer_data) return false;
     const Bytes id = find_word(greeting, "leader:").value_or(Bytes{});
     const Voter* const listed = is_own_group ? list.find(id) : nullptr;
@@ -466,7 +489,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
         return fmt::format("its epoch is {}, and this server has voted in epoch {}", epoch, record_.epoch);
     }
     primary_epoch_ = epoch;
-    catch_up_ = end_in(greeting);
+    catch_up_ = log_end_in(greeting);
     greeted_ = *list;
     if (!has_list()) adopt(*list);  // a new server, which is in no list yet
     adopt_greeted_list();
@@ -523,7 +546,11 @@ bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
     if (!is_saved() || !leads_current_epoch()) return false;
     const bool has_own = medium == VoterAcks::Medium::memory || node_.on_disk().value_or(list_offset_) >= list_offset_;
     const std::size_t own = is_voter() && has_own ? 1 : 0;
-    return own + acks_.count(record_.voters, record_.id, list_offset_, medium) >= record_.voters.majority();
+    // A voter that has left can never vote against the list.
+    const auto& all = record_.voters.all;
+    const auto departed = std::count_if(all.begin(), all.end(), [this](const Voter& one) { return acks_.has_left(one); });
+    const std::size_t others = acks_.count(record_.voters, record_.id, list_offset_, medium);
+    return own + others + static_cast<std::size_t>(departed) >= record_.voters.majority();
 }
 
 // The other voters are a majority that can vote, and one of them would start an election. A single voter is as safe as it was

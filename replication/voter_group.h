@@ -42,6 +42,9 @@
 
 namespace keel::repl {
 
+// Where a server's data ends, according to its handshake reply.
+[[nodiscard]] LogEnd log_end_in(Bytes greeting);
+
 class VoterGroup final : private Election::Owner {
   public:
     // The server's role and data.
@@ -95,9 +98,6 @@ class VoterGroup final : private Election::Owner {
         [[nodiscard]] virtual const VoterRules& voter_rules() const;
     };
 
-    // Where a server's data ends, according to its handshake reply.
-    [[nodiscard]] static LogEnd end_in(Bytes greeting);
-
     // Takes one line, or two that are separated by CRLF.
     using Reply = std::function<void(const std::string& text)>;
 
@@ -110,6 +110,9 @@ class VoterGroup final : private Election::Owner {
     void begin(VoterRecord record, bool has_all);
     // `consistency-voters 0`
     void stop();
+    // Replaces this server's record with that of a new voter, which is on disk already. The old id never votes again, so the
+    // primary is asked to remove it from the list.
+    void leave(VoterRecord record);
     [[nodiscard]] bool active() const { return active_; }
     // There are voters, so a server must win an election to become primary.
     [[nodiscard]] bool has_list() const { return active_ && record_.voters.any(); }
@@ -117,15 +120,14 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] const VoterRecord& record() const { return record_; }
     // The record to save at a shutdown that has saved all data.
     [[nodiscard]] VoterRecord final_record() const;
+    // Member::lead_epoch() follows if it wins.
+    [[nodiscard]] Election& election() { return election_; }
     [[nodiscard]] const Election& election() const { return election_; }
     // It may lack writes that it acknowledged before a crash, until it has caught up with a primary.
     [[nodiscard]] bool is_recovering() const { return is_recovering_; }
     // `consistency_state` of INFO.
     [[nodiscard]] Bytes state() const;
 
-    // Member::lead_epoch() follows if it wins.
-    void campaign(Election::Reason reason) { election_.begin(reason); }
-    void withdraw() { election_.cancel(); }
     // This server's data was lost, or differs from its primary's.
     void note_loss() { is_recovering_ = has_list(); }
 
@@ -142,8 +144,6 @@ class VoterGroup final : private Election::Owner {
     void note_address(const std::string& voter, const Address& address);
     // Several times a second.
     void tick();
-    // Once per event-loop iteration.
-    void poll_election() { election_.tick(); }
 
     // ---- As a replica
 
@@ -175,14 +175,10 @@ class VoterGroup final : private Election::Owner {
     void cancel_transfer() { successor_.clear(); }
     // Why the voter cannot take over; empty: it has not refused.
     [[nodiscard]] const std::string& transfer_refusal() const { return transfer_refusal_; }
-    [[nodiscard]] bool is_online(const Voter& voter) const { return acks_.find_responsive(voter) != nullptr; }
+    [[nodiscard]] const VoterAcks& acks() const { return acks_; }
     [[nodiscard]] VoterHealth health(const Voter& voter) const { return probes_.health(voter); }
     // No majority has responded for a second, so writes could be lost.
     [[nodiscard]] bool lacks_majority() const { return lacks_majority_; }
-    // Sentinel could promote this replica without an election, so INFO must not list it as `slaveN`.
-    [[nodiscard]] bool hides(const Replica& replica) const {
-        return active_ && replica.voter.empty() && !replica.knows_voters;
-    }
 
   private:
     struct Request;

@@ -167,7 +167,8 @@ void write_replicas(const Server& server, InfoText& out) {
     for (const auto& replica : replicas.all()) {
         if (replica->state == repl::Replica::State::greeting) continue;
         const bool online = replica->is_online();
-        const bool is_hidden = server.replicator.node().voters().hides(*replica);
+        // Sentinel would promote a replica that knows nothing of voters without an election.
+        const bool is_hidden = server.replicator.node().voters().active() && replica->voter.empty() && !replica->knows_voters;
         out.field(
             is_hidden ? fmt::format("nonvoting_slave{}", hidden++) : fmt::format("slave{}", number++),
             fmt::format("ip={},port={},state={},offset={},lag={}", one_line(replica->host), replica->port,
@@ -179,7 +180,7 @@ void write_replicas(const Server& server, InfoText& out) {
 std::string voter_connection(const repl::Node& node, const repl::Voter& voter) {
     if (voter.id == node.voters().record().id) return ",self=1";
     if (node.follows()) return "";
-    if (!node.voters().is_online(voter)) return ",state=away";
+    if (node.voters().acks().find_responsive(voter) == nullptr) return ",state=away";
     const repl::VoterHealth health = node.voters().health(voter);
     if (health == repl::VoterHealth::ok) return ",state=online";
     return fmt::format(",state=online,problem={}", repl::health_name(health));

@@ -51,12 +51,10 @@ void VoterIo::leave() {
 }
 
 Status VoterIo::reset_identity() {
-    repl::VoterGroup& voters = node_.voters();
     repl::VoterRecord record;
     record.id = secret_hex(40);
     KEEL_TRY(file_.save_now(record.text()));
-    voters.stop();
-    voters.begin(std::move(record), false);
+    node_.voters().leave(std::move(record));
     return {};
 }
 
@@ -84,7 +82,7 @@ void VoterIo::on_vote_message(Session& session, Bytes question) {
 
 void VoterIo::work() {
     links_.read_answers(node_.voters());
-    node_.voters().poll_election();
+    node_.voters().election().tick();
 }
 
 void VoterIo::cron() { links_.close_idle(deps_.clock.steady_us()); }

@@ -27,6 +27,18 @@ def test_del_node_of_a_voter_keeps_the_data_of_the_shard(start):
         assert c.pipeline([["SET", "later", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
 
 
+def test_removed_voters_leave_the_list(start):
+    """As absent voters they would be a majority, and the shard would refuse writes."""
+    primary, *replicas = nodes = cluster(start, 1, 2, config={"consistency-voters": 3})
+    wait_for(lambda: all(replication(node)["consistency_state"] == "ready" for node in nodes), 20)
+    for replica in replicas:
+        cli("del-node", at(primary), id_of(replica))
+    wait_for(lambda: int(replication(primary)["consistency_voters"]) == 1, 20)
+    wait_for(lambda: replication(primary)["consistency_state"] == "degraded", 20)
+    with primary.client() as c:
+        assert c.pipeline([["SET", "later", 1], ["WAIT", 1, 1]]) == ["OK", 0]
+
+
 def test_a_reset_replica_restarts_from_its_aof(start):
     _, replica = nodes = cluster(start, 1, 1, config={"appendonly": "yes"})
     fill(nodes)

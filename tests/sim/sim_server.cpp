@@ -155,8 +155,7 @@ void SimServer::reset() {
         repl::VoterRecord record;
         record.id = group_.new_id();
         volume_.voter_file = next_record_ = record.text();
-        node_->voters().stop();
-        node_->voters().begin(std::move(record), false);
+        node_->voters().leave(std::move(record));
     }
     node_->link().stop();
     lead();
