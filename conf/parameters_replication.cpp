@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Rows: replication.
+#include <algorithm>
+
 #include "conf/checks.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
+#include "protocol/base/number.h"
 
 namespace keel {
 namespace {
@@ -132,12 +135,50 @@ void add_voters(Rows& rows) {
                 "Seconds after which another replica replaces an unreachable voter. 0 disables this timeout."));
 }
 
+Status check_election_timeout(std::span<const std::string> words) {
+    constexpr std::int64_t kMinMs = 500;
+    const std::int64_t ms = parse_integer(words[0]).value_or(0);
+    return ms > 0 && ms < kMinMs ? Status{Error{"argument must be 0 or at least 500"}} : Status{};
+}
+
+// +switch-master separates its fields with spaces.
+Status check_group_name(std::span<const std::string> words) {
+    const bool is_valid = std::all_of(words[0].begin(), words[0].end(), [](char c) { return c > ' ' && c < '\x7f'; });
+    return is_valid ? Status{} : Status{Error{"the name must consist of printable characters, without spaces"}};
+}
+
+void add_consistency(Rows& rows) {
+    rows.push_back(user_levels(
+        ParameterFlag::multi_word,
+        "Consistency level of the requests of ACL users. A connection or a request can choose another one with "
+        "CONSISTENCY."));
+    rows.push_back(integer(
+        "consistency-timeout", repl<&Replication::consistency_timeout_ms>, {1, kMaxConsistencyTimeoutMs}, {},
+        "Milliseconds that a request waits for its consistency level before it gets UNCERTAIN or TRYAGAIN."));
+    rows.push_back(yes_no(
+        "consistency-lease-reads", repl<&Replication::lease_reads>, {},
+        "Answer QUORUM and STRONG reads without a round trip to the voters. Relies on clocks that run at the same "
+        "rate, and delays elections by up to a second. Set it on all voters."));
+    rows.push_back(integer(
+        "consistency-election-timeout", repl<&Replication::election_timeout_ms>, {0, kMaxConsistencyTimeoutMs}, {},
+        "Milliseconds without a reply from the primary after which the voters elect another one: 0, or at least "
+        "500. With 0 they wait 15 seconds after the link has failed, which leaves the failover to Sentinel. Not "
+        "for cluster mode.")
+                       .checked(check_election_timeout));
+    rows.push_back(string(
+        "consistency-group-name", repl<&Replication::group_name>, {},
+        "Name under which a voter answers the SENTINEL discovery commands of client libraries. Not for cluster "
+        "mode.")
+                       .checked(check_group_name));
+}
+
 }  // namespace
 
 void add_replication_rows(Rows& rows) {
     add_replica(rows);
     add_primary(rows);
     add_voters(rows);
+    add_consistency(rows);
 }
 
 }  // namespace keel

@@ -15,6 +15,7 @@ namespace keel {
 namespace {
 
 constexpr ErrorText kBadSave{"Invalid save parameters"};
+constexpr ErrorText kBadUserLevel{"expected pairs of a user name and eventual, quorum or strong"};
 constexpr ErrorText kLimitCount{"Wrong number of arguments in buffer limit configuration."};
 constexpr ErrorText kLimitClass{"Invalid client class specified in buffer limit configuration."};
 constexpr ErrorText kLimitValue{"Error in hard, soft or soft_seconds setting in buffer limit configuration."};
@@ -65,6 +66,38 @@ class SavePoints final : public Kind {
             out.push_back(fmt::format("{} {}", point.seconds, point.changes));
         }
         return out;
+    }
+};
+
+class UserLevels final : public Kind {
+  public:
+    Status set(Settings& settings, std::span<const std::string> words, Origin origin) const override {
+        auto levels = settings.replication.user_levels;
+        if (origin == Origin::command || says_none(words)) levels.clear();
+        if (words.size() % 2 != 0 && !says_none(words)) return kBadUserLevel;
+        for (std::size_t i = 0; i + 1 < words.size(); i += 2) {
+            const auto level = parse_level(words[i + 1]);
+            if (!level || words[i].empty() || words[i].find(' ') != std::string::npos) return kBadUserLevel;
+            levels[words[i]] = *level;
+        }
+        settings.replication.user_levels = std::move(levels);
+        return {};
+    }
+    [[nodiscard]] std::string accepted_values() const override {
+        return "pairs of a user name and eventual, quorum or strong";
+    }
+    [[nodiscard]] std::string text(const Settings& settings) const override {
+        std::vector<std::string> pairs;
+        for (const auto& [user, level] : settings.replication.user_levels)
+            pairs.push_back(fmt::format("{} {}", user, level_name(level)));
+        return joined(pairs, " ");
+    }
+    [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
+        std::vector<std::string> lines;
+        for (const auto& [user, level] : settings.replication.user_levels)
+            lines.push_back(fmt::format("{} {}", file_word(user), level_name(level)));
+        if (lines.empty()) lines.emplace_back("\"\"");
+        return lines;
     }
 };
 
@@ -284,6 +317,10 @@ std::string notify_text(std::uint32_t flags) {
 
 Parameter save_points(ParameterFlags flags, Bytes help) {
     return {"save", std::make_unique<SavePoints>(), flags, help};
+}
+
+Parameter user_levels(ParameterFlags flags, Bytes help) {
+    return {"consistency-user", std::make_unique<UserLevels>(), flags, help};
 }
 
 Parameter output_limits(ParameterFlags flags, Bytes help) {

@@ -9,6 +9,7 @@
 //     bind 127.0.0.1 -::1                       addresses; "" for none
 //     replicaof 10.0.0.1 6379                   or "no one"
 //     latency-tracking-info-percentiles 50 99   numbers from 0 to 100; "" for none
+//     consistency-user orders strong            ACL users and levels, pairs; lines of a file add up; "" for none
 //
 // `save` read from a file appends to the field: who reads the file empties the field before the first such line.
 #pragma once
@@ -24,6 +25,7 @@ Parameter notify_events(ParameterFlags flags, Bytes help);
 Parameter bind_addresses(ParameterFlags flags, Bytes help);
 Parameter replica_of(ParameterFlags flags, Bytes help);
 Parameter latency_percentiles(ParameterFlags flags, Bytes help);
+Parameter user_levels(ParameterFlags flags, Bytes help);
 
 // The letters of notify-keyspace-events for NotifyFlag bits: 'A' if it covers, then g$lshzxetd, then nKEmSTIV.
 std::string notify_text(std::uint32_t flags);

@@ -42,6 +42,14 @@ struct VoterRules {
     bool changes_one_voter = true;   // a change of the list waits for the previous one
     bool changes_on_disk = true;     // ... to be fsynced by a majority
     bool detects_stale_disk = true;  // invariant 4
+    // Consistency levels and session reads.
+    bool confirms_reads = true;         // a read waits for a majority, or needs a lease
+    bool reads_wait_for_writes = true;  // a read waits until the writes that it saw are confirmed at its level
+    bool strong_needs_disk = true;      // STRONG counts fsynced offsets
+    bool keeps_lease_promise = true;    // a voter casts no vote while its promise lasts,
+    bool remembers_lease = true;        // ... also after a restart
+    bool confirms_echo = true;         // a primary answers a request for an echo only after a majority has confirmed it
+    bool checks_token_history = true;  // a token is compared with the history, not only with its end
 };
 
 // What a voter reports with its vote.

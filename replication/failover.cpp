@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/failover.h"
 
+#include <algorithm>
+
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -74,7 +76,8 @@ Status Failover::begin(const Request& request) {
     host_.request_acks();
     const std::int64_t timeout_ms =
         request.timeout_ms != 0 ? request.timeout_ms : std::int64_t{1000} * settings_.replication.timeout_s;
-    deadline_us_ = clock_.steady_us() + timeout_ms * 1000;
+    began_us_ = clock_.steady_us();
+    deadline_us_ = began_us_ + timeout_ms * 1000;
     return {};
 }
 
@@ -94,6 +97,11 @@ void Failover::tick() {
 }
 
 void Failover::wait_for_sync() {
+    // Replies that are still held would become UNCERTAIN.
+    const std::int64_t now_us = clock_.steady_us();
+    const std::int64_t patience_us = std::int64_t{1000} * settings_.replication.consistency_timeout_ms;
+    if (now_us < std::min(began_us_ + patience_us, deadline_us_) && !node_.consistency().watermarks().is_settled())
+        return;
     for (const auto& replica : node_.replicas().all()) {
         const Address address{replica->host, replica->port};
         const bool is_wanted = !request_.to || address == *request_.to;

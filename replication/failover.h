@@ -73,6 +73,7 @@ class Failover {
     std::string requested_voter_;  // the voter id of request_.to
     bool has_demoted_ = false;
     std::uint64_t offset_ = 0;  // that the replica must acknowledge
+    std::int64_t began_us_ = 0;
     std::int64_t deadline_us_ = 0;
 };
 

@@ -67,6 +67,15 @@ std::optional<std::uint64_t> History::end_of(const std::string& id) const {
     return std::nullopt;
 }
 
+std::optional<std::uint64_t> History::end_of_epoch(std::uint64_t epoch) const {
+    std::uint64_t end = offset_;
+    for (auto part = parts_.rbegin(); part != parts_.rend(); ++part) {
+        if (part->epoch == epoch) return end;
+        end = part->first;
+    }
+    return std::nullopt;
+}
+
 bool History::contains(const Position& position) const {
     const auto end = end_of(position.id);
     return end && position.offset <= *end;

@@ -50,6 +50,8 @@ class History {
     [[nodiscard]] bool contains(const Position& position) const;
     // The offset up to which this history and another are known to be the same; 0 if they have no id in common.
     [[nodiscard]] std::uint64_t common_offset(const History& other) const;
+    // Where the last part of this epoch ends; none: there is no such part.
+    [[nodiscard]] std::optional<std::uint64_t> end_of_epoch(std::uint64_t epoch) const;
     [[nodiscard]] Position position() const { return {id(), offset_}; }
     [[nodiscard]] const std::string& id() const { return parts_.back().id; }
     [[nodiscard]] std::uint64_t offset() const { return offset_; }

@@ -61,7 +61,8 @@ std::optional<Voter> Membership::next_voter() const {
 
 std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
     std::vector<Voter> voters = list.all;
-    const auto left = std::find_if(list.all.begin(), list.all.end(), [this](const Voter& one) { return acks.has_left(one); });
+    const auto left =
+        std::find_if(list.all.begin(), list.all.end(), [this](const Voter& one) { return acks.has_left(one); });
     const bool has_departure = left != list.all.end() && voters.size() > 1;
     if (has_departure || voters.size() > static_cast<std::size_t>(settings.consistency_voters)) {
         const Voter* const removed = has_departure ? &*left : least_recently_seen();

@@ -28,12 +28,15 @@ Node::Node(Host& host, StreamTarget& data, const Identity& identity, const Setti
       replicas_(host, history_, backlog_, settings, clock, random),
       reader_(data, *this),
       link_(host, *this, reader_, identity, settings, clock, random),
-      voters_(*this, host, replicas_, settings, clock, random) {}
+      voters_(*this, host, replicas_, settings, clock, random),
+      consistency_({voters_, *this, host, host, replicas_, settings, clock}, *this, replicas_, link_, history_,
+                   identity_.node) {}
 
 // ---- The role
 
 void Node::follow(const Address& primary, bool takes_over) {
     voters_.election().cancel();
+    static_cast<void>(consistency_.group());  // a former primary keeps its group
     promote_when_idle_ = transfer_requested_ = fetches_ = false;
     is_replica_ = true;
     if (!takes_over) redirected_.clear();
@@ -103,8 +106,12 @@ void Node::on_record(Bytes text) {
         host_.on_new_id();
     } else if (kind == "voters") {
         voters_.on_list(text);
+        consistency_.on_list(text);
+    } else if (kind == "echo") {
+        consistency_.freshness().on_echo(text);
     } else if (kind == "status") {
         voters_.on_status(text);
+        consistency_.on_status(text);
     } else if (kind == "failover") {
         const Bytes primary = take_word(text, ' ');
         host_.on_shutdown_failover(primary, take_word(text, ' '));
@@ -126,6 +133,7 @@ void Node::begin_backlog() {
 }
 
 void Node::append(Bytes bytes) {
+    replicas_.note_append();
     history_.advance(bytes.size());
     backlog_.append(bytes);
 }
@@ -192,7 +200,7 @@ std::string Node::greeting(const Replica& replica) {
         out = fmt::format("began-empty:{} ", history_.id());
     if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
-    return out + voters_.greeting() + via();
+    return out + voters_.greeting() + consistency_.greeting() + via();
 }
 
 void Node::redirect_replicas(const Address& primary) {
@@ -255,6 +263,7 @@ void Node::on_diverged() {
 void Node::resume(const std::string& id) {
     if (voters_.has_list()) replicas_.close_voters(true);
     begin_backlog();
+    consistency_.on_synchronized();
     if (id.empty() || id == history_.id()) return;
     history_.branch(id, history_.epoch());
     host_.on_new_id();
@@ -265,6 +274,8 @@ void Node::on_loaded(const Status& loaded, int db, const std::optional<History>&
     has_history_ = loaded.has_value();
     diverged_from_.clear();
     if (!loaded) voters_.note_loss();
+    consistency_.freshness().reset();
+    consistency_.on_synchronized();
     began_empty_ = false;
     if (loaded) {
         const Position& position = link_.snapshot_position();
@@ -282,6 +293,11 @@ void Node::on_loaded(const Status& loaded, int db, const std::optional<History>&
     link_.on_loaded(loaded, db);
 }
 
+void Node::on_ack_wanted(bool fsync) {
+    if (fsync && voters_.is_voter()) host_.request_fsync();
+    link_.answer_ack();
+}
+
 void Node::on_applied(const AppliedPart& part) {
     host_.on_applied(part);
     append(part.bytes);
@@ -293,6 +309,7 @@ void Node::tick() {
     KEEL_CHECK(!backlog_.active() || backlog_.end() == history_.offset());
     KEEL_CHECK(is_replica_ || !link_.up());
     link_.tick();
+    check_heartbeat();
     if (promote_when_idle_ && link_.state() == ReplicaLink::State::idle)
         campaign_or_promote(Election::Reason::requested);
     voters_.tick();

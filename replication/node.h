@@ -20,6 +20,7 @@
 #include <string>
 
 #include "replication/backlog.h"
+#include "replication/consistency.h"
 #include "replication/history.h"
 #include "replication/replica_link.h"
 #include "replication/replicas.h"
@@ -117,17 +118,15 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
 
     // ---- The link to the primary
 
-    void on_connected() { link_.on_connected(); }
-    void on_lost(Bytes why) { link_.on_lost(why); }
     // `history`: what the snapshot says of it, if anything.
     void on_loaded(const Status& loaded, int db, const std::optional<History>& history = std::nullopt);
-    [[nodiscard]] std::size_t take(Bytes received, std::size_t most) { return link_.take(received, most); }
 
     // ---- Voters
 
     [[nodiscard]] LogEnd log_end() const override;
     [[nodiscard]] VoterGroup& voters() { return voters_; }
     [[nodiscard]] const VoterGroup& voters() const { return voters_; }
+    [[nodiscard]] Consistency& consistency() { return consistency_; }
     // Replicas that have the stream up to `offset`, in memory or on their disks. In a group with voters only those count.
     [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
 
@@ -151,7 +150,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void on_diverged() override;
     [[nodiscard]] Bytes diverged_from() const override { return diverged_from_; }
     void on_applied(const AppliedPart& part) override;
-    void on_ack_wanted() override { link_.answer_ack(); }
+    void on_ack_wanted(bool fsync) override;
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override { return host_.on_disk(); }
     [[nodiscard]] bool has_data() const override { return host_.has_data(); }
     [[nodiscard]] bool may_connect() const override { return host_.may_connect(); }
@@ -163,6 +162,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     bool apply_redirect(Bytes greeting);
     void change_group(const Address& assigned);
     [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const override { return voters_.ack_epoch(); }
+    void extend_ack(Ack& ack) override;
+    void check_heartbeat();
     // ... and VoterGroup::Member
     [[nodiscard]] bool leads() const override { return !is_replica_; }
     [[nodiscard]] bool has_primary_link() const override { return is_replica_ && !fetches_ && link_.up(); }
@@ -179,7 +180,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] bool replicates_from(const Address& primary) const override {
         return is_replica_ && !fetches_ && link_.is_enabled() && link_.primary() == primary;
     }
-    void on_leaderless() override { voters_.note_leaderless(); }
+    void on_leaderless() override { voters_.note_leaderless(false); }
     void campaign_soon() override { transfer_requested_ = true; }
 
     void promote(Election::Reason reason);
@@ -198,6 +199,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     StreamReader reader_;
     ReplicaLink link_;
     VoterGroup voters_;
+    Consistency consistency_;
+    int silent_ticks_ = 0;  // since the primary was last heard
     bool is_replica_ = false;
     std::vector<std::string> redirected_;  // run ids of replicas that are to go,
     Address redirect_target_;              //   and where

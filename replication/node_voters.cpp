@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
@@ -42,6 +43,7 @@ void Node::send() {
         promote(Election::Reason::handover);
     }
     if (voters_.election().active()) voters_.election().tick();
+    consistency_.flush();
     replicas_.send();
 }
 
@@ -53,6 +55,28 @@ std::vector<std::string> Node::abilities() const {
     std::vector<std::string> out{"voter:" + record.id, fmt::format("promised:{:x}", record.epoch)};
     if (fetches_) out.emplace_back("fetches");
     return out;
+}
+
+void Node::extend_ack(Ack& ack) {
+    ack.promises_lease = ack.epoch != 0 && voters_.promise_lease();
+    ack.wants_heartbeat = silent_ticks_ > 0;
+    ack.echo_requests = consistency_.freshness().take_requests();
+}
+
+// `consistency-election-timeout`. Counting ticks too ensures that a stall of this server is not taken for one of the primary.
+void Node::check_heartbeat() {
+    constexpr int kMinSilentTicks = 3;
+    const std::int64_t timeout_us = std::int64_t{1000} * settings_.replication.election_timeout_ms;
+    const std::int64_t silence_us = clock_.steady_us() - link_.heard_us();
+    const bool applies = timeout_us > 0 && voters_.has_list() && has_primary_link() && consistency_.has_heartbeats();
+    if (!applies || silence_us < timeout_us / 4 || link_.stored_bytes() > 0) {
+        silent_ticks_ = 0;
+        return;
+    }
+    if (silent_ticks_++ == 0) link_.acknowledge();
+    if (silence_us < timeout_us || silent_ticks_ < kMinSilentTicks) return;
+    link_.refuse(fmt::format("no data received for {} ms (`consistency-election-timeout`)", silence_us / 1000));
+    voters_.note_leaderless(true);
 }
 
 // The primary has handed its role over. A replica that was pointed at it since then stays.
@@ -82,6 +106,7 @@ void Node::change_group(const Address& assigned) {
 }
 
 bool Node::accepts(Bytes greeting) {
+    consistency_.on_greeting(greeting);
     if (fetches_) {  // it may have ended since it promised, and have less
         const bool has_all = log_end_in(greeting) >= fetched_end_;
         if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
@@ -136,6 +161,8 @@ void Node::lead_epoch(std::uint64_t epoch) {
 }
 
 void Node::raise_epoch(std::uint64_t epoch) {
+    begin_history();  // a single voter may have neither an AOF nor a replica
+    begin_backlog();
     history_.note_part(history_.id(), epoch, history_.first());
     host_.on_new_id();
     write_epoch_record();

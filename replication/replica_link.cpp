@@ -307,7 +307,8 @@ void ReplicaLink::introduce() {
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
-    configure({"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "version", identity_.version});
+    configure(
+        {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});
     host_.send(out);
 }
 
@@ -684,12 +685,9 @@ void ReplicaLink::acknowledge() {
     acked_us_ = clock_.steady_us();
     const std::optional<Position> position = owner_.position();
     if (!up() || !position) return;
-    std::vector<std::string> words{"REPLCONF", "ACK", std::to_string(position->offset)};
-    if (const auto on_disk = owner_.on_disk()) words.insert(words.end(), {"FACK", std::to_string(*on_disk)});
-    if (const auto epoch = owner_.ack_epoch()) words.insert(words.end(), {"EPOCH", std::to_string(*epoch)});
-    std::string out;
-    append_request(out, std::vector<Bytes>{words.begin(), words.end()});
-    host_.send(out);
+    Ack ack{.offset = position->offset, .on_disk = owner_.on_disk(), .epoch = owner_.ack_epoch().value_or(0)};
+    owner_.extend_ack(ack);
+    host_.send(ack.request());
 }
 
 void ReplicaLink::answer_ack() {
@@ -700,8 +698,8 @@ void ReplicaLink::answer_ack() {
 }
 
 void ReplicaLink::note_durable() {
-    if (disk_wanted_ == 0 || owner_.on_disk().value_or(0) < disk_wanted_) return;
-    disk_wanted_ = 0;
+    if (disk_wanted_ == 0) return;
+    if (owner_.on_disk().value_or(disk_wanted_) >= disk_wanted_) disk_wanted_ = 0;
     acknowledge();
 }
 

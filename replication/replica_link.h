@@ -33,6 +33,7 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
+#include "replication/ack.h"
 #include "replication/history.h"
 #include "replication/stream_reader.h"
 
@@ -98,6 +99,8 @@ class ReplicaLink {
         virtual bool accepts(Bytes /*greeting*/) { return true; }
         // In which its confirmations count for a vote; none: they don't.
         [[nodiscard]] virtual std::optional<std::uint64_t> ack_epoch() const { return std::nullopt; }
+        // Adds what the acknowledgement says about leases, heartbeats and freshness.
+        virtual void extend_ack(Ack& /*ack*/) {}
     };
 
     ReplicaLink(Host& host, Owner& owner, StreamReader& reader, Identity identity, const SettingsView& settings,

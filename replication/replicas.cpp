@@ -297,6 +297,7 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.supports_frames = replica.supports_frames || equal_nocase(value, "keel1");
         replica.loads_rdb14 = replica.loads_rdb14 || equal_nocase(value, "keel-rdb14");
         replica.knows_voters = replica.knows_voters || equal_nocase(value, "keel-voters");
+        replica.knows_levels = replica.knows_levels || equal_nocase(value, "keel-levels");
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");
@@ -329,6 +330,17 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
     return {};
 }
 
+std::int64_t Replicas::unacked_age_us(const Replica& replica, std::int64_t now_us) const {
+    if (replica.acked >= history_.offset()) return 0;
+    return now_us - times_.time_of(replica.acked + 1).value_or(replica.connected_us);
+}
+
+std::int64_t Replicas::lag_us(const Replica& replica) const {
+    constexpr std::int64_t kOverdueUs = 1'500'000;
+    const std::int64_t now_us = clock_.steady_us();
+    return now_us - replica.acked_us < kOverdueUs ? replica.lag_us : unacked_age_us(replica, now_us);
+}
+
 void Replicas::on_ack(Replica& replica, const Ack& ack) {
     replica.acked = std::min(std::max(replica.acked, ack.offset), history_.offset());
     replica.on_disk = std::min(std::max(replica.on_disk, ack.on_disk.value_or(0)), replica.acked);
@@ -339,7 +351,12 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
         replica.confirmed = replica.acked;
         replica.epoch_fsynced = replica.on_disk;
         replica.epoch_acked_us = replica.acked_us;
+        if (ack.promises_lease) replica.leased = replica.acked;
     }
+    replica.lag_us = unacked_age_us(replica, replica.acked_us);
+    add_echo_requests(replica.echo_requests, ack.echo_requests);
+    // A line end between two commands is not part of the stream.
+    if (ack.wants_heartbeat && replica.is_online() && replica.offset == history_.offset()) replica.output->write("\n");
     replica.stores_stream = false;
     if (!replica.settling || replica.wants_only_snapshot) return;
     replica.settling = false;

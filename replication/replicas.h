@@ -39,8 +39,10 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
+#include "replication/ack.h"
 #include "replication/backlog.h"
 #include "replication/history.h"
+#include "replication/stream_times.h"
 
 namespace keel::repl {
 
@@ -91,6 +93,7 @@ struct Replica {
     bool wants_no_reply = false;       // SYNC: the snapshot is all the answer
     bool wants_only_snapshot = false;  // rdb-only: a backup tool
     bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
+    bool knows_levels = false;         // capa keel-levels: fsyncs on request
     SnapshotFilter filter = SnapshotFilter::none;
 
     std::uint64_t offset = 0;   // up to here it was given the stream
@@ -99,6 +102,8 @@ struct Replica {
     bool has_aof = false;       // its last acknowledgement had FACK
     std::int64_t acked_us = 0;
     std::int64_t connected_us = 0;
+    std::int64_t lag_us = 0;    // the age of the first byte that its last acknowledgement lacked
+    std::string echo_requests;  // freshness.h
     // As a voter (voter_group.h).
     std::string voter;           // its id; empty: it is none
     std::uint64_t promised = 0;  // the epoch that it had promised when it came
@@ -106,6 +111,7 @@ struct Replica {
     std::uint64_t epoch = 0;     // in which it confirmed the following; 0: it has not
     std::uint64_t confirmed = 0;
     std::uint64_t epoch_fsynced = 0;
+    std::uint64_t leased = 0;  // acknowledged with a promise (lease_promise.h)
     std::int64_t epoch_acked_us = 0;
     std::int64_t since_us = 0;     // it asked for a snapshot
     std::int64_t progress_us = 0;  // when it last showed a sign of life
@@ -165,11 +171,6 @@ class Replicas {
     [[nodiscard]] Status configure(Replica& replica, Bytes name, Bytes value);
     // PSYNC, or SYNC with an empty id. `offset`: bytes of the stream that it has. An error: it can't have this data.
     [[nodiscard]] Status sync(Replica& replica, const Position& position);
-    struct Ack {
-        std::uint64_t offset = 0;
-        std::optional<std::uint64_t> on_disk{};  // how much of it is fsynced; none: it has no AOF
-        std::uint64_t epoch = 0;                 // of the primary that it confirms this to; 0: it does not vote
-    };
     void on_ack(Replica& replica, const Ack& ack);
     // Whether sync() would be an error.
     [[nodiscard]] bool refuses(const Replica& replica, const Position& position) const;
@@ -183,6 +184,14 @@ class Replicas {
     void snapshot_ended(bool whole);
 
     // ---- Time
+
+    // Before bytes are appended to the stream.
+    void note_append() {
+        if (!replicas_.empty()) times_.note(history_.offset(), clock_.steady_us());
+    }
+    [[nodiscard]] const StreamTimes& times() const { return times_; }
+    // As of the last acknowledgement, or as of now if the next one is overdue.
+    [[nodiscard]] std::int64_t lag_us(const Replica& replica) const;
 
     // At the end of each turn: hands out what the backlog has.
     void send();
@@ -212,6 +221,7 @@ class Replicas {
     void reset_figures() { figures_ = {}; }
 
   private:
+    [[nodiscard]] std::int64_t unacked_age_us(const Replica& replica, std::int64_t now_us) const;
     [[nodiscard]] std::optional<std::string> obstacle(const Replica& replica, const Position& position) const;
     void resume(Replica& replica, std::uint64_t offset);
     [[nodiscard]] bool offers_second(Replica& replica) const;
@@ -242,6 +252,7 @@ class Replicas {
     const Clock& clock_;
     Random& random_;
     std::vector<std::unique_ptr<Replica>> replicas_;
+    StreamTimes times_;
     bool sends_snapshot_ = false;
     std::uint64_t snapshot_bytes_ = 0;
     std::string mark_;                // ends the snapshot for those who take marks

@@ -41,6 +41,9 @@ StreamReader::Taken StreamReader::take(Bytes input, std::size_t most) {
         if (some == 0) break;
         out.bytes += some;
     }
+    // One acknowledgement answers all requests in the input.
+    const bool wants_fsync = std::exchange(fsync_wanted_, false);
+    if (std::exchange(ack_wanted_, false) && out.status) listener_.on_ack_wanted(wants_fsync);
     return out;
 }
 
@@ -88,7 +91,9 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
         return true;
     }
     if (!equal_nocase(name, "replconf")) return false;
-    ack_wanted_ = ack_wanted_ || (request.count > 1 && equal_nocase(words_[request.first + 1], "getack"));
+    if (request.count < 2 || !equal_nocase(words_[request.first + 1], "getack")) return true;
+    ack_wanted_ = true;
+    fsync_wanted_ = fsync_wanted_ || (request.count > 2 && words_[request.first + 2] == "fsync");
     return true;
 }
 
@@ -139,7 +144,6 @@ void StreamReader::pass_on(Bytes input, std::size_t parsed) {
     }
     if (in_unit_ && at < parsed) unit_ += input.substr(at, parsed - at);
     for (const std::string& record : std::exchange(records_, {})) listener_.on_record(record);
-    if (std::exchange(ack_wanted_, false)) listener_.on_ack_wanted();
 }
 
 }  // namespace keel::repl

@@ -40,8 +40,8 @@ class StreamListener {
   public:
     virtual ~StreamListener() = default;
     virtual void on_applied(const AppliedPart& part) = 0;
-    // The primary wants to know now how far this replica is (REPLCONF GETACK).
-    virtual void on_ack_wanted() = 0;
+    // The primary wants to know now how far this replica is (REPLCONF GETACK). `fsync`: and wants that on disk now.
+    virtual void on_ack_wanted(bool fsync) = 0;
     // A control record of a keel primary: PING "keel1 ...".
     virtual void on_record(Bytes text) = 0;
 };
@@ -49,6 +49,9 @@ class StreamListener {
 class StreamReader {
   public:
     static constexpr Bytes kRecord = "keel1 ";
+    // Redis, Valkey and older releases ignore the argument of GETACK.
+    static constexpr Bytes kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
+    static constexpr Bytes kFsyncRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nfsync\r\n";
 
     StreamReader(StreamTarget& target, StreamListener& listener) : target_(target), listener_(listener) {}
 
@@ -92,6 +95,7 @@ class StreamReader {
     int closed_db_ = 0;       //   and the database that is selected there
     bool in_unit_ = false;
     bool ack_wanted_ = false;
+    bool fsync_wanted_ = false;
     int db_ = 0;         // selected behind what was parsed
     int passed_db_ = 0;  // ... behind what was passed on
 };

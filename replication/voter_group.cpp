@@ -18,9 +18,13 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kOneSecondUs = 1'000'000;
-// A voter without a primary starts a pre-vote after this time. Sentinel, and a candidate that waits for more votes, are
-// faster.
+// By default, a voter without a primary starts a pre-vote after this time. Sentinel, and a candidate that waits for more
+// votes, are faster.
 constexpr std::int64_t kElectionTimeoutUs = 15 * kOneSecondUs;
+
+std::int64_t election_timeout_us(const Replication& settings) {
+    return settings.election_timeout_ms == 0 ? kElectionTimeoutUs : std::int64_t{1000} * settings.election_timeout_ms;
+}
 
 // The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
@@ -64,7 +68,8 @@ struct VoterGroup::Request {
     static std::optional<Request> parse(Bytes text) {
         Request out{};
         const Bytes verb = take_word(text, ' ');
-        constexpr std::array<Bytes, 9> kVerbs{"ask", "try", "alone", "leads", "ahead", "ready", "lead", "health", "left"};
+        constexpr std::array<Bytes, 9> kVerbs{"ask",   "try",  "alone",  "leads", "ahead",
+                                              "ready", "lead", "health", "left"};
         const auto found = std::find(kVerbs.begin(), kVerbs.end(), verb);
         if (found == kVerbs.end()) return std::nullopt;
         out.kind = static_cast<Kind>(found - kVerbs.begin());
@@ -108,6 +113,7 @@ void VoterGroup::begin(VoterRecord record, bool has_all) {
     record_ = std::move(record);
     is_recovering_ = record_.voters.any() && !has_all;
     record_.clean_end.reset();  // before it acknowledges anything
+    if (record_.promises_leases && rules_.remembers_lease) lease_.assume(clock_.steady_us());
     save();
 }
 
@@ -168,7 +174,7 @@ void VoterGroup::set_vote(std::uint64_t epoch, const std::string& candidate) {
     record_.candidate = candidate;
 }
 
-// `then` is called when the record is on disk.
+// `then` casts a vote when the record is on disk.
 void VoterGroup::save(std::function<void()> then) {
     KEEL_CHECK(active_);
     ++changes_;
@@ -194,12 +200,18 @@ void VoterGroup::on_saved(const Status& saved) {
         return election_.on_save_failed();
     }
     saved_ = std::max(saved_, change);
+    release_votes();
+    if (!is_saved() && saving_ == 0) begin_saving();
+}
+
+// Invariant 6.
+void VoterGroup::release_votes() {
+    if (rules_.keeps_lease_promise && lease_.is_binding(clock_.steady_us())) return;
     while (!waiting_.empty() && waiting_.front().change <= saved_) {
         const std::function<void()> then = std::move(waiting_.front().then);
         waiting_.pop_front();
         then();
     }
-    if (!is_saved() && saving_ == 0) begin_saving();
 }
 
 void VoterGroup::adopt(const VoterList& voters) {
@@ -231,7 +243,7 @@ void VoterGroup::on_status(Bytes text) {
     }
     const bool is_ready = take_word(text, ' ') == "1";
     if (node_.log_end() > catch_up_) is_group_ready_ = is_ready;  // else it is an old record from the backlog
-    synced_.merge(SyncedOffsets::parse(text));
+    synced_.merge(SyncedOffsets::parse(take_word(text, ' ')));
     synced_.retain(record_.voters);
 }
 
@@ -243,7 +255,8 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
     // The candidate that has this server's vote may know only an old address of that voter, and would continue without its
     // vote. A pre-vote in the voter's name changes nothing but the address.
     const Voter* const candidate = record_.voters.find(record_.candidate);
-    if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter)) return;
+    if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter))
+        return;
     host_.send_to_voter({candidate->id, address_of(*candidate)},
                         request_text("try", record_.epoch, *candidate, {voter, address}, record_.voters));
 }
@@ -255,12 +268,9 @@ Address VoterGroup::address_of(const Voter& voter) const {
 
 // ---- Requests between voters
 
-std::string VoterGroup::request(Bytes verb, std::uint64_t epoch, const Voter& voter) const {
-    return request_text(verb, epoch, voter, {record_.id, host_.own_address()}, record_.voters);
-}
-
 void VoterGroup::send(Bytes verb, std::uint64_t epoch, const Voter& voter) {
-    host_.send_to_voter({voter.id, address_of(voter)}, request(verb, epoch, voter));
+    host_.send_to_voter({voter.id, address_of(voter)},
+                        request_text(verb, epoch, voter, {record_.id, host_.own_address()}, record_.voters));
 }
 
 void VoterGroup::request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) {
@@ -269,7 +279,8 @@ void VoterGroup::request_vote(const Voter& voter, std::uint64_t epoch, bool pre_
 }
 
 void VoterGroup::report_higher_epoch(const Voter& primary) {
-    host_.send_to_voter(primary, request("ahead", record_.epoch, primary));
+    host_.send_to_voter(
+        primary, request_text("ahead", record_.epoch, primary, {record_.id, host_.own_address()}, record_.voters));
 }
 
 void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
@@ -513,10 +524,19 @@ std::optional<std::uint64_t> VoterGroup::ack_epoch() const {
     return counts ? std::optional{record_.epoch} : std::nullopt;
 }
 
-void VoterGroup::note_leaderless() {
+bool VoterGroup::promise_lease() {
+    if (!settings_.replication.lease_reads || !record_.promises_leases) return false;
+    lease_.renew(node_.log_end(), clock_.steady_us());
+    return true;
+}
+
+void VoterGroup::note_leaderless(bool is_silent) {
     if (waits_for_other({})) return;
-    const std::int64_t delay_us = 2 * kOneSecondUs + static_cast<std::int64_t>(random_.below(kOneSecondUs));
-    leaderless_since_us_ = std::min(leaderless_since_us_, clock_.steady_us() - kElectionTimeoutUs + delay_us);
+    const std::int64_t timeout_us = election_timeout_us(settings_.replication);
+    const std::int64_t spread_us = is_silent ? timeout_us / 3 : kOneSecondUs;
+    const std::int64_t delay_us = (is_silent ? 0 : 2 * kOneSecondUs) +
+                                  static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(spread_us)));
+    leaderless_since_us_ = std::min(leaderless_since_us_, clock_.steady_us() - timeout_us + delay_us);
 }
 
 bool VoterGroup::serves(const Replica& replica) const {
@@ -548,7 +568,8 @@ bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
     const std::size_t own = is_voter() && has_own ? 1 : 0;
     // A voter that has left can never vote against the list.
     const auto& all = record_.voters.all;
-    const auto departed = std::count_if(all.begin(), all.end(), [this](const Voter& one) { return acks_.has_left(one); });
+    const auto departed =
+        std::count_if(all.begin(), all.end(), [this](const Voter& one) { return acks_.has_left(one); });
     const std::size_t others = acks_.count(record_.voters, record_.id, list_offset_, medium);
     return own + others + static_cast<std::size_t>(departed) >= record_.voters.majority();
 }
@@ -700,7 +721,8 @@ void VoterGroup::maybe_publish_status() {
     if (is_ready == is_group_ready_ && audience == status_.audience && synced_ == before) return;
     is_group_ready_ = is_ready;
     status_.audience = audience;
-    node_.write_record(fmt::format("status {} {}", is_ready ? 1 : 0, synced_.text()));
+    node_.write_record(fmt::format("status {} {} {}", is_ready ? 1 : 0, synced_.text(),
+                                   record_.voters.formed ? Bytes{record_.voters.group} : Bytes{}));
     status_.offset = node_.log_end().offset;
 }
 
@@ -710,7 +732,8 @@ void VoterGroup::contact_voters() {
     for (const Voter& voter : record_.voters.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
         if (replica != nullptr && probes_.begin_probe(voter, replica->session))
-            host_.send_to_voter(voter, request("health", acks_.epoch(), voter));
+            host_.send_to_voter(
+                voter, request_text("health", acks_.epoch(), voter, {record_.id, host_.own_address()}, record_.voters));
     }
     // A voter that was down while all others changed their addresses cannot find the group.
     const std::int64_t now_us = clock_.steady_us();
@@ -742,6 +765,9 @@ void VoterGroup::tick() {
     }
     const std::int64_t now_us = clock_.steady_us();
     if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
+    release_votes();
+    const bool promises_leases = settings_.replication.lease_reads || lease_.is_binding(now_us);
+    if (promises_leases != std::exchange(record_.promises_leases, promises_leases)) save();
     if (node_.leads()) {
         tick_as_primary();
     } else if (is_recovering_ && node_.has_primary_link() && primary_epoch_ == record_.epoch &&
@@ -750,13 +776,19 @@ void VoterGroup::tick() {
         log_notice("This voter has caught up with the primary");
     }
     adopt_greeted_list();
+    const std::int64_t timeout_us = election_timeout_us(settings_.replication);
     if (node_.leads() || node_.has_primary_link())  // with a random part, so that voters do not time out together
-        leaderless_since_us_ = now_us + static_cast<std::int64_t>(random_.below(kElectionTimeoutUs / 3));
+        leaderless_since_us_ =
+            now_us + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(timeout_us / 3)));
     if (node_.has_primary_link()) {
         seen_at_.clear();  // the primary keeps the list up to date
+        if (primary_epoch_ == record_.epoch) voted_us_ = now_us - kElectionTimeoutUs;  // that election is over
         if (election_.state() == Election::State::pre_vote) election_.cancel();
     }
-    if (has_list() && now_us - leaderless_since_us_ >= kElectionTimeoutUs)
+    // A full resync or the election of another voter may take longer than a short timeout.
+    const bool is_busy = node_.is_fetching() || waits_for_other({});
+    if (has_list() &&
+        now_us - leaderless_since_us_ >= (is_busy ? std::max(timeout_us, kElectionTimeoutUs) : timeout_us))
         election_.begin(Election::Reason::no_primary);
     election_.tick();
 }

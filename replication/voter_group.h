@@ -9,8 +9,9 @@
 //
 // The primary writes two kinds of control records to the stream. Older releases ignore the second.
 //
-//     voters <list>                    the voter list; the first one is made when enough replicas are in sync
-//     status <0|1> <synced offsets>    whether the group would survive the loss of the primary; what each voter has fsynced
+//     voters <list>                            the voter list; the first one is made when enough replicas are in sync
+//     status <0|1> <synced offsets> <group>    whether the group would survive the loss of the primary; what each voter has
+//                                              fsynced; the group's id, for a replica whose snapshot has skipped the list
 //
 // Invariants:
 //   1. A voter acknowledges nothing to the primary of an epoch below its vote, and that epoch never decreases.
@@ -19,6 +20,7 @@
 //   4. The list changes by one voter at a time, after a majority of the previous list has that list and all earlier writes:
 //      on disk, for voters with an AOF. So any two successive majorities share a voter, also after a power loss.
 //   5. Without a list a server behaves like Redis: it becomes primary on command.
+//   6. No vote, not even its own, is reported or counted while a lease promise lasts.
 //
 // Not here: counting acknowledgements (voter_acks.h), probing voters (voter_probes.h), choosing the next voter
 // (membership.h).
@@ -34,6 +36,7 @@
 #include "conf/settings_view.h"
 #include "protocol/base/result.h"
 #include "replication/election.h"
+#include "replication/lease_promise.h"
 #include "replication/membership.h"
 #include "replication/replicas.h"
 #include "replication/voter_acks.h"
@@ -159,8 +162,13 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const;
     // The candidate that has this server's vote may synchronize from it, although it has no primary.
     [[nodiscard]] bool serves(const Replica& replica) const;
-    // The configured primary is reachable but is not a primary: shortens the election timeout.
-    void note_leaderless();
+    // Promises to cast no vote for a while, if it may. For an acknowledgement that counts.
+    [[nodiscard]] bool promise_lease();
+    // The voter id of the primary that it last connected to.
+    [[nodiscard]] const std::string& primary_id() const { return followed_; }
+    // Shortens the election timeout. The configured primary is reachable but is not a primary, or `is_silent`: it has not
+    // replied for the whole timeout.
+    void note_leaderless(bool is_silent);
     // The primary has voters and this server has `consistency-voters 0`, so its promotion would bypass them.
     [[nodiscard]] bool is_outside_primary_group() const { return !active_ && primary_has_voters_; }
     // False for a replica that Sentinel must not promote.
@@ -168,6 +176,12 @@ class VoterGroup final : private Election::Owner {
 
     // ---- As a primary
 
+    // The epoch in which acknowledgements count; 0: this server leads none, or the group has not formed.
+    [[nodiscard]] std::uint64_t leading_epoch() const {
+        return record_.voters.formed && leads_current_epoch() && node_.leads() ? record_.epoch : 0;
+    }
+    // The offset from which they count (invariant 3).
+    [[nodiscard]] std::uint64_t epoch_begins() const { return epoch_begins_; }
     // Other voters that have the stream up to `offset`. `voters / 2` of them survive the loss of any minority.
     [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Asks the voter to start an election, once it has shown that it runs and can write its voter file.
@@ -206,8 +220,8 @@ class VoterGroup final : private Election::Owner {
     void adopt_greeted_list();
     void save(std::function<void()> then = {});
     void begin_saving();
+    void release_votes();
     [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
-    [[nodiscard]] std::string request(Bytes verb, std::uint64_t epoch, const Voter& voter) const;
     void send(Bytes verb, std::uint64_t epoch, const Voter& voter);
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
@@ -237,6 +251,7 @@ class VoterGroup final : private Election::Owner {
     Election election_;
     VoterAcks acks_;
     VoterProbes probes_;
+    LeasePromise lease_;
 
     bool active_ = false;
     VoterRecord record_;

@@ -127,7 +127,8 @@ std::string VoterRecord::text() const {
     std::string out =
         fmt::format("{}\nid {}\npromised {:x} {}\nvoters {}\n", kFirstLine, id, epoch, candidate, voters.text());
     if (clean_end) out += fmt::format("clean {:x} {:x}\n", clean_end->epoch, clean_end->offset);
-    return out + "end\n";
+    // Releases without leases stop reading at the first `end`.
+    return out + (promises_leases ? "end\nleases\nend\n" : "end\n");
 }
 
 std::optional<VoterRecord> VoterRecord::parse(Bytes text) {
@@ -152,6 +153,7 @@ std::optional<VoterRecord> VoterRecord::parse(Bytes text) {
             return std::nullopt;
         }
     }
+    record.promises_leases = text.starts_with("leases\n");
     const bool named = is_id(record.id) && (record.candidate.empty() || is_id(record.candidate));
     return named ? std::optional{std::move(record)} : std::nullopt;
 }

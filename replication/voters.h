@@ -88,6 +88,7 @@ struct VoterRecord {
     std::string candidate;    // to whom; empty: it was learned from the primary of that epoch
     VoterList voters;
     std::optional<LogEnd> clean_end;  // there is all data up to here on the disk, as the server ended in order
+    bool promises_leases = false;     // lease_promise.h
 
     [[nodiscard]] std::string text() const;
     [[nodiscard]] static std::optional<VoterRecord> parse(Bytes text);

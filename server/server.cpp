@@ -218,6 +218,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       migrations(storage_deps, voter_quorum),
       confirmations(waiters, replicator, append_log),
       failover(replication_deps),
+      discovery(replication_deps, pubsub),
+      consistency(*this),
       sentinel_deps{.config = config,
                     .settings = settings,
                     .clock = clock,

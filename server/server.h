@@ -54,11 +54,13 @@
 #include "server/observers/watches.h"
 #include "server/replication/confirmations.h"
 #include "server/replication/dependencies.h"
+#include "server/replication/discovery.h"
 #include "server/replication/failover.h"
 #include "server/replication/replicator.h"
 #include "server/replication/voter_quorum.h"
 #include "server/request/after_command.h"
 #include "server/request/call_recorder.h"
+#include "server/request/consistency_gate.h"
 #include "server/request/dispatch.h"
 #include "server/request/script_host.h"
 #include "server/sentinel/dependencies.h"
@@ -159,6 +161,8 @@ struct Server {
     Migrations migrations;
     Confirmations confirmations;
     Failover failover;
+    Discovery discovery;
+    ConsistencyGate consistency;
     const SentinelDependencies sentinel_deps;
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
     const ClusterDependencies cluster_deps;

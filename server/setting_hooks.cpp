@@ -183,8 +183,12 @@ void follow_settings(Server& server) {
         server.scripting->flush_scripts(server.lazy_free, true);
         return {};
     });
-    server.config.on_change({"consistency-voters"},
+    server.config.on_change({"consistency-voters", "consistency-election-timeout", "consistency-group-name"},
                             [&server]() -> Status { return server.replicator.look_at_voters(); });
+    server.config.on_change({"consistency-user"}, [&server]() -> Status {
+        server.clients.each([](Session& session) { session.is_eventual = false; });
+        return {};
+    });
     apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);
     apply_now_and_on_change(server, {"slowlog-entry-max-argc", "slowlog-entry-max-string-len"}, apply_log_entry_limits);
     follow_memory(server);

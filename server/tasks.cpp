@@ -56,7 +56,13 @@ void schedule_settle_tasks(Server& server) {
         [&server](std::int64_t) { return std::min(server.blocking.next_look_us(), server.waiters.next_timeout_us()); });
     scheduler.add_settle([&server] { server.snapshots.settle(); });
     scheduler.add_settle([&server] { server.tracking.broadcast(); });
-    scheduler.add_settle([&server] { server.shutdown.settle(); });
+    scheduler.add_settle(
+        [&server] {
+            server.consistency.settle();  // after every task that writes or replies
+            server.discovery.settle();
+            server.shutdown.settle();
+        },
+        [&server](std::int64_t) { return server.consistency.next_timeout_us(); });
 }
 
 void schedule_background_tasks(Server& server) {
@@ -126,6 +132,7 @@ void schedule_periodic_tasks(Server& server) {
         server.compaction.look();
     });
     scheduler.add_periodic([&server] { server.replicator.cron(); });
+    scheduler.add_periodic([&server] { server.discovery.cron(); });
     scheduler.add_periodic([&server] { server.shutdown.cron(); });
     scheduler.add_periodic([&server] { server.migrations.cron(); });
 }

@@ -4,7 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <string>
+
+#include "conf/settings/consistency_level.h"
 
 namespace keel {
 
@@ -38,6 +42,11 @@ struct Replication {
     std::int32_t keep_data_s = 60;        // when the primary began anew without data
     std::int32_t consistency_voters = 0;  // whose majority decides; 0: nobody does, as with Redis
     std::int64_t voter_replace_s = 30;
+    std::map<std::string, ConsistencyLevel, std::less<>> user_levels;  // by ACL user name
+    std::int32_t consistency_timeout_ms = 1000;
+    bool lease_reads = false;
+    std::int32_t election_timeout_ms = 0;  // 0: 15 s, and a silent primary counts as present until `repl-timeout`
+    std::string group_name;                // for the SENTINEL discovery commands; empty: they are off
     std::int32_t timeout_s = 60;
     std::int32_t ping_period_s = 10;
     std::uint64_t backlog_bytes = 1ULL << 20;

@@ -266,7 +266,7 @@ void Log::drop_kept() {
 // ---- sync
 
 void Log::sync_if_due() {
-    if (mode_ != Mode::on || !dirty_ || sync_suspended()) return;
+    if (mode_ != Mode::on || !dirty_ || (sync_suspended() && !sync_requested_)) return;
     if (syncs_.any() && (!always() || when_synced_ || !syncs_.has_room(file_, now_ms_))) return;
     switch (sync_requested_ && !always() ? Aof::Fsync::everysec : settings_.fsync) {
         case Aof::Fsync::no:

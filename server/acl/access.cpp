@@ -61,6 +61,7 @@ void warn_of_disabled(const Users& users) {
 
 void greet(const Users& users, Session& session) {
     session.rights = users.default_user();
+    session.is_eventual = false;
     session.authenticated = users.open();
     session.known = session.known || session.authenticated;
 }
@@ -234,6 +235,7 @@ void welcome(const Access& access, Session& session, const std::vector<std::stri
         if (user == nullptr || !user->enabled()) continue;
         log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, user_data(name));
         session.rights = std::move(user);
+        session.is_eventual = false;
         session.authenticated = session.known = true;
         return;
     }

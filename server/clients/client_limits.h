@@ -71,7 +71,8 @@ class ClientLimits {
 
     // Closes a client that exceeds client-output-buffer-limit. Runs after every request.
     void check_output(Session& session) {
-        const std::size_t held = session.output.memory_bytes() + session.held_bytes;
+        const std::size_t held =
+            session.output.memory_bytes() + session.held_bytes + session.unconfirmed.memory_bytes();
         if (held > kOutputUncounted) [[unlikely]]
             check_large_output(session, held);
     }

@@ -25,7 +25,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
       budget_(stats),
       sockets_(poller.epoll_descriptor(), settings, stats, clock),
       limits_({*this, by_id_, settings, stats, clock}),
-      held_({*this, by_id_, write_queue_, [this] { completions_.finish_all(); },
+      held_({*this, by_id_, write_queue_, stats, clock, [this] { completions_.finish_all(); },
              [this](Connection& connection) { writer_.write(connection); }}),
       offload_({sockets_, write_queue_, limits_, held_, dispatcher, settings}),
       writer_({*this, sockets_, write_queue_, run_queue_, budget_, limits_, held_, offload_, stats}),
@@ -256,6 +256,7 @@ void ClientSet::stop() {
 
 void ClientSet::drain(std::int64_t budget_us) {
     completions_.finish_all();
+    held_.set_committed({});  // no acknowledgement is read any more
     flush();
     const std::int64_t end_us = clock_.steady_us() + budget_us;
     for (;;) {

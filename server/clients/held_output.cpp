@@ -1,52 +1,143 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/clients/held_output.h"
 
+#include <algorithm>
+
 #include "server/clients/write_queue.h"
+#include "server/metrics/stats.h"
 #include "server/net/tls_channel.h"
 
 namespace keel {
 
-std::size_t HeldOutput::sendable_bytes(Connection& connection) const {
-    const std::size_t unsent = connection.output.bytes();
-    if (connection.reply_marks.empty()) [[likely]]
-        return unsent;
-    return connection.reply_marks.may_go(durable_offset_, connection.bytes_out, unsent);
+namespace {
+
+constexpr ErrorText kUncertain{
+    "UNCERTAIN A majority of the voters did not confirm the command in time. A write may or may not take effect"};
+
+void move_front(OutputBuffer& from, std::size_t bytes, OutputBuffer& to) {
+    while (bytes > 0) {
+        iovec piece{};
+        static_cast<void>(from.gather(&piece, 1));
+        const std::size_t size = std::min(bytes, piece.iov_len);
+        to.append(Bytes{static_cast<const char*>(piece.iov_base), size});
+        from.consume(size);
+        bytes -= size;
+    }
+}
+
+}  // namespace
+
+// Removes the confirmed holds at the front, and marks the next one if it has failed.
+void HeldOutput::decide(Connection& connection) {
+    UnconfirmedReplies& replies = connection.unconfirmed;
+    if (replies.empty()) return;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    replies.start_timeouts(now_us);
+    while (!replies.empty()) {
+        const UnconfirmedReplies::Hold hold = replies.first();
+        const bool is_confirmed = committed_.covers(hold.needed);
+        const bool is_lost = hold.needed.epoch == 0 || hold.needed.epoch != committed_.epoch;
+        if (hold.has_failed || (!is_confirmed && !is_lost && hold.deadline_us() > expired_us_)) return;
+        deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].wait_us +=
+            static_cast<std::uint64_t>(now_us - hold.since_us) * hold.replies;
+        if (!is_confirmed) return replies.fail_first();
+        replies.remove_first();
+    }
+}
+
+std::size_t HeldOutput::bytes_before_holds(Connection& connection) {
+    decide(connection);
+    const std::size_t bytes =
+        connection.reply_marks.may_go(durable_offset_, connection.bytes_out, connection.output.bytes());
+    if (connection.unconfirmed.empty()) return bytes;
+    return std::min<std::size_t>(bytes, connection.unconfirmed.first().begin - connection.bytes_out);
+}
+
+// The output before a failed reply is copied, so a long one is sent first.
+void HeldOutput::replace_failed(Connection& connection) {
+    constexpr std::uint64_t kMaxCopiedBytes = std::uint64_t{64} * 1024;
+    UnconfirmedReplies& replies = connection.unconfirmed;
+    OutputBuffer front;
+    Reply errors{front};
+    for (decide(connection); !replies.empty(); decide(connection)) {
+        const UnconfirmedReplies::Hold hold = replies.first();
+        if (!hold.has_failed || hold.begin - connection.bytes_out > kMaxCopiedBytes) break;
+        move_front(connection.output, hold.begin - connection.bytes_out - front.bytes(), front);
+        connection.output.consume(hold.end - hold.begin);
+        for (std::uint32_t i = 0; i < hold.replies; ++i) {
+            errors.error(kUncertain);
+            deps_.stats.count_error(Error{kUncertain}.text());
+        }
+        deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
+        const std::uint64_t new_end = connection.bytes_out + front.bytes();
+        connection.reply_marks.replace(hold.begin, hold.end, new_end, connection.output.empty());
+        replies.remove_first();
+        replies.shift(new_end - hold.end);
+    }
+    if (front.empty()) return;
+    front.append(std::move(connection.output));
+    connection.output.swap(front);
+}
+
+bool HeldOutput::must_wait(Connection& connection) {
+    if (connection.output.empty() || sendable_bytes(connection) > 0) return false;
+    const UnconfirmedReplies& replies = connection.unconfirmed;
+    return replies.empty() || !replies.first().has_failed || replies.first().begin != connection.bytes_out;
+}
+
+void HeldOutput::note_wait(const Connection& connection) {
+    waits_for_aof_ = waits_for_aof_ || !connection.reply_marks.empty();
+    if (connection.unconfirmed.empty() || connection.unconfirmed.first().has_failed) return;
+    next_timeout_us_ = std::min(next_timeout_us_, connection.unconfirmed.first().deadline_us());
 }
 
 void HeldOutput::hold(Connection& connection) {
-    if (std::exchange(connection.held, true)) return;
-    held_.push_back(&connection);
+    note_wait(connection);
+    if (!std::exchange(connection.held, true)) held_.push_back(&connection);
 }
 
 void HeldOutput::remove_closed() {
     std::erase_if(held_, [](const Connection* connection) { return connection->buried; });
 }
 
-void HeldOutput::set_durable(std::uint64_t offset) {
-    durable_offset_ = offset;
-    std::erase_if(held_, [&](Connection* connection) {
-        if (sendable_bytes(*connection) == 0 && !connection->output.empty()) return false;
+void HeldOutput::resume_unblocked() {
+    waits_for_aof_ = false;
+    next_timeout_us_ = kNeverUs;
+    std::erase_if(held_, [this](Connection* connection) {
+        if (!connection->buried && must_wait(*connection)) {
+            note_wait(*connection);
+            return false;
+        }
         connection->held = false;
         deps_.write_queue.add(*connection);
         return true;
     });
 }
 
+void HeldOutput::set_durable(std::uint64_t offset) {
+    durable_offset_ = offset;
+    if (waits_for_aof_) resume_unblocked();
+}
+
+void HeldOutput::set_committed(const repl::Watermark& committed) {
+    const bool has_changed = std::exchange(committed_, committed) != committed;
+    if (next_timeout_us_ == kNeverUs) return;
+    expired_us_ = std::exchange(expiring_us_, deps_.clock.steady_us());  // invariant 3
+    if (has_changed || next_timeout_us_ <= expired_us_) resume_unblocked();
+}
+
 void HeldOutput::release_held() {
     for (const auto& [id, connection] : deps_.connections) connection->reply_marks.clear();
-    for (Connection* connection : std::exchange(held_, {})) {
-        connection->held = false;
-        deps_.write_queue.add(*connection);
-    }
+    resume_unblocked();
 }
 
 void HeldOutput::refuse_held(const Error& refusal) {
     deps_.finish_io_jobs();
     for (Connection* connection : std::exchange(held_, {})) {
         connection->held = false;
-        refuse(*connection, refusal);
+        deps_.write_queue.add(*connection);
     }
-    // Replies of this iteration. A connection that is closed here stays in the queue.
+    // These, and the replies of this iteration. A connection that is closed here stays in the queue.
     for (std::size_t i = 0; i < deps_.write_queue.size(); ++i) {
         static_cast<void>(sendable_bytes(deps_.write_queue[i]));
         if (!deps_.write_queue[i].reply_marks.empty()) refuse(deps_.write_queue[i], refusal);
@@ -59,13 +150,15 @@ void HeldOutput::refuse(Connection& connection, const Error& refusal) {
     if (connection.buried) return;
     const bool in_part = sendable_bytes(connection) > 0;  // the socket has not accepted the earlier output yet
     const bool wrote = connection.reply_marks.has_answers();
+    const bool is_uncertain = !connection.unconfirmed.empty();  // the voters may have the write
     connection.reply_marks.clear();
+    connection.unconfirmed.clear();
     if (in_part || connection.writes || (connection.tls != nullptr && connection.tls->unsent()))
         return deps_.sessions.close(connection);
     connection.output.clear();
     // A client that only receives pushes has no request to answer with an error. It must still reconnect: it has
     // missed a message about data in memory, without which its cache would be stale.
-    if (wrote) connection.reply.error(refusal);
+    if (wrote || is_uncertain) connection.reply.error(is_uncertain ? Error{kUncertain} : refusal);
     connection.close_after_reply = true;
     deps_.write_queue.add(connection);
 }

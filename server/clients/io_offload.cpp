@@ -129,13 +129,12 @@ void IoOffload::offload_writes() {
     threads_->wake();
 }
 
-// The event loop handles connections that need more than a send: those that are about to close, or wait for the AOF.
+// The event loop handles connections that need more than a send: those that are about to close, or have held output.
 // See also invariant 4.
 bool IoOffload::offload_write(Connection& connection) {
     if (connection.close_after_reply || connection.ended || connection.ending || connection.output.empty())
         return false;
-    if (!connection.reply_marks.empty() && deps_.held.sendable_bytes(connection) < connection.output.bytes())
-        return false;
+    if (deps_.held.sendable_bytes(connection) < connection.output.bytes()) return false;
     if (connection.tls != nullptr && (!connection.tls->established() || connection.tls->unsent())) return false;
     deps_.limits.check_output(connection);
     if (connection.closing) return false;

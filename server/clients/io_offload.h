@@ -47,7 +47,7 @@ class IoOffload {
         ClientSockets& sockets;
         WriteQueue& write_queue;
         ClientLimits& limits;
-        const HeldOutput& held;
+        HeldOutput& held;
         Dispatcher& dispatcher;
         SettingsView settings;
     };

@@ -54,7 +54,7 @@ void OutputWriter::send_ahead() {
         const std::size_t bytes = connection->output.bytes();
         if (bytes == 0 || bytes > TurnBudget::kShortReplyBytes || connection->buried || connection->tls != nullptr)
             continue;
-        if (!connection->reply_marks.empty()) continue;
+        if (connection->has_held_output()) continue;
         std::array<iovec, IoBatch::kMostPieces> pieces;
         const std::size_t count = connection->output.gather(pieces.data(), pieces.size());
         asked[io.size()] = connection;
@@ -75,8 +75,10 @@ void OutputWriter::write(Connection& connection) {
     session.output_peak_bytes = std::max(session.output_peak_bytes, session.output.bytes());
     // A fast reader must not delay other clients: the rest is written in the next iteration.
     std::size_t share = TurnBudget::kConnectionBytes;
-    if (!session.reply_marks.empty()) [[unlikely]]
+    if (session.has_held_output()) [[unlikely]] {
+        deps_.held.replace_failed(connection);
         share = std::min(share, deps_.held.sendable_bytes(connection));
+    }
     while (connection.has_output() && share > 0) {
         std::array<iovec, 64> pieces;
         const std::size_t count = session.output.gather(pieces.data(), pieces.size());
@@ -95,7 +97,7 @@ void OutputWriter::write(Connection& connection) {
     resume_if_drained(connection);
     const bool done =
         session.close_after_reply || (connection.ended && session.parked == Parked::no && !connection.resumed);
-    const bool waits = !session.output.empty() && deps_.held.sendable_bytes(connection) == 0;
+    const bool waits = !session.output.empty() && deps_.held.must_wait(connection);
     if (waits) [[unlikely]]
         deps_.held.hold(connection);
     const bool left = connection.has_output() && !waits;

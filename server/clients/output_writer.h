@@ -3,7 +3,7 @@
 // Writes the output of the connections in the WriteQueue, and decides what epoll watches for afterwards.
 //
 //     WriteQueue ─> IoOffload ─> send_ahead (short replies, in one system call) ─> write, for each ─> socket
-//                                                                                   `─ waits for the AOF ─> HeldOutput
+//                                                                                   `─ has to wait ─> HeldOutput
 //
 // Invariants:
 //   1. Output is written once per event-loop iteration, after all ready requests have run. What the socket does not

@@ -177,13 +177,14 @@ void RequestBatch::reply_protocol_error(Connection& connection) {
 void RequestBatch::prefetch_data() {
     ++deps_.stats.prefetch_batches;
     deps_.stats.prefetch_entries += items_.size();
-    for (const Item& item : items_) deps_.dispatcher.want_key(item.call, *item.connection);
-    deps_.dispatcher.prefetch_keys();
+    Prefetcher& prefetcher = deps_.dispatcher.prefetcher();
+    for (const Item& item : items_) prefetcher.want_key(item.call, *item.connection);
+    prefetcher.prefetch_keys();
     bool members = false;
-    for (Item& item : items_) members = deps_.dispatcher.prefetch_value(item.call, *item.connection) || members;
+    for (Item& item : items_) members = prefetcher.prefetch_value(item.call, *item.connection) || members;
     if (!members) return;
     for (const int stage : {1, 2}) {
-        for (const Item& item : items_) deps_.dispatcher.prefetch_member(item.call, stage);
+        for (const Item& item : items_) Prefetcher::prefetch_member(item.call, stage);
     }
 }
 

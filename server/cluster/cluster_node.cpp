@@ -139,6 +139,10 @@ void ClusterNode::work() {
     if (!std::exchange(has_changed_, false)) [[likely]]
         return;
     router_.on_change();
+    if (const cluster::SlotSet& slots = rules_.nodes().leader().slots; slots != shard_slots_) {
+        shard_slots_ = slots;
+        slots_changed_us_ = deps_.clock.steady_us();
+    }
     use_.keep_only(rules_.nodes().leader().slots);
 }
 
@@ -250,11 +254,16 @@ void ClusterNode::promote() {
     if (deps_.replicator.follows()) deps_.replicator.lead();
 }
 
+std::int64_t ClusterNode::slots_changed_us() const {
+    return has_changed_ ? deps_.clock.steady_us() : slots_changed_us_;
+}
+
 bool ClusterNode::is_primary() const { return !deps_.replicator.follows(); }
 
 void ClusterNode::pause_writes(bool on) {
     if (on) {
         deps_.stream.hand_over();  // the announced offset must include the writes of this event-loop iteration
+        deps_.replicator.node().consistency().flush();  // ... and the request to acknowledge them
         return deps_.pause.hold(Pause::Reason::failover);
     }
     deps_.pause.release(Pause::Reason::failover);

@@ -56,6 +56,8 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] const cluster::ThisNode& rules() const { return rules_; }
     [[nodiscard]] const keel::Cluster& settings() const;
     [[nodiscard]] SlotRouter& router() { return router_; }
+    // When the slots of this node's shard last changed, by the steady clock.
+    [[nodiscard]] std::int64_t slots_changed_us() const;
     [[nodiscard]] BusLinks& links() { return links_; }
     [[nodiscard]] const BusLinks& links() const { return links_; }
     [[nodiscard]] NodesConf& file() { return file_; }
@@ -108,6 +110,8 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     SlotUse use_;
     enum class Origin : std::uint8_t { saved, no_file, empty_file } origin_ = Origin::saved;
     bool has_begun_ = false;
+    cluster::SlotSet shard_slots_;
+    std::int64_t slots_changed_us_ = 0;
     bool has_changed_ = false;
     std::uint64_t last_save_ = 0;  // the last finished write that the state machine knows of
     std::string primary_id_;       // the node that the replicator is configured for

@@ -5,6 +5,7 @@
 #include "datatypes/command/help.h"
 #include "protocol/base/glob.h"
 #include "server/commands/command_info.h"
+#include "server/request/consistency_prefix.h"
 
 namespace keel {
 
@@ -111,8 +112,16 @@ const Command* called_by(const Registry& registry, std::span<const Bytes> words)
 }
 
 // Finds the keys of the request that stands behind COMMAND GETKEYS.
-Status keys_of_request(Context& cx, std::span<const Bytes> words, KeyList& keys) {
+// Takes a CONSISTENCY prefix off `words`.
+Status keys_of_request(Context& cx, std::span<const Bytes>& words, KeyList& keys) {
     const Command* command = called_by(cx.registry, words);
+    if (command != nullptr && command->spec().name == kConsistencyCommand) {
+        if (!has_prefix_form(words)) return errors::kNoKeyArguments;
+        KEEL_TRY(const ConsistencyPrefix prefix, parse_prefix(words));
+        if (prefix.size == words.size()) return errors::kNoKeyArguments;
+        words = words.subspan(prefix.size);
+        command = called_by(cx.registry, words);
+    }
     if (command == nullptr) return errors::kInvalidCommandSpecified;
     const CommandSpec& spec = command->spec();
     if (spec.keys.count == 0 && spec.find_keys == nullptr) return errors::kNoKeyArguments;
@@ -126,7 +135,7 @@ Status keys_of_request(Context& cx, std::span<const Bytes> words, KeyList& keys)
 
 // COMMAND GETKEYS command [arg [arg ...]]
 Status getkeys(Context& cx) {
-    const auto words = cx.args.rest();
+    auto words = cx.args.rest();
     KeyList keys;
     KEEL_TRY(keys_of_request(cx, words, keys));
     cx.reply().array(keys.all().size());
@@ -136,7 +145,7 @@ Status getkeys(Context& cx) {
 
 // COMMAND GETKEYSANDFLAGS command [arg [arg ...]]
 Status getkeysandflags(Context& cx) {
-    const auto words = cx.args.rest();
+    auto words = cx.args.rest();
     KeyList keys;
     KEEL_TRY(keys_of_request(cx, words, keys));
     Reply& reply = cx.reply();

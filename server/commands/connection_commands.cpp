@@ -60,6 +60,7 @@ Status ConnectionCommands::authenticate(Context& cx, Bytes user, Bytes password)
     auto rights = server_.users.authenticate(user, password);
     if (rights == nullptr) return acl::refused_login(server_.access, session, cx.args.words()[0], user);
     session.rights = std::move(rights);
+    session.is_eventual = false;
     session.authenticated = session.known = true;
     return {};
 }
@@ -157,6 +158,8 @@ Status ConnectionCommands::reset(Context& cx) {
     session.no_evict = session.no_touch = session.import_source = false;
     session.asking = Asking::no;
     session.reads_replica = false;
+    session.consistency.level.reset();
+    session.consistency.timeout_ms = 0;
     acl::greet(server_.users, session);
     cx.reply().simple("RESET");
     return {};

@@ -10,7 +10,9 @@
 #include "server/commands/command_commands.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/connection_commands.h"
+#include "server/commands/consistency_commands.h"
 #include "server/commands/debug_commands.h"
+#include "server/commands/discovery_commands.h"
 #include "server/commands/function_commands.h"
 #include "server/commands/hot_key_commands.h"
 #include "server/commands/latency_commands.h"
@@ -24,6 +26,7 @@
 #include "server/commands/script_commands.h"
 #include "server/commands/snapshot_commands.h"
 #include "server/commands/transaction_commands.h"
+#include "server/request/consistency_prefix.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/server.h"
 
@@ -69,6 +72,9 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
     add<ClusterCommands>(server, server.cluster_deps);
+    add<ConsistencyCommands>(server);
+    add<DiscoveryCommands>(server);
+    server.dispatcher.set_prefix_command(server.registry.find(kConsistencyCommand));
 }
 
 CommandFamilies::~CommandFamilies() = default;

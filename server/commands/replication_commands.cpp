@@ -141,17 +141,8 @@ Status ReplicationCommands::replconf(Context& cx) {
         const Bytes name = cx.args.next<Bytes>();
         const Bytes value = cx.args.next<Bytes>();
         if (equal_nocase(name, "ack")) {  // it has no reply
-            const auto offset = parse_integer(value);
-            std::optional<std::uint64_t> on_disk;
-            std::uint64_t epoch = 0;
-            while (cx.args.more()) {
-                const Bytes what = cx.args.next<Bytes>();
-                const std::int64_t number = std::max<std::int64_t>(parse_integer(cx.args.next<Bytes>()).value_or(0), 0);
-                if (equal_nocase(what, "fack")) on_disk = static_cast<std::uint64_t>(number);
-                if (equal_nocase(what, "epoch")) epoch = static_cast<std::uint64_t>(number);
-            }
-            if (offset && *offset >= 0)
-                server_.replicator.on_ack(session, static_cast<std::uint64_t>(*offset), on_disk, epoch);
+            if (const auto ack = repl::Ack::parse(cx.args.words().last(cx.args.left() + 1)))
+                server_.replicator.on_ack(session, *ack);
             return {};
         }
         if (equal_nocase(name, "keel-voter")) {

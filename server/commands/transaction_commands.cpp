@@ -32,6 +32,10 @@ Status TransactionCommands::multi(Context& cx) {
     if (session.in_transaction()) return errors::kMultiNested;
     if (!session.transaction) session.transaction = fresh();
     session.transaction->open = true;
+    if (const ConsistencyPrefix* const prefix = session.consistency.prefix) [[unlikely]] {
+        session.transaction->consistency.level = prefix->level.value_or(ConsistencyLevel::eventual);
+        session.transaction->consistency.timeout_ms = prefix->timeout_ms;
+    }
     cx.reply().ok();
     return {};
 }
@@ -66,10 +70,7 @@ Status TransactionCommands::exec(Context& cx) {
 void TransactionCommands::run(Session& session, CommandQueue& queue) {
     const std::span<Call> kept = queue.kept();
     // What still lies in its batch was fetched with it.
-    if (kept.size() > 1) {
-        for (const Call& call : kept) server_.dispatcher.want_key(call, session);
-        server_.dispatcher.prefetch_keys();
-    }
+    if (kept.size() > 1) server_.dispatcher.prefetch(kept, session);
     session.deny_blocking = true;
     for (Call& call : kept) run(session, call);
     for (Call* call : queue.lent()) run(session, *call);

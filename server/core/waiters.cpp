@@ -28,11 +28,15 @@ void Waiters::defer(Session& session, WaitReason reason) {
     session.parked = Parked::deferred;
 }
 
+void Waiters::readmit(std::uint64_t session_id) {
+    const WaitPtr wait = find(session_id);
+    if (!wait) return;
+    remove(*wait);
+    if (!wait->session.closing) sessions_.wake(wait->session);
+}
+
 void Waiters::readmit_all(WaitReason reason) {
-    visit(reason, [this](const Wait& wait) {
-        remove(wait);
-        if (!wait.session.closing) sessions_.wake(wait.session);
-    });
+    visit(reason, [this](const Wait& wait) { readmit(wait.session.id); });
 }
 
 void Waiters::reply(std::uint64_t session_id, absl::FunctionRef<void(Reply&)> write) {

@@ -7,7 +7,7 @@
 //                           ├─ timeout, CLIENT UNBLOCK ─ on_cancel ─> timeout_reply, or UNBLOCKED
 //                           ├─ cancel(), role change ─── on_cancel ─> an error
 //                           `─ disconnect ────────────── on_cancel ─> no reply
-//     defer() ──> deferred ─── readmit_all() ──────────────────────────────────> the request passes all checks again
+//     defer() ──> deferred ─── readmit() ──────────────────────────────────────> the request passes all checks again
 //
 // Invariants:
 //   1. A session is Parked::blocked or deferred exactly while it has a wait here, except while retry() runs its command. Its id
@@ -40,6 +40,7 @@ enum class WaitReason : std::uint8_t {
     acknowledgements,  // WAIT, WAITAOF
     migration,         // MIGRATE
     locked_keys,       // a request that has not started, for a MIGRATE of its keys
+    session_read,      // a request that has not started, for AFTER or MAXAGE
     slot_order,        // CLUSTER SETSLOT, for the replicas
     state_file,        // a command that has taken effect, for nodes.conf or sentinel.conf
     shutdown,          // SHUTDOWN, for the replicas
@@ -69,6 +70,7 @@ class Waiters {
     void suspend(Session& session, WaitOptions options);
     // Suspends a client whose request has not started. Timeouts, CLIENT UNBLOCK and role changes do not apply.
     void defer(Session& session, WaitReason reason);
+    void readmit(std::uint64_t session_id);
     void readmit_all(WaitReason reason);
     // Ends the wait with a reply. Does nothing if the session is not waiting.
     void reply(std::uint64_t session_id, absl::FunctionRef<void(Reply&)> write);

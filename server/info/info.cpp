@@ -29,6 +29,7 @@ constexpr Section kSections[] = {
     {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},
     {"replication", "Replication", Shown::usually, info::replication},
+    {"consistency", "Consistency", Shown::if_all, info::consistency},
     {"cpu", "CPU", Shown::usually, info::cpu, true},
     {"sentinel", "Sentinel", Shown::usually, info::sentinel, true},
     {"modules", "Modules", Shown::usually, info::modules},

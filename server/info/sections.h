@@ -19,6 +19,7 @@ void persistence(const Server& server, InfoText& out);
 void threads(const Server& server, InfoText& out);
 void stats(const Server& server, InfoText& out);
 void replication(const Server& server, InfoText& out);
+void consistency(const Server& server, InfoText& out);
 void cpu(const Server& server, InfoText& out);
 void sentinel(const Server& server, InfoText& out);
 void modules(const Server& server, InfoText& out);

@@ -53,6 +53,20 @@ struct LoopTimes {
     std::uint64_t most_commands = 0;  // in one turn
 };
 
+struct ConsistencyStats {
+    struct Level {
+        std::uint64_t requests = 0;
+        std::uint64_t wait_us = 0;
+        std::uint64_t uncertain = 0;
+    };
+    std::uint64_t requests = 0;     // of all levels
+    std::array<Level, 3> levels{};  // by ConsistencyLevel; EVENTUAL requests are not counted here
+    std::uint64_t lease_reads = 0;
+    std::uint64_t stale_reads = 0;
+    std::uint64_t stale_reads_refused = 0;
+    std::uint64_t sessions_lost = 0;
+};
+
 struct Stats {
     std::uint64_t connections_received = 0;
     std::uint64_t connections_rejected = 0;
@@ -89,6 +103,7 @@ struct Stats {
     std::uint64_t slowest_command_us = 0;
     std::map<std::string, std::uint64_t, std::less<>> errors;  // by code, for errorstats
     LoopTimes loop;
+    ConsistencyStats consistency;
     Rate commands_rate;
     Rate bytes_in_rate;
     Rate bytes_out_rate;

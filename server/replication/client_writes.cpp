@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replication/session_token.h"
 #include "server/session/sessions.h"
 #include "server/storage/command_stream.h"
 
@@ -25,7 +26,10 @@ void ClientWrites::on_demoted(const repl::History& history) {
     clients_.each([&](Session& session) {
         if (session.written_to == 0) return;
         Earlier write = before[session.id];
-        if (write.written_to != session.written_to) write.offset = current_offset(session, history);
+        if (write.written_to != session.written_to) {
+            write.offset = current_offset(session, history);
+            write.epoch = history.epoch();
+        }
         write.written_to = session.written_to;
         earlier_.emplace(session.id, write);
     });
@@ -36,6 +40,15 @@ void ClientWrites::on_promoted(const repl::History& history) {
     const std::uint64_t kept = history.common_offset(*demoted_with_);
     demoted_with_.reset();
     for (auto& [id, write] : earlier_) write.is_lost = write.is_lost || write.offset > kept;
+}
+
+bool ClientWrites::take_loss(const Session& session, const repl::History& history) {
+    const auto found = earlier_.find(session.id);
+    if (found == earlier_.end() || found->second.epoch == 0) return false;
+    Earlier& write = found->second;
+    if (repl::locate(history, {write.epoch, write.offset}) != repl::Reach::lost) return false;
+    write.epoch = 0;
+    return true;
 }
 
 Result<std::uint64_t> ClientWrites::last_offset(const Session& session, const repl::History& history) {

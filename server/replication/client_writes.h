@@ -32,11 +32,15 @@ class ClientWrites {
     // writes: once, and again until the session writes something new.
     [[nodiscard]] Result<std::uint64_t> last_offset(const Session& session, const repl::History& history);
 
+    // For session tokens: true, once, if the history lacks a write that the session made before this server became a replica.
+    [[nodiscard]] bool take_loss(const Session& session, const repl::History& history);
+
   private:
     // A session's last write before this server became a replica.
     struct Earlier {
         std::uint64_t written_to = 0;
         std::uint64_t offset = 0;
+        std::uint64_t epoch = 0;  // 0: take_loss() has reported it
         bool is_lost = false;
     };
 

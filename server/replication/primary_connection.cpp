@@ -69,7 +69,7 @@ bool PrimaryConnection::take_received() {
     if (link_ == nullptr) return false;
     if (!link_opened_ && link_->was_open()) {
         link_opened_ = true;
-        node_.on_connected();
+        node_.link().on_connected();
         if (link_ == nullptr) return false;
     }
     if (const std::uint64_t bytes = link_->received_bytes(); bytes != link_bytes_) {
@@ -82,7 +82,7 @@ bool PrimaryConnection::take_received() {
     const std::int64_t until_ns = deps_.clock.steady_us() * 1000 + kShareNs;
     for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !receiver_.is_full();) {
         if (share >= kShareBytes || deps_.clock.steady_us() * 1000 >= until_ns) return true;
-        const std::size_t taken = node_.take(link_->received(), kStepBytes);
+        const std::size_t taken = node_.link().take(link_->received(), kStepBytes);
         if (link_ == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there
             if (node_.link().up() && node_.link().stored_bytes() == 0) link_->want_more();
@@ -93,7 +93,7 @@ bool PrimaryConnection::take_received() {
     }
     if (link_ == nullptr || link_->state() != OutgoingLink::State::ended) return false;
     const std::string why = link_->error();
-    node_.on_lost(why);
+    node_.link().on_lost(why);
     link_.reset();
     return true;
 }
@@ -109,7 +109,7 @@ void PrimaryConnection::drain() {
         before = link_->received_bytes();
         deps_.poller.poll_nested();
         while (link_ && !link_->received().empty()) {
-            const std::size_t taken = node_.take(link_->received(), kLinkBytes);
+            const std::size_t taken = node_.link().take(link_->received(), kLinkBytes);
             if (taken == 0 || !link_) break;
             link_->consume(taken);
         }

@@ -15,7 +15,6 @@
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
-#include "protocol/resp/request_writer.h"
 #include "sentinel/instance.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
@@ -168,6 +167,8 @@ void Replicator::Parts::on_became_primary() {
     deps.stream.look_for_readers();
     deps.stream.reselect();
     deps.append_log.note_new_history();
+    // With a command in front of the annotation, only an fsync that includes it makes the new epoch count as durable.
+    if (node.voters().has_list()) deps.append_log.annotate(0);
     owner.look_at_settings();
 }
 
@@ -249,6 +250,10 @@ Result<std::uint64_t> Replicator::last_write_offset(const Session& session) {
     return parts_->client_writes.last_offset(session, node().history());
 }
 
+bool Replicator::take_lost_write(const Session& session) {
+    return parts_->client_writes.take_loss(session, node().history());
+}
+
 void Replicator::change_id() {
     parts_->node.change_id();
     parts_->deps.append_log.note_new_history();
@@ -271,11 +276,10 @@ Status Replicator::configure(Session& session, Bytes name, Bytes value) {
     return parts_->node.replicas().configure(replica, name, value);
 }
 
-void Replicator::on_ack(Session& session, std::uint64_t offset, std::optional<std::uint64_t> on_disk,
-                        std::uint64_t epoch) {
+void Replicator::on_ack(Session& session, const repl::Ack& ack) {
     repl::Replica* const replica = parts_->node.replicas().find(session.id);
     if (replica == nullptr) return;
-    parts_->node.replicas().on_ack(*replica, {offset, on_disk, epoch});
+    parts_->node.replicas().on_ack(*replica, ack);
     parts_->deps.confirmations.note_news();
 }
 
@@ -428,15 +432,13 @@ bool Replicator::replicas_lag() const {
     });
 }
 
-void Replicator::ask_for_acks() {
-    std::string command;
-    append_request(command, {"REPLCONF", "GETACK", "*"});
-    parts_->tell_replicas(command);
-}
+void Replicator::ask_for_acks() { parts_->tell_replicas(repl::StreamReader::kAckRequest); }
 
 bool Replicator::is_offset_frozen() const {
     return parts_->deps.settings.cluster_enabled && parts_->deps.pause.is_held_for(Pause::Reason::failover);
 }
+
+repl::Watermark Replicator::committed() const { return parts_->node.consistency().watermarks().committed(); }
 
 const LinkStats& Replicator::link_stats() const { return parts_->primary.stats(); }
 

@@ -24,6 +24,7 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 #include "replication/position.h"
+#include "replication/watermark.h"
 #include "server/core/role.h"
 #include "server/replication/link_stats.h"
 #include "server/storage/replication_hooks.h"
@@ -34,8 +35,9 @@ class Effects;
 struct ReplicationDependencies;
 class Session;
 namespace repl {
+struct Ack;
 class Node;
-}
+}  // namespace repl
 
 class Replicator final : public ReplicationHooks {
   public:
@@ -105,6 +107,8 @@ class Replicator final : public ReplicationHooks {
     void note_own_change(const Effects& effects);
     // What WAIT waits for (client_writes.h).
     [[nodiscard]] Result<std::uint64_t> last_write_offset(const Session& session);
+    // ClientWrites::take_loss()
+    [[nodiscard]] bool take_lost_write(const Session& session);
     // DEBUG CHANGE-REPL-ID
     void change_id();
 
@@ -112,7 +116,7 @@ class Replicator final : public ReplicationHooks {
 
     // REPLCONF name value
     Status configure(Session& session, Bytes name, Bytes value);
-    void on_ack(Session& session, std::uint64_t offset, std::optional<std::uint64_t> on_disk, std::uint64_t epoch);
+    void on_ack(Session& session, const repl::Ack& ack);
     // REPLCONF keel-voter: the answer comes later.
     void on_vote_message(Session& session, Bytes question);
     // PSYNC. `offset`: how much of the stream it has; an empty id asks for all data. `plain`: SYNC, as old tools say it.
@@ -145,6 +149,8 @@ class Replicator final : public ReplicationHooks {
     // `consistency-voters` has changed.
     [[nodiscard]] Status look_at_voters();
 
+    // What a majority of the voters has acknowledged.
+    [[nodiscard]] repl::Watermark committed() const;
     [[nodiscard]] const LinkStats& link_stats() const;
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();

@@ -15,6 +15,7 @@ class Blocking;
 class CommandStream;
 struct Call;
 class KeyEventSink;
+class RecentWrites;
 class Replicator;
 class Snapshots;
 class Tracking;
@@ -29,6 +30,7 @@ class AfterCommand {
     void set_snapshots(Snapshots* snapshots) { snapshots_ = snapshots; }
     void set_replicator(Replicator* replicator) { replicator_ = replicator; }
     void set_stream(CommandStream* stream) { stream_ = stream; }
+    void set_recent_writes(RecentWrites* writes) { recent_writes_ = writes; }
     void set_events(KeyEventSink* sink) { events_ = sink; }
     void set_blocking(Blocking* blocking) { blocking_ = blocking; }
     void set_watches(Watches* watches) { watches_ = watches; }
@@ -49,6 +51,7 @@ class AfterCommand {
     Snapshots* snapshots_ = nullptr;
     Replicator* replicator_ = nullptr;
     CommandStream* stream_ = nullptr;
+    RecentWrites* recent_writes_ = nullptr;
     KeyEventSink* events_ = nullptr;
     Blocking* blocking_ = nullptr;
     Watches* watches_ = nullptr;

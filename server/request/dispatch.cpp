@@ -8,11 +8,11 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "datatypes/encodings/hash.h"
-#include "datatypes/encodings/prefetch.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/request/consistency_prefix.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/session/secrets.h"
@@ -34,7 +34,8 @@ Dispatcher::Dispatcher(Server& server)
           .settings = server.settings,
           .registry = server.registry,
           .random = server.random,
-          .clock = server.clock} {}
+          .clock = server.clock},
+      prefetcher_(server.keyspace) {}
 
 // ---- Ahead ----
 
@@ -53,53 +54,9 @@ void Dispatcher::resolve(Call& call, Command* command) const {
     call.first_key_hash = hash_key(call.words[first]);
 }
 
-void Dispatcher::prefetch_keys() {
-    fetched_entry_ = nullptr;
-    keys_ahead_.fetch();
-}
-
 void Dispatcher::prefetch(std::span<const Call> calls, const Session& session) {
-    for (const Call& call : calls) want_key(call, session);
-    prefetch_keys();
-}
-
-namespace {
-// Of a value that is read whole, if it is packed: the processor follows lines by itself only after some misses.
-void prefetch_behind(const void* value) {
-    constexpr std::size_t kLine = 64;
-    constexpr std::size_t kLines = 8;
-    for (std::size_t i = 1; i < kLines; ++i) keel::prefetch(static_cast<const char*>(value) + i * kLine);
-}
-}  // namespace
-
-const Entry* Dispatcher::entry_ahead(const Call& call, const Session& session) {
-    if (fetched_entry_ == nullptr || fetched_value_ != call.first_key_hash) {
-        const Bytes key = call.words[call.first_key_at];
-        fetched_entry_ = server_.keyspace.db(session.db_index).table().find(key, call.first_key_hash);
-        fetched_value_ = call.first_key_hash;
-        if (fetched_entry_ != nullptr && fetched_entry_->type() != Type::string)
-            keel::prefetch(fetched_entry_->payload());
-    }
-    return fetched_entry_;
-}
-
-bool Dispatcher::prefetch_value(Call& call, const Session& session) {
-    if (call.first_key_at == 0) return false;
-    const Group group = call.command->spec().group;
-    if (group == Group::string || group == Group::generic) return false;  // mostly in the entry, which is here
-    const Entry* entry = entry_ahead(call, session);
-    if (entry == nullptr || entry->type() == Type::string) return false;
-    const std::size_t member_at = group == Group::hash ? call.first_key_at + 1 : call.words.size() - 1;
-    if (group == Group::hash && member_at == call.words.size()) prefetch_behind(entry->payload());
-    if (type_ops(entry->type()).prefetch == nullptr || member_at <= call.first_key_at) return false;
-    if (member_at >= call.words.size()) return false;
-    call.ahead = entry;
-    call.member_hash = hash_bytes(call.words[member_at]);
-    return true;
-}
-
-void Dispatcher::prefetch_member(const Call& call, int stage) const {
-    if (call.ahead != nullptr) type_ops(call.ahead->type()).prefetch(call.ahead->value(), call.member_hash, stage);
+    for (const Call& call : calls) prefetcher_.want_key(call, session);
+    prefetcher_.prefetch_keys();
 }
 
 // ---- Gates ----
@@ -125,7 +82,7 @@ template <auto... kGates>
                &Dispatcher::gate_protected, &Dispatcher::gate_queueable, &Dispatcher::gate_permitted,
                &Dispatcher::gate_migrating, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk,
                &Dispatcher::gate_subscribed, &Dispatcher::gate_loading, &Dispatcher::gate_replica,
-               &Dispatcher::gate_paused>(session, call);
+               &Dispatcher::gate_paused, &Dispatcher::gate_consistency>(session, call);
 }
 
 Dispatcher::Verdict Dispatcher::gate_authenticated(Session& session, Call& call) {
@@ -369,6 +326,19 @@ Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
     return refuse(*refusal);
 }
 
+// Last, as it prepares the request to run.
+Dispatcher::Verdict Dispatcher::gate_consistency(Session& session, Call& call) {
+    if (session.is_eventual) [[likely]]
+        return Verdict::pass;
+    return check_consistency(session, call);
+}
+
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_consistency(Session& session, Call& call) {
+    Result<Ran> admitted = server_.consistency.admit(session, call);
+    if (!admitted) return refuse(std::move(admitted).error());
+    return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
+}
+
 // Not in the first list: nobody else's request comes while a script runs, but through execute_while_busy().
 Dispatcher::Verdict Dispatcher::gate_busy(Session&, Call& call) {
     if (call.command->is(Flag::allow_busy)) return Verdict::pass;
@@ -497,7 +467,40 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
     return true;
 }
 
+// The command behind the prefix passes all checks as if it had come alone. `call` stays whole, in case it is parked.
+[[gnu::noinline]] Ran Dispatcher::execute_prefixed(Session& session, Call& call) {
+    const Result<ConsistencyPrefix> prefix = parse_prefix(call.words);
+    Status valid = prefix ? Status{} : Status{Error{prefix.error()}};
+    Call inner = call;
+    if (valid && prefix->size < call.words.size()) {
+        inner = {.words = call.words.subspan(prefix->size),
+                 .list = call.list,
+                 .first_word = call.first_word + prefix->size,
+                 .request_bytes = call.request_bytes,
+                 .is_oversized = call.is_oversized};
+        resolve(inner);
+        valid = ConsistencyGate::check_prefix(*prefix, inner);
+    } else if (valid && session.in_transaction()) {
+        valid = Error{"ERR The level of the connection cannot change inside MULTI. Use CONSISTENCY as a prefix"};
+    }
+    if (!valid) {
+        begin_reply(session);
+        reject(session, call, std::move(valid).error());
+        end_reply(session);
+        return Ran::done;
+    }
+    session.is_eventual = false;
+    session.consistency.prefix = &*prefix;
+    const Ran ran = execute(session, inner);
+    session.consistency.prefix = nullptr;
+    return ran;
+}
+
 Ran Dispatcher::execute(Session& session, Call& call) {
+    if (call.command == prefix_command_) [[unlikely]] {
+        const bool is_unparsed = call.command != nullptr && session.consistency.prefix == nullptr;
+        if (is_unparsed && session.authenticated && has_prefix_form(call.words)) return execute_prefixed(session, call);
+    }
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
         return Ran::done;
     const Verdict verdict = check_gates(session, call);
@@ -513,7 +516,10 @@ Ran Dispatcher::execute(Session& session, Call& call) {
     } else {
         server_.pubsub.begin_answer(session);
         moment_us_ = 0;
+        ++server_.stats.consistency.requests;
         run<Time::first>(cx_, session, call);
+        if (session.holds_reply) [[unlikely]]
+            server_.consistency.hold(session, &call);
         server_.pubsub.end_answer();
         if (session.tracker) [[unlikely]]
             Tracking::use_up_caching(session, *call.command);
@@ -533,7 +539,9 @@ void Dispatcher::execute_again(Session& session, Call& call) {
     if (permitted && server_.cluster) permitted = server_.cluster->router().check_again(session, call);
     if (permitted) [[likely]] {
         server_.pubsub.begin_answer(session);
+        if (session.holds_reply) server_.consistency.resume(session);
         run<Time::again>(cx_, session, call);
+        if (session.holds_reply) server_.consistency.hold(session, &call);
         server_.pubsub.end_answer();
     } else {
         reject(session, call, permitted.error());
@@ -544,7 +552,11 @@ void Dispatcher::execute_again(Session& session, Call& call) {
 void Dispatcher::answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) {
     resume_reply(session);
     const std::uint64_t errors_before = session.reply.errors_written();
+    if (session.holds_reply) server_.consistency.resume(session);
     write(session.reply);
+    // A timeout says that there was no data. An error says nothing about it.
+    if (session.reply.errors_written() != errors_before) session.holds_reply = false;
+    if (session.holds_reply) server_.consistency.hold(session, nullptr);
     // A session's last command is the one that waited; rows are constant, what is counted of them is not.
     count(session, const_cast<Command&>(*session.last_command), 0, errors_before);
     end_reply(session);
@@ -610,6 +622,8 @@ Error Dispatcher::refuse_exec(Session& session, const Error& error) {
 }
 
 Ran Dispatcher::reject(Session& session, Call& call, Error error) {
+    if (!session.is_eventual) server_.consistency.note_refusal(session, call, error);
+    server_.discovery.note_refusal(session, error);
     if (call.command != nullptr && is_exec(*call.command)) {
         // A cluster client has to read where to go.
         if (server_.cluster ? SlotRouter::is_redirect(error.text()) : error.text().starts_with("REDIRECT "))
@@ -620,6 +634,7 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
         session.transaction->aborted = true;
     if (!session.in_transaction()) session.asking = Asking::no;
     session.reply.error(error);
+    if (session.holds_reply) server_.consistency.hold(session, &call);
     server_.stats.count_error(error.text());
     if (call.command != nullptr) ++call.command->stats.rejected;
     return Ran::done;

@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
-#include "datatypes/keyspace/keys_ahead.h"
 #include "server/core/executor.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/request/prefetcher.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
 
@@ -36,6 +36,8 @@ class Dispatcher final : public Executor {
   public:
     explicit Dispatcher(Server& server);
 
+    // After the commands are registered.
+    void set_prefix_command(const Command* command) { prefix_command_ = command; }
     // The session's next request waits until there is memory for it.
     void wait_for_room(Session& session);
 
@@ -57,17 +59,7 @@ class Dispatcher final : public Executor {
 
     // ---- Requests of clients
 
-    // Asking ahead for the memory that the requests of a batch will touch: each step goes to what the step before it
-    // asked for, so take each for the whole batch. The first keys are named, then their entries are fetched ...
-    void want_key(const Call& call, const Session& session) {
-        if (call.first_key_at != 0) keys_ahead_.add(cx_.keyspace.db(session.db_index).table(), call.first_key_hash);
-    }
-    void prefetch_keys();
-    // ... the value of it, if it has members; true if one of them is to be fetched, too ...
-    bool prefetch_value(Call& call, const Session& session);
-    // ... and of that the line (1) and the member itself (2): the first that a hash command names, the last of others
-    // (ZADD's stands behind its score).
-    void prefetch_member(const Call& call, int stage) const;
+    [[nodiscard]] Prefetcher& prefetcher() { return prefetcher_; }
 
     // Commands that run one right after the other share the reading of the clock between them: to be called before the
     // first of several execute().
@@ -117,6 +109,7 @@ class Dispatcher final : public Executor {
     Verdict gate_loading(Session& session, Call& call);
     Verdict gate_paused(Session& session, Call& call);
     Verdict gate_replica(Session& session, Call& call);
+    Verdict gate_consistency(Session& session, Call& call);
     Verdict gate_busy(Session& session, Call& call);
     // What a gate asks when its first question does not let the request pass.
     Verdict check_protected(Session& session, Call& call);
@@ -129,14 +122,15 @@ class Dispatcher final : public Executor {
     Verdict check_loading(Call& call);
     Verdict check_paused(Session& session, Call& call);
     Verdict check_replica(Session& session, Call& call);
+    Verdict check_consistency(Session& session, Call& call);
 
+    Ran execute_prefixed(Session& session, Call& call);
     Status look_up_rights(Session& session, const Call& call, acl::Where where);
     bool refuse_browser(Session& session, const Call& call);
     enum class Need : std::uint8_t { no, may, must };
     [[nodiscard]] Need need_of_memory(const Session& session, const Call& call) const;
     Flag wanted_flags(const Session& session, const Call& call) const;
     void queue(Session& session, Call& call);
-    const Entry* entry_ahead(const Call& call, const Session& session);
     void keep_lent();
     Error refuse_exec(Session& session, const Error& error);
     Ran reject(Session& session, Call& call, Error error);
@@ -171,11 +165,8 @@ class Dispatcher final : public Executor {
     std::uint64_t lap_ = 0;            // when what runs began, in ticks: where what ran before it ended
     const Call* running_ = nullptr;
     const Session* running_session_ = nullptr;
-    KeysAhead keys_ahead_;
-    // The hash and the entry of the key whose value was fetched ahead last. The entry is known only while values are fetched,
-    // when no command runs.
-    std::uint64_t fetched_value_ = 0;
-    const Entry* fetched_entry_ = nullptr;
+    Prefetcher prefetcher_;
+    const Command* prefix_command_ = nullptr;  // CONSISTENCY
     std::int64_t moment_us_ = 0;        // see moment_us(); 0 until a command inside of the running one asks
     std::int64_t browser_said_us_ = 0;  // when refuse_browser() last logged
 };

@@ -42,6 +42,15 @@ class ReplyMarks {
         return begin > sent ? static_cast<std::size_t>(begin - sent) : 0;
     }
 
+    // The output from `begin` to `end` was replaced by errors, which end at `new_end` and wait for nothing. `is_last`: no
+    // output follows.
+    void replace(std::uint64_t begin, std::uint64_t end, std::uint64_t new_end, bool is_last) {
+        if (is_last) std::erase_if(marks_, [begin](const Mark& mark) { return mark.begin >= begin; });
+        for (Mark& mark : marks_) {
+            if (mark.begin >= begin) mark.begin = std::max(mark.begin, end) - end + new_end;
+        }
+    }
+
     // Whether a reply to a write of this client waits.
     [[nodiscard]] bool has_answers() const {
         return std::any_of(marks_.begin(), marks_.end(), [](const Mark& mark) { return mark.answers; });

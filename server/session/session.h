@@ -18,10 +18,12 @@
 #include "datatypes/command/context.h"
 #include "protocol/resp/output_buffer.h"
 #include "protocol/resp/reply.h"
+#include "server/session/consistency_state.h"
 #include "server/session/reply_marks.h"
 #include "server/session/subscriber.h"
 #include "server/session/tracker.h"
 #include "server/session/transaction.h"
+#include "server/session/unconfirmed_replies.h"
 
 namespace keel {
 
@@ -42,7 +44,7 @@ enum class Parked : std::uint8_t {
     paused,    // CLIENT PAUSE: its next request waits where it is
     room,      // its next request takes memory, which eviction is about to free
     blocked,   // a blocking command waits for keys, or MIGRATE for its target
-    deferred,  // its next request would modify a key that MIGRATE is transferring
+    deferred,  // its next request would modify a key that MIGRATE is transferring, or waits for AFTER or MAXAGE
     output,    // it has much to read before more is done for it
 };
 
@@ -71,6 +73,9 @@ class Session : public Caller {
     bool tls = false;
     Asking asking = Asking::no;
     bool reads_replica = false;  // READONLY
+    // Its requests are known to be EVENTUAL, and skip the ConsistencyGate. Clear it when the user or a level changes.
+    bool is_eventual = false;
+    bool holds_reply = false;  // of the running or blocked request
 
     // How.
     ClientClass client_class = ClientClass::normal;
@@ -106,6 +111,8 @@ class Session : public Caller {
     std::size_t held_bytes = 0;         // of messages that wait for the end of its command
     std::size_t output_peak_bytes = 0;  // the most output that waited at the end of a turn
     ReplyMarks reply_marks;             // which part of the output waits for the AOF
+    UnconfirmedReplies unconfirmed;     // ... and for the voters
+    [[nodiscard]] bool has_held_output() const { return !reply_marks.empty() || !unconfirmed.empty(); }
 
     // A request that an I/O thread has parsed reads nothing from here on: see prefetch_hot().
     std::size_t input_bytes = 0;        // unparsed input held
@@ -114,6 +121,7 @@ class Session : public Caller {
     std::size_t waiting_bytes = 0;      // of the command that waits for keys
     std::size_t transport_bytes = 0;    // what its TLS holds
     InvalidationBacklog invalidations;
+    ConsistencyState consistency;
     std::string name;
     std::string lib_name;
     std::string lib_ver;
@@ -132,7 +140,7 @@ class Session : public Caller {
     // Memory that counts for maxmemory-clients and CLIENT LIST tot-mem.
     [[nodiscard]] std::size_t memory_bytes() const {
         return sizeof(Session) + 1024 + name.capacity() + output.memory_bytes() + input_capacity + argument_bytes +
-               waiting_bytes + held_bytes + transport_bytes + (tracker ? tracker->bytes : 0) +
+               waiting_bytes + held_bytes + unconfirmed.memory_bytes() + transport_bytes + (tracker ? tracker->bytes : 0) +
                (subscriber ? subscriber->bytes : 0) + (transaction ? transaction->memory_bytes() : 0);
     }
 };

@@ -36,16 +36,22 @@ class Sessions {
     ~Sessions() = default;
 };
 
-// Replies that wait until the AOF is durable (Session::reply_marks).
+// Replies that wait until the AOF is durable (Session::reply_marks), or for the voters (Session::unconfirmed).
 class HeldReplies {
   public:
     // Releases the output that waits for no more than this AOF offset.
     virtual void set_durable(std::uint64_t offset) = 0;
     // Replaces each held reply with `refusal` and closes its connection, at once if part of the reply was already sent.
     virtual void refuse_held(const Error& refusal) = 0;
-    // Releases all held output. O(clients)
+    // Releases all output that waits for the AOF. O(clients)
     virtual void release_held() = 0;
     [[nodiscard]] virtual bool holds_replies() const = 0;
+
+    // Releases the replies that `committed` covers. Those of another epoch, and those whose timeout has expired, become
+    // UNCERTAIN. Once per event-loop iteration.
+    virtual void set_committed(const repl::Watermark& committed) = 0;
+    // When set_committed() must run for a timeout, by the steady clock.
+    [[nodiscard]] virtual std::int64_t next_timeout_us() const = 0;
 
   protected:
     ~HeldReplies() = default;

@@ -76,6 +76,7 @@ void Transaction::reset() {
     open = aborted = broken = false;
     flags = Flag::none;
     selected = -1;
+    consistency = {};
     queue.clear();
     watched.clear();
 }

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "server/session/call.h"
+#include "server/session/consistency_state.h"
 #include "server/session/key_spot.h"
 
 namespace keel {
@@ -68,6 +69,7 @@ struct Transaction {
     bool broken = false;   // a watched key changed
     Flag flags = Flag::none;
     int selected = -1;  // by a SELECT that is queued, for rights that depend on it; -1: none
+    ConsistencyDemand consistency;
     CommandQueue queue;
     std::vector<WatchedKey> watched;
 

@@ -113,7 +113,7 @@ void Migration::on_info(const ReplyValue& reply) {
 void Migration::on_wait(MigrationSource& source, const ReplyValue& reply) {
     if (reply.is_error()) return static_cast<void>(expect_ok(reply));
     if (reply.kind != ReplyValue::Kind::integer || reply.integer < required_acks_)
-        return note_error("NOREPLICAS A majority of the target's voters did not acknowledge the keys");
+        return note_error("UNCERTAIN A majority of the target's voters did not acknowledge the keys, which stay here too");
     for (const std::size_t key : std::exchange(stored_, {})) source.remove(key);
 }
 

@@ -39,7 +39,7 @@ constexpr Bytes kNotConnected = "IOERR error or timeout connecting to the client
 constexpr Bytes kNotWritten = "IOERR error or timeout writing to target instance";
 constexpr Bytes kNotRead = "IOERR error or timeout reading to target instance";
 constexpr Bytes kNotCommitted =
-    "NOREPLICAS The keys were moved, but a majority of voters has not acknowledged their deletion";
+    "UNCERTAIN The keys were moved, but a majority of voters has not acknowledged their deletion";
 
 }  // namespace
 

@@ -25,7 +25,7 @@ class Replica final : public repl::Node::Host {
     Replica() : node_(*this, data_, {.node = "fuzzed", .version = "7.4.0"}, settings_, clock_, random_) {
         node_.follow({"primary", 6379});
         node_.tick();
-        node_.on_connected();
+        node_.link().on_connected();
         say(kGreeting);
     }
 
@@ -36,7 +36,7 @@ class Replica final : public repl::Node::Host {
             node_.link().take_stored(1 << 20);
             if (std::exchange(calls_second_, false)) node_.link().on_second_connected();
             const bool by_second = has_second_;
-            const std::size_t taken = by_second ? node_.link().take_second(input_) : node_.take(input_, 1 << 20);
+            const std::size_t taken = by_second ? node_.link().take_second(input_) : node_.link().take(input_, 1 << 20);
             KEEL_CHECK(taken <= input_.size());
             input_.erase(0, taken);
             more = taken > 0;

@@ -258,7 +258,7 @@ struct Follower final : Node::Host {
         settings.replication.full_sync_buffer_limit_bytes = 1000;
         node.follow({"primary", 6379});
         node.tick();
-        node.on_connected();
+        node.link().on_connected();
         hear("+PONG\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n");
         hear(valkey ? "+DUALCHANNELSYNC\r\n" : "+RDBCHANNELSYNC 5\r\n");
         node.link().on_second_connected();
@@ -266,7 +266,7 @@ struct Follower final : Node::Host {
     }
     std::size_t hear(Bytes bytes) {
         node.link().heard();
-        return node.take(bytes, 1 << 20);
+        return node.link().take(bytes, 1 << 20);
     }
     void hear_second(const std::string& bytes) { CHECK(node.link().take_second(bytes) == bytes.size()); }
     void pass(std::int64_t seconds) {

@@ -135,7 +135,7 @@ void Group::deliver() {
                 wire->open = false;
             } else {
                 server.on_wire_open(wire);
-                client.node().on_connected();
+                client.node().link().on_connected();
             }
         }
         const auto pass = [&](std::deque<Wire::Chunk>& queue, SimServer& to, bool as_server) {

@@ -436,7 +436,7 @@ void SimServer::step() {
     }
     const std::size_t budget = 1 + group_.random().below(3000);
     node_->link().take_stored(budget);
-    if (!inbox_.empty()) inbox_.erase(0, node_->take(inbox_, budget));
+    if (!inbox_.empty()) inbox_.erase(0, node_->link().take(inbox_, budget));
     for (const auto& [session, peer] : peers_) serve(*peer);
     look_at_waits();
     failover_->tick();
@@ -483,13 +483,7 @@ void SimServer::answer(Peer& peer, std::span<const Bytes> words) {
     if (words[0] == "PING") return peer.output.write("+PONG\r\n");
     if (replica.host.empty()) replica.host = "sim";
     if (words[0] == "REPLCONF" && words[1] == "ACK") {
-        const auto number = [&words](Bytes name) {
-            const auto at = std::find(words.begin(), words.end(), name);
-            return at == words.end() ? 0 : static_cast<std::uint64_t>(*parse_integer(at[1]));
-        };
-        const bool has_aof = std::find(words.begin(), words.end(), "FACK") != words.end();
-        return replicas.on_ack(
-            replica, {number("ACK"), has_aof ? std::optional{number("FACK")} : std::nullopt, number("EPOCH")});
+        return replicas.on_ack(replica, repl::Ack::parse(words.subspan(2)).value());
     }
     if (words[0] == "REPLCONF") {
         for (std::size_t i = 1; i + 1 < words.size(); i += 2) {
@@ -588,11 +582,11 @@ void SimServer::on_wire_closed(const std::shared_ptr<Wire>& wire) {
     up_.reset();
     // What came before the end is read first, or it is lost: both happen.
     if (!inbox_.empty() && group_.random().below(2) == 0) {
-        const std::size_t taken = node_->take(inbox_, inbox_.size());
+        const std::size_t taken = node_->link().take(inbox_, inbox_.size());
         inbox_.erase(0, std::min(taken, inbox_.size()));
     }
     inbox_.clear();
-    node_->on_lost("the connection was cut");
+    node_->link().on_lost("the connection was cut");
 }
 
 }  // namespace keel::sim

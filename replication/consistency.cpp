@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/consistency.h"
+
+#include <fmt/core.h>
+
+namespace keel::repl {
+
+namespace {
+constexpr Bytes kLevelsWord = "levels:";
+}  // namespace
+
+const std::string& Consistency::group() {
+    if (!node_.leads()) return group_;
+    const VoterList& list = voters_.record().voters;
+    has_greeting_ = false;
+    group_ = list.formed ? Bytes{list.group} : Bytes{};
+    return group_;
+}
+
+Reach Consistency::locate(const LogEnd& position) {
+    const LogEnd end = node_.log_end();
+    if (end == LogEnd{} || node_.is_loading()) return Reach::behind;
+    if (!rules_.checks_token_history) return position <= end ? Reach::reached : Reach::behind;
+    return repl::locate(history_, position);
+}
+
+std::string Consistency::greeting() { return fmt::format("{}{} ", kLevelsWord, group()); }
+
+void Consistency::on_greeting(Bytes greeting) {
+    const std::size_t at = greeting.find(kLevelsWord);
+    has_greeting_ = true;
+    has_heartbeats_ = at != Bytes::npos;
+    Bytes rest = has_heartbeats_ ? greeting.substr(at + kLevelsWord.size()) : Bytes{};
+    offered_ = take_word(rest, ' ');
+    if (!is_id(offered_)) offered_.clear();
+}
+
+void Consistency::on_list(Bytes text) {
+    const auto list = VoterList::parse(text);
+    if (list && has_heartbeats_) group_ = offered_ = list->formed ? list->group : std::string{};
+}
+
+void Consistency::on_status(Bytes text) {
+    const Bytes group = text.substr(text.rfind(' ') + 1);
+    if (is_id(group) && has_heartbeats_) group_ = offered_ = group;
+}
+
+}  // namespace keel::repl

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The parts of a Node that serve consistency levels and session reads, and what they learn from the primary.
+//
+// Invariant: group() names the group that the data in memory came from, not that of a primary which has yet to replace it. A
+// token is compared with the history only if the groups match.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "replication/freshness.h"
+#include "replication/session_token.h"
+#include "replication/watermarks.h"
+
+namespace keel::repl {
+
+class Consistency {
+  public:
+    Consistency(const Watermarks::Dependencies& deps, VoterGroup::Member& node, Replicas& replicas, ReplicaLink& link,
+                const History& history, const std::string& run_id)
+        : voters_(deps.voters),
+          node_(node),
+          history_(history),
+          rules_(deps.host.voter_rules()),
+          watermarks_(deps),
+          freshness_({node, deps.host, replicas, link, watermarks_, run_id, deps.clock}) {}
+
+    [[nodiscard]] Watermarks& watermarks() { return watermarks_; }
+    [[nodiscard]] Freshness& freshness() { return freshness_; }
+
+    // The id of the group of voters, also on a replica that does not vote. Empty if there is none, or it is not known yet.
+    [[nodiscard]] const std::string& group();
+    // The last primary that this replica has reached has no formed group of voters, or is an older release.
+    [[nodiscard]] bool has_unsupported_primary() const { return !node_.leads() && has_greeting_ && offered_.empty(); }
+    // The primary answers requests for a heartbeat.
+    [[nodiscard]] bool has_heartbeats() const { return has_heartbeats_; }
+    // Whether the data includes a position of this group.
+    [[nodiscard]] Reach locate(const LogEnd& position);
+
+    // At the end of an event-loop iteration, when the stream has all commands.
+    void flush() {
+        freshness_.flush();
+        watermarks_.flush();
+    }
+
+    // This server's word in the handshake reply.
+    [[nodiscard]] std::string greeting();
+    void on_greeting(Bytes greeting);
+    // The data is that of the primary that sent the greeting.
+    void on_synchronized() { group_ = offered_; }
+    // Control records of the stream (voter_group.h).
+    void on_list(Bytes text);
+    void on_status(Bytes text);
+
+  private:
+    const VoterGroup& voters_;
+    const VoterGroup::Member& node_;
+    const History& history_;
+    const VoterRules& rules_;
+    Watermarks watermarks_;
+    Freshness freshness_;
+    std::string group_;
+    std::string offered_;  // the primary's group
+    bool has_greeting_ = false;
+    bool has_heartbeats_ = false;
+};
+
+}  // namespace keel::repl

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What a group of voters does for clients in place of a Sentinel (`consistency-group-name`): it names the primary, announces a
+// new one with +switch-master, and disconnects clients from a primary that can no longer serve them.
+//
+// Invariant: a connection is closed only after a refusal, and when all of its requests are answered. A library that repeats
+// unanswered commands after a reconnection therefore has none to repeat.
+//
+// Not here: the SENTINEL command (commands/discovery_commands.h).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "protocol/base/result.h"
+#include "replication/voters.h"
+
+namespace keel {
+
+class PubSub;
+struct ReplicationDependencies;
+class Session;
+
+class Discovery {
+  public:
+    Discovery(const ReplicationDependencies& deps, PubSub& pubsub) : deps_(deps), pubsub_(pubsub) {}
+
+    // None during an election, and on a primary without a majority.
+    [[nodiscard]] std::optional<repl::Voter> primary() const;
+    // The last one that this server knew.
+    [[nodiscard]] const std::optional<repl::Voter>& last_primary() const { return announced_; }
+
+    // The session's request is about to be refused with this error.
+    void note_refusal(const Session& session, const Error& error);
+    // Once per event-loop iteration.
+    void settle() {
+        if (!refused_.empty()) [[unlikely]]
+            close_refused();
+    }
+    // Several times a second.
+    void cron();
+
+  private:
+    void close_refused();
+
+    const ReplicationDependencies& deps_;
+    PubSub& pubsub_;
+    std::optional<repl::Voter> announced_;
+    std::int64_t led_until_ms_ = 0;  // Unix time
+    std::vector<std::uint64_t> refused_;
+};
+
+}  // namespace keel

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/session/unconfirmed_replies.h"
+
+#include <algorithm>
+
+namespace keel {
+
+void UnconfirmedReplies::add(Hold hold) {
+    hold.begin -= shift_;
+    hold.end -= shift_;
+    Hold* const last = holds_.empty() ? nullptr : &holds_.back();
+    const bool is_adjacent = last != nullptr && last->since_us == 0 && last->end == hold.begin;
+    if (!is_adjacent || last->level != hold.level || last->timeout_ms != hold.timeout_ms ||
+        last->needed.epoch != hold.needed.epoch)
+        return holds_.push_back(hold);
+    last->end = hold.end;
+    last->needed.memory = std::max(last->needed.memory, hold.needed.memory);
+    last->needed.disk = std::max(last->needed.disk, hold.needed.disk);
+    ++last->replies;
+}
+
+void UnconfirmedReplies::start_timeouts(std::int64_t now_us) {
+    for (std::size_t i = holds_.size(); i > first_ && holds_[i - 1].since_us == 0; --i) holds_[i - 1].since_us = now_us;
+}
+
+UnconfirmedReplies::Hold UnconfirmedReplies::first() const {
+    Hold hold = holds_[first_];
+    hold.begin += shift_;
+    hold.end += shift_;
+    return hold;
+}
+
+void UnconfirmedReplies::remove_first() {
+    if (++first_ == holds_.size()) return clear();
+    if (2 * first_ < holds_.size()) return;
+    holds_.erase(holds_.begin(), holds_.begin() + static_cast<std::ptrdiff_t>(first_));
+    first_ = 0;
+}
+
+void UnconfirmedReplies::clear() {
+    constexpr std::size_t kKeptHolds = 4;
+    holds_.clear();
+    if (holds_.capacity() > kKeptHolds) holds_.shrink_to_fit();
+    first_ = 0;
+}
+
+}  // namespace keel

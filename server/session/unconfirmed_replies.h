@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The replies in a client's output that wait for a majority of the voters (QUORUM and STRONG).
+//
+//     output    | sent | may go | 3 replies, need offset 900 | PONG | 1 reply, needs offset 1200 on disk |
+//
+// Invariants:
+//   1. Output behind a held reply waits too, so only the first hold is ever decided.
+//   2. A hold covers whole replies, of which no byte has been sent. Each can therefore be replaced by an error.
+//   3. A timeout starts at the end of the event-loop iteration, when the voters are asked: not while slow commands of other
+//      clients delay that.
+//
+// Not here: replies that wait for the local AOF (reply_marks.h); which clients are held (clients/held_output.h).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "conf/settings/consistency_level.h"
+#include "replication/watermark.h"
+
+namespace keel {
+
+class UnconfirmedReplies {
+  public:
+    struct Hold {
+        std::uint64_t begin;  // bytes, counted from the connection's first
+        std::uint64_t end;
+        repl::Watermark needed;
+        std::int32_t timeout_ms;
+        ConsistencyLevel level;
+        bool has_failed = false;
+        std::uint32_t replies = 1;
+        std::int64_t since_us = 0;  // 0: the timeout has not started
+
+        [[nodiscard]] std::int64_t deadline_us() const { return since_us + std::int64_t{1000} * timeout_ms; }
+    };
+
+    [[nodiscard]] bool empty() const { return holds_.empty(); }
+    [[nodiscard]] std::size_t memory_bytes() const { return holds_.capacity() * sizeof(Hold); }
+
+    // Adjacent replies of one iteration share a hold.
+    void add(Hold hold);
+    void start_timeouts(std::int64_t now_us);
+    [[nodiscard]] Hold first() const;
+    void fail_first() { holds_[first_].has_failed = true; }
+    void remove_first();
+    // Earlier output has grown by `bytes`, modulo 2^64. O(1)
+    void shift(std::uint64_t bytes) { shift_ += bytes; }
+    void clear();
+
+  private:
+    std::vector<Hold> holds_;  // from first_ on; their positions lack shift_
+    std::size_t first_ = 0;
+    std::uint64_t shift_ = 0;
+};
+
+}  // namespace keel
