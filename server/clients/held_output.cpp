@@ -70,7 +70,7 @@ void HeldOutput::replace_failed(Connection& connection) {
         }
         deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
         const std::uint64_t new_end = connection.bytes_out + front.bytes();
-        connection.reply_marks.replace(hold.begin, hold.end, new_end, connection.output.empty());
+        connection.reply_marks.replace(hold.begin, hold.end, new_end);
         replies.remove_first();
         replies.shift(new_end - hold.end);
     }

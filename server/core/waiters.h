@@ -70,6 +70,7 @@ class Waiters {
     void suspend(Session& session, WaitOptions options);
     // Suspends a client whose request has not started. Timeouts, CLIENT UNBLOCK and role changes do not apply.
     void defer(Session& session, WaitReason reason);
+    // Ends the wait of a request that has not started.
     void readmit(std::uint64_t session_id);
     void readmit_all(WaitReason reason);
     // Ends the wait with a reply. Does nothing if the session is not waiting.

@@ -213,7 +213,10 @@ void replication(const Server& server, InfoText& out) {
         write_link(server, out);
         write_link_stats(server, out);
     }
-    if (node.voters().active()) write_voters(node, out);
+    if (node.voters().active()) {
+        write_voters(node, out);
+        out.field("consistency_max_level", level_name(server.replicator.max_level()));
+    }
     write_replicas(server, out);
     if (const std::string& refusal = server.replicator.node().replicas().last_refusal(); !refusal.empty())
         out.field("replica_last_refused", one_line(refusal));

@@ -440,6 +440,14 @@ bool Replicator::is_offset_frozen() const {
 
 repl::Watermark Replicator::committed() const { return parts_->node.consistency().watermarks().committed(); }
 
+ConsistencyLevel Replicator::max_level() const {
+    repl::Watermarks& watermarks = parts_->node.consistency().watermarks();
+    for (const ConsistencyLevel level : {ConsistencyLevel::strong, ConsistencyLevel::quorum}) {
+        if (watermarks.obstacle(level) == repl::Watermarks::Obstacle::none) return level;
+    }
+    return ConsistencyLevel::eventual;
+}
+
 const LinkStats& Replicator::link_stats() const { return parts_->primary.stats(); }
 
 bool Replicator::child_running() const { return parts_->sender.running(); }

@@ -21,6 +21,7 @@
 #include <span>
 #include <string>
 
+#include "conf/settings/consistency_level.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 #include "replication/position.h"
@@ -151,6 +152,8 @@ class Replicator final : public ReplicationHooks {
 
     // What a majority of the voters has acknowledged.
     [[nodiscard]] repl::Watermark committed() const;
+    // The highest level that a request would be admitted with now.
+    [[nodiscard]] ConsistencyLevel max_level() const;
     [[nodiscard]] const LinkStats& link_stats() const;
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();

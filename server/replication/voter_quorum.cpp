@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/replication/voter_quorum.h"
 
-#include <utility>
-
 #include "replication/node.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
@@ -18,14 +16,22 @@ bool VoterQuorum::has_voters() const {
 std::uint64_t VoterQuorum::request_acks() {
     deps_.stream.hand_over();
     const std::uint64_t offset = deps_.replicator.node().history().offset();
-    if (!deps_.replicator.is_offset_frozen()) deps_.replicator.ask_for_acks();
+    repl::Watermarks& watermarks = deps_.replicator.node().consistency().watermarks();
+    const bool may_have_aof = watermarks.obstacle(ConsistencyLevel::strong) != repl::Watermarks::Obstacle::no_aof;
+    static_cast<void>(
+        watermarks.need_for_write(may_have_aof ? ConsistencyLevel::strong : ConsistencyLevel::quorum, offset));
+    watermarks.flush();
     return offset;
 }
 
 bool VoterQuorum::majority_has(std::uint64_t offset) const {
-    const repl::Node& node = deps_.replicator.node();
-    return !has_voters() ||
-           std::cmp_greater_equal(node.count_acked(offset, false) + 1, node.voters().record().voters.majority());
+    using Obstacle = repl::Watermarks::Obstacle;
+    if (!has_voters()) return true;
+    repl::Watermarks& watermarks = deps_.replicator.node().consistency().watermarks();
+    watermarks.flush();  // counts the acknowledgements of this iteration
+    const Obstacle obstacle = watermarks.obstacle(ConsistencyLevel::strong);
+    const bool needs_disk = obstacle == Obstacle::none || obstacle == Obstacle::no_majority;
+    return (needs_disk ? watermarks.committed().disk : watermarks.committed().memory) >= offset;
 }
 
 }  // namespace keel

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Gives MIGRATE the acknowledgements of this server's voters, counted as WAIT counts them.
+// Gives MIGRATE the acknowledgements of this server's voters, at the highest consistency level that the group provides.
 #pragma once
 
 #include "server/storage/migration_quorum.h"

@@ -205,7 +205,8 @@ void ConsistencyGate::hold(Session& session, const Call* call) {
         const bool has_leases = server_.settings.replication.lease_reads;
         const bool needs_keys = has_leases || level == ConsistencyLevel::strong;
         needed = watermarks.need_for_read(level, end, needs_keys ? last_change(call, end) : end);
-        if (has_leases && needed.memory <= end) ++server_.stats.consistency.lease_reads;
+        if (has_leases && needed.memory <= end && server_.settings.replication.consistency_voters > 1)
+            ++server_.stats.consistency.lease_reads;
     }
     if (watermarks.committed().covers(needed)) return;
     session.unconfirmed.add({state.reply_at, session.output_end(), needed, state.request_timeout_ms, level});

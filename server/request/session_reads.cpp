@@ -148,7 +148,8 @@ Result<Ran> SessionReads::defer(Session& session, const Call& call, const Deferr
         ++server_.stats.consistency.stale_reads_refused;
         return redirect_to_primary(server_, session, call, has_group ? kBehind : kNotSynchronized);
     }
-    server_.waiters.defer(session, WaitReason::session_read);
+    // Unlike a deferred client, a blocked one is noticed when it disconnects.
+    server_.waiters.suspend(session, {.reason = WaitReason::session_read, .ends_on_role_change = false});
     deferred_.push_back(wait);
     return Ran::parked;
 }

@@ -29,7 +29,8 @@ class ReplyMarks {
     // `offset`. `answers`: the reply to a write of this client is in it, not only messages about writes of others. One
     // sync covers all that is behind `written`, so it needs one mark only.
     void add(std::uint64_t begin, std::uint64_t offset, bool answers, std::uint64_t written) {
-        if (marks_.empty() || marks_.back().offset <= written) return marks_.push_back({begin, offset, answers});
+        if (marks_.empty() || marks_.back().offset <= written) return marks_.push_back({begin, begin, offset, answers});
+        marks_.back().last_begin = begin;
         marks_.back().offset = offset;
         marks_.back().answers |= answers;
     }
@@ -42,12 +43,12 @@ class ReplyMarks {
         return begin > sent ? static_cast<std::size_t>(begin - sent) : 0;
     }
 
-    // The output from `begin` to `end` was replaced by errors, which end at `new_end` and wait for nothing. `is_last`: no
-    // output follows.
-    void replace(std::uint64_t begin, std::uint64_t end, std::uint64_t new_end, bool is_last) {
-        if (is_last) std::erase_if(marks_, [begin](const Mark& mark) { return mark.begin >= begin; });
+    // The output from `begin` to `end` was replaced by errors, which end at `new_end` and wait for nothing.
+    void replace(std::uint64_t begin, std::uint64_t end, std::uint64_t new_end) {
+        std::erase_if(marks_, [&](const Mark& mark) { return mark.begin >= begin && mark.last_begin < end; });
         for (Mark& mark : marks_) {
             if (mark.begin >= begin) mark.begin = std::max(mark.begin, end) - end + new_end;
+            if (mark.last_begin >= end) mark.last_begin = mark.last_begin - end + new_end;
         }
     }
 
@@ -61,6 +62,7 @@ class ReplyMarks {
   private:
     struct Mark {
         std::uint64_t begin;
+        std::uint64_t last_begin;  // of the last output that was added to it
         std::uint64_t offset;
         bool answers;
     };

@@ -44,7 +44,7 @@ enum class Parked : std::uint8_t {
     paused,    // CLIENT PAUSE: its next request waits where it is
     room,      // its next request takes memory, which eviction is about to free
     blocked,   // a blocking command waits for keys, or MIGRATE for its target
-    deferred,  // its next request would modify a key that MIGRATE is transferring, or waits for AFTER or MAXAGE
+    deferred,  // its next request would modify a key that MIGRATE is transferring
     output,    // it has much to read before more is done for it
 };
 

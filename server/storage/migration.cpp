@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "protocol/base/check.h"
+#include "conf/settings/consistency_level.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -54,11 +55,14 @@ void Migration::send_key(MigrationSource& source, std::size_t key, std::string& 
     if (!dumped) note_error(fmt::format("ERR key {}: {}", quoted(name), dumped.error().text()));
     if (!dumped || !*dumped) return;
     const std::string ttl = integer_text((*dumped)->ttl_ms);
-    std::array<Bytes, 6> words{request_.asks ? "RESTORE-ASKING" : "RESTORE", name, ttl, (*dumped)->payload};
-    std::size_t count = 4;
+    const std::string longest = integer_text(kMaxConsistencyTimeoutMs);  // MIGRATE's own timeout applies
+    constexpr std::size_t kPrefix = 4;
+    std::array<Bytes, kPrefix + 6> words{
+        "CONSISTENCY", "STRONG", "TIMEOUT", longest, request_.asks ? "RESTORE-ASKING" : "RESTORE", name, ttl, (*dumped)->payload};
+    std::size_t count = kPrefix + 4;
     if (request_.replace) words[count++] = "REPLACE";
     if ((*dumped)->absolute) words[count++] = "ABSTTL";
-    append_request(out, std::span{words}.first(count));
+    append_request(out, std::span{words}.first(count).subspan(restores_strongly_ ? 0 : kPrefix));
     expected_.push_back({Expected::Kind::restore, key});
 }
 
@@ -103,6 +107,8 @@ void Migration::on_info(const ReplyValue& reply) {
         failed_ = true;
         return note_error("NOREPLICAS The target's group of voters has not formed. Add its replicas first");
     }
+    restores_strongly_ = reply.text.find("\nconsistency_max_level:strong") != std::string::npos;
+    if (restores_strongly_) return;
     constexpr Bytes kField = "\nconsistency_voters:";
     const std::size_t at = reply.text.find(kField);
     if (at == std::string::npos) return;

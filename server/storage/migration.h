@@ -98,6 +98,7 @@ class Migration {
     MigrateRequest request_;
     std::size_t next_key_ = 0;         // the first that was not sent
     std::deque<Expected> expected_;    // replies, in this order
+    bool restores_strongly_ = false;   // the target replies to RESTORE once a majority of its voters has fsynced it
     std::int64_t required_acks_ = 0;   // replicas of the target that form a majority with it
     std::vector<std::size_t> stored_;  // keys that wait for these replicas
     bool greeted_ = false;

@@ -19,6 +19,16 @@ TEST_CASE("reply marks: output before the first mark may go, the rest waits for 
     CHECK(marks.empty());
 }
 
+TEST_CASE("reply marks: errors that replace a reply wait for nothing, but later writes still do") {
+    ReplyMarks marks;
+    marks.add(10, 900, true, 0);
+    marks.add(20, 950, true, 0);
+    marks.replace(10, 15, 110);
+    CHECK(marks.may_go(0, 0, 200) == 110);
+    marks.replace(115, 120, 215);
+    CHECK(marks.empty());
+}
+
 TEST_CASE("reply marks: writes that one sync covers share a mark, later ones get their own") {
     ReplyMarks marks;
     marks.add(10, 900, false, 800);

@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Consistency levels and session tokens in a cluster whose shards have voters."""
+import pytest
+
+from clusters import agreed, ask, cluster, id_of, key_in, order, ranges, slot_of
+from keel import keel_only, plain_only, stopped, wait_for
+from levels import AOF, LONG_MS, PATIENT, call, code, stalled_fsync, wait_until_ready
+from migrations import migrate_request, open_slot
+
+pytestmark = [keel_only, plain_only]
+
+
+@pytest.fixture(scope="module")
+def nodes(start_for_file):
+    """Two primaries, and a replica of each that does not vote."""
+    nodes = cluster(start_for_file, 2, 2, config={**PATIENT, **AOF, "cluster-node-timeout": LONG_MS})
+    for primary in nodes[:2]:
+        assert call(primary, "CONFIG", "SET", "consistency-voters", 1) == "OK"
+    wait_until_ready(nodes[:2])
+    for replica in nodes[2:]:
+        wait_for(lambda: isinstance(call(replica, "CONSISTENCY", "TOKEN"), bytes), 30)
+    return nodes
+
+
+def read_on_replica(replica, *words):
+    with replica.client() as c:
+        return c.pipeline([["READONLY"], ["CONSISTENCY", *words]])[1]
+
+
+def test_requests_are_routed_by_the_keys_behind_the_prefix(nodes):
+    first, second, replica, _ = nodes
+    key = key_in(ranges(2)[0])
+    moved = "MOVED %d 127.0.0.1:%d" % (slot_of(key), first.port)
+    assert call(first, "CONSISTENCY", "STRONG", "SET", key, 1) == "OK"
+    assert str(call(second, "CONSISTENCY", "STRONG", "GET", key)) == moved
+    assert str(read_on_replica(replica, "QUORUM", "GET", key)) == moved
+    assert read_on_replica(replica, "MAXAGE", 0, "GET", key) == b"1"
+    with stopped(first):
+        assert str(read_on_replica(replica, "MAXAGE", 0, "TIMEOUT", 30, "GET", key)) == moved
+
+
+def test_a_token_spans_shards(nodes):
+    keys, tokens = [key_in(slots, "t") for slots in ranges(2)], []
+    for primary, key in zip(nodes, keys):
+        assert call(primary, "SET", key, key) == "OK"
+        tokens = [call(primary, "CONSISTENCY", "TOKEN", *tokens)]
+    assert sorted(entry.split(b":")[1] for entry in tokens[0].split(b",")) == sorted(ask(node, "MYSHARDID")[:8] for node in nodes[:2])
+    for replica, key in zip(nodes[2:], keys):
+        assert read_on_replica(replica, "AFTER", tokens[0], "GET", key) == key.encode()
+    assert read_on_replica(nodes[3], "AFTER", call(nodes[0], "CONSISTENCY", "TOKEN"), "GET", keys[1]) == keys[1].encode()
+    assert "another cluster" in read_on_replica(nodes[2], "AFTER", "k1:00000000:1:1", "GET", keys[0])
+
+
+def test_a_key_keeps_its_guarantees_while_it_moves(nodes):
+    source, target, _, target_replica = nodes
+    key = key_in(ranges(2)[0], "moving")
+    slot = slot_of(key)
+    assert call(source, "CONSISTENCY", "STRONG", "SET", key, 1) == "OK"
+    token = call(source, "CONSISTENCY", "TOKEN")
+    open_slot(source, target, slot)
+    with stalled_fsync(target):
+        assert code(call(source, *migrate_request(target.port, [key], timeout_ms=300))) in ("IOERR", "ERR")
+        assert call(source, "GET", key) == b"1"
+    with stalled_fsync(source):
+        wait_for(lambda: code(call(source, *migrate_request(target.port, [key], "REPLACE", timeout_ms=500))) == "UNCERTAIN", 30)
+        assert call(source, "GET", key).code == "ASK"
+        assert call(source, "CONSISTENCY", "STRONG", "TIMEOUT", 30, "GET", key).code == "UNCERTAIN"
+    assert call(source, "CONSISTENCY", "STRONG", "GET", key).code == "ASK"
+    for node in (target, source):
+        order(node, "SETSLOT", slot, "NODE", id_of(target))
+    agreed(nodes)
+    with stopped(target):  # the token does not name this shard, so the replica has to ask its primary
+        assert read_on_replica(target_replica, "AFTER", token, "TIMEOUT", 30, "GET", key).code == "MOVED"
+    assert read_on_replica(target_replica, "AFTER", token, "GET", key) == b"1"
