@@ -1,7 +1,8 @@
 # Programs for those who measure keel. Built only when asked for by name: tools/bench does.
 add_executable(keel_bench_load EXCLUDE_FROM_ALL bench_load/load_main.cpp bench_load/latency_histogram.cpp)
 add_executable(keel_bench_floor EXCLUDE_FROM_ALL bench_load/floor_main.cpp)
-foreach(program keel_bench_load keel_bench_floor)
+add_executable(keel_bench_closed_loop EXCLUDE_FROM_ALL bench_load/closed_loop_main.cpp bench_load/latency_histogram.cpp)
+foreach(program keel_bench_load keel_bench_floor keel_bench_closed_loop)
   target_link_libraries(${program} PRIVATE keel_options)
 endforeach()
 

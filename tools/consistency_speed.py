@@ -1,0 +1,409 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Measures the consistency levels, compares them with Valkey and etcd, and prints Markdown tables.
+
+    tools/bench consistency [--only quorum,pipeline,strong,cost,failover] [--seconds S] [--rounds N]
+                            [--valkey BINARY] [--etcd BINARY]
+
+quorum    QUORUM SET against Valkey's SET + WAIT 1, with WAIT sent after the reply to SET, and together with SET
+pipeline  QUORUM SET against EVENTUAL SET on the same group, in pipelines of 16
+strong    STRONG SET against etcd's Put, with a connection per client, and with all clients on one connection
+cost      throughput of 50 clients and latency of one, for GET and SET at each level; a run takes half of --seconds
+failover  time until QUORUM writes resume after SIGKILL and SIGSTOP of the primary; twice --rounds of each
+
+Every group has three servers on loopback, with their data in $TMPDIR. Servers and load generator share all cores. The
+cases of a row alternate, and each result is the median of its rounds. A goal is compared with the peer's faster case.
+An error reply fails the row, and the exit status is then 1. A missed goal or a missing peer is only reported.
+"""
+import http.client
+import json
+import os
+import random
+import signal
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from typing import Any, Callable, Dict, List, Optional, Sequence
+
+from gate import encode, free_port
+
+KINDS = ["quorum", "pipeline", "strong", "cost", "failover"]
+CLIENTS = 50
+KEYS = 100_000
+VALUE_BYTES = 64
+VOTERS = ("--consistency-voters", "3")
+AOF = ("--appendonly", "yes")
+FAILOVER_GOAL_SECONDS = 2.5
+FAILOVER_ERRORS = ("-READONLY", "-NOREPLICAS", "-LOADING", "-TRYAGAIN", "-UNCERTAIN")
+Metrics = Dict[str, float]
+
+
+class RowFailed(Exception):
+    """The measurement is invalid."""
+
+
+@dataclass
+class Options:
+    keel: str
+    valkey: str
+    etcd: str
+    generator: str
+    seconds: float
+    rounds: int
+
+
+# --- groups of servers ---
+def call(port: int, *arguments: object) -> str:
+    """Sends a command on a new connection. Returns a bulk string's content, or the line of any other reply."""
+    with socket.create_connection(("127.0.0.1", port), 10) as connection, connection.makefile("rb") as replies:
+        connection.sendall(encode(arguments))
+        line = replies.readline().decode().rstrip()
+        if not line:
+            raise ConnectionError("the server on port %d closed the connection" % port)
+        return replies.read(int(line[1:])).decode() if line[0] == "$" and line != "$-1" else line
+
+
+def expect(expected: str, port: int, *arguments: object) -> None:
+    reply = call(port, *arguments)
+    if reply != expected:
+        raise RowFailed("%s returned %s instead of %s" % (arguments[0], reply, expected))
+
+
+def replication_info(port: int) -> Dict[str, str]:
+    return dict(line.split(":", 1) for line in call(port, "INFO", "replication").splitlines() if ":" in line)
+
+
+class Group:
+    """Three server processes. Closing `stack` kills them and removes their data."""
+
+    def __init__(self, stack: ExitStack) -> None:
+        self.stack = stack
+        self.directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="keel-consistency-", ignore_cleanup_errors=True))
+        self.processes: List[subprocess.Popen[bytes]] = []
+
+    def start(self, command: Sequence[str]) -> None:
+        directory = os.path.join(self.directory, str(len(self.processes)))
+        os.mkdir(directory)
+        with open(os.path.join(directory, "log"), "wb") as log:
+            process = subprocess.Popen(command, cwd=directory, stdout=log, stderr=log)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        self.processes.append(process)
+
+    def wait_until(self, what: str, condition: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            for number, process in enumerate(self.processes):
+                if process.poll() is not None:
+                    with open(os.path.join(self.directory, str(number), "log"), errors="replace") as log:
+                        raise RowFailed("a server exited with %d: %s" % (process.returncode, log.read()[-300:]))
+            try:
+                if condition():
+                    return
+            except OSError:
+                pass  # not listening yet
+            time.sleep(0.02)
+        raise RowFailed("timeout while waiting for " + what)
+
+    def cpu_seconds(self) -> float:
+        """User and system time of all threads, and of child processes that have exited."""
+        ticks = 0
+        for process in self.processes:
+            with open("/proc/%d/stat" % process.pid, encoding="utf-8") as stat:
+                ticks += sum(map(int, stat.read().rsplit(")", 1)[1].split()[11:15]))
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+    def settle(self) -> int:
+        """Waits until all servers have applied all writes, and returns the port of the primary."""
+        raise NotImplementedError
+
+    def check_successes(self, successes: int) -> None:
+        """Checks the load generator's count for the last run, if the servers have their own."""
+
+
+def free_ports(count: int) -> List[int]:
+    ports: set[int] = set()
+    while len(ports) < count:
+        ports.add(free_port())
+    return list(ports)
+
+
+class RespGroup(Group):
+    """A primary with two replicas, of keel or Valkey."""
+
+    def __init__(self, stack: ExitStack, binary: str, settings: Sequence[str] = (), keys: int = KEYS) -> None:
+        super().__init__(stack)
+        self.ports = free_ports(3)
+        for port in self.ports:
+            replicaof = ["--replicaof", "127.0.0.1", str(self.ports[0])] if port != self.ports[0] else []
+            self.start([binary, "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--repl-diskless-sync-delay", "0",
+                        *settings, *replicaof])
+            self.wait_until("a server to start", lambda: bool(call(port, "PING")))
+        self.settle()
+        for first in range(0, keys, 1000):
+            pairs = (("key:%012d" % index, "x" * VALUE_BYTES) for index in range(first, first + 1000))
+            expect("+OK", self.ports[0], "MSET", *(argument for pair in pairs for argument in pair))
+
+    def settle(self) -> int:
+        def is_in_sync() -> bool:
+            primary, *replicas = map(replication_info, self.ports)
+            return (primary.get("consistency_state", "ready") == "ready"
+                    and all("state=online" in primary.get(name, "") for name in ("slave0", "slave1"))
+                    and all(replica.get("master_link_status") == "up" and replica.get("consistency_state", "ready") == "ready"
+                            and int(replica["master_repl_offset"]) >= int(primary["master_repl_offset"]) for replica in replicas))
+        self.wait_until("the replicas to sync", is_in_sync)
+        return self.ports[0]
+
+
+class EtcdGroup(Group):
+    """Three etcd members with the default settings."""
+
+    def __init__(self, stack: ExitStack, binary: str) -> None:
+        super().__init__(stack)
+        ports = free_ports(6)
+        self.ports = ports[:3]
+        self.revision = self.previous_revision = 0
+        urls = ["http://127.0.0.1:%d" % port for port in ports]
+        members = ",".join("member%d=%s" % member for member in enumerate(urls[3:]))
+        for number, (client, peer) in enumerate(zip(urls[:3], urls[3:])):
+            self.start([binary, "--name", "member%d" % number, "--data-dir", "data", "--initial-cluster", members,
+                        "--listen-client-urls", client, "--advertise-client-urls", client,
+                        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+        self.settle()
+
+    @staticmethod
+    def status(port: int) -> Any:
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
+        try:
+            connection.request("POST", "/v3/maintenance/status", "{}")
+            return json.load(connection.getresponse())
+        finally:
+            connection.close()
+
+    def settle(self) -> int:
+        leaders: List[int] = []
+
+        def is_in_sync() -> bool:
+            members = {port: self.status(port) for port in self.ports}
+            if not all("leader" in member for member in members.values()):
+                return False
+            leaders[:] = [port for port, member in members.items() if member["leader"] == member["header"]["member_id"]]
+            revisions = {int(member["header"]["revision"]) for member in members.values()}
+            self.revision = max(revisions)
+            return len(leaders) == 1 and len(revisions) == 1
+        self.previous_revision = self.revision
+        self.wait_until("the etcd members to sync", is_in_sync)
+        return leaders[0]
+
+    def check_successes(self, successes: int) -> None:
+        if self.revision - self.previous_revision != successes:
+            raise RowFailed("%d Puts succeeded, but etcd's revision grew by %d" % (successes, self.revision - self.previous_revision))
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout.partition("\n")[0]
+
+
+def data_file_system() -> str:
+    return output_of("findmnt", "--noheadings", "--output", "FSTYPE", "--target", tempfile.gettempdir())
+
+
+def require_disk() -> None:
+    if data_file_system() in ("tmpfs", "ramfs"):
+        raise RowFailed("%s is in memory, where fsync does nothing; set TMPDIR to a directory on a disk" % tempfile.gettempdir())
+
+
+# --- load ---
+@dataclass
+class Case:
+    name: str
+    group: Group
+    request: str
+    level: str = ""
+    connections: int = CLIENTS
+    pipeline: int = 1
+
+
+def run_load(options: Options, case: Case, seconds: float) -> Metrics:
+    arguments = {"port": case.group.settle(), "request": case.request, "level": case.level, "connections": case.connections,
+                 "pipeline": case.pipeline, "milliseconds": max(1, round(seconds * 1000)), "keys": KEYS, "size": VALUE_BYTES}
+    cpu_before = case.group.cpu_seconds()
+    load = subprocess.run([options.generator, *(text for name, value in arguments.items() for text in ("--" + name, str(value)))],
+                          capture_output=True, text=True)
+    if load.returncode != 0:
+        raise RowFailed("%s: %s" % (case.name, load.stderr))
+    result = json.loads(load.stdout)
+    if result["successes"] == 0:
+        raise RowFailed("%s: no request was sent; increase --seconds" % case.name)
+    case.group.settle()  # the work that replicas have left counts as CPU time of this run
+    case.group.check_successes(result["successes"])
+    return {"per_second": result["successes"] / result["seconds"], "p50_us": result["p50_us"],
+            "server_cpu_us": (case.group.cpu_seconds() - cpu_before) / result["successes"] * 1e6,
+            "generator_cpu_percent": result["cpu_seconds"] / result["seconds"] * 100}
+
+
+def run_alternating(options: Options, cases: Sequence[Case], seconds: float) -> Dict[str, Metrics]:
+    """Runs a short warm-up and then the rounds. Returns the medians by case, in the order of `cases`."""
+    for case in cases:
+        run_load(options, case, seconds / 6)
+    rounds: Dict[str, List[Metrics]] = {case.name: [] for case in cases}
+    for number in range(options.rounds):
+        for case in cases if number % 2 == 0 else reversed(cases):
+            rounds[case.name].append(run_load(options, case, seconds))
+    return {name: {**{metric: statistics.median(run[metric] for run in runs) for metric in runs[0]},
+                   "min_per_second": min(run["per_second"] for run in runs),
+                   "max_per_second": max(run["per_second"] for run in runs)} for name, runs in rounds.items()}
+
+
+def measure_failover(options: Options, fault: signal.Signals) -> float:
+    """Seconds from the signal until another voter of a new group acknowledges a QUORUM write."""
+    with ExitStack() as stack:
+        group = RespGroup(stack, options.keel, (*VOTERS, "--consistency-election-timeout", "1000"), keys=0)
+        time.sleep(1 + random.random())  # past the timers of the startup, and at a random phase of the periodic ones
+        expect("+OK", group.ports[0], "CONSISTENCY", "QUORUM", "SET", "before", "acknowledged")
+        start = time.monotonic()
+        group.processes[0].send_signal(fault)
+        while time.monotonic() < start + 30:
+            for port in group.ports[1:]:
+                try:
+                    reply = call(port, "CONSISTENCY", "QUORUM", "SET", "after", "acknowledged")
+                except ConnectionError:
+                    continue  # a change of role can close connections
+                if reply == "+OK":
+                    elapsed = time.monotonic() - start
+                    expect("acknowledged", port, "CONSISTENCY", "QUORUM", "GET", "before")
+                    return elapsed
+                if not reply.startswith(FAILOVER_ERRORS):
+                    raise RowFailed("SET after %s returned %s" % (fault.name, reply))
+            time.sleep(0.01)
+    raise RowFailed("writes did not resume within 30 s after " + fault.name)
+
+
+# --- rows ---
+@dataclass
+class Report:
+    """The cells of the three tables, and the results for --json."""
+    goals: List[List[str]] = field(default_factory=list)
+    cases: List[List[str]] = field(default_factory=list)
+    costs: List[List[str]] = field(default_factory=list)
+    results: Dict[str, Any] = field(default_factory=dict)
+
+    def add_comparison(self, title: str, goal: float, reference: str, medians: Dict[str, Metrics]) -> None:
+        """Compares the first case with the fastest of the others."""
+        for name, metrics in medians.items():
+            self.cases.append([name, *(text.format(**metrics) for text in (
+                "{per_second:,.0f}", "{min_per_second:,.0f} to {max_per_second:,.0f}", "{p50_us:,.0f}", "{server_cpu_us:.1f}",
+                "{generator_cpu_percent:.0f} %"))])
+        first, *others = (metrics["per_second"] for metrics in medians.values())
+        if others:
+            ratio = first / max(others)
+            measured = ["{:.2f}x ({:,.0f}/s against {:,.0f}/s)".format(ratio, first, max(others)), "yes" if ratio >= goal else "no"]
+        else:
+            measured = ["{:,.0f}/s; {} was not found".format(first, reference), "skipped"]
+        self.goals.append([title, "%gx %s" % (goal, reference), *measured])
+
+    def print_tables(self) -> None:
+        for header, rows in (
+                (["measurement", "goal", "result", "met"], self.goals),
+                (["case", "writes/s", "range of rounds", "p50, us", "CPU of 3 servers per write, us", "load generator CPU"], self.cases),
+                (["request", "requests/s, %d clients" % CLIENTS, "p50 of one client, us"], self.costs)):
+            if rows:
+                print("\n" + "\n".join("| %s |" % " | ".join(cells) for cells in (header, ["---"] * len(header), *rows)))
+
+
+def quorum_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    cases = [Case("keel, QUORUM SET", RespGroup(stack, options.keel, VOTERS), "set", "QUORUM")]
+    if os.path.exists(options.valkey):
+        valkey = RespGroup(stack, options.valkey)
+        cases += [Case("Valkey, WAIT 1 after the reply to SET", valkey, "set-then-wait"),
+                  Case("Valkey, SET and WAIT 1 sent together", valkey, "set-with-wait")]
+    medians = run_alternating(options, cases, options.seconds)
+    report.add_comparison("QUORUM SET, %d clients" % CLIENTS, 1.5, "Valkey", medians)
+    return medians
+
+
+def pipeline_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    group = RespGroup(stack, options.keel, VOTERS)
+    cases = [Case("keel, %s SET, pipelines of 16" % level, group, "set", level, pipeline=16) for level in ("QUORUM", "EVENTUAL")]
+    medians = run_alternating(options, cases, options.seconds)
+    report.add_comparison("QUORUM SET, pipelines of 16", 0.8, "EVENTUAL", medians)
+    return medians
+
+
+def strong_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    require_disk()
+    cases = [Case("keel, STRONG SET", RespGroup(stack, options.keel, VOTERS + AOF), "set", "STRONG")]
+    if os.path.exists(options.etcd):
+        etcd = EtcdGroup(stack, options.etcd)
+        cases += [Case("etcd, Put, a connection per client", etcd, "etcd-put"),
+                  Case("etcd, Put, all clients on one connection", etcd, "etcd-put", connections=1, pipeline=CLIENTS)]
+    medians = run_alternating(options, cases, options.seconds)
+    report.add_comparison("STRONG SET, %d clients" % CLIENTS, 5, "etcd", medians)
+    return medians
+
+
+def cost_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    require_disk()
+    memory = RespGroup(stack, options.keel, VOTERS)
+    disk = RespGroup(stack, options.keel, VOTERS + AOF)
+    lease = RespGroup(stack, options.keel, (*VOTERS, *AOF, "--consistency-lease-reads", "yes"))
+    requests = [("%s %s%s" % (level, request.upper(), note), group, request, level) for request in ("set", "get")
+                for level, group, note in (("EVENTUAL", memory, ""), ("QUORUM", memory, ""), ("STRONG", disk, " (appendonly yes)"))]
+    requests += [("%s GET with lease reads" % level, lease, "get", level) for level in ("QUORUM", "STRONG")]
+    cases = [Case(name + suffix, group, request, level, connections) for name, group, request, level in requests
+             for suffix, connections in (("", CLIENTS), (", one client", 1))]
+    medians = run_alternating(options, cases, options.seconds / 2)
+    for name, *_ in requests:
+        report.costs.append([name, format(medians[name]["per_second"], ",.0f"), format(medians[name + ", one client"]["p50_us"], ",.0f")])
+    return medians
+
+
+def failover_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    rounds: Dict[signal.Signals, List[float]] = {signal.SIGKILL: [], signal.SIGSTOP: []}
+    for _ in range(2 * options.rounds):
+        for fault, seconds in rounds.items():
+            seconds.append(measure_failover(options, fault))
+    for fault, seconds in rounds.items():
+        report.goals.append(["QUORUM writes resume after %s of the primary" % fault.name, "%g s" % FAILOVER_GOAL_SECONDS,
+                             "median %.2f s, maximum %.2f s of %d" % (statistics.median(seconds), max(seconds), len(seconds)),
+                             "yes" if max(seconds) <= FAILOVER_GOAL_SECONDS else "no"])
+    return {fault.name: {"median_seconds": statistics.median(seconds), "max_seconds": max(seconds)} for fault, seconds in rounds.items()}
+
+
+def print_environment(options: Options) -> None:
+    for name, binary in (("keel", options.keel), ("Valkey", options.valkey), ("etcd", options.etcd)):
+        version = output_of(binary, "--version") if os.path.exists(binary) else "not found at %s; its comparison is skipped" % binary
+        print("- %s: %s" % (name, version))
+    print("- %d cores, load average %.1f, data on %s; %d rounds of %g s; %d keys, values of %d bytes" % (
+        len(os.sched_getaffinity(0)), os.getloadavg()[0], data_file_system(), options.rounds, options.seconds, KEYS, VALUE_BYTES),
+        flush=True)
+
+
+def run(options: Options, only: List[str], json_path: Optional[str]) -> int:
+    """Returns the exit status."""
+    if options.rounds < 1 or options.seconds <= 0:
+        raise SystemExit("--rounds and --seconds must be positive")
+    rows = {"quorum": quorum_row, "pipeline": pipeline_row, "strong": strong_row, "cost": cost_row, "failover": failover_row}
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
+    print_environment(options)
+    report = Report()
+    status = 0
+    for kind in only:
+        print("measuring: " + kind, file=sys.stderr)
+        try:
+            with ExitStack() as stack:
+                report.results[kind] = rows[kind](options, stack, report)
+        except (RowFailed, OSError) as error:
+            cause = " ".join(str(error).split())
+            report.goals.append([kind, "", cause, "FAILED"])
+            report.results[kind] = {"failed": cause}
+            status = 1
+    report.print_tables()
+    if json_path:
+        with open(json_path, "w", encoding="utf-8") as file:
+            json.dump(report.results, file, indent=1)
+    return status
