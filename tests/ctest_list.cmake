@@ -307,19 +307,23 @@ if(extended)
   endforeach()
 endif()
 
-# tools/chaos: operator actions and faults on real processes (tests/chaos). All but chaos.ledger are skipped without root.
+# tools/chaos: operator actions and faults on real processes (tests/chaos). Those beyond stage 1 are skipped without root.
 function(add_chaos name selection label slots timeout)
   add_test(NAME ${name} COMMAND ${pytest} ${selection} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/chaos)
   set_tests_properties(${name} PROPERTIES LABELS "${label}" PROCESSORS ${slots} TIMEOUT ${timeout}
-                       ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>")
+                       ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER}")
 endfunction()
 add_chaos(chaos.ledger test_ledger.py chaos 1 600)
+add_chaos(chaos.checker "test_linearizability.py;test_consistency.py" chaos 1 600)
 if(extended)
   add_chaos(chaos.harness test_harness.py "chaos;extended" 1 1200)
   add_chaos(chaos.short test_seeds.py::test_short "chaos;extended" ${core_slots} 1200)
+  add_chaos(chaos.controls test_controls.py "chaos;extended" 1 1200)
+  add_chaos(chaos.consistency.short test_seeds.py::test_consistency_short "chaos;extended" ${core_slots} 1200)
 endif()
 if(long)
   add_chaos(chaos.long test_seeds.py::test_long chaos ${core_slots} 7200)
+  add_chaos(chaos.consistency.long test_seeds.py::test_consistency_long chaos ${core_slots} 7200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)
 endif()
 

@@ -70,3 +70,10 @@ def wrong_type(step):
     for tag in TAGS:
         step.any_shard().primary.call("SET", f"{{{tag}}}:script", 1)
     step.workload.await_progress(1000)
+
+
+@action(lossless=True, weight=0)
+def lose_session_writes(step):
+    """Delete the lists of the session clients (--consistency)."""
+    step.any_shard().primary.call("DEL", *(f"{{{tag}}}:session" for tag in TAGS))
+    step.workload.await_progress(1000)

@@ -101,4 +101,5 @@ def test_what_a_step_promises(topology, lossless, unplanned_failover, restart, p
 def test_a_hundred_seeds_select_every_topology_and_action():
     plans = [make_plan(seed, {}, [], steps=3, keel=True, upgrade=False) for seed in range(1, 101)]
     assert {plan.options.topology for plan in plans} == set(TOPOLOGIES)
-    assert {action.name for plan in plans for action in plan.actions} == {name for name, action in ACTIONS.items() if action.weight}
+    unselected = {name for name, action in ACTIONS.items() if action.weight} - {action.name for plan in plans for action in plan.actions}
+    assert unselected == {"kill_group", "partition_replica_from_primary"}, "these need --consistency"

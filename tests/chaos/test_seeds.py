@@ -9,6 +9,7 @@ from keel import ROOT, npm_package
 
 LAST_RELEASE = "5ec477f"
 SHORT_SEEDS = "1,2,3,4,10"  # one per topology
+SHORT_CONSISTENCY_SEEDS = "1,3,22"
 
 
 @pytest.fixture
@@ -25,6 +26,14 @@ def test_short(passes):
 
 def test_long(passes):
     passes("--seeds", "1-100")
+
+
+def test_consistency_short(passes):
+    passes("--consistency", "--steps", 1, "--seeds", SHORT_CONSISTENCY_SEEDS)
+
+
+def test_consistency_long(passes):
+    passes("--consistency", "--seeds", "1-100")
 
 
 def test_upgrade(passes):

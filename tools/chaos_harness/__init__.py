@@ -5,7 +5,9 @@
     plan, options          what a seed selects
     run                    the steps of one seed, and which writes each step promises to keep
     actions/               what operators and faults do
-    workload, clients      the requests, and the clients that use redis-py; ioredis_client uses ioredis
+    workload, driver       the client threads, and the writes of the ledger
+    clients                the clients that use redis-py; ioredis_client uses ioredis
+    consistency/           the clients and checks of --consistency
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each
     node, config, volume   one server process, its configuration and its file system

@@ -16,11 +16,11 @@ from . import sandbox
 from .actions import ACTIONS
 from .deployment import is_keel
 from .launcher import Launcher
-from .options import CHOICES, TOPOLOGIES
-from .plan import make_plan
+from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, TOPOLOGIES
+from .plan import Plan, make_consistency_plan, make_plan
 from .run import Run
 
-SETTINGS: dict[str, tuple[str, ...]] = {"topology": TOPOLOGIES, **CHOICES}
+SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **CONSISTENCY_CHOICES}
 
 
 def seed_list(text: str) -> list[int]:
@@ -60,6 +60,9 @@ def make_parser() -> argparse.ArgumentParser:
     add("--steps", type=int, default=3, metavar="N", help="actions that a seed selects (default: 3)")
     add("--set", type=setting, action="append", default=[], metavar="OPTION=VALUE", help="override an option of the seed")
     add("--actions", type=lambda text: text.split(","), default=[], metavar="A,B", help="run these actions instead of the seed's")
+    add("--consistency", action="store_true", help="use QUORUM, STRONG and session tokens, and check linearizability")
+    add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
+        "replicas, or SET and WAIT through a Sentinel failover (also for redis-server)")
     add("--load", type=existing_path, metavar="FILE", help="a Python file that defines more actions")
     add("--ioredis", type=existing_path, metavar="DIRECTORY", help="node_modules/ioredis; adds a client that uses it")
     add("--upgrade-from", type=program, metavar="SERVER", help="start with this older server, and upgrade node by node")
@@ -74,8 +77,21 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result = ["--server", str(arguments.server), "--steps", str(arguments.steps)]
     result += [f"--set={name}={value}" for name, value in arguments.set]
     result += ["--actions", ",".join(arguments.actions)] if arguments.actions else []
+    result += ["--consistency"] if arguments.consistency else []
+    result += ["--control", arguments.control] if arguments.control else []
     paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from}
     return result + [f"{name}={path}" for name, path in paths.items() if path]
+
+
+def make_plans(arguments: argparse.Namespace) -> list[Plan]:
+    keel, fixed = is_keel(arguments.server), dict(arguments.set)
+    if not arguments.consistency and not arguments.control:
+        if fixed.keys() & CONSISTENCY_CHOICES.keys():
+            raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")
+        return [make_plan(seed, fixed, arguments.actions, arguments.steps, keel, bool(arguments.upgrade_from)) for seed in arguments.seeds]
+    if arguments.upgrade_from or not (keel or arguments.control == "wait"):
+        raise ValueError("consistency levels need keel-server on every node")
+    return [make_consistency_plan(seed, fixed, arguments.actions, arguments.steps, arguments.control) for seed in arguments.seeds]
 
 
 def main() -> int:
@@ -85,10 +101,8 @@ def main() -> int:
         parser.error("at least one seed must run")
     if arguments.load:
         runpy.run_path(str(arguments.load))
-    keel = is_keel(arguments.server)
     try:
-        plans = [make_plan(seed, dict(arguments.set), arguments.actions, arguments.steps, keel, bool(arguments.upgrade_from))
-                 for seed in arguments.seeds]
+        plans = make_plans(arguments)
     except ValueError as error:
         parser.error(str(error))
     if arguments.plan:

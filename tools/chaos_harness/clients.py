@@ -122,7 +122,8 @@ class PlainClient(RedisPyClient):
 class SentinelClient(RedisPyClient):
     def _connect(self) -> Any:
         sentinels = [(endpoint, config.PORT) for endpoint in self._discover()]
-        arguments = self._transport | config.credentials(self._deployment.options, "default")
+        options = self._deployment.options
+        arguments = self._transport | config.credentials(options, "default" if options.sentinels else "app")
         return redis.Sentinel(sentinels, sentinel_kwargs=arguments).master_for(config.GROUP, **self._arguments)
 
 
@@ -150,4 +151,4 @@ class ClusterClient(RedisPyClient):
 def new_redis_py_client(deployment: Deployment) -> Client:
     if deployment.options.cluster:
         return ClusterClient(deployment)
-    return SentinelClient(deployment) if deployment.options.sentinels else PlainClient(deployment)
+    return SentinelClient(deployment) if deployment.options.sentinels or deployment.options.elections else PlainClient(deployment)

@@ -20,6 +20,8 @@ USERS = {
     "sentinel": "&__sentinel__:hello +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname"
                 " +client|kill +script|kill +failover",
 }
+# The users of --consistency. "quorum" and "strong" have that level, "app" has the run's lowest, and "plain" has none.
+CONSISTENCY_USERS = ("app", "plain", "quorum", "strong")
 PERSISTENCE = {
     "none": ['save ""'],
     "rdb": ["save 5 1"],
@@ -37,7 +39,7 @@ def create_certificate() -> None:
 
 
 def credentials(options: Options, user: str) -> dict[str, str]:
-    return {"username": user, "password": PASSWORD} if options.acl else {}
+    return {"username": user, "password": PASSWORD} if options.acl or (options.levels and user == "app") else {}
 
 
 def _listener(options: Options) -> list[str]:
@@ -48,14 +50,25 @@ def _listener(options: Options) -> list[str]:
                     f"tls-ca-cert-file {CERTIFICATE}", "tls-replication yes"]
 
 
+def _consistency(options: Options) -> list[str]:
+    lines = [f"user {name} on >{PASSWORD} {USERS['app']}" for name in CONSISTENCY_USERS]
+    lines += [f"consistency-user {name} {name}" for name in map(str.lower, options.levels)]
+    lines += [f"consistency-user app {options.levels[0].lower()}"] if options.levels else []
+    lines += ["consistency-lease-reads yes"] if options.lease_reads else []
+    lines += ["consistency-election-timeout 1000", f"consistency-group-name {GROUP}"] if options.elections else []
+    return lines
+
+
 def server_config(options: Options, host_name: str) -> list[str]:
     lines = _listener(options) + PERSISTENCE[options.persistence]
     lines += [f"io-threads {options.io_threads}", "enable-debug-command local", "repl-diskless-sync-delay 0"]
     if options.acl:
         lines += ["user default off", "masteruser replica", f"masterauth {PASSWORD}"]
-        lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in USERS.items()]
+        lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in USERS.items() if name != "app" or not options.consistency]
     if options.voters:
-        lines += ["consistency-voters 3"]
+        lines += [f"consistency-voters {1 if options.single else 3}"]
+    if options.consistency:
+        lines += _consistency(options)
     if options.names:
         lines += [f"replica-announce-ip {host_name}"]
     if options.cluster:

@@ -60,6 +60,7 @@ class Contents:
 
 class Ledger:
     def __init__(self) -> None:
+        self.acknowledged = 0
         self.promised = 0
         self._pending: list[Write] = []
         self._writes: dict[str, Write] = {}
@@ -84,6 +85,7 @@ class Ledger:
             problems += [f"{{{tag}}}: {problem}" for problem in found]
             self._unanswered_increments[tag] += sum(write.attempts - write.acknowledged for write in increments)
             self._checked[tag] = contents
+            self.acknowledged += sum(write.acknowledged for write in pending)
             self.promised += len(promised)
         self._pending.clear()
         if problems:

@@ -49,6 +49,10 @@ class Node:
         """The host name or the address, whichever the configuration uses."""
         return self.host_name if self._options.names else self.address
 
+    @property
+    def started(self) -> bool:
+        return self._process is not None
+
     def is_at(self, host: str) -> bool:
         return host in (self.host_name, self.address)
 

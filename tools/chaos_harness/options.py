@@ -2,6 +2,7 @@
 """The topology and the features of one run."""
 import dataclasses
 import random
+from collections.abc import Mapping
 
 TOPOLOGIES = ("sentinel", "voters", "sentinel-voters", "cluster", "cluster-voters")
 # Each option and its values. A value that is listed twice is chosen twice as often.
@@ -13,6 +14,18 @@ CHOICES = {
     "persistence": ("none", "rdb", "aof", "aof-always"),
     "io-threads": ("1", "1", "2"),
     "shards": ("3", "5"),
+}
+# With --consistency. "single" is one server with `consistency-voters 1`.
+CONSISTENCY_TOPOLOGIES = ("single",) + ("voters", "sentinel-voters", "cluster-voters") * 3
+CONSISTENCY_CHOICES = {
+    "level": ("strong", "strong", "mixed"),  # without an AOF it is always QUORUM
+    "lease-reads": ("no", "yes"),
+    "elections": ("no", "yes", "yes"),  # only the topology "voters" has its own elections
+}
+# The options that each control needs.
+CONTROLS = {
+    "replica-reads": {"topology": "voters", "elections": "no"},
+    "wait": {"topology": "sentinel"},
 }
 
 
@@ -26,6 +39,18 @@ class Options:
     persistence: str
     io_threads: int
     shards: int
+    levels: tuple[str, ...] = ()  # the consistency levels of the clients
+    lease_reads: bool = False
+    elections: bool = False  # the voters replace a primary and answer SENTINEL commands
+    control: str | None = None
+
+    @property
+    def consistency(self) -> bool:
+        return bool(self.levels or self.control)
+
+    @property
+    def single(self) -> bool:
+        return self.topology == "single"
 
     @property
     def sentinels(self) -> bool:
@@ -33,7 +58,7 @@ class Options:
 
     @property
     def voters(self) -> bool:
-        return self.topology.endswith("voters")
+        return self.topology.endswith("voters") or self.single
 
     @property
     def cluster(self) -> bool:
@@ -45,14 +70,35 @@ class Options:
 
     def __str__(self) -> str:
         features = {f"{self.shards} shards": self.cluster, "IPv6": self.ipv6, "names": self.names, "TLS": self.tls, "ACL": self.acl,
-                    self.persistence: self.persistent, "io-threads": self.io_threads > 1}
+                    self.persistence: self.persistent, "io-threads": self.io_threads > 1, " and ".join(self.levels): self.levels,
+                    "lease reads": self.lease_reads, "elections": self.elections, f"control {self.control}": self.control}
         return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled])
+
+
+def _draw(seed: int, choices: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    return {name: random.Random(f"{seed}/{name}").choice(values) for name, values in choices.items()}
 
 
 def choose_options(seed: int, fixed: dict[str, str]) -> Options:
     """Consecutive seeds cycle through the topologies. A `fixed` option does not change the choice of the others."""
-    value = {name: random.Random(f"{seed}/{name}").choice(values) for name, values in CHOICES.items()} | fixed
+    value = _draw(seed, CHOICES) | fixed
     topology = fixed.get("topology", TOPOLOGIES[seed % len(TOPOLOGIES)])
     shards = {"cluster": int(value["shards"]), "cluster-voters": 3}.get(topology, 1)
     return Options(topology, value["ip"] == "6", value["names"] == "yes", value["tls"] == "yes", value["acl"] == "yes",
                    value["persistence"], int(value["io-threads"]), shards)
+
+
+def choose_consistency_options(seed: int, fixed: dict[str, str], control: str | None) -> Options:
+    fixed = {"topology": CONSISTENCY_TOPOLOGIES[seed % len(CONSISTENCY_TOPOLOGIES)]} | fixed | CONTROLS.get(control or "", {})
+    if fixed["topology"] == "single":  # only STRONG writes survive its crash
+        fixed = {"persistence": "aof"} | fixed | {"level": "strong"}
+    options = dataclasses.replace(choose_options(seed, fixed), control=control)
+    if control == "wait":
+        return options
+    has_aof = options.persistence.startswith("aof")
+    if not options.voters or (options.single and not has_aof):
+        raise ValueError(f"--consistency needs voters, and an AOF for a single server; seed {seed} has {options}")
+    value = _draw(seed, CONSISTENCY_CHOICES) | fixed
+    levels = {"strong": ("STRONG",), "mixed": ("QUORUM", "STRONG")}[value["level"]] if has_aof else ("QUORUM",)
+    return dataclasses.replace(options, levels=levels, lease_reads=value["lease-reads"] == "yes",
+                               elections=options.topology == "voters" and value["elections"] == "yes")

@@ -5,9 +5,11 @@ import random
 
 from .actions import ACTIONS
 from .actions.registry import Action
-from .options import Options, choose_options
+from .options import Options, choose_consistency_options, choose_options
 
 UPGRADE = ["upgrade_some", "kill_primary", "upgrade_rest"]
+SINGLE_SERVER = ["kill_group", "brief_primary_outage", "kill_group"]
+CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,17 +26,31 @@ def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, ke
     if not keel and "topology" not in fixed:
         fixed = fixed | {"topology": ("sentinel", "cluster")[seed % 2]}
     options = choose_options(seed, fixed)
-    if names:
-        for name in names:
-            if name not in ACTIONS:
-                raise ValueError(f"there is no action {name}")
-            if not ACTIONS[name].applies(options):
-                raise ValueError(f"{name} does not apply to seed {seed} ({options}); see --set")
-    elif upgrade:
-        names = UPGRADE + ["kill_primary"]
-    else:
-        candidates = [action for action in ACTIONS.values() if action.weight and action.applies(options) and (keel or not action.keel_only)]
-        # Each action draws its own rank, so that a new action leaves most plans unchanged.
-        candidates.sort(key=lambda action: random.Random(f"{seed}/{action.name}").expovariate(action.weight))
-        names = [action.name for action in candidates[:steps]] + ["kill_primary"]
+    if options.single:
+        raise ValueError("the topology single needs --consistency")
+    return _plan(seed, options, names or (UPGRADE if upgrade else _draw_actions(seed, options, steps, keel)) + ["kill_primary"])
+
+
+def make_consistency_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, control: str | None) -> Plan:
+    """A plan ends with a primary that is deposed while it still runs, because that is the source of stale reads."""
+    options = choose_consistency_options(seed, fixed, control)
+    if control or options.single:
+        return _plan(seed, options, names or (CONTROL_ACTIONS[control] if control else SINGLE_SERVER))
+    last = random.Random(f"{seed}/last").choice(["partition_primary", "pause_primary"])
+    return _plan(seed, options, names or _draw_actions(seed, options, steps, keel=True) + [last])
+
+
+def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[str]:
+    candidates = [action for action in ACTIONS.values() if action.weight and action.applies(options) and (keel or not action.keel_only)]
+    # Each action draws its own rank, so that a new action leaves most plans unchanged.
+    candidates.sort(key=lambda action: random.Random(f"{seed}/{action.name}").expovariate(action.weight))
+    return [action.name for action in candidates[:steps]]
+
+
+def _plan(seed: int, options: Options, names: list[str]) -> Plan:
+    for name in names:
+        if name not in ACTIONS:
+            raise ValueError(f"there is no action {name}")
+        if not ACTIONS[name].applies(options):
+            raise ValueError(f"{name} does not apply to seed {seed} ({options}); see --set")
     return Plan(seed, options, [ACTIONS[name] for name in names])

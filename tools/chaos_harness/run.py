@@ -13,6 +13,7 @@ from . import checks, config, sandbox
 from .actions.registry import Action, Step
 from .clients import new_redis_py_client
 from .cluster import Cluster
+from .consistency.suite import ConsistencySuite
 from .deployment import Deployment
 from .ioredis_client import IoredisClient
 from .ledger import Ledger, Promise
@@ -22,12 +23,12 @@ from .plan import Plan
 from .sentinel_group import SentinelGroup
 from .violation import Check, CommandFailed, Violation
 from .voter_group import VoterGroup
-from .workload import TAGS, Workload
+from .workload import TAGS, LedgerWriter, Workload
 
 
 def promise_after(options: Options, lossless: bool, unplanned_failover: bool, restart: bool) -> Promise:
     """Which writes must exist after a step. A loaded machine can cause an unplanned failover during any action."""
-    if lossless and not unplanned_failover:
+    if options.levels or (lossless and not unplanned_failover):
         return Promise.ACKNOWLEDGED
     if options.voters:
         return Promise.CONFIRMED
@@ -50,9 +51,12 @@ class Run:
         self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
         self._ledger = Ledger()
-        clients = [new_redis_py_client(self._deployment) for _ in range(2)]
+        clients = [new_redis_py_client(self._deployment) for _ in range(1 if plan.options.consistency else 2)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
-        self._workload = Workload(clients, self._ledger, plan.seed, confirm=plan.options.voters)
+        confirm = plan.options.voters and not plan.options.levels  # with a level, the reply is the confirmation
+        writers = [LedgerWriter(number, client, self._ledger, plan.seed, confirm) for number, client in enumerate(clients)]
+        self._consistency = ConsistencySuite(self._deployment, plan.seed) if plan.options.consistency else None
+        self._workload = Workload([*writers, *(self._consistency.drivers if self._consistency else [])])
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
@@ -66,6 +70,8 @@ class Run:
             self._note(self._stage)
             checks.check_restart(self._deployment)
             self._verify(Promise.CHECKED if self._plan.options.persistent else Promise.NOTHING)
+            if self._consistency:
+                self._consistency.check_coverage()
         except CommandFailed as error:
             return self._fail(str(self._exit_of_a_server() or Violation(Check.COMMAND, str(error))))
         except Violation as violation:
@@ -73,12 +79,20 @@ class Run:
         except Exception as error:
             traceback.print_exc()
             return self._fail(f"error in tools/chaos: {error!r}")
-        acknowledged = sum(self._workload.acknowledged)
-        print(f"{acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step", flush=True)
+        finally:
+            if self._consistency:
+                self._consistency.save_history(self._directory / "history.log")
+        summary = f"{self._ledger.acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step"
+        print(f"{summary}; {self._consistency.summary()}" if self._consistency else summary, flush=True)
         return True
 
-    def _warm_up(self) -> None:
+    def _resume_clients(self) -> None:
+        if self._consistency:
+            self._consistency.begin_step()
         self._workload.resume()
+
+    def _warm_up(self) -> None:
+        self._resume_clients()
         self._workload.await_progress(30)
         self._deployment.settle()
         self._verify(Promise.CHECKED)
@@ -87,9 +101,9 @@ class Run:
         deployment = self._deployment
         self._note(self._stage)
         failovers, starts = deployment.unplanned_failovers, {node: node.starts for node in deployment.nodes}
-        self._workload.resume()
+        self._resume_clients()
         self._workload.await_progress()
-        step = Step(deployment, self._workload, rng, self._server, lossless=action.lossless)
+        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency)
         action.run(step)
         self._workload.tags = TAGS
         deployment.settle()
@@ -101,6 +115,8 @@ class Run:
     def _verify(self, promise: Promise) -> None:
         self._workload.pause()
         self._workload.check_errors()
+        if self._consistency and promise is not Promise.NOTHING:
+            self._consistency.verify()
         checks.check_replicas(self._deployment)
         self._ledger.verify(checks.read_data(self._deployment), promise)
         self._note(f"verified: {promise.name.lower()}")

@@ -17,6 +17,8 @@ class Check(enum.Enum):
     PROCESS = "no server exits or hangs unexpectedly"
     COMMAND = "operator commands take effect"
     CLIENTS = "clients make progress and get only expected errors"
+    LINEARIZABLE = "the history of each key is linearizable"
+    SESSIONS = "reads with AFTER or MAXAGE see what they must"
 
 
 class Violation(Exception):

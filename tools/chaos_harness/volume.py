@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The file system of one node: a small tmpfs that can be filled, erased, and restored from a backup."""
 import errno
+import os
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -35,6 +37,18 @@ class Volume:
                 shutil.rmtree(entry)
             elif entry.name not in keep:
                 entry.unlink()
+
+    def drop_unsynced_aof_bytes(self) -> int:
+        """Truncates the newest AOF file after its last checksum record, and returns the number of bytes removed.
+
+        keel writes such a record before each fsync, so no synced byte is lost. Unsynced bytes before a periodic record stay.
+        """
+        files = self.path.glob("appendonlydir/*.incr.aof")
+        newest = max(files, key=lambda file: int(file.name.split(".")[-3]))
+        data = newest.read_bytes()
+        end = max((record.end() for record in re.finditer(rb"^#KEEL(-LOG)?:.*\r\n", data, re.MULTILINE)), default=len(data))
+        os.truncate(newest, end)
+        return len(data) - end
 
     def back_up(self) -> Path:
         backup = Path(tempfile.mkdtemp(dir=sandbox.ROOT))

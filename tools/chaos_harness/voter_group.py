@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""One primary with two replicas and no Sentinel. The operator promotes a replica, and the voters elect it."""
+"""One primary with two replicas and no Sentinel. The voters elect the replica that the operator promotes, or choose one."""
 import random
 
 from . import config
@@ -15,7 +15,7 @@ class ReplicationGroup(Deployment):
         primary.write_config(self.template(primary))
         primary.start()
         self.shards.append(Shard([primary], primary))
-        for _ in range(2):
+        for _ in range(0 if self.options.single else 2):
             self.join(self.new_node(), self.shards[0])
         self.settle()
 
@@ -40,6 +40,8 @@ class VoterGroup(ReplicationGroup):
         shard.primary.call("FAILOVER", "TO", target.endpoint, config.PORT, "TIMEOUT", 10000)
 
     def on_primary_failure(self, shard: Shard, rng: random.Random) -> None:
+        if self.options.elections:
+            return
         candidate = rng.choice(shard.replicas)
         self.note(f"REPLICAOF NO ONE on {candidate}")
         candidate.call("REPLICAOF", "NO", "ONE")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Client threads that write counters, keys, queues, scripts and transactions at a bounded rate, and the reading of that data."""
+"""Client threads with a bounded rate; the writer of counters, keys, queues, scripts and transactions, and the reading of that data."""
 import contextlib
 import itertools
 import random
@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterator
 
 from .clients import Client, Command, ErrorReply
+from .driver import Driver
 from .ledger import Contents, Kind, Ledger, Write
 from .node import Node
 from .violation import Check, Violation, require
@@ -18,7 +19,8 @@ SECONDS_BETWEEN_WRITES = 0.025
 SECONDS_AFTER_ERROR = 0.3
 SCRIPT = "redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('HINCRBY', KEYS[1], 'total', 1)"
 # Errors that faults, failovers and migrations cause.
-EXPECTED_ERROR = re.compile(r"MOVED|ASK|TRYAGAIN|CLUSTERDOWN|cluster is down|LOADING|MASTERDOWN|READONLY|NOREPLICAS|MISCONF|OOM|EXECABORT")
+EXPECTED_ERROR = re.compile(r"MOVED|ASK|TRYAGAIN|CLUSTERDOWN|cluster is down|LOADING|MASTERDOWN|READONLY|NOREPLICAS|MISCONF|OOM|EXECABORT"
+                            r"|UNCERTAIN")
 
 
 def commands_of(write: Write) -> list[Command]:
@@ -44,21 +46,52 @@ def read_contents(node: Node, tag: str) -> Contents:
     return Contents(int(counter or 0), [key.rpartition(":")[2] for key in keys], queue, done, runs, total, debits, credits)
 
 
-class Workload:
-    """One thread per client. It starts paused. With `confirm`, WAIT follows most writes."""
+class LedgerWriter(Driver):
+    """Records its writes in the ledger. With `confirm`, WAIT follows most of them."""
 
-    def __init__(self, clients: list[Client], ledger: Ledger, seed: int, confirm: bool) -> None:
-        self.tags = TAGS  # an action can narrow this to concentrate the writes
-        self.acknowledged = [0] * len(clients)
-        self._confirm = confirm
+    def __init__(self, number: int, client: Client, ledger: Ledger, seed: int, confirm: bool) -> None:
+        super().__init__(random.Random(f"{seed}/client{number}"), SECONDS_BETWEEN_WRITES, SECONDS_AFTER_ERROR)
+        self._ids = (f"c{number}-{sequence}" for sequence in itertools.count())
+        self._client = client
         self._ledger = ledger
-        self._last_errors = [""] * len(clients)
-        self._unexpected_errors: list[str] = []
+        self._confirm = confirm
+
+    def attempt(self, tags: list[str]) -> bool:
+        client = self._client
+        write = Write(self.rng.choice(list(Kind)), self.rng.choice(tags), next(self._ids))
+        confirm = self._confirm and self.rng.random() < 0.7
+        lost_before = client.lost_replies
+        try:
+            write.reply = client.send(commands_of(write))
+            write.acknowledged = True
+            # An LMOVE from an empty queue writes nothing, so WAIT says nothing about it.
+            write.confirmed = confirm and write.reply is not None and client.confirm()
+            return True
+        except Exception as error:  # the cluster client also raises built-in exceptions while the topology changes
+            self.last_error = f"{type(client).__name__}: {write.kind.value} on {{{write.tag}}}: {error!r}"
+            if isinstance(error, ErrorReply) and not EXPECTED_ERROR.search(str(error)):
+                raise Violation(Check.CLIENTS, self.last_error) from None
+            return False
+        finally:
+            write.attempts += client.lost_replies - lost_before
+            self._ledger.record(write)
+
+    def recover(self) -> None:
+        with contextlib.suppress(Exception):  # the next request reports the error
+            self._client.recover()
+
+
+class Workload:
+    """One thread per driver. It starts paused."""
+
+    def __init__(self, drivers: list[Driver]) -> None:
+        self.tags = TAGS  # an action can narrow this to concentrate the writes
+        self._awaited = [driver for driver in drivers if driver.awaited]
+        self._errors: list[Exception] = []
         self._running = threading.Event()
-        self._busy = [threading.Lock() for _ in clients]
-        for number, client in enumerate(clients):
-            rng = random.Random(f"{seed}/client{number}")
-            threading.Thread(target=self._run_client, args=(number, client, rng), daemon=True).start()
+        self._busy = [threading.Lock() for _ in drivers]
+        for driver, busy in zip(drivers, self._busy):
+            threading.Thread(target=self._run_driver, args=(driver, busy), daemon=True).start()
 
     def resume(self) -> None:
         self._running.set()
@@ -77,46 +110,32 @@ class Workload:
         self.resume()
 
     def await_progress(self, writes: int = 10) -> None:
-        goals = [count + writes for count in self.acknowledged]
+        goals = {driver: driver.successes + writes for driver in self._awaited}
 
         def problem() -> str | None:
             self.check_errors()
-            stuck = [error for error, count, goal in zip(self._last_errors, self.acknowledged, goals) if count < goal]
+            stuck = [driver.last_error for driver, goal in goals.items() if driver.successes < goal]
             return f"a client cannot write: {stuck[0]}" if stuck else None
         require(Check.CLIENTS, problem)
 
     def check_errors(self) -> None:
-        if self._unexpected_errors:
-            raise Violation(Check.CLIENTS, self._unexpected_errors[0])
+        if self._errors:
+            raise self._errors[0]
 
-    def _run_client(self, number: int, client: Client, rng: random.Random) -> None:
-        for sequence in itertools.count():
+    def _run_driver(self, driver: Driver, busy: threading.Lock) -> None:
+        while True:
             self._running.wait()
-            with self._busy[number]:
+            with busy:
                 if not self._running.is_set():
                     continue
-                write = Write(rng.choice(list(Kind)), rng.choice(self.tags), f"c{number}-{sequence}")
-                succeeded = self._attempt(number, client, write, confirm=self._confirm and rng.random() < 0.7)
-            if not succeeded:
-                time.sleep(SECONDS_AFTER_ERROR)
-                with contextlib.suppress(Exception):  # the next request reports the error
-                    client.recover()
-            time.sleep(rng.uniform(0, 2 * SECONDS_BETWEEN_WRITES))
-
-    def _attempt(self, number: int, client: Client, write: Write, confirm: bool) -> bool:
-        lost_before = client.lost_replies
-        try:
-            write.reply = client.send(commands_of(write))
-            write.acknowledged = True
-            self.acknowledged[number] += 1
-            # An LMOVE from an empty queue writes nothing, so WAIT says nothing about it.
-            write.confirmed = confirm and write.reply is not None and client.confirm()
-            return True
-        except Exception as error:  # the cluster client also raises built-in exceptions while the topology changes
-            self._last_errors[number] = f"{type(client).__name__}: {write.kind.value} on {{{write.tag}}}: {error!r}"
-            if isinstance(error, ErrorReply) and not EXPECTED_ERROR.search(str(error)):
-                self._unexpected_errors.append(self._last_errors[number])
-            return False
-        finally:
-            write.attempts += client.lost_replies - lost_before
-            self._ledger.record(write)
+                try:
+                    succeeded = driver.attempt(self.tags)
+                except Exception as error:  # a violation, or a defect of the driver; the main thread reports it
+                    self._errors.append(error)
+                    succeeded = False
+            if succeeded:
+                driver.successes += 1
+            else:
+                time.sleep(driver.seconds_after_error)
+                driver.recover()
+            time.sleep(driver.rng.uniform(0, 2 * driver.seconds_between))

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ..cluster import Cluster
+from ..consistency.suite import ConsistencySuite
 from ..deployment import Deployment, Shard
 from ..node import Node
 from ..options import Options
@@ -25,6 +26,7 @@ class Step:
     rng: random.Random
     server: Path  # the binary under test; during an upgrade, nodes may still run an older one
     lossless: bool
+    consistency: ConsistencySuite | None
 
     @property
     def cluster(self) -> Cluster:
@@ -52,8 +54,11 @@ class Step:
 
     def replace_primary(self, shard: Shard) -> None:
         """Waits for the successor of a failed primary."""
+        old = shard.primary
         self.deployment.on_primary_failure(shard, self.rng)
         self.deployment.await_replacement(shard)
+        if self.consistency and old.started:
+            self.consistency.read_from_deposed(shard, old)
 
     def switch_over(self, shard: Shard, target: Node | None = None) -> None:
         if self.deployment.options.sentinels and not self.deployment.keel:
