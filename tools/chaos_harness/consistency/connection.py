@@ -10,7 +10,7 @@ from ..clients import Command
 from ..options import Options
 
 # After these errors nothing was done (docs/reference/errors.md).
-REFUSALS = {"NOREPLICAS", "READONLY", "MOVED", "ASK", "TRYAGAIN", "LOADING", "CLUSTERDOWN", "MASTERDOWN", "EXECABORT"}
+REFUSALS = {"NOREPLICAS", "READONLY", "MOVED", "ASK", "TRYAGAIN", "LOADING", "CLUSTERDOWN", "MASTERDOWN"}
 # After these the outcome is unknown.
 UNKNOWN_OUTCOMES = {"UNCERTAIN", "MISCONF"}
 
@@ -68,8 +68,9 @@ class Connection:
         replies = [self._read_reply() for _ in commands]
         last = replies[-1]
         errors = [reply for reply in (last if isinstance(last, list) else [last]) if isinstance(reply, ServerError)]
-        if errors and errors[0].code == "EXECABORT":  # the error of the queued command is the cause
-            errors = [reply for reply in replies if isinstance(reply, ServerError)]
+        if errors and errors[0].code == "EXECABORT":  # the cause is the error of a queued command, or is quoted
+            first = next(reply for reply in replies if isinstance(reply, ServerError))
+            raise ServerError(str(first).removeprefix("EXECABORT Transaction discarded because of: "))
         if errors:
             raise errors[0]
         return last

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A client that writes to a primary, takes a token in the same request, and reads from any member of the shard.
 
-It has two sessions. The durable one covers only confirmed writes, so SESSIONLOST is a violation. The volatile one covers
-EVENTUAL writes and whatever its reads saw; a failover may end it, but only with SESSIONLOST.
+It has two sessions. The durable one covers only confirmed writes, so its reads never get SESSIONLOST. The volatile
+one covers EVENTUAL writes and whatever its reads saw; a failover may end it, but only with SESSIONLOST.
 """
 import collections
 import itertools
@@ -63,7 +63,7 @@ class SessionClient(Driver):
             except (OSError, ServerError) as error:
                 self.last_error = f"{self._request}: {error!r}"
                 if isinstance(error, ServerError):
-                    self._handle_error(error, volatile=step in (self._write_eventual, self._read_monotonic))
+                    self._handle_error(error, may_be_lost=step not in (self._read_own_write, self._read_bounded))
                 return False
         return True
 
@@ -71,9 +71,10 @@ class SessionClient(Driver):
         """After a migration, a slot's new shard cannot know what a failover of its old shard discarded."""
         self._volatile = Session()
 
-    def _handle_error(self, error: ServerError, volatile: bool) -> None:
+    def _handle_error(self, error: ServerError, may_be_lost: bool) -> None:
+        """A confirmed write may get SESSIONLOST too: CONSISTENCY TOKEN also reports a lost earlier write of its connection."""
         if error.code == "SESSIONLOST":
-            if not volatile:
+            if not may_be_lost:
                 raise Violation(Check.SESSIONS, f"a token of confirmed writes was lost: {self.last_error}")
             self.counts["SESSIONLOST"] += 1
             self.restart_volatile_session()
@@ -116,11 +117,13 @@ class SessionClient(Driver):
         maxage_ms = self.rng.choice(MAXAGES_MS)
         entry = self._confirmed.required_by_maxage(tag, time.monotonic(), maxage_ms)
         if entry:
-            command = ("CONSISTENCY", "MAXAGE", maxage_ms, *TIMEOUT, "LINDEX", _key(tag), entry.index)
+            command: Command = ("CONSISTENCY", "MAXAGE", maxage_ms, *TIMEOUT, "LINDEX", _key(tag), entry.index)
             self._check("MAXAGE", entry, self._send(self._any_member(tag), tag, [command]))
 
     def _with_token(self, prefix: Command, command: Command, session: Session) -> list[Command]:
-        return [("MULTI",), command, ("CONSISTENCY", "TOKEN") + _tokens(session), prefix + ("EXEC",)]
+        take_token: Command = ("CONSISTENCY", "TOKEN", *_tokens(session))
+        execute: Command = (*prefix, "EXEC")
+        return [("MULTI",), command, take_token, execute]
 
     def _any_member(self, tag: str) -> str:
         """Mostly a replica, but also a current or a deposed primary."""
