@@ -46,7 +46,9 @@ class SessionClient(Driver):
         self._deployment = deployment
         self._level = level
         self._confirmed = confirmed
-        self._router = Router(deployment, login("plain") + [("READONLY",)] * deployment.options.cluster, SOCKET_TIMEOUT_SECONDS)
+        # After READONLY, a cluster replica would start a script that writes, and fail it instead of redirecting it.
+        self._writer = Router(deployment, login("plain"), SOCKET_TIMEOUT_SECONDS)
+        self._reader = Router(deployment, login("plain") + [("READONLY",)] * deployment.options.cluster, SOCKET_TIMEOUT_SECONDS)
         self._sequence = itertools.count()
         self._durable = Session()
         self._volatile = Session()
@@ -94,14 +96,14 @@ class SessionClient(Driver):
             commands = [(*prefix, "EVAL", PUSH_SCRIPT, 1, _key(tag), write_id, *_tokens(session))]
         else:
             commands = self._with_token(prefix, ("RPUSH", _key(tag), write_id), session)
-        host, preamble = self._router.route(tag)
-        length, token = self._send(host, tag, preamble + commands)
+        host, preamble = self._writer.route(tag)
+        length, token = self._send(self._writer, host, tag, preamble + commands)
         session.advance(token, tag, Entry(length - 1, write_id))
 
     def _read_own_write(self, tag: str) -> None:
         entry = self._durable.entries.get(tag)
         if entry:
-            found = self._send(self._any_member(tag), tag, [(*_after(self._durable), "LINDEX", _key(tag), entry.index)])
+            found = self._read(tag, [(*_after(self._durable), "LINDEX", _key(tag), entry.index)])
             self._check("read-your-writes", entry, found)
 
     def _read_monotonic(self, tag: str) -> None:
@@ -109,7 +111,7 @@ class SessionClient(Driver):
         entry = session.entries.get(tag)
         first = entry.index if entry else 0
         commands = self._with_token(_after(session), ("LRANGE", _key(tag), first, -1), session)
-        ids, token = self._send(self._any_member(tag), tag, commands)
+        ids, token = self._read(tag, commands)
         self._check("monotonic", entry, ids[0] if ids else None)
         session.advance(token, tag, Entry(first + len(ids) - 1, ids[-1]) if ids else None)
 
@@ -118,26 +120,26 @@ class SessionClient(Driver):
         entry = self._confirmed.required_by_maxage(tag, time.monotonic(), maxage_ms)
         if entry:
             command: Command = ("CONSISTENCY", "MAXAGE", maxage_ms, *TIMEOUT, "LINDEX", _key(tag), entry.index)
-            self._check("MAXAGE", entry, self._send(self._any_member(tag), tag, [command]))
+            self._check("MAXAGE", entry, self._read(tag, [command]))
 
     def _with_token(self, prefix: Command, command: Command, session: Session) -> list[Command]:
         take_token: Command = ("CONSISTENCY", "TOKEN", *_tokens(session))
         execute: Command = (*prefix, "EXEC")
         return [("MULTI",), command, take_token, execute]
 
-    def _any_member(self, tag: str) -> str:
-        """Mostly a replica, but also a current or a deposed primary."""
+    def _read(self, tag: str, commands: list[Command]) -> Any:
+        """Mostly from a replica, but also from a current or a deposed primary."""
         shards = self._deployment.shards
         if len(shards) > 1:
-            primary = self._router.primary_of(tag)
+            primary = self._reader.primary_of(tag)
             shards = [shard for shard in shards if any(node.is_at(primary) for node in shard.members)] or shards
         shard = self.rng.choice(shards)
-        return self.rng.choice(shard.members + shard.replicas).endpoint
+        return self._send(self._reader, self.rng.choice(shard.members + shard.replicas).endpoint, tag, commands)
 
-    def _send(self, host: str, tag: str, commands: list[Command]) -> Any:
+    def _send(self, router: Router, host: str, tag: str, commands: list[Command]) -> Any:
         text = "; ".join(" ".join(map(str, command)) for command in commands).replace(PUSH_SCRIPT, "PUSH_SCRIPT")
         self._host, self._request = host, f"{clock_time(time.monotonic())} {self._name} to {host}: {text}"
-        with self._router.connect(host, tag) as connection:
+        with router.connect(host, tag) as connection:
             return connection.pipeline(commands)
 
     def _check(self, guarantee: str, entry: Entry | None, found: str | None) -> None:
