@@ -9,7 +9,7 @@ from keel import ROOT, npm_package
 
 LAST_RELEASE = "5ec477f"
 SHORT_SEEDS = "1,2,3,4,10"  # one per topology
-SHORT_CONSISTENCY_SEEDS = "1,3,22"
+SHORT_CONSISTENCY_SEEDS = "1,22,73"  # kill_group without and with Sentinel; resharding with lease reads
 
 
 @pytest.fixture
