@@ -136,7 +136,7 @@ set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
-             test_sentinel_operations test_voters test_voters_membership)
+             test_sentinel_operations test_voters test_voters_membership test_consistency_clients)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
@@ -145,7 +145,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
-              test_voters_membership)
+              test_voters_membership test_consistency_clients)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_cluster_key_retention test_cluster_membership test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
@@ -158,7 +158,7 @@ set(e2e_asan test_addresses test_blocking test_client_command test_io_threads te
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
-             test_shutdown_wait test_wait test_wait_reasons)
+             test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
