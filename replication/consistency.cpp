@@ -12,7 +12,7 @@ constexpr Bytes kLevelsWord = "levels:";
 const std::string& Consistency::group() {
     if (!node_.leads()) return group_;
     const VoterList& list = voters_.record().voters;
-    has_greeting_ = false;
+    is_unsupported_ = false;
     group_ = list.formed ? Bytes{list.group} : Bytes{};
     return group_;
 }
@@ -28,11 +28,16 @@ std::string Consistency::greeting() { return fmt::format("{}{} ", kLevelsWord, g
 
 void Consistency::on_greeting(Bytes greeting) {
     const std::size_t at = greeting.find(kLevelsWord);
-    has_greeting_ = true;
     has_heartbeats_ = at != Bytes::npos;
     Bytes rest = has_heartbeats_ ? greeting.substr(at + kLevelsWord.size()) : Bytes{};
     offered_ = take_word(rest, ' ');
     if (!is_id(offered_)) offered_.clear();
+}
+
+// A candidate fetches from a voter that may not know its group after a restart.
+void Consistency::on_synchronized() {
+    group_ = offered_;
+    is_unsupported_ = !has_heartbeats_ || !voters_.has_list();
 }
 
 void Consistency::on_list(Bytes text) {

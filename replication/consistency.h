@@ -32,8 +32,8 @@ class Consistency {
 
     // The id of the group of voters, also on a replica that does not vote. Empty if there is none, or it is not known yet.
     [[nodiscard]] const std::string& group();
-    // The last primary that this replica has reached has no formed group of voters, or is an older release.
-    [[nodiscard]] bool has_unsupported_primary() const { return !node_.leads() && has_greeting_ && offered_.empty(); }
+    // This replica has synchronized with a primary that has no formed group of voters, or is an older release.
+    [[nodiscard]] bool has_unsupported_primary() const { return !node_.leads() && is_unsupported_ && group_.empty(); }
     // The primary answers requests for a heartbeat.
     [[nodiscard]] bool has_heartbeats() const { return has_heartbeats_; }
     // Whether the data includes a position of this group.
@@ -49,7 +49,7 @@ class Consistency {
     [[nodiscard]] std::string greeting();
     void on_greeting(Bytes greeting);
     // The data is that of the primary that sent the greeting.
-    void on_synchronized() { group_ = offered_; }
+    void on_synchronized();
     // Control records of the stream (voter_group.h).
     void on_list(Bytes text);
     void on_status(Bytes text);
@@ -63,7 +63,7 @@ class Consistency {
     Freshness freshness_;
     std::string group_;
     std::string offered_;  // the primary's group
-    bool has_greeting_ = false;
+    bool is_unsupported_ = false;
     bool has_heartbeats_ = false;
 };
 

@@ -66,7 +66,7 @@ void HeldOutput::replace_failed(Connection& connection) {
         connection.output.consume(hold.end - hold.begin);
         for (std::uint32_t i = 0; i < hold.replies; ++i) {
             errors.error(kUncertain);
-            deps_.stats.count_error(Error{kUncertain}.text());
+            deps_.stats.count_error(kUncertain.text);
         }
         deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
         const std::uint64_t new_end = connection.bytes_out + front.bytes();

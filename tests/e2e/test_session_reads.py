@@ -27,6 +27,7 @@ def chain(start_for_file):
     middle = replica_of(start_for_file, primary, PATIENT)
     last = replica_of(start_for_file, middle, PATIENT)
     linked(middle, last)
+    wait_for(lambda: isinstance(call(last, "CONSISTENCY", "TOKEN"), bytes), 20)
     return primary, middle, last
 
 
@@ -75,6 +76,18 @@ def test_a_replica_of_a_primary_without_voters_refuses(start, chain):
     linked(replica)
     for option in (["MAXAGE", 1000], ["AFTER", call(chain[0], "CONSISTENCY", "TOKEN")]):
         assert "group of voters" in call(replica, "CONSISTENCY", *option, "GET", "k")
+
+
+def test_a_failed_handshake_does_not_end_session_reads(start):
+    primary = single_voter(start)
+    replica = replica_of(start, primary, PATIENT)
+    linked(replica)
+    read = ["CONSISTENCY", "AFTER", write_with_token(primary, "k", 1), "GET", "k"]
+    wait_for(lambda: call(replica, *read) == b"1", 20)
+    with primary.client() as c:
+        assert c.pipeline([["CONFIG", "SET", "requirepass", "secret"], ["CLIENT", "KILL", "TYPE", "replica"]]) == ["OK", 1]
+    wait_for(lambda: "NOAUTH" in replica.log(), 20)
+    assert call(replica, *read) == b"1"
 
 
 def test_a_failover_loses_only_unconfirmed_sessions(start):
