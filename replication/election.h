@@ -36,12 +36,16 @@ inline constexpr std::int64_t kHandoverTimeoutUs = 5'000'000;
 
 // Rules that the simulator disables one at a time, to show that each is needed.
 struct VoterRules {
-    bool compares_epochs = true;     // the newest data is that of the latest epoch
-    bool cuts_old_primary = true;    // a vote ends acknowledgements to the old primary
-    bool needs_own_record = true;    // acknowledgements count once they include the record that begins the epoch
-    bool changes_one_voter = true;   // a change of the list waits for the previous one
-    bool changes_on_disk = true;     // ... to be fsynced by a majority
-    bool detects_stale_disk = true;  // invariant 4
+    bool compares_epochs = true;         // the newest data is that of the latest epoch
+    bool cuts_old_primary = true;        // a vote ends acknowledgements to the old primary
+    bool needs_own_record = true;        // acknowledgements count once they include the record that begins the epoch
+    bool changes_one_voter = true;       // a change of the list waits for the previous one
+    bool changes_on_disk = true;         // ... to be fsynced by a majority
+    bool detects_stale_disk = true;      // invariant 4
+    bool forwards_addresses = true;      // a voter sends its candidate the address of a voter that contacts it
+    bool relays_vote_request = true;     // ... and relays the request to voters whose address the candidate lacks
+    bool removes_departed = true;        // a voter that has discarded its id is removed from the list,
+    bool checks_departure_epoch = true;  // ... unless it had voted for a successor of this primary
     // Consistency levels and session reads.
     bool confirms_reads = true;         // a read waits for a majority, or needs a lease
     bool reads_wait_for_writes = true;  // a read waits until the writes that it saw are confirmed at its level

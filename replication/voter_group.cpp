@@ -254,7 +254,7 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
     seen_at_[voter] = address;
     // The candidate that has this server's vote may know only an old address of that voter, and would continue without its
     // vote. A pre-vote in the voter's name changes nothing but the address.
-    const Voter* const candidate = record_.voters.find(record_.candidate);
+    const Voter* const candidate = rules_.forwards_addresses ? record_.voters.find(record_.candidate) : nullptr;
     if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter))
         return;
     host_.send_to_voter({candidate->id, address_of(*candidate)},
@@ -321,7 +321,8 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             return reply(fmt::format("+HEALTH {}", health_name(health)));
         }
         case Request::Kind::departure:
-            if (request->epoch <= acks_.epoch() && own.find(request->sender.id) != nullptr)
+            if (request->epoch > acks_.epoch() && rules_.checks_departure_epoch) break;
+            if (own.find(request->sender.id) != nullptr && rules_.removes_departed)
                 acks_.note_departure(request->sender.id);
             break;
     }
@@ -353,6 +354,14 @@ void VoterGroup::handle_vote_request(const Request& request, const Address& cand
         node_.reconnect(kOneSecondUs);  // the candidate reports its victory
     }
     KEEL_CHECK(!node_.leads());
+    // A voter that receives the request connects to the candidate, which so learns its address. A forwarded address could
+    // replace a newer one.
+    for (const Voter& voter : request.voters.all) {
+        const Voter seen{voter.id, address_of(voter)};
+        if (is_repeated || seen == voter || voter.id == request.sender.id || !rules_.relays_vote_request) continue;
+        host_.send_to_voter(seen,
+                            request_text("ask", request.epoch, seen, {request.sender.id, candidate}, request.voters));
+    }
     save([this, reply, epoch = request.epoch, vote = own_vote()] {
         // A line of its own, which older releases ignore.
         const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
