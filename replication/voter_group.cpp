@@ -725,7 +725,14 @@ void VoterGroup::maybe_publish_status() {
         synced_.retain(record_.voters);
     }
     std::uint64_t audience = 0;
-    for (const auto& replica : replicas_.all()) audience += replica->is_online() ? replica->session : 0;
+    bool may_lack_list = false;  // the group can form between a replica's handshake and its snapshot
+    for (const auto& replica : replicas_.all()) {
+        if (!replica->is_online()) continue;
+        audience += replica->session;
+        const bool is_spare = !replica->voter.empty() && record_.voters.find(replica->voter) == nullptr;
+        may_lack_list = may_lack_list || (is_spare && replica->connected_us <= listed_us_);
+    }
+    if (may_lack_list && audience != status_.audience) node_.write_record("voters " + record_.voters.text());
     const bool is_ready = survives_loss_of_primary();
     if (is_ready == is_group_ready_ && audience == status_.audience && synced_ == before) return;
     is_group_ready_ = is_ready;
