@@ -15,7 +15,9 @@ std::int64_t Freshness::fresh_us() { return deps_.node.leads() ? deps_.watermark
 void Freshness::request(std::int64_t since_us) {
     constexpr std::int64_t kRetryUs = 100'000;
     if (is_wanted_) return;
-    is_wanted_ = requested_us_ < since_us || deps_.clock.steady_us() - requested_us_ >= kRetryUs;
+    // The primary's times are exact to a millisecond only (stream_times.h), so one round trip may not be enough.
+    const bool is_answered = deps_.node.leads() && deps_.watermarks.is_settled();
+    is_wanted_ = is_answered || requested_us_ < since_us || deps_.clock.steady_us() - requested_us_ >= kRetryUs;
 }
 
 void Freshness::flush() {
