@@ -34,7 +34,7 @@ void Freshness::flush() {
             const Watermark needed = deps_.watermarks.need_round_trip(deps_.node.log_end().offset);
             if (!requests_.empty() && pending_.size() < kMaxPending) pending_.push_back({requests_, needed});
         }
-        answer_confirmed();
+        if (!deps_.host.is_stream_frozen()) answer_confirmed();
     } else {
         pending_.clear();
         if (is_wanted) add_echo_requests(requests_, fmt::format("{}@{:x}", deps_.run_id, requested_us_));
