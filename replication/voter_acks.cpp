@@ -82,6 +82,20 @@ std::size_t VoterAcks::count(const VoterList& list, Bytes own_id, std::uint64_t 
     }));
 }
 
+SyncedOffsets VoterAcks::synced_offsets(const VoterList& list, Bytes own_id, std::uint64_t own_fsynced,
+                                        Range range) const {
+    SyncedOffsets offsets;
+    for (const Voter& voter : list.all) {
+        std::uint64_t offset = 0;
+        if (voter.id == own_id)
+            offset = own_fsynced;
+        else if (const Replica* const replica = find(voter); replica != nullptr && replica->has_aof)
+            offset = replica->epoch_fsynced;
+        if (offset > range.begin) offsets.raise(voter.id, {epoch_, std::min(offset, range.end)});
+    }
+    return offsets;
+}
+
 std::vector<const Replica*> VoterAcks::synced_replicas(std::uint64_t end_offset) const {
     constexpr std::uint64_t kMaxLagBytes = 1 << 20;
     std::vector<const Replica*> out;

@@ -50,6 +50,13 @@ class VoterAcks {
     [[nodiscard]] std::int64_t epoch_start_us() const { return epoch_start_us_; }
     // Other voters that have the stream up to `offset`.
     [[nodiscard]] std::size_t count(const VoterList& list, Bytes own_id, std::uint64_t offset, Medium medium) const;
+    struct Range {
+        std::uint64_t begin;
+        std::uint64_t end;
+    };
+    // What each voter has fsynced of this range of the stream, if anything.
+    [[nodiscard]] SyncedOffsets synced_offsets(const VoterList& list, Bytes own_id, std::uint64_t own_fsynced,
+                                               Range range) const;
     // Replicas that can vote, have loaded this primary's data and are close to `end_offset`. One for each voter id.
     [[nodiscard]] std::vector<const Replica*> synced_replicas(std::uint64_t end_offset) const;
 

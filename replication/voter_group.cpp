@@ -700,20 +700,6 @@ void VoterGroup::maybe_change_list() {
     publish(std::move(list));
 }
 
-// Status records are left out of the offsets, or each would cause the next.
-SyncedOffsets VoterGroup::sample_synced_offsets() const {
-    SyncedOffsets sample;
-    for (const Voter& voter : record_.voters.all) {
-        std::uint64_t offset = 0;
-        if (voter.id == record_.id)
-            offset = node_.on_disk().value_or(0);
-        else if (const Replica* const replica = acks_.find(voter); replica != nullptr && replica->has_aof)
-            offset = replica->epoch_fsynced;
-        if (offset > epoch_begins_) sample.raise(voter.id, {acks_.epoch(), std::min(offset, status_.data_end)});
-    }
-    return sample;
-}
-
 void VoterGroup::maybe_publish_status() {
     if (!record_.voters.any() || !leads_current_epoch() || replicas_.count() == 0) return;
     if (node_.log_end().offset != status_.offset) status_.data_end = node_.log_end().offset;
@@ -721,7 +707,10 @@ void VoterGroup::maybe_publish_status() {
     // A sample is published a second late: the AOF records the offsets of PINGs and control records with its next fsync.
     if (clock_.steady_us() - status_.sampled_us >= kOneSecondUs) {
         status_.sampled_us = clock_.steady_us();
-        synced_.merge(std::exchange(status_.sample, sample_synced_offsets()));
+        // Status records are left out of the offsets, or each would cause the next.
+        const VoterAcks::Range range{epoch_begins_, status_.data_end};
+        SyncedOffsets sample = acks_.synced_offsets(record_.voters, record_.id, node_.on_disk().value_or(0), range);
+        synced_.merge(std::exchange(status_.sample, std::move(sample)));
         synced_.retain(record_.voters);
     }
     std::uint64_t audience = 0;

@@ -236,7 +236,6 @@ class VoterGroup final : private Election::Owner {
     void publish(VoterList list);
     void maybe_form();
     void maybe_change_list();
-    [[nodiscard]] SyncedOffsets sample_synced_offsets() const;
     void maybe_publish_status();
     void contact_voters();
     void tick_as_primary();
