@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tests/sim/model_data.h"
 
-#include <fmt/core.h>
-
 #include <sstream>
 
 #include "protocol/base/number.h"
@@ -42,6 +40,7 @@ bool ModelData::run(const std::vector<std::string>& words) {
         queue_.push_back(words);
         return true;
     }
+    text_.clear();
     const bool is_number = words.size() > 1 && parse_integer(words.back()).has_value();
     const std::int64_t number = words.size() > 1 ? parse_integer(words.back()).value_or(0) : 0;
     if (name == "SELECT" && is_number && words.size() == 2) {
@@ -59,13 +58,17 @@ bool ModelData::run(const std::vector<std::string>& words) {
 }
 
 std::string ModelData::text() const {
-    std::string out;
-    for (const auto& [key, number] : numbers_) out += fmt::format("{} {} {}\n", key.first, key.second, number);
-    return out;
+    if (!text_.empty()) return text_;
+    for (const auto& [key, number] : numbers_) {
+        text_.append(std::to_string(key.first)).append(1, ' ').append(key.second).append(1, ' ');
+        text_.append(std::to_string(number)).append(1, '\n');
+    }
+    return text_;
 }
 
 void ModelData::load(Bytes text) {
     numbers_.clear();
+    text_.clear();
     std::istringstream in{std::string{text}};
     int db = 0;
     std::string name;

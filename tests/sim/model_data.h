@@ -22,12 +22,19 @@ class ModelData final : public repl::StreamTarget {
     // One command, of a client or of the stream. False: there is no such command.
     bool run(const std::vector<std::string>& words);
 
+    // 0 if there is no such key.
+    [[nodiscard]] unsigned long value_of(int db, const std::string& name) const {
+        const auto found = numbers_.find({db, name});
+        return found == numbers_.end() ? 0 : found->second;
+    }
+
     // All of it as text, and back.
     [[nodiscard]] std::string text() const;
     void load(Bytes text);
 
   private:
     std::map<std::pair<int, std::string>, unsigned long> numbers_;
+    mutable std::string text_;  // cached; empty: not known
     int db_ = 0;
     bool queueing_ = false;
     std::vector<std::vector<std::string>> queue_;
