@@ -26,9 +26,11 @@ Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), r
     const std::size_t count = plan.voters > 0
                                   ? static_cast<std::size_t>(plan.voters) + (has_newcomer ? 1 + random_.below(2) : 0)
                                   : (plan.sentinels > 0 ? 3 : 2) + random_.below(4);
+    if (plan.levels) levels_ = std::make_unique<LevelScenarios>(*this);
     for (std::size_t i = 0; i < count; ++i)
         servers_.push_back(
             std::make_unique<SimServer>(*this, static_cast<int>(i), plan.disks || random_.below(2) == 0));
+    if (levels_) levels_->configure();
     cut_.resize(count + static_cast<std::size_t>(plan.sentinels));
     for (std::size_t i = 0; i < count; ++i) {
         const bool has_chains = plan.voters == 0 && plan.sentinels == 0;
@@ -69,12 +71,13 @@ void Group::run(int steps) {
 }
 
 void Group::step() {
-    clock_.advance_ms(1 + static_cast<std::int64_t>(random_.below(30)));
+    clock_.advance_ms(1 + static_cast<std::int64_t>(random_.below(30 / speedup_)));
     deliver();
     deliver_letters();
     if (mode_ == Mode::wild) {
         disturb();
         operate();
+        if (levels_) levels_->disturb();
         if (plan_.operators) run_operator_action();
         for (const auto& server : servers_) {
             for (std::uint64_t i = random_.below(6); i > 0; --i) {
@@ -90,6 +93,10 @@ void Group::step() {
 
 // ---- Network
 
+std::int64_t Group::random_delay_us(std::uint64_t max_us) {
+    return static_cast<std::int64_t>(random_.below(max_us / speedup_));
+}
+
 repl::Address Group::address_of(int number) const { return servers_[static_cast<std::size_t>(number)]->address(); }
 
 int Group::number_at(const repl::Address& address) const {
@@ -104,7 +111,7 @@ std::shared_ptr<Wire> Group::connect(int client, int server) {
     wire->client = client;
     wire->server = server;
     wire->session = next_session_++;
-    wire->established_us = clock_.steady_us() + static_cast<std::int64_t>(random_.below(20'000));
+    wire->established_us = clock_.steady_us() + random_delay_us(20'000);
     wires_.push_back(wire);
     return wire;
 }
@@ -112,7 +119,7 @@ std::shared_ptr<Wire> Group::connect(int client, int server) {
 void Group::send(Wire& wire, bool to_server, std::string bytes) {
     auto& queue = to_server ? wire.to_server : wire.to_client;
     const std::int64_t before = queue.empty() ? 0 : queue.back().arrives_us;
-    const std::int64_t arrives = clock_.steady_us() + static_cast<std::int64_t>(random_.below(40'000));
+    const std::int64_t arrives = clock_.steady_us() + random_delay_us(40'000);
     queue.push_back({std::max(before, arrives), std::move(bytes)});
 }
 
@@ -142,6 +149,9 @@ void Group::deliver() {
             while (!queue.empty() && queue.front().arrives_us <= now && !apart) {
                 std::string bytes = std::move(queue.front().bytes);
                 queue.pop_front();
+                // Levels cause a message in every step, and one at a time would not keep up.
+                for (; plan_.levels && !queue.empty() && queue.front().arrives_us <= now; queue.pop_front())
+                    bytes += queue.front().bytes;
                 // In pieces of any size.
                 if (const std::size_t part = random_.below(bytes.size() + 1); part > 0 && part < bytes.size()) {
                     queue.push_front({now, bytes.substr(part)});
@@ -166,8 +176,7 @@ void Group::deliver() {
 
 void Group::post(int from, int to, bool is_answer, std::string text) {
     if (chance(20)) return;
-    letters_.push_back(
-        {clock_.steady_us() + static_cast<std::int64_t>(random_.below(60'000)), from, to, is_answer, std::move(text)});
+    letters_.push_back({clock_.steady_us() + random_delay_us(60'000), from, to, is_answer, std::move(text)});
 }
 
 void Group::deliver_letters() {
@@ -218,8 +227,8 @@ void Group::disturb() {
 // Somebody fails over, moves replicas, or makes a mistake.
 void Group::operate() {
     if (sentinels_) return sentinels_->disturb();
-    // Operator actions need a group that is ready some of the time.
-    if (random_.below(plan_.voters > 0 && !plan_.operators ? 80 : 400) != 0) return;
+    // Operator actions and levels need a group that is ready some of the time.
+    if (random_.below(plan_.voters > 0 && !plan_.operators && !plan_.levels ? 80 : 400) != 0) return;
     const int chosen = pick();
     if (random_.below(4) == 0) return static_cast<void>(server(chosen).fail_over(address_of(pick())));
     if (random_.below(4) == 0) {
@@ -303,6 +312,8 @@ bool Group::has_converged(int expected_primary) {
 
 void Group::settle() {
     mode_ = Mode::calm;
+    speedup_ = 1;
+    if (levels_) levels_->workload().one_in = 0;
     const int primary = pick();
     for (const int number : std::set{removed_}) add_server(number, number == 0 ? 1 : 0);
     for (std::size_t i = 0; i < servers_.size(); ++i) {
@@ -322,13 +333,14 @@ void Group::settle() {
     for (int i = 0; i < kMaxSteps && error_.empty(); ++i) {
         if (together()) break;
         if (sentinels_ && i % 5000 == 4999) sentinels_->assist();
-        if (plan_.operators && i % 2000 == 1999) repoint_lost_servers();
+        if ((plan_.operators || !lost_voters_.empty()) && i % 2000 == 1999) repoint_lost_servers();
         step();
     }
     if (error_.empty() && !together()) {
         fail("the group does not come together after the last fault");
         for (const auto& server : servers_) trace(server->state());
     }
+    if (levels_) levels_->check_liveness();
     if (sentinels_ && plan_.operators) run_sentinel_routines(*this, *sentinels_, 3);
     for (const auto& server : servers_) {
         figures_.full += server->node().replicas().figures().full;

@@ -11,6 +11,7 @@
 //   1. Equal positions mean equal data: (id, offset) names one state, on whichever server.
 //   2. A replica's data is one that its primary had.
 // With voters (`Plan`) clients wait for confirmations, and confirmed.h says what is checked.
+// With consistency levels, level_ledger.h and level_clients.h list further checks.
 // Checked at the end, when nothing fails any more: all replicas reach the primary's state.
 #pragma once
 
@@ -31,6 +32,7 @@
 #include "replication/election.h"
 #include "sentinel/instance.h"
 #include "tests/sim/confirmed.h"
+#include "tests/sim/level_scenarios.h"
 
 namespace keel::sim {
 
@@ -59,8 +61,10 @@ struct Plan {
     int sentinels = 0;   // that replace primaries; else somebody does it by hand
     bool disks = false;  // confirmations are those of disks, and any number of servers may crash
     bool operators =
-        false;  // servers are also moved, emptied, restored, reset, removed and added (operator_actions.cpp)
+        false;            // servers are also moved, emptied, restored, reset, removed and added (operator_actions.cpp)
+    bool levels = false;  // clients also use QUORUM, STRONG, tokens and MAXAGE (level_scenarios.h)
     repl::VoterRules rules{};
+    bool clocks_diverge = false;       // by more than leases tolerate
     bool votes_after_restart = false;  // though what was not on the disk is lost
     bool forgets_promises = false;     // they are not on the disk yet when they are given
     bool has_redis = false;            // one voter keeps none of the rules
@@ -94,14 +98,21 @@ class Group {
         std::uint64_t failovers = 0;
         std::uint64_t operator_actions = 0;
         std::uint64_t takeovers = 0;  // by FAILOVER without voters
+        std::uint64_t longest_outage_ms = 0;
     };
     [[nodiscard]] const Figures& figures() const { return figures_; }
+
+    // Null without Plan::levels.
+    [[nodiscard]] LevelScenarios* levels() { return levels_.get(); }
 
     // ---- For servers
 
     [[nodiscard]] repl::Address address_of(int number) const;
     // The server that has this address; -1: none.
     [[nodiscard]] int number_at(const repl::Address& address) const;
+    [[nodiscard]] bool cut(int a, int b) const {
+        return mode_ != Mode::calm && cut_[static_cast<std::size_t>(a)] != cut_[static_cast<std::size_t>(b)];
+    }
     std::shared_ptr<Wire> connect(int client, int server);
     void send(Wire& wire, bool to_server, std::string bytes);
     // The data of a history at an offset. Compared with what was noted before.
@@ -120,10 +131,10 @@ class Group {
 
     Random& random() { return random_; }
     const Clock& clock() const { return clock_; }
-    Settings settings;
-    const SettingsView settings_view{settings};
+    Settings settings;  // what each server begins with
 
   private:
+    friend class LevelScenarios;
     friend class SentinelSet;
     friend class SentinelRoutines;
 
@@ -137,12 +148,24 @@ class Group {
     [[nodiscard]] SimServer& server(int number) { return *servers_[static_cast<std::size_t>(number)]; }
     // Goes on until this is so; false: it was not in time.
     bool run_until(const std::function<bool()>& is_so, int most_steps = 5000);
+    void run_for_ms(std::int64_t ms);
+    // Steps and network delays take a tenth of their time, which is still long for one data center.
+    void use_fast_network() { speedup_ = 10; }
+    [[nodiscard]] std::int64_t random_delay_us(std::uint64_t max_us);
     [[nodiscard]] std::vector<int> other_voters();  // beside 0
+    void play_old_primary_cut();
     void play_own_record();
     void play_one_change();
     void play_list_on_disk();
     void play_stale_disk();
     void play_rolling_restart();
+    // membership_scenarios.cpp
+    void play_forwarded_address() { play_swapped_addresses(false); }
+    void play_relayed_request() { play_swapped_addresses(true); }
+    void play_swapped_addresses(bool is_silent);
+    void play_departure();
+    void play_departure_epoch();
+    void stop_spares();
     // As run_until(), and fails the run if the stage is not reached.
     bool reach(const char* stage, const std::function<bool()>& is_reached);
     bool write_and_confirm(int primary);
@@ -171,9 +194,6 @@ class Group {
     [[nodiscard]] bool is_ready() const;
     // Voters whose volume is gone, and that some server still has in its list.
     [[nodiscard]] int count_lost_voters() const;
-    [[nodiscard]] bool cut(int a, int b) const {
-        return mode_ != Mode::calm && cut_[static_cast<std::size_t>(a)] != cut_[static_cast<std::size_t>(b)];
-    }
     [[nodiscard]] int pick() { return static_cast<int>(random_.below(servers_.size())); }
 
     struct Letter {
@@ -188,6 +208,8 @@ class Group {
     const Plan plan_;
     Random random_;
     ManualClock clock_;
+    std::uint64_t speedup_ = 1;
+    std::unique_ptr<LevelScenarios> levels_;
     std::vector<std::unique_ptr<SimServer>> servers_;
     std::vector<std::shared_ptr<Wire>> wires_;
     std::vector<int> cut_;                                                // the side of a partition that a server is on

@@ -10,11 +10,18 @@
 namespace keel::sim {
 
 bool Group::play(const std::string& rule) {
-    static const std::map<std::string, void (Group::*)()> scenarios{{"own-record", &Group::play_own_record},
-                                                                    {"one-change", &Group::play_one_change},
-                                                                    {"list-on-disk", &Group::play_list_on_disk},
-                                                                    {"stale-disk", &Group::play_stale_disk},
-                                                                    {"rolling-restart", &Group::play_rolling_restart}};
+    static const std::map<std::string, void (Group::*)()> scenarios{
+        {"own-record", &Group::play_own_record},
+        {"old-primary-cut", &Group::play_old_primary_cut},
+        {"one-change", &Group::play_one_change},
+        {"list-on-disk", &Group::play_list_on_disk},
+        {"stale-disk", &Group::play_stale_disk},
+        {"rolling-restart", &Group::play_rolling_restart},
+        {"forwarded-address", &Group::play_forwarded_address},
+        {"relayed-request", &Group::play_relayed_request},
+        {"departure", &Group::play_departure},
+        {"departure-epoch", &Group::play_departure_epoch}};
+    if (levels_ && levels_->play(rule)) return true;
     const auto found = scenarios.find(rule);
     if (found == scenarios.end()) return false;
     mode_ = Mode::scripted;
@@ -44,6 +51,11 @@ bool Group::run_until(const std::function<bool()>& is_so, int most_steps) {
     return false;
 }
 
+void Group::run_for_ms(std::int64_t ms) {
+    const std::int64_t until_us = clock_.steady_us() + ms * 1000;
+    while (error_.empty() && clock_.steady_us() < until_us) step();
+}
+
 std::vector<int> Group::other_voters() {
     const auto& voters = server(0).node().voters().record().voters;
     std::vector<int> out;
@@ -51,6 +63,18 @@ std::vector<int> Group::other_voters() {
         if (voters.find(servers_[i]->node().voters().record().id) != nullptr) out.push_back(static_cast<int>(i));
     }
     return out;
+}
+
+// While 0 is partitioned, another voter is elected by the third. The third then reaches only 0, which has a new write.
+void Group::play_old_primary_cut() {
+    const int rival = other_voters()[0];
+    const int third = other_voters()[1];
+    cut_[static_cast<std::size_t>(rival)] = cut_[static_cast<std::size_t>(third)] = 1;
+    server(rival).lead();
+    if (!reach("the rival is elected", [&] { return server(rival).leads(); })) return;
+    cut_[static_cast<std::size_t>(third)] = 0;
+    server(0).write_and_wait();
+    run_for_ms(2000);
 }
 
 // 0 leads epoch 1 and writes. Another voter, `rival`, leads epoch 2, and nobody gets to know its record. 0 leads again, and the
@@ -66,7 +90,8 @@ void Group::play_own_record() {
         std::fill(cut_.begin(), cut_.end(), 0);
         cut_[static_cast<std::size_t>(alone)] = 1;
     };
-    settings.replication.backlog_bytes = 1'000'000;  // a snapshot would have the record
+    // A snapshot would have the record.
+    for (const auto& one : servers_) one->settings().replication.backlog_bytes = 1'000'000;
     part(0);
     server(0).write_and_wait();
     for (int i = 0; i < 300; ++i) server(0).write();
@@ -151,7 +176,7 @@ void Group::play_stale_disk() {
 // Each server in turn restarts at a new address, with its volume or an empty one, as soon as the primary reports `ready`. No
 // voter is replaced for its absence alone. Then the primary crashes, and the others elect a new one.
 void Group::play_rolling_restart() {
-    settings.replication.voter_replace_s = 3600;
+    for (const auto& one : servers_) one->settings().replication.voter_replace_s = 3600;
     const auto ready = [this] { return reach("the group is ready", [this] { return is_ready(); }); };
     for (int number = 0; number < std::ssize(servers_); ++number) {
         if (!ready() || !write_and_confirm(current_primary())) return;

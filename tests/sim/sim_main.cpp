@@ -6,41 +6,77 @@
 //   --sentinels N  so many Sentinels replace primaries
 //   --disks 1      what is confirmed is on disks, and any number of servers may crash
 //   --operators 1  servers are also moved, emptied, restored, reset, removed and added
+//   --levels 1     with voters: clients also use QUORUM, STRONG, tokens and MAXAGE
 //   --rule RULE    plays what makes this rule necessary, if chance rarely does (scenarios.cpp)
-//   --without RULE the same with groups that lack it: it ends well as soon as one of them loses what was confirmed
+//   --without RULE the same with groups that lack it: it ends well as soon as one of them breaks the guarantee
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
+#include <string_view>
 
 #include "protocol/base/log.h"
 #include "tests/sim/group.h"
 
 namespace {
 
-// The rules by name. False: there is none of that name.
-bool leave_out(const std::string& rule, keel::sim::Plan& plan) {
-    if (rule == "epochs-compared")
-        plan.rules.compares_epochs = false;
-    else if (rule == "old-primary-cut")
-        plan.rules.cuts_old_primary = false;
-    else if (rule == "own-record")
-        plan.rules.needs_own_record = false;
-    else if (rule == "one-change")
-        plan.rules.changes_one_voter = false;
-    else if (rule == "list-on-disk")
-        plan.rules.changes_on_disk = false;
-    else if (rule == "stale-disk")
-        plan.rules.detects_stale_disk = false;
-    else if (rule == "recovering")
-        plan.votes_after_restart = true;
-    else if (rule == "promise-on-disk")
-        plan.forgets_promises = true;
-    else if (rule == "only-keel")
-        plan.has_redis = true;
-    else
-        return false;
-    return true;
+using keel::repl::VoterRules;
+using keel::sim::Plan;
+
+// A run without one rule, and part of the error that it must end with.
+struct Control {
+    std::string_view name;
+    bool VoterRules::*rule;  // is cleared; null: `fault` is set
+    bool Plan::*fault = nullptr;
+    std::string_view error = "confirmed in epoch";
+};
+
+constexpr Control kControls[] = {
+    {"epochs-compared", &VoterRules::compares_epochs},
+    {"old-primary-cut", &VoterRules::cuts_old_primary},
+    {"own-record", &VoterRules::needs_own_record},
+    {"one-change", &VoterRules::changes_one_voter},
+    {"list-on-disk", &VoterRules::changes_on_disk},
+    {"stale-disk", &VoterRules::detects_stale_disk},
+    {"recovering", nullptr, &Plan::votes_after_restart},
+    {"promise-on-disk", nullptr, &Plan::forgets_promises},
+    {"only-keel", nullptr, &Plan::has_redis},
+    {"forwarded-address", &VoterRules::forwards_addresses},
+    {"relayed-request", &VoterRules::relays_vote_request},
+    {"departure", &VoterRules::removes_departed, nullptr, "the reset voters have left the list"},
+    {"departure-epoch", &VoterRules::checks_departure_epoch},
+    {"read-round-trip", &VoterRules::confirms_reads, nullptr, "stale read"},
+    {"read-waits-for-write", &VoterRules::reads_wait_for_writes, nullptr, "early reply"},
+    {"strong-on-disk", &VoterRules::strong_needs_disk, nullptr, "early reply"},
+    {"lease-promise", &VoterRules::keeps_lease_promise, nullptr, "stale read"},
+    {"lease-after-restart", &VoterRules::remembers_lease, nullptr, "stale read"},
+    {"clock-rate", nullptr, &Plan::clocks_diverge, "stale read"},
+    {"confirmed-echo", &VoterRules::confirms_echo, nullptr, "a read with MAXAGE lacks"},
+    {"token-history", &VoterRules::checks_token_history, nullptr, "is satisfied by"},
+};
+
+// Null: there is no rule of that name.
+const Control* leave_out(std::string_view name, Plan& plan) {
+    for (const Control& control : kControls) {
+        if (control.name != name) continue;
+        if (control.rule != nullptr)
+            plan.rules.*control.rule = false;
+        else
+            plan.*control.fault = true;
+        return &control;
+    }
+    return nullptr;
+}
+
+void print_counts(const keel::sim::LevelCounts& counts) {
+    fmt::print("QUORUM: {} writes, {} reads; STRONG: {} writes, {} reads; {} lease reads, {} UNCERTAIN\n",
+               counts.writes[1], counts.reads[1], counts.writes[2], counts.reads[2], counts.lease_reads,
+               counts.uncertain);
+    fmt::print("{} reads with a token, {} SESSIONLOST, {} with MAXAGE ({} on chained replicas)\n", counts.token_reads,
+               counts.sessions_lost, counts.max_age_reads, counts.chained_max_age_reads);
 }
 
 }  // namespace
@@ -48,6 +84,7 @@ bool leave_out(const std::string& rule, keel::sim::Plan& plan) {
 int main(int argc, char** argv) {
     keel::sim::Plan plan;
     std::string without;
+    const Control* control = nullptr;
     std::string rule;
     std::uint64_t first = 1;
     std::uint64_t count = 300;
@@ -62,8 +99,10 @@ int main(int argc, char** argv) {
         if (name == "--sentinels") plan.sentinels = static_cast<int>(value);
         if (name == "--disks") plan.disks = value != 0;
         if (name == "--operators") plan.operators = value != 0;
+        if (name == "--levels") plan.levels = value != 0;
         if (name == "--rule") rule = argv[i + 1];
-        if (name == "--without" && !leave_out(rule = without = argv[i + 1], plan)) {
+        if (name == "--without") control = leave_out(rule = without = argv[i + 1], plan);
+        if (name == "--without" && control == nullptr) {
             std::printf("there is no rule %s\n", argv[i + 1]);
             return 2;
         }
@@ -79,6 +118,7 @@ int main(int argc, char** argv) {
     else
         keel::log_level(keel::LogLevel::nothing);
     keel::sim::Group::Figures sum;
+    keel::sim::LevelCounts counts;
     int failed = 0;
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
         keel::sim::Group group{seed, plan};
@@ -96,12 +136,14 @@ int main(int argc, char** argv) {
         sum.failovers += figures.failovers;
         sum.operator_actions += figures.operator_actions;
         sum.takeovers += figures.takeovers;
+        sum.longest_outage_ms = std::max(sum.longest_outage_ms, figures.longest_outage_ms);
+        if (plan.levels) counts.add(group.levels()->counts());
         if (group.error().empty()) continue;
-        const bool is_loss = group.error().find("confirmed in epoch") != std::string::npos;
-        if (!without.empty() && !is_loss) continue;  // such a group may also stand still
+        // A group without a rule may also fail in other ways.
+        if (control != nullptr && group.error().find(control->error) == std::string::npos) continue;
         std::printf("%s\n", group.error().c_str());
         if (!without.empty()) {
-            std::printf("without %s a confirmed write is lost after %llu seeds\n", without.c_str(),
+            std::printf("without %s the guarantee is broken after %llu seeds\n", without.c_str(),
                         static_cast<unsigned long long>(seed) - first + 1);
             return 0;
         }
@@ -116,6 +158,8 @@ int main(int argc, char** argv) {
     if (plan.voters > 0)
         std::printf("%llu confirmed writes, %llu epochs\n", static_cast<unsigned long long>(sum.confirmed),
                     static_cast<unsigned long long>(sum.epochs));
+    if (plan.levels) print_counts(counts);
+    if (sum.longest_outage_ms > 0) fmt::print("QUORUM writes resumed within {} ms\n", sum.longest_outage_ms);
     if (plan.operators)
         std::printf("%llu operator actions, %llu takeovers by PSYNC FAILOVER\n",
                     static_cast<unsigned long long>(sum.operator_actions),

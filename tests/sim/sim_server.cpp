@@ -58,6 +58,7 @@ class SimServer::Output final : public repl::ReplicaOutput {
 struct SimServer::Peer {
     Peer(Group& group, const std::shared_ptr<Wire>& connection) : wire(connection), output(group, connection) {}
     std::shared_ptr<Wire> wire;
+    int client = wire->client;
     Output output;
     std::string input;
     RequestParser parser;
@@ -77,6 +78,9 @@ SimServer::SimServer(Group& group, int number, bool aof)
     : group_(group),
       number_(number),
       aof_(aof),
+      settings_(group.settings),
+      clock_(group.clock()),
+      clients_(group.levels() ? std::make_unique<LevelClients>(group, *this, group.levels()->workload()) : nullptr),
       address_{"sim", number + 1},
       is_redis_(group.plan().has_redis && number == 1),
       rules_(rules_of(group.plan(), is_redis_)) {}
@@ -95,8 +99,8 @@ void SimServer::start() {
     ++run_;
     is_history_due_ = true;
     const repl::Identity identity{fmt::format("node{}.{}", number_, run_), address_.port, "7.4.0"};
-    node_ = std::make_unique<repl::Node>(*this, data_, identity, group_.settings_view, group_.clock(), group_.random());
-    failover_.reset(new repl::Failover{*this, *node_, group_.settings_view, group_.clock()});
+    node_ = std::make_unique<repl::Node>(*this, data_, identity, settings_view_, clock_, group_.random());
+    failover_.reset(new repl::Failover{*this, *node_, settings_view_, clock_});
     if (group_.plan().voters > 0) join_voters(saved);
     if (saved.place)
         node_->restore(*saved.place, !primary_);
@@ -129,6 +133,7 @@ void SimServer::crash() {
     loaded_us_ = 0;
     recorded_us_ = 0;
     waits_.clear();
+    if (clients_) clients_->disconnect();
 }
 
 void SimServer::shut_down() {
@@ -306,6 +311,7 @@ void SimServer::look_at_waits() {
     const bool disks = group_.plan().disks;
     const auto& voters = node_->voters().record().voters;
     if (!voters.formed) return;
+    if (voters.majority() == 1 && !node_->voters().is_voter()) return;  // WAIT cannot count the only voter
     std::erase_if(waits_, [&](const Wait& wait) {
         if (disks && on_disk().value_or(0) < wait.offset) return false;
         const std::int64_t others = node_->count_acked(wait.offset, disks);
@@ -325,9 +331,15 @@ void SimServer::save() {
         if (!said) group_.fail(fmt::format("the AOF of {} knows a history that goes beyond its data", number_));
         if (said) here->history = *said;
     }
-    volume_.states.push_back({data_.text(), std::move(here)});
-    if (volume_.states.size() > kDiskStates) volume_.states.pop_front();
+    volume_.states.push_back({data_.text(), std::move(here), clients_ ? clients_->head() : 0});
+    if (volume_.states.size() <= kDiskStates) return;
+    // The oldest state is the fsynced one.
+    const bool fsyncs = !fsyncs_on_request_ || saves_until_fsynced_ > 0;
+    volume_.states.erase(volume_.states.begin() + (fsyncs ? 0 : 1));
+    if (saves_until_fsynced_ > 0) --saves_until_fsynced_;
 }
+
+void SimServer::request_fsync() { saves_until_fsynced_ = kDiskStates; }
 
 void SimServer::follow(const repl::Address& primary) {
     // REPLICAOF is refused during FAILOVER, so an operator aborts that first.
@@ -367,14 +379,19 @@ void SimServer::write() {
     if (group_.plan().voters > 0 && waits_.size() < 4 && random.below(10) == 0) write_and_wait();
 }
 
-void SimServer::write_and_wait() {
-    const std::string key = group_.new_key();
+void SimServer::set(const std::string& key, std::uint64_t value) {
+    const std::string text = std::to_string(value);
     stream_.begin();
     data_.select(0);
-    data_.run({"SET", key, "1"});
-    stream_.command(0, std::vector<Bytes>{"SET", key, "1"});
+    data_.run({"SET", key, text});
+    stream_.command(0, std::vector<Bytes>{"SET", key, text});
     stream_.end();
     hand_over();
+}
+
+void SimServer::write_and_wait() {
+    const std::string key = group_.new_key();
+    set(key, 1);
     waits_.push_back({key, node_->history().offset()});
 }
 
@@ -400,7 +417,9 @@ void SimServer::on_became_primary() {
     is_history_due_ = true;
     primary_.reset();
     stream_.reselect();
-    if (node_->voters().has_list()) group_.note_leader(node_->history().epoch(), number_, data_.text());
+    if (!node_->voters().has_list()) return;
+    group_.note_leader(node_->history().epoch(), number_, data_.text());
+    if (clients_) group_.levels()->workload().ledger.note_leader(node_->history().epoch(), clients_->head());
 }
 
 void SimServer::on_applied(const repl::AppliedPart&) {}
@@ -432,21 +451,26 @@ void SimServer::step() {
         data_.load(Bytes{received_}.substr(received_.find('\n') + 1));
         received_.clear();
         is_history_due_ = true;
+        request_fsync();  // the AOF is rewritten
         node_->on_loaded({}, db, repl::History::parse(history, node_->link().snapshot_position().offset));
     }
+    if (clients_) clients_->submit();  // before the input, which may show that this server is outdated
     const std::size_t budget = 1 + group_.random().below(3000);
     node_->link().take_stored(budget);
     if (!inbox_.empty()) inbox_.erase(0, node_->link().take(inbox_, budget));
     for (const auto& [session, peer] : peers_) serve(*peer);
     look_at_waits();
+    if (clients_) clients_->settle();
     failover_->tick();
-    node_->tick();
+    tick();
     send_snapshot();
     node_->send();
     for (auto at = peers_.begin(); at != peers_.end();) {
         Peer& peer = *at->second;
         peer.output.flush();
-        const bool ends = peer.output.closing() || !peer.wire->open;
+        // A primary that sees a connection close gives up its lease, but a partition hides that.
+        const bool is_hidden = clients_ && group_.cut(peer.client, number_);
+        const bool ends = peer.output.closing() || (!peer.wire->open && !is_hidden);
         if (!ends) {
             ++at;
             continue;
@@ -455,7 +479,16 @@ void SimServer::step() {
         node_->replicas().remove(at->first);
         at = peers_.erase(at);
     }
+    const auto fsynced = clients_ ? on_disk() : std::nullopt;
     if (aof_ || group_.random().below(50) == 0) save();
+    if (fsynced && on_disk() != fsynced) node_->link().note_durable();
+}
+
+// Timing matters for leases and for the election timeout, so with levels this has the server's default `hz`.
+void SimServer::tick() {
+    if (clock_.steady_us() < next_tick_us_) return;
+    if (clients_) next_tick_us_ = clock_.steady_us() + 1'000'000 / settings_.process.hz;
+    node_->tick();
 }
 
 // ---- As a primary
@@ -538,6 +571,7 @@ void SimServer::send_snapshot() {
 void SimServer::connect(const repl::Address& primary) { up_ = group_.connect(number_, group_.number_at(primary)); }
 
 void SimServer::send(Bytes bytes) {
+    if (clients_) clients_->report_copies();  // as of each acknowledgement
     if (up_ && up_->open) group_.send(*up_, true, std::string{bytes});
 }
 

@@ -13,7 +13,9 @@
 #include "protocol/resp/request_parser.h"
 #include "replication/failover.h"
 #include "replication/node.h"
+#include "tests/sim/drifting_clock.h"
 #include "tests/sim/group.h"
+#include "tests/sim/level_clients.h"
 #include "tests/sim/model_data.h"
 
 namespace keel::sim {
@@ -23,6 +25,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     struct Saved {
         std::string data;
         std::optional<repl::Place> place;
+        Version head = 0;
     };
     // The data directory.
     struct Volume {
@@ -43,6 +46,11 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void write();
     // A write whose client waits until a majority has it.
     void write_and_wait();
+    // SET and GET in database 0.
+    void set(const std::string& key, std::uint64_t value);
+    [[nodiscard]] std::uint64_t value_of(const std::string& key) const { return data_.value_of(0, key); }
+    [[nodiscard]] bool accepts_writes() const { return leads() && !is_loading() && !are_writes_paused_; }
+    [[nodiscard]] bool is_loading() const { return loaded_us_ != 0; }
     // REPLICAOF, also in the configuration of a server that is down.
     void follow(int server) { follow(group_.address_of(server)); }
     void follow(const repl::Address& primary);
@@ -57,7 +65,15 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void reset();
     // No fsync completes until the next start.
     void stall_disk() { is_disk_stalled_ = true; }
+    // `appendfsync no`
+    void fsync_only_on_request() { fsyncs_on_request_ = aof_; }
 
+    [[nodiscard]] bool has_aof() const { return aof_; }
+    // They outlast a restart.
+    [[nodiscard]] Settings& settings() { return settings_; }
+    [[nodiscard]] DriftingClock& clock() { return clock_; }
+    // Only with Plan::levels.
+    [[nodiscard]] LevelClients& clients() { return *clients_; }
     [[nodiscard]] const repl::Address& address() const { return address_; }
     [[nodiscard]] const Volume& volume() const { return volume_; }
     // These three only while it is down.
@@ -104,6 +120,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void need_stream(bool needed) override;
     void on_became_primary() override;
     void on_new_id() override { is_history_due_ = true; }
+    void request_fsync() override;
     void on_applied(const repl::AppliedPart& part) override;
     [[nodiscard]] std::string new_id() override { return group_.new_id(); }
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override;
@@ -117,7 +134,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void serve(Peer& peer);
     void answer(Peer& peer, std::span<const Bytes> words);
     void psync(Peer& peer, repl::Replica& replica, std::span<const Bytes> words);
-    [[nodiscard]] bool accepts_writes() const { return leads() && loaded_us_ == 0 && !are_writes_paused_; }
+    void tick();
     void hand_over();
     void send_snapshot();
     void save();
@@ -128,6 +145,10 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     Group& group_;
     const int number_;
     const bool aof_;
+    Settings settings_;
+    const SettingsView settings_view_{settings_};
+    DriftingClock clock_;
+    std::unique_ptr<LevelClients> clients_;
     ModelData data_;
     EffectStream stream_;
     std::unique_ptr<repl::Node> node_;
@@ -135,6 +156,9 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     bool stream_needed_ = false;
     bool are_writes_paused_ = false;
     bool is_disk_stalled_ = false;
+    bool fsyncs_on_request_ = false;
+    std::size_t saves_until_fsynced_ = 0;
+    std::int64_t next_tick_us_ = 0;
     repl::Address address_;
     std::optional<repl::Address> primary_;
     std::optional<repl::Address> initial_primary_;

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Scripted scenarios (scenarios.cpp) in which voters change their addresses or leave the group.
+#include <algorithm>
+
+#include "tests/sim/group.h"
+#include "tests/sim/sim_server.h"
+
+namespace keel::sim {
+
+void Group::stop_spares() {
+    const std::vector<int> voters = other_voters();
+    for (int number = 1; number < std::ssize(servers_); ++number) {
+        if (std::find(voters.begin(), voters.end(), number) == voters.end()) remove_server(number);
+    }
+}
+
+// Two voters swap addresses. One of them, the holder, is elected by 0 and confirms a write with it. 0 crashes before the list
+// has the new addresses, and loses the write. It then votes for the third voter, which cannot reach the holder.
+// `is_silent`: the holder contacts 0 only before that vote, and otherwise only after it.
+void Group::play_swapped_addresses(bool is_silent) {
+    const repl::Address nowhere{"sim", 99};
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int candidate = other_voters()[0];
+    const int holder = other_voters()[1];
+    stop_spares();
+    server(0).stall_disk();
+    cut_[static_cast<std::size_t>(candidate)] = 1;
+    swap_addresses(candidate, holder);
+    server(holder).lead();
+    if (!reach("the holder is elected", [&] { return server(holder).leads(); }) || !write_and_confirm(holder)) return;
+    const std::uint64_t epoch = server(holder).node().history().epoch();
+    server(0).crash();
+    server(0).follow(nowhere);
+    server(0).start();
+    if (is_silent) {
+        server(holder).follow(0);
+        const auto has_greeted = [this] {
+            const auto& all = server(0).node().replicas().all();
+            return std::any_of(all.begin(), all.end(), [](const auto& replica) { return !replica->voter.empty(); });
+        };
+        if (!reach("the holder contacts 0", has_greeted)) return;
+        server(holder).follow(nowhere);
+    }
+    std::fill(cut_.begin(), cut_.end(), 0);
+    cut_[static_cast<std::size_t>(holder)] = is_silent ? 0 : 1;
+    server(candidate).lead();
+    if (!reach("0 votes", [&] { return server(0).node().voters().record().epoch > epoch; })) return;
+    std::fill(cut_.begin(), cut_.end(), 0);
+    reach("the third voter is elected", [&] { return server(candidate).leads(); });
+}
+
+// All voters but the primary are reset in quick succession, beginning with those that have acknowledged a write. They leave the
+// list, and join again with new ids. Then the primary crashes.
+void Group::play_departure() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    stop_spares();
+    cut_[static_cast<std::size_t>(voters.back())] = 1;
+    if (!write_and_confirm(0)) return;
+    std::fill(cut_.begin(), cut_.end(), 0);
+    for (const int number : voters) {
+        reset_server(number);
+        run(static_cast<int>(random_.below(3) * random_.below(10)));
+    }
+    const auto is_alone = [this] { return server(0).node().voters().record().voters.all.size() == 1; };
+    if (!reach("the reset voters have left the list", is_alone) || !write_and_confirm(0)) return;
+    for (const int number : voters) server(number).follow(0);
+    if (!reach("the group is ready again", [this] { return is_ready(); })) return;
+    server(0).crash();
+    reach("a new primary is elected", [this] { return current_primary() >= 0; });
+}
+
+// Five voters. Three elect a successor, and two of those are then reset, which only the deposed primary learns. If it removed
+// them, it would have a majority with the fifth voter.
+void Group::play_departure_epoch() {
+    if (plan_.voters != 5) return fail("this scenario needs five voters");
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    stop_spares();
+    for (std::size_t i = 0; i < 3; ++i) cut_[static_cast<std::size_t>(voters[i])] = 1;
+    server(voters[0]).lead();
+    if (!reach("the successor is elected", [&] { return server(voters[0]).leads(); })) return;
+    for (const int number : {voters[1], voters[2]}) {
+        cut_[static_cast<std::size_t>(number)] = 0;
+        reset_server(number);
+    }
+    server(0).write_and_wait();
+    run_for_ms(3000);
+}
+
+}  // namespace keel::sim
