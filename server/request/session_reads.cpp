@@ -21,6 +21,7 @@ constexpr ErrorText kPrimaryLacksTokens{
 constexpr ErrorText kGroupNotFormed{"NOREPLICAS The group of voters has not formed"};
 constexpr ErrorText kNotSynchronized{"TRYAGAIN This replica has not synchronized with its primary yet"};
 constexpr ErrorText kBehind{"TRYAGAIN This server did not reach AFTER or MAXAGE in time"};
+constexpr ErrorText kLaterEpoch{"TRYAGAIN This server has not reached the epoch of the token"};
 constexpr ErrorText kSessionLost{
     "SESSIONLOST A failover may have discarded data that this session has written or read"};
 
@@ -81,6 +82,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
     for (const Bytes other : others) {
         KEEL_TRY(const auto position, position_in(other));
         if (position && reach(*position, repl::kLongAgoUs) == repl::Reach::lost) return session_lost();
+        if (position && position->epoch > node.log_end().epoch) return kLaterEpoch;
         if (!token.add(other)) return kMalformedToken;
     }
     KEEL_TRY(check_group());

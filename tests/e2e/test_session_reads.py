@@ -67,6 +67,8 @@ def test_a_token_from_a_replica_gives_monotonic_reads(chain):
     newer = call(middle, "CONSISTENCY", "TOKEN", write_with_token(primary, "k", 2))
     assert call(last, "CONSISTENCY", "AFTER", older + b"," + newer, "GET", "k") == b"2"
     assert call(last, "CONSISTENCY", "TOKEN", older, newer).count(b"k1:") == 1
+    version, shard, _, offset = newer.split(b":")
+    assert call(last, "CONSISTENCY", "TOKEN", b":".join([version, shard, b"ff", offset])).code == "TRYAGAIN"
     future = newer.rsplit(b":", 1)[0] + b":ffffffff"
     assert call(primary, "CONSISTENCY", "AFTER", future, "GET", "k").code == "SESSIONLOST"
 
