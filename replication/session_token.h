@@ -20,6 +20,7 @@ namespace keel::repl {
 
 class SessionToken {
   public:
+    using Positions = std::map<std::string, LogEnd, std::less<>>;  // by shard
     static constexpr std::size_t kShardDigits = 8;
     static constexpr std::size_t kMaxShards = 1024;
 
@@ -28,10 +29,11 @@ class SessionToken {
     // Keeps the later position. `shard`: an id of which the first kShardDigits digits count.
     void raise(Bytes shard, const LogEnd& position);
     [[nodiscard]] std::optional<LogEnd> position_of(Bytes shard) const;
+    [[nodiscard]] const Positions& positions() const { return positions_; }
     [[nodiscard]] std::string text() const;
 
   private:
-    std::map<std::string, LogEnd, std::less<>> positions_;
+    Positions positions_;
 };
 
 enum class Reach : std::uint8_t {

@@ -257,6 +257,7 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
     const Voter* const candidate = rules_.forwards_addresses ? record_.voters.find(record_.candidate) : nullptr;
     if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter))
         return;
+    if (address.is_loopback() && !address_of(*candidate).is_loopback()) return;
     host_.send_to_voter({candidate->id, address_of(*candidate)},
                         request_text("try", record_.epoch, *candidate, {voter, address}, record_.voters));
 }
@@ -726,7 +727,7 @@ void VoterGroup::maybe_publish_status() {
     if (is_ready == is_group_ready_ && audience == status_.audience && synced_ == before) return;
     is_group_ready_ = is_ready;
     status_.audience = audience;
-    node_.write_record(fmt::format("status {} {} {}", is_ready ? 1 : 0, synced_.text(),
+    node_.write_record(fmt::format("status {} {}; {}", is_ready ? 1 : 0, synced_.text(),
                                    record_.voters.formed ? Bytes{record_.voters.group} : Bytes{}));
     status_.offset = node_.log_end().offset;
 }

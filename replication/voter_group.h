@@ -10,7 +10,7 @@
 // The primary writes two kinds of control records to the stream. Older releases ignore the second.
 //
 //     voters <list>                            the voter list; the first one is made when enough replicas are in sync
-//     status <0|1> <synced offsets> <group>    whether the group would survive the loss of the primary; what each voter has
+//     status <0|1> <synced offsets>; <group>   whether the group would survive the loss of the primary; what each voter has
 //                                              fsynced; the group's id, for a replica whose snapshot has skipped the list
 //
 // Invariants:

@@ -9,9 +9,12 @@
 #include "conf/settings/network.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
 #include "server/cluster/cluster_node.h"
 #include "server/net/listener.h"
 #include "server/process/process.h"
@@ -93,6 +96,18 @@ void apply_eviction_settings(Server& server) {
     server.keyspace.set_touch_on_write_only(policy == EvictionPolicy::allkeys_lrm ||
                                             policy == EvictionPolicy::volatile_lrm);
     server.evictor.set_importing(server.settings.process.import_mode);
+}
+
+void apply_consistency_settings(Server& server) {
+    const Replication& settings = server.settings.replication;
+    server.clients.each([](Session& session) { session.is_eventual = false; });
+    for (const auto& [user, level] : settings.user_levels) {
+        if (server.users.find(user) == nullptr)
+            log_warning("`consistency-user` names the user {}, which does not exist. Check the spelling", quoted(user_data(user)));
+    }
+    const bool needs_voters = settings.lease_reads || settings.election_timeout_ms != 0 || !settings.group_name.empty();
+    if (needs_voters && settings.consistency_voters == 0)
+        log_warning("`consistency-lease-reads`, `consistency-election-timeout` and `consistency-group-name` have no effect without `consistency-voters`");
 }
 
 void follow_memory(Server& server) {
@@ -185,10 +200,8 @@ void follow_settings(Server& server) {
     });
     server.config.on_change({"consistency-voters", "consistency-election-timeout", "consistency-group-name"},
                             [&server]() -> Status { return server.replicator.look_at_voters(); });
-    server.config.on_change({"consistency-user"}, [&server]() -> Status {
-        server.clients.each([](Session& session) { session.is_eventual = false; });
-        return {};
-    });
+    apply_now_and_on_change(server, {"consistency-user", "consistency-lease-reads", "consistency-election-timeout", "consistency-group-name"},
+                            apply_consistency_settings);
     apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);
     apply_now_and_on_change(server, {"slowlog-entry-max-argc", "slowlog-entry-max-string-len"}, apply_log_entry_limits);
     follow_memory(server);

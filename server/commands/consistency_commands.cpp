@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/consistency_commands.h"
 
+#include <fmt/core.h>
+
+#include <utility>
+
 #include "server/request/consistency_prefix.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
@@ -54,8 +58,12 @@ Status ConsistencyCommands::consistency(Context& cx) {
     if (!cx.args.more()) {
         cx.reply().bulk(level_name(server_.consistency.default_level(client)));
     } else if (cx.args.accept("TOKEN")) {
-        KEEL_TRY(const std::string token, server_.consistency.reads().token_for(client, cx.args.rest()));
-        cx.reply().bulk(Bytes{token});
+        Result<std::string> token = server_.consistency.reads().token_for(client, cx.args.rest());
+        // The error becomes that of the script, which may have written. NOREPLICAS and the like say that nothing was done.
+        if (!token && &client != &session_of(cx) && !token.error().text().starts_with("ERR "))
+            return Error{fmt::format("ERR no session token: {}", token.error().text())};
+        if (!token) return std::move(token).error();
+        cx.reply().bulk(Bytes{*token});
     } else {
         cx.reply().array(std::size(kConsistencyHelp));
         for (const Bytes line : kConsistencyHelp) cx.reply().simple(line);

@@ -11,17 +11,19 @@ namespace keel::info {
 
 namespace {
 
-void write_level_stats(const ConsistencyStats& stats, InfoText& out) {
-    std::uint64_t above_eventual = 0;
+void write_level_stats(const Server& server, InfoText& out) {
+    const ConsistencyStats& stats = server.stats.consistency;
+    const Command* const replconf = server.registry.find("replconf");  // acknowledgements are no requests
+    std::uint64_t not_eventual = replconf == nullptr ? 0 : replconf->stats.calls;
     std::uint64_t uncertain = 0;
     for (const ConsistencyStats::Level& level : stats.levels) {
-        above_eventual += level.requests;
+        not_eventual += level.requests;
         uncertain += level.uncertain;
     }
     for (std::size_t i = 0; i < stats.levels.size(); ++i) {
         const ConsistencyStats::Level& level = stats.levels[i];
         const std::uint64_t requests =
-            i == 0 ? stats.requests - std::min(stats.requests, above_eventual) : level.requests;
+            i == 0 ? stats.requests - std::min(stats.requests, not_eventual) : level.requests;
         out.field(fmt::format("consistency_{}", kConsistencyLevelNames[i]),
                   fmt::format("requests={},wait_usec={},uncertain={}", requests, level.wait_us, level.uncertain));
     }
@@ -35,7 +37,7 @@ void write_level_stats(const ConsistencyStats& stats, InfoText& out) {
 }  // namespace
 
 void consistency(const Server& server, InfoText& out) {
-    write_level_stats(server.stats.consistency, out);
+    write_level_stats(server, out);
     const repl::Watermark committed = server.replicator.committed();
     out.field("consistency_quorum_offset", committed.memory);
     out.field("consistency_strong_offset", committed.disk);

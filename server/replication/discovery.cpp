@@ -19,10 +19,12 @@ std::optional<repl::Voter> Discovery::primary() const {
     const repl::VoterGroup& voters = node.voters();
     const repl::VoterList& list = voters.record().voters;
     if (!voters.active() || voters.lacks_majority() || voters.election().is_candidate()) return std::nullopt;
+    // A voter that has restarted empty looks like the first server of a new group.
+    if (!list.formed && deps_.settings.replication.consistency_voters > 1) return std::nullopt;
     if (node.follows() && !node.link().up()) return std::nullopt;
     const std::string& id = node.follows() ? voters.primary_id() : voters.record().id;
     if (const repl::Voter* const listed = list.find(id)) return *listed;
-    if (node.follows()) return list.formed ? std::nullopt : std::optional{repl::Voter{id, node.link().primary()}};
+    if (node.follows()) return std::nullopt;
     return repl::Voter{id, {deps_.settings.replication.announce_ip, node.link().own_port()}};
 }
 

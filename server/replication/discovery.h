@@ -26,7 +26,7 @@ class Discovery {
   public:
     Discovery(const ReplicationDependencies& deps, PubSub& pubsub) : deps_(deps), pubsub_(pubsub) {}
 
-    // None during an election, and on a primary without a majority.
+    // None before the group has formed, during an election, and on a primary without a majority.
     [[nodiscard]] std::optional<repl::Voter> primary() const;
     // The last one that this server knew.
     [[nodiscard]] const std::optional<repl::Voter>& last_primary() const { return announced_; }

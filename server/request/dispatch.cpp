@@ -25,6 +25,12 @@ bool is_exec(const Command& command) { return command.is(Flag::unqueued) && comm
 bool needs_primary(const Session& session, Flag flags) {
     return has(flags, Flag::write) || (has(flags, Flag::readonly) && !session.reads_replica);
 }
+
+// For a call of CONSISTENCY.
+[[gnu::noinline]] bool has_unparsed_prefix(const Session& session, const Call& call) {
+    return call.command != nullptr && session.consistency.prefix == nullptr && session.authenticated &&
+           has_prefix_form(call.words);
+}
 }  // namespace
 
 Dispatcher::Dispatcher(Server& server)
@@ -468,7 +474,7 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
 }
 
 // The command behind the prefix passes all checks as if it had come alone. `call` stays whole, in case it is parked.
-[[gnu::noinline]] Ran Dispatcher::execute_prefixed(Session& session, Call& call) {
+[[gnu::noinline]] Ran Dispatcher::execute_prefixed(Session& session, Call& call, bool is_busy) {
     const Result<ConsistencyPrefix> prefix = parse_prefix(call.words);
     Status valid = prefix ? Status{} : Status{Error{prefix.error()}};
     Call inner = call;
@@ -491,16 +497,18 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
     }
     session.is_eventual = false;
     session.consistency.prefix = &*prefix;
-    const Ran ran = execute(session, inner);
+    Ran ran = Ran::done;
+    if (is_busy)
+        execute_while_busy(session, inner);
+    else
+        ran = execute(session, inner);
     session.consistency.prefix = nullptr;
     return ran;
 }
 
 Ran Dispatcher::execute(Session& session, Call& call) {
-    if (call.command == prefix_command_) [[unlikely]] {
-        const bool is_unparsed = call.command != nullptr && session.consistency.prefix == nullptr;
-        if (is_unparsed && session.authenticated && has_prefix_form(call.words)) return execute_prefixed(session, call);
-    }
+    if (call.command == prefix_command_ && has_unparsed_prefix(session, call)) [[unlikely]]
+        return execute_prefixed(session, call, false);
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
         return Ran::done;
     const Verdict verdict = check_gates(session, call);
@@ -698,6 +706,8 @@ void Dispatcher::end_replay() {
 }
 
 void Dispatcher::execute_while_busy(Session& session, Call& call) {
+    if (call.command == prefix_command_ && has_unparsed_prefix(session, call))
+        return static_cast<void>(execute_prefixed(session, call, true));
     const Verdict verdict = ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
                                 &Dispatcher::gate_queueable, &Dispatcher::gate_permitted, &Dispatcher::gate_subscribed,
                                 &Dispatcher::gate_loading, &Dispatcher::gate_busy>(session, call);

@@ -124,7 +124,7 @@ class Dispatcher final : public Executor {
     Verdict check_replica(Session& session, Call& call);
     Verdict check_consistency(Session& session, Call& call);
 
-    Ran execute_prefixed(Session& session, Call& call);
+    Ran execute_prefixed(Session& session, Call& call, bool is_busy);
     Status look_up_rights(Session& session, const Call& call, acl::Where where);
     bool refuse_browser(Session& session, const Call& call);
     enum class Need : std::uint8_t { no, may, must };

@@ -113,6 +113,13 @@ std::optional<repl::Reach> SessionReads::reach(const repl::LogEnd& after, std::i
     return std::nullopt;
 }
 
+bool SessionReads::has_unserved_position(const repl::SessionToken& token) {
+    const std::string own = own_shard();
+    return std::any_of(token.positions().begin(), token.positions().end(), [&](const auto& entry) {
+        return !own.starts_with(entry.first) && served_.position_of(entry.first) < entry.second;
+    });
+}
+
 Result<Ran> SessionReads::admit(Session& session, const Call& call, const ConsistencyDemand& demand,
                                 std::int32_t timeout_ms) {
     KEEL_TRY(check_group());
@@ -124,10 +131,19 @@ Result<Ran> SessionReads::admit(Session& session, const Call& call, const Consis
         const bool is_importing = session.asking != Asking::no;
         fresh_us = std::max(fresh_us, is_importing ? arrived_us : server_.cluster->slots_changed_us());
     }
+    repl::SessionToken token;
+    const ConsistencyPrefix* const prefix = session.consistency.prefix;
+    const bool may_have_left = server_.cluster && prefix != nullptr && prefix->token && token.add(*prefix->token) &&
+                               has_unserved_position(token);
+    if (may_have_left) fresh_us = arrived_us;
     const repl::LogEnd after = demand.after.value_or(repl::LogEnd{});
     const auto found = reach(after, fresh_us);
     if (found == repl::Reach::lost) return session_lost();
     if (found == repl::Reach::reached) {
+        if (may_have_left) {
+            if (served_.positions().size() > repl::SessionToken::kMaxShards) served_ = {};
+            for (const auto& [shard, position] : token.positions()) served_.raise(shard, position);
+        }
         // Refreshes early, so that a steady load never waits.
         if (max_age_us > 0) static_cast<void>(reach({}, arrived_us - max_age_us / 2));
         return Ran::done;

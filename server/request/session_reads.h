@@ -5,8 +5,10 @@
 //     admit() ─ reached ─> runs          lost ─> SESSIONLOST          behind ─> deferred ─ settle() ─> admit() again
 //                                                                                 `─ timeout ─> TRYAGAIN, or MOVED
 //
-// A token names a group by its id, and in a cluster by its shard id. A key's history moves with its slot, where the token does
-// not follow. So after any change of slots, a cluster replica first proves that it has caught up with its primary.
+// A token names a group by its id, and in a cluster by its shard id. Keys move between shards, and tokens do not follow them. So
+// a cluster node first proves that it is up to date (replication/freshness.h) if
+//   - the slots of its shard have changed: it may lack a key that has arrived;
+//   - the token has a position of another shard that is later than any it has served: a key may have left for that shard.
 #pragma once
 
 #include <cstdint>
@@ -59,12 +61,14 @@ class SessionReads {
     [[nodiscard]] std::string own_shard();
     [[nodiscard]] Status check_origin(const repl::SessionToken& token);
     [[nodiscard]] std::optional<repl::Reach> reach(const repl::LogEnd& after, std::int64_t fresh_us);
+    [[nodiscard]] bool has_unserved_position(const repl::SessionToken& token);
     [[nodiscard]] Error session_lost();
     [[nodiscard]] Result<Ran> defer(Session& session, const Call& call, const Deferred& wait);
     void readmit_ready();
 
     Server& server_;
     std::vector<Deferred> deferred_;
+    repl::SessionToken served_;  // the latest positions of other shards
 };
 
 // For a request that a replica cannot serve: MOVED in a cluster, REDIRECT for a client that understands it, else `otherwise`.

@@ -144,6 +144,8 @@ void AppendLog::hold_message(Session& session, std::uint64_t begin) {
 
 void AppendLog::bind(Session& session, std::uint64_t reply_at) {
     if (!on_) return;
+    // STRONG waits for the disks of a majority instead, and keeps the connection if they fail.
+    if (session.holds_reply && session.consistency.request_level == ConsistencyLevel::strong) return;
     if (!parts_->log.reply_offset()) {
         if (turn_writers_.empty() || turn_writers_.back().session != &session)
             turn_writers_.push_back({&session, reply_at});

@@ -51,6 +51,20 @@ def test_a_token_spans_shards(nodes):
     assert "another cluster" in read_on_replica(nodes[2], "AFTER", "k1:00000000:1:1", "GET", keys[0])
 
 
+def test_a_new_position_of_another_shard_needs_the_primary_once(nodes):
+    """The key may have moved to that shard, and been changed there, before this replica has learned of it."""
+    first, second, replica, _ = nodes
+    key = key_in(ranges(2)[0], "absent")
+    tokens = []
+    for _ in range(2):
+        assert call(second, "INCR", key_in(ranges(2)[1], "n")) > 0
+        tokens.append(call(second, "CONSISTENCY", "TOKEN", call(first, "CONSISTENCY", "TOKEN")))
+    assert read_on_replica(replica, "AFTER", tokens[0], "GET", key) is None
+    with stopped(first):
+        assert read_on_replica(replica, "AFTER", tokens[0], "GET", key) is None
+        assert read_on_replica(replica, "AFTER", tokens[1], "TIMEOUT", 30, "GET", key).code == "MOVED"
+
+
 def test_a_key_keeps_its_guarantees_while_it_moves(nodes):
     source, target, _, target_replica = nodes
     key = key_in(ranges(2)[0], "moving")

@@ -95,6 +95,29 @@ def test_a_script_takes_tokens_but_no_level(single):
     assert call(single, "CONSISTENCY", "AFTER", after, "GET", "k") == b"1"
 
 
+def test_a_script_that_has_written_never_fails_with_noreplicas(start):
+    forming = start({"consistency-voters": 3})
+    assert call(forming, "CONSISTENCY", "TOKEN").code == "NOREPLICAS"
+    assert call(forming, "EVAL", "redis.call('INCR', 'n') return redis.call('CONSISTENCY', 'TOKEN')", 0).code == "ERR"
+
+
+def test_multi_keeps_its_level_during_a_slow_script(start):
+    server = single_voter(start, {**AOF, "busy-reply-threshold": 1})
+    with server.client() as slow, server.client() as c:
+        slow.send("EVAL", "while true do end", 0)
+        wait_for(lambda: code(c("PING")) == "BUSY", 20)
+        assert c("CONSISTENCY", "STRONG", "MULTI") == "OK"
+        assert call(server, "SCRIPT", "KILL") == "OK"
+        slow.read()
+        assert c.pipeline([["INCR", "n"], ["EXEC"]]) == ["QUEUED", [1]]
+    assert stats(server)["strong"]["requests"] == "1"
+
+
+def test_settings_without_effect_are_logged(start):
+    server = start({"user": USERS, "consistency-user": "order strong orders quorum", "consistency-group-name": "shop"})
+    assert server.log().count("which does not exist") == 1 and "no effect without `consistency-voters`" in server.log()
+
+
 def test_acl_getkeys_and_slowlog_see_the_command(single):
     with single.client() as c:
         assert c("COMMAND", "GETKEYS", "CONSISTENCY", "STRONG", "TIMEOUT", 5, "MSET", "a", 1, "b", 2) == [b"a", b"b"]

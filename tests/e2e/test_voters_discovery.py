@@ -71,6 +71,10 @@ def test_an_idle_primary_sends_heartbeats_outside_the_stream(start):
     assert replication(primary)["role"] == "master"
 
 
+def test_a_voter_that_has_restarted_empty_names_no_primary(start):
+    assert named_port(start({**NAMED, "consistency-voters": 3})) is None
+
+
 def test_bad_settings_are_refused(start):
     node = start({"cluster-enabled": "yes"})
     assert "at least 500" in call(node, "CONFIG", "SET", "consistency-election-timeout", 100)
