@@ -293,9 +293,11 @@ void Node::on_loaded(const Status& loaded, int db, const std::optional<History>&
     link_.on_loaded(loaded, db);
 }
 
-void Node::on_ack_wanted(bool fsync) {
-    if (fsync && voters_.is_voter()) host_.request_fsync();
-    link_.answer_ack();
+void Node::on_ack_wanted(bool now, bool fsync) {
+    const bool syncs = fsync && voters_.is_voter() && host_.on_disk();
+    if (syncs) host_.request_fsync();
+    if (now || (!syncs && voters_.is_voter())) link_.acknowledge();
+    link_.acknowledge_when_durable();
 }
 
 void Node::on_applied(const AppliedPart& part) {

@@ -150,7 +150,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void on_diverged() override;
     [[nodiscard]] Bytes diverged_from() const override { return diverged_from_; }
     void on_applied(const AppliedPart& part) override;
-    void on_ack_wanted(bool fsync) override;
+    void on_ack_wanted(bool now, bool fsync) override;
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override { return host_.on_disk(); }
     [[nodiscard]] bool has_data() const override { return host_.has_data(); }
     [[nodiscard]] bool may_connect() const override { return host_.may_connect(); }

@@ -44,7 +44,7 @@ void Node::send() {
     }
     if (voters_.election().active()) voters_.election().tick();
     consistency_.flush();
-    replicas_.send();
+    if (consistency_.watermarks().batch_end_us() == 0) replicas_.send();
 }
 
 // ---- ReplicaLink::Owner

@@ -690,8 +690,7 @@ void ReplicaLink::acknowledge() {
     host_.send(ack.request());
 }
 
-void ReplicaLink::answer_ack() {
-    acknowledge();
+void ReplicaLink::acknowledge_when_durable() {
     const std::optional<Position> position = owner_.position();
     const auto on_disk = owner_.on_disk();
     disk_wanted_ = position && on_disk && *on_disk < position->offset ? position->offset : 0;

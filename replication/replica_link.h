@@ -163,8 +163,8 @@ class ReplicaLink {
     void tick();
     // Tells the primary how far the data is.
     void acknowledge();
-    // The same, as the primary asked for it: it hears again when all of that is on the disk.
-    void answer_ack();
+    // The same after each fsync, until all that has been applied by now is on disk.
+    void acknowledge_when_durable();
     void note_durable();
 
     // ---- What holds

@@ -43,7 +43,8 @@ StreamReader::Taken StreamReader::take(Bytes input, std::size_t most) {
     }
     // One acknowledgement answers all requests in the input.
     const bool wants_fsync = std::exchange(fsync_wanted_, false);
-    if (std::exchange(ack_wanted_, false) && out.status) listener_.on_ack_wanted(wants_fsync);
+    const bool wants_ack = std::exchange(ack_wanted_, false);
+    if ((wants_ack || wants_fsync) && out.status) listener_.on_ack_wanted(wants_ack, wants_fsync);
     return out;
 }
 
@@ -92,8 +93,7 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
     }
     if (!equal_nocase(name, "replconf")) return false;
     if (request.count < 2 || !equal_nocase(words_[request.first + 1], "getack")) return true;
-    ack_wanted_ = true;
-    fsync_wanted_ = fsync_wanted_ || (request.count > 2 && words_[request.first + 2] == "fsync");
+    (request.count > 2 && words_[request.first + 2] == "fsync" ? fsync_wanted_ : ack_wanted_) = true;
     return true;
 }
 

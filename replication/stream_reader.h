@@ -40,8 +40,8 @@ class StreamListener {
   public:
     virtual ~StreamListener() = default;
     virtual void on_applied(const AppliedPart& part) = 0;
-    // The primary wants to know now how far this replica is (REPLCONF GETACK). `fsync`: and wants that on disk now.
-    virtual void on_ack_wanted(bool fsync) = 0;
+    // The primary wants to know now how far this replica is (REPLCONF GETACK), or to have it fsynced and be told then.
+    virtual void on_ack_wanted(bool now, bool fsync) = 0;
     // A control record of a keel primary: PING "keel1 ...".
     virtual void on_record(Bytes text) = 0;
 };

@@ -38,6 +38,7 @@ void Watermarks::update() {
     if (const std::uint64_t epoch = voters.leading_epoch(); epoch != committed_.epoch) {
         committed_ = requested_ = {.epoch = epoch};
         wants_acks_ = wants_fsync_ = false;
+        fsync_offset_ = 0;
     }
     if (committed_.epoch == 0) return;
 
@@ -93,8 +94,10 @@ Watermarks::Obstacle Watermarks::obstacle(ConsistencyLevel level) {
 }
 
 Watermark Watermarks::request(const Watermark& needed) {
-    wants_fsync_ = wants_fsync_ || needed.disk > committed_.disk;
-    wants_acks_ = wants_acks_ || wants_fsync_ || needed.memory > committed_.memory;
+    if (needed.disk > committed_.disk)
+        wants_fsync_ = true;  // the acknowledgement of the fsync serves both
+    else if (needed.memory > committed_.memory)
+        wants_acks_ = true;
     requested_.memory = std::max(requested_.memory, needed.memory);
     requested_.disk = std::max(requested_.disk, needed.disk);
     return needed;
@@ -138,19 +141,26 @@ std::int64_t Watermarks::confirmed_us() {
     return deps_.replicas.times().time_of(offset).value_or(kLongAgoUs);
 }
 
-void Watermarks::flush() {
+void Watermarks::flush(bool may_batch) {
+    constexpr std::int64_t kMaxBatchUs = 2000;
     is_outdated_ = true;
-    if (!wants_acks_) [[likely]]
+    batch_end_us_ = 0;
+    if (!wants_acks_ && !wants_fsync_) [[likely]]
         return;
-    if (deps_.voters.leading_epoch() != committed_.epoch || committed_.epoch == 0) {
-        wants_acks_ = wants_fsync_ = false;
+    if (committed().epoch == 0 || deps_.host.is_stream_frozen()) return;
+    is_outdated_ = true;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    const bool is_syncing = committed_.disk < fsync_offset_ && now_us < fsync_sent_us_ + kMaxBatchUs;
+    if (wants_fsync_ && is_syncing && !wants_acks_ && may_batch) {
+        batch_end_us_ = fsync_sent_us_ + kMaxBatchUs;
         return;
     }
-    if (deps_.host.is_stream_frozen()) return;
-    wants_acks_ = false;
-    const bool wants_fsync = std::exchange(wants_fsync_, false);
-    if (wants_fsync) deps_.host.request_fsync();
-    deps_.stream.tell_replicas(wants_fsync ? StreamReader::kFsyncRequest : StreamReader::kAckRequest);
+    if (std::exchange(wants_acks_, false)) deps_.stream.tell_replicas(StreamReader::kAckRequest);
+    if (!std::exchange(wants_fsync_, false)) return;
+    fsync_offset_ = requested_.disk;
+    fsync_sent_us_ = now_us;
+    deps_.host.request_fsync();
+    deps_.stream.tell_replicas(StreamReader::kFsyncRequest);
 }
 
 }  // namespace keel::repl

@@ -7,7 +7,8 @@
 //
 // An acknowledgement in this epoch of a byte that was written after a command ran proves that the voter had not voted for a
 // successor by then. So no successor had confirmed anything, and the command saw all confirmed writes. No clock is involved,
-// except for lease reads (lease_promise.h). One REPLCONF GETACK serves all commands of an event-loop iteration.
+// except for lease reads (lease_promise.h). One REPLCONF GETACK serves all commands of an event-loop iteration, and
+// one request for an fsync all commands that arrive during the previous one.
 //
 // Invariants:
 //   1. Both watermarks are 0 until a majority has the record that begins the epoch, and never decrease within the epoch.
@@ -54,7 +55,10 @@ class Watermarks {
     [[nodiscard]] Watermark need_round_trip(std::uint64_t end);
 
     // At the end of an event-loop iteration, when the stream has all commands: sends the request.
-    void flush();
+    void flush(bool may_batch = true);
+    // While an fsync that was requested is under way, STRONG writes collect for the next one, and the stream need not be sent.
+    // Returns the latest time for the next flush(); 0: nothing is being collected.
+    [[nodiscard]] std::int64_t batch_end_us() const { return batch_end_us_; }
     [[nodiscard]] const Watermark& committed();
     // Everything that was requested has been acknowledged.
     [[nodiscard]] bool is_settled() { return committed().epoch == 0 || committed_.covers(requested_); }
@@ -73,6 +77,9 @@ class Watermarks {
     bool is_only_voter_ = false;
     bool wants_acks_ = false;
     bool wants_fsync_ = false;
+    std::uint64_t fsync_offset_ = 0;  // of the last fsync request,
+    std::int64_t fsync_sent_us_ = 0;  //   and its time
+    std::int64_t batch_end_us_ = 0;
     std::size_t durable_voters_ = 0;  // that fsync on request
     std::size_t unknown_voters_ = 0;  // that are not connected
     std::int64_t lease_end_us_ = kLongAgoUs;

@@ -263,7 +263,7 @@ bool ClusterNode::is_primary() const { return !deps_.replicator.follows(); }
 void ClusterNode::pause_writes(bool on) {
     if (on) {
         deps_.stream.hand_over();  // the announced offset must include the writes of this event-loop iteration
-        deps_.replicator.node().consistency().flush();  // ... and the request to acknowledge them
+        deps_.replicator.node().consistency().watermarks().flush(false);  // ... and the request to acknowledge them
         return deps_.pause.hold(Pause::Reason::failover);
     }
     deps_.pause.release(Pause::Reason::failover);

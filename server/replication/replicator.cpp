@@ -422,7 +422,11 @@ void Replicator::cron() {
     look_at_settings();
 }
 
-bool Replicator::has_more() const { return !parts_->sessions.empty() && parts_->node.replicas().has_more(); }
+bool Replicator::has_more() const {
+    repl::Node& node = parts_->node;
+    return !parts_->sessions.empty() && node.replicas().has_more() &&
+           node.consistency().watermarks().batch_end_us() == 0;
+}
 
 bool Replicator::replicas_lag() const {
     const auto& replicas = node().replicas().all();

@@ -227,7 +227,9 @@ void ConsistencyGate::release_confirmed() {
 }
 
 std::int64_t ConsistencyGate::next_timeout_us() const {
-    return std::min(reads_.next_timeout_us(), server_.clients.held_replies().next_timeout_us());
+    const std::int64_t batch_end_us = watermarks_of(server_).batch_end_us();
+    return std::min({reads_.next_timeout_us(), server_.clients.held_replies().next_timeout_us(),
+                     batch_end_us != 0 ? batch_end_us : kNeverUs});
 }
 
 }  // namespace keel

@@ -19,7 +19,7 @@ struct Heard final : StreamListener {
         if (part.data) data += part.bytes;
         db = part.db_after;
     }
-    void on_ack_wanted(bool) override { ++acks; }
+    void on_ack_wanted(bool, bool) override { ++acks; }
     void on_record(Bytes text) override { records += text; }
     std::string all;
     std::string data;
