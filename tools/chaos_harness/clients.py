@@ -126,6 +126,12 @@ class SentinelClient(RedisPyClient):
         arguments = self._transport | config.credentials(options, "default" if options.sentinels else "app")
         return redis.Sentinel(sentinels, sentinel_kwargs=arguments).master_for(config.GROUP, **self._arguments)
 
+    def recover(self) -> None:
+        """redis-py never learns new addresses of voters, so the application is given them, as by a service name."""
+        if self._library is not None and not self._deployment.options.sentinels:
+            self._library.connection_pool.sentinel_manager.sentinels = self._connect().connection_pool.sentinel_manager.sentinels
+        super().recover()
+
 
 class ClusterClient(RedisPyClient):
     def _connect(self) -> Any:
