@@ -9,6 +9,7 @@
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
+#include "server/request/consistency_prefix.h"
 #include "server/server.h"
 
 namespace keel {
@@ -56,6 +57,11 @@ Status AclCommands::dry_run(Context& cx) {
     if (user == nullptr) return Error{fmt::format("ERR User '{}' not found", name)};
     Call call{.words = cx.args.rest()};
     server_.dispatcher.resolve(call);
+    if (call.command != nullptr && call.command->spec().name == kConsistencyCommand && has_prefix_form(call.words)) {
+        KEEL_TRY(const ConsistencyPrefix prefix, parse_prefix(call.words));
+        if (prefix.size < call.words.size()) call = {.words = call.words.subspan(prefix.size)};
+        server_.dispatcher.resolve(call);
+    }
     const bool container = call.command != nullptr && !call.command->subcommands().empty() && call.words.size() > 1;
     if (call.command == nullptr || container) return Error{fmt::format("ERR Command '{}' not found", call.words[0])};
     if (!call.command->spec().arity.accepts(call.words.size())) return errors::wrong_arity(call.command->name());

@@ -2,6 +2,7 @@
 //
 // INFO consistency: requests by level, the watermarks, and the lag of each replica.
 #include <algorithm>
+#include <array>
 
 #include "replication/node.h"
 #include "server/info/sections.h"
@@ -20,11 +21,12 @@ void write_level_stats(const Server& server, InfoText& out) {
         not_eventual += level.requests;
         uncertain += level.uncertain;
     }
+    constexpr std::array<Bytes, 3> kFields{"consistency_eventual", "consistency_quorum", "consistency_strong"};
     for (std::size_t i = 0; i < stats.levels.size(); ++i) {
         const ConsistencyStats::Level& level = stats.levels[i];
         const std::uint64_t requests =
             i == 0 ? stats.requests - std::min(stats.requests, not_eventual) : level.requests;
-        out.field(fmt::format("consistency_{}", kConsistencyLevelNames[i]),
+        out.field(kFields[i],
                   fmt::format("requests={},wait_usec={},uncertain={}", requests, level.wait_us, level.uncertain));
     }
     out.field("consistency_uncertain_replies", uncertain);

@@ -20,6 +20,7 @@ Read = collections.namedtuple("Read", "path copied_to")
 SPECIAL = {
     "bind": ("Network", "bind"),
     "client-output-buffer-limit": ("Clients", "normal_output"),
+    "consistency-user": ("Replication", "user_levels"),
     "latency-tracking-info-percentiles": ("Latency", "percentiles"),
     "notify-keyspace-events": ("Notifications", "keyspace_events"),
     "oom-score-adj-values": ("Process", "oom_score_values"),

@@ -126,6 +126,7 @@ def test_acl_getkeys_and_slowlog_see_the_command(single):
         c("CONFIG", "SET", "slowlog-log-slower-than", 0)
         c("CONSISTENCY", "QUORUM", "GET", "k")
         assert c("SLOWLOG", "GET", 1)[0][3] == [b"GET", b"k"]
+        assert c("ACL", "DRYRUN", "limited", "CONSISTENCY", "STRONG", "GET", "own:1") == "OK"
         assert c("AUTH", "limited", "x") == "OK"
         replies = c.pipeline([["CONSISTENCY", "STRONG", *words] for words in (["SET", "own:1", 1], ["SET", "k", 1], ["DEL", "own:1"])])
         assert [code(reply) for reply in replies] == ["OK", "NOPERM", "NOPERM"]

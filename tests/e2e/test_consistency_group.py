@@ -6,8 +6,9 @@ import threading
 
 import pytest
 
-from group import replication
-from keel import keel_only, stopped, wait_for
+from clusters import binary
+from group import replica_of, replication, together
+from keel import keel_only, plain_only, stopped, wait_for
 from levels import AOF, call, code, stalled_fsync, stats, voter_group, wait_until_promoted, wait_until_ready, without_quorum_check
 
 pytestmark = keel_only
@@ -165,6 +166,19 @@ def test_a_planned_failover_leaves_nothing_uncertain(start):
         thread.join(60)
     assert replies["GET"][-1] == "READONLY" and stats(primary)["uncertain_replies"] == 0
     wait_for(lambda: call(successor, "CONSISTENCY", "STRONG", "GET", "n") == b"%d" % replies["INCR"][-2], 20)
+
+
+@plain_only
+def test_a_redis_replica_follows_and_does_not_count(servers, start):
+    primary, first, _ = servers
+    peer = replica_of(start, primary, binary=binary("redis"))
+    together(primary, peer)
+    assert call(primary, "CONSISTENCY", "STRONG", "SET", "k", 1) == "OK"
+    assert call(first, "CONSISTENCY", "MAXAGE", 0, "GET", "k") == b"1"
+    with unconfirmed(*servers):
+        assert call(primary, *SOON, "SET", "k", 2).code == "UNCERTAIN"
+        together(primary, peer)
+    assert "CRITICAL" not in peer.log()
 
 
 def test_strong_writes_survive_the_crash_of_all(start):

@@ -25,7 +25,7 @@ TEST_CASE("reply marks: errors that replace a reply wait for nothing, but later 
     marks.add(20, 950, true, 0);
     marks.replace(10, 15, 110);
     CHECK(marks.may_go(0, 0, 200) == 110);
-    marks.replace(115, 120, 215);
+    marks.replace(110, 120, 215);
     CHECK(marks.empty());
 }
 
