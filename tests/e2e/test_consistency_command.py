@@ -41,7 +41,8 @@ def test_a_prefix_overrides_the_connection_which_overrides_the_user(single):
 def test_only_commands_on_data_have_a_level(single):
     commands = [["CONSISTENCY", "STRONG"], ["PING"], ["INFO"], ["PUBLISH", "c", "m"], ["SCRIPT", "FLUSH"], ["MULTI"], ["PING"], ["EXEC"]]
     assert levels_of(single, commands) == (0, 0)
-    assert levels_of(single, [["CONSISTENCY", "QUORUM"], ["EVAL", "return 1", 0], ["DBSIZE"], ["WATCH", "k"], ["MULTI"], ["EXEC"]]) == (3, 0)
+    commands = [["CONSISTENCY", "QUORUM"], ["EVAL", "return 1", 0], ["DBSIZE"], ["WATCH", "k"], ["MULTI"], ["EXEC"]]
+    assert levels_of(single, commands) == (3, 0)
 
 
 @pytest.mark.parametrize("where", range(4))
