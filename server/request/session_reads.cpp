@@ -20,6 +20,7 @@ constexpr ErrorText kPrimaryLacksTokens{
     "ERR session tokens and MAXAGE need a primary that supports CONSISTENCY and has a formed group of voters"};
 constexpr ErrorText kGroupNotFormed{"NOREPLICAS The group of voters has not formed"};
 constexpr ErrorText kNotSynchronized{"TRYAGAIN This replica has not synchronized with its primary yet"};
+constexpr ErrorText kUnknownShards{"TRYAGAIN This node does not know the shards of the session token yet"};
 constexpr ErrorText kBehind{"TRYAGAIN This server did not reach AFTER or MAXAGE in time"};
 constexpr ErrorText kLaterEpoch{"TRYAGAIN This server has not reached the epoch of the token"};
 constexpr ErrorText kSessionLost{
@@ -49,7 +50,7 @@ Status SessionReads::check_group() {
 
 std::string SessionReads::own_shard() {
     const std::string& group = server_.replicator.node().consistency().group();
-    return server_.cluster && !group.empty() ? server_.cluster->rules().nodes().self().shard : group;
+    return server_.cluster && !group.empty() ? server_.cluster->rules().nodes().leader().shard : group;
 }
 
 Status SessionReads::check_origin(const repl::SessionToken& token) {
@@ -57,7 +58,10 @@ Status SessionReads::check_origin(const repl::SessionToken& token) {
     if (!server_.cluster) return kForeignToken;
     const auto& nodes = server_.cluster->rules().nodes().all();
     const auto is_named = [&token](const auto& entry) { return token.position_of(entry.second->shard).has_value(); };
-    return std::any_of(nodes.begin(), nodes.end(), is_named) ? Status{} : Status{kForeignToken};
+    if (std::any_of(nodes.begin(), nodes.end(), is_named)) return {};
+    // A node that has just joined learns the shard ids with the first heartbeats. Until then a node's id stands in.
+    const auto lacks_id = [](const auto& entry) { return entry.second->shard == entry.second->id; };
+    return std::any_of(nodes.begin(), nodes.end(), lacks_id) ? kUnknownShards : kForeignToken;
 }
 
 Result<std::optional<repl::LogEnd>> SessionReads::position_in(Bytes token_text) {

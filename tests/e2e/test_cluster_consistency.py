@@ -48,7 +48,7 @@ def test_a_token_spans_shards(nodes):
     for replica, key in zip(nodes[2:], keys):
         assert read_on_replica(replica, "AFTER", tokens[0], "GET", key) == key.encode()
     assert read_on_replica(nodes[3], "AFTER", call(nodes[0], "CONSISTENCY", "TOKEN"), "GET", keys[1]) == keys[1].encode()
-    assert "another cluster" in read_on_replica(nodes[2], "AFTER", "k1:00000000:1:1", "GET", keys[0])
+    wait_for(lambda: "another cluster" in read_on_replica(nodes[2], "AFTER", "k1:00000000:1:1", "GET", keys[0]), 30)
 
 
 def test_a_new_position_of_another_shard_needs_the_primary_once(nodes):
