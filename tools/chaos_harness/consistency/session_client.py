@@ -75,12 +75,13 @@ class SessionClient(Driver):
 
     def _handle_error(self, error: ServerError, may_be_lost: bool) -> None:
         """A confirmed write may get SESSIONLOST too: CONSISTENCY TOKEN also reports a lost earlier write of its connection."""
-        if error.code == "SESSIONLOST":
+        code = str(error).partition("no session token: ")[2].partition(" ")[0] or error.code  # inside a script it follows ERR
+        if code == "SESSIONLOST":
             if not may_be_lost:
                 raise Violation(Check.SESSIONS, f"a token of confirmed writes was lost: {self.last_error}")
             self.counts["SESSIONLOST"] += 1
             self.restart_volatile_session()
-        elif not error.expected:
+        elif not error.expected and code not in ("TRYAGAIN", "NOREPLICAS"):
             raise Violation(Check.CLIENTS, self.last_error)
 
     def _write_confirmed(self, tag: str) -> None:
