@@ -453,6 +453,11 @@ void SimServer::step() {
         is_history_due_ = true;
         request_fsync();  // the AOF is rewritten
         node_->on_loaded({}, db, repl::History::parse(history, node_->link().snapshot_position().offset));
+        // The snapshot replaces the files before it is acknowledged. Older states of the same history stay, as an extra fault.
+        const auto is_foreign = [this](const Saved& saved) {
+            return saved.place && saved.place->history.common_offset(node_->history()) == 0;
+        };
+        if (std::erase_if(volume_.states, is_foreign) > 0) save();
     }
     if (clients_) clients_->submit();  // before the input, which may show that this server is outdated
     const std::size_t budget = 1 + group_.random().below(3000);
