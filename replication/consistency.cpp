@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <utility>
+
 namespace keel::repl {
 
 namespace {
@@ -36,18 +38,31 @@ void Consistency::on_greeting(Bytes greeting) {
 
 // A candidate fetches from a voter that may not know its group after a restart.
 void Consistency::on_synchronized() {
-    group_ = offered_;
+    adopt_group(offered_);
     is_unsupported_ = !has_heartbeats_ || !voters_.has_list();
 }
 
 void Consistency::on_list(Bytes text) {
     const auto list = VoterList::parse(text);
-    if (list && has_heartbeats_) group_ = offered_ = list->formed ? list->group : std::string{};
+    if (list && has_heartbeats_) adopt_group(list->formed ? list->group : std::string{});
 }
 
 void Consistency::on_status(Bytes text) {
     const Bytes group = text.substr(text.rfind(' ') + 1);
-    if (is_id(group) && has_heartbeats_) group_ = offered_ = group;
+    if (is_id(group) && has_heartbeats_) adopt_group(std::string{group});
+}
+
+// A replica of this one has the previous group from its handshake. If its snapshot has yet to begin, it would never see the
+// record that changed it. A primary repeats that record for each replica that comes online, but a replica cannot.
+void Consistency::adopt_group(std::string group) {
+    offered_ = std::move(group);
+    if (std::exchange(group_, offered_) == offered_) return;
+    for (const auto& replica : replicas_.all()) {
+        const bool has_stream = replica->state >= Replica::State::receiving;
+        if (!replica->knows_levels || replica->fetches || has_stream) continue;
+        replica->state = Replica::State::greeting;
+        replica->output->close();
+    }
 }
 
 }  // namespace keel::repl

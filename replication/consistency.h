@@ -22,6 +22,7 @@ class Consistency {
                 const History& history, const std::string& run_id)
         : voters_(deps.voters),
           node_(node),
+          replicas_(replicas),
           history_(history),
           rules_(deps.host.voter_rules()),
           watermarks_(deps),
@@ -55,8 +56,11 @@ class Consistency {
     void on_status(Bytes text);
 
   private:
+    void adopt_group(std::string group);
+
     const VoterGroup& voters_;
     const VoterGroup::Member& node_;
+    Replicas& replicas_;
     const History& history_;
     const VoterRules& rules_;
     Watermarks watermarks_;

@@ -73,6 +73,21 @@ def test_a_token_from_a_replica_gives_monotonic_reads(chain):
     assert call(primary, "CONSISTENCY", "AFTER", future, "GET", "k").code == "SESSIONLOST"
 
 
+def test_a_chained_replica_learns_of_a_group_that_forms_before_its_snapshot(start):
+    voter = {**PATIENT, "consistency-voters": 3}
+    primary = start(voter)
+    middle = start({**PATIENT, "repl-diskless-sync-delay": 3600, "replicaof": "127.0.0.1 %d" % primary.port})
+    linked(middle)
+    last = replica_of(start, middle)
+    wait_for(lambda: "wait_bgsave" in middle.info("replication").get("slave0", ""), 20)
+    for _ in range(2):
+        replica_of(start, primary, {"consistency-voters": 3})
+    wait_for(lambda: isinstance(call(middle, "CONSISTENCY", "TOKEN"), bytes), 30)
+    assert call(middle, "CONFIG", "SET", "repl-diskless-sync-delay", 0) == "OK"
+    linked(last)
+    assert call(last, "CONSISTENCY", "AFTER", write_with_token(primary, "k", 1), "GET", "k") == b"1"
+
+
 def test_a_replica_of_a_primary_without_voters_refuses(start, chain):
     replica = replica_of(start, start({"repl-diskless-sync-delay": 0}))
     linked(replica)
