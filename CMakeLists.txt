@@ -49,6 +49,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   # GCC 12 sees overlapping copies inside std::string's own operator+ and replace (GCC bug 105651).
   target_compile_options(keel_options INTERFACE -Wno-restrict -Wno-psabi)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC warns of every coroutine frame that holds a local type, unless its source is the main file: never in a unity build.
+  target_compile_options(keel_options INTERFACE -Wno-subobject-linkage)
+endif()
 target_compile_definitions(keel_options INTERFACE XXH_INLINE_ALL)
 # Code of others: their warnings are not ours to fix.
 get_target_property(KEEL_ABSL_DIRS absl::btree INTERFACE_INCLUDE_DIRECTORIES)
@@ -105,12 +109,12 @@ set(KEEL_JOINED_FOLDERS
   "datatypes datatypes/core datatypes/encodings datatypes/keyspace datatypes/command"
   "datatypes/generic datatypes/set"
   "datatypes/hash datatypes/list"
-  "persistence persistence/rdb"
+  "persistence persistence/rdb persistence/forkless"
   "server server/replication server/storage"
   "server/debug server/info server/memory server/metrics server/observers"
   "server/acl server/core server/process server/session"
   "server/net server/clients"
-  "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb"
+  "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage"

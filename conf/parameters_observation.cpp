@@ -68,6 +68,8 @@ void add_debug(Rows& rows) {
     rows.push_back(integer("watchdog-period", debug<&Debug::watchdog_period_ms>, {0, kMaxInt}, ParameterFlag::hidden,
                            "For debugging: log a stack trace when the event loop stalls for this many milliseconds. 0 "
                            "disables the watchdog."));
+    rows.push_back(integer("slice-delay", debug<&Debug::slice_delay_us>, {0, kMaxInt}, ParameterFlag::hidden,
+                           "For tests: microseconds between the steps of a forkless snapshot or a sliced command."));
     rows.push_back(yes_no("enable-debug-assert", debug<&Debug::enable_assert>,
                           {ParameterFlag::ignored, ParameterFlag::hidden, ParameterFlag::immutable},
                           "Assertions are selected at build time."));

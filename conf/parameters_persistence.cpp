@@ -17,6 +17,9 @@ constexpr auto aof = field<&Settings::aof, Member>;
 constexpr Named<Snapshot::Sanitize> kSanitize[] = {
     {"no", Snapshot::Sanitize::no}, {"yes", Snapshot::Sanitize::yes}, {"clients", Snapshot::Sanitize::clients}};
 
+constexpr Named<Snapshot::Method> kSnapshotMethod[] = {{"fork", Snapshot::Method::fork},
+                                                       {"forkless", Snapshot::Method::forkless}};
+
 constexpr Named<Snapshot::VersionCheck> kVersionCheck[] = {{"strict", Snapshot::VersionCheck::strict},
                                                            {"relaxed", Snapshot::VersionCheck::relaxed}};
 
@@ -37,6 +40,15 @@ void add_snapshot(Rows& rows) {
     rows.push_back(
         string("dbfilename", snapshot<&Snapshot::file>, ParameterFlag::guarded, "Name of the RDB snapshot file in dir.")
             .checked(checks::rdb_file_name));
+    rows.push_back(choice("snapshot-method", snapshot<&Snapshot::method>, kSnapshotMethod, {},
+                          "How BGSAVE, AOF rewrites and full resyncs read the data: in a child process, or in slices "
+                          "between commands. If fork() fails, the forkless method is used."));
+    rows.push_back(memory("snapshot-buffer-limit", snapshot<&Snapshot::buffer_limit_bytes>, {0, kMaxLong}, {},
+                          "Extra memory of a forkless snapshot. At the limit, writes to keys that are not saved yet "
+                          "wait. 0 means 2% of the used memory, and at least 64mb."));
+    rows.push_back(integer("snapshot-stall-timeout", snapshot<&Snapshot::stall_timeout_s>, {1, kMaxInt}, {},
+                           "Seconds after which a forkless snapshot fails if writes wait for it and its disk or "
+                           "replica accepts no data. While no write waits, the timeout is six times as long."));
     rows.push_back(
         yes_no("rdbcompression", snapshot<&Snapshot::compression>, {}, "Compress strings in snapshots with LZF."));
     rows.push_back(yes_no("rdbchecksum", snapshot<&Snapshot::checksum>, ParameterFlag::immutable,

@@ -23,4 +23,10 @@ class PosixFileSystem final : public FileSystem {
     [[nodiscard]] Result<bool> exists(const std::string& path) override;
 };
 
+// An instance that is never destroyed, for threads that may outlive their owner.
+[[nodiscard]] inline FileSystem& system_files() {
+    static auto* const files = new PosixFileSystem;
+    return *files;
+}
+
 }  // namespace keel

@@ -7,21 +7,22 @@
 
 namespace keel {
 
-Status SnapshotChild::start(const rdb::SnapshotContent& content, const std::string& path,
-                            const std::function<void()>& in_child, const rdb::BeforeName& before_name) {
-    const Result<int> started = source_.start([&](int id, SnapshotSource::Progress& progress) -> Status {
-        in_child();
+Status SnapshotChild::start(const rdb::SnapshotContent& content, const std::string& path, SnapshotTask task,
+                            const rdb::BeforeName& before_name) {
+    task.failure_text = "Background saving failed";
+    task.sink = [&files = files_, path, before_name, incremental_sync = content.settings.snapshot.incremental_fsync](
+                    int id, rdb::SnapshotStream& stream) -> Status {
         const std::string temporary = rdb::temporary_for(path, id);
-        remove_if_orphaned(temporary);
-        const auto saved = rdb::save_snapshot(
-            files_, path, temporary, content, [&progress](std::uint64_t keys) { progress.add(keys); }, before_name);
-        if (!saved) {
-            log_warning("Background saving failed: {}", saved.error().text());
-            return saved.error();
-        }
-        log_notice("DB saved on disk: {} bytes, {} MB of memory copied on write", *saved, private_bytes() >> 20);
+        if (is_child_task(id)) remove_if_orphaned(temporary);
+        KEEL_TRY(const std::uint64_t bytes,
+                 rdb::save_snapshot(files, path, temporary, stream, incremental_sync, before_name));
+        if (is_child_task(id))
+            log_notice("DB saved on disk: {} bytes, {} MB of memory copied on write", bytes, private_bytes() >> 20);
+        else
+            log_notice("DB saved on disk: {} bytes", bytes);
         return {};
-    });
+    };
+    const Result<int> started = source_.start(content, task);
     if (!started) return Error{fmt::format("Can't save in background: {}", started.error().text())};
     id_ = *started;
     temporary_ = rdb::temporary_for(path, id_);
@@ -35,10 +36,10 @@ void SnapshotChild::warn_of_silence() {
     constexpr std::int64_t kPatienceUs = 60'000'000;
     const std::int64_t now = clock_.steady_us();
     const SnapshotSource::Figures& figures = source_.figures();
-    if (now - std::max(figures.told_us, complained_us_) < kPatienceUs) return;
+    if (!is_child_task(id_) || now - std::max(figures.told_us, complained_us_) < kPatienceUs) return;
     complained_us_ = now;
     log_warning("The child {} that saves has written nothing for a minute ({} of {} keys). BGSAVE CANCEL ends it.",
-                pid(), figures.keys_written, keys_total_);
+                id_, figures.keys_written, keys_total_);
 }
 
 std::optional<SnapshotChild::Outcome> SnapshotChild::poll() {

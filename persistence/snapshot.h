@@ -34,16 +34,16 @@ class SnapshotChild {
     SnapshotChild(const SnapshotChild&) = delete;
     SnapshotChild& operator=(const SnapshotChild&) = delete;
 
-    // Forks. `in_child` runs first there, and `before_name` before the file gets its name. The error is the system's.
-    Status start(const rdb::SnapshotContent& content, const std::string& path, const std::function<void()>& in_child,
-                 const rdb::BeforeName& before_name = {});
+    // Completes `task` with a sink for the file. `before_name` is part of that sink. The error is the system's.
+    Status start(const rdb::SnapshotContent& content, const std::string& path, SnapshotTask task,
+                 const rdb::BeforeName& before_name);
     // To be called now and then: hears what the child says. An outcome if it has ended.
     std::optional<Outcome> poll();
     // Kills the child, if one runs. Waits for its end, which is at once unless the disk holds it: then for a second.
     void cancel();
 
     [[nodiscard]] bool running() const { return source_.running(id_); }
-    [[nodiscard]] pid_t pid() const { return id_; }
+    [[nodiscard]] int id() const { return id_; }
     [[nodiscard]] std::int64_t started_us() const { return started_us_; }
     [[nodiscard]] std::uint64_t keys_total() const { return keys_total_; }
     [[nodiscard]] std::uint64_t last_copied_bytes() const { return last_copied_bytes_; }

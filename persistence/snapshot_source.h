@@ -1,42 +1,38 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The data as of one moment, while the server goes on. BGSAVE, the rewrite of the AOF and replicas take their data from here,
-// and say what is to be done with it.
+// Takes a snapshot of the data as it is now, while the server goes on. BGSAVE, AOF rewrites and full resyncs supply the sink.
 //
-//     start(task) ── that moment ──> the task runs beside the server and sees the data as it was
-//                                        `── progress ──> figures(), poll(): how it ended
+//     start(content, task) ──> task.sink reads a SnapshotStream, outside the event loop ──> poll(): how it ended
 //
-// ForkedSource is the one there is: a forked child shares the server's memory, of which a page is copied when the server
-// changes it. A walk through the data that needs no fork can take its place.
+// The sink applies backpressure by blocking. It runs in a child process (forked_source.h) or on a thread
+// (forkless/forkless_source.h), so it must own all that it uses.
 //
 // Invariants:
-//   1. One task at a time, and none outlives the server.
-//   2. Only who started a task hears of its end.
+//   1. One task at a time.
+//   2. Only whoever started a task learns of its end.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "persistence/child_process.h"
-#include "protocol/base/clock.h"
+#include "persistence/rdb/snapshot_stream.h"
+#include "persistence/task_id.h"
 #include "protocol/base/result.h"
 
 namespace keel {
 
+struct SnapshotTask {
+    std::string failure_text;  // logged in front of the error, unless it is empty
+    std::function<Status(int id, rdb::SnapshotStream& stream)> sink;
+    std::function<void()> in_child;   // runs first, in a child process
+    std::function<void()> in_thread;  // runs first, on a thread
+};
+
 class SnapshotSource {
   public:
-    // For the task: how far it is.
-    class Progress {
-      public:
-        virtual ~Progress() = default;
-        virtual void add(std::uint64_t keys) = 0;
-        // Memory that was copied for it so far, as last measured.
-        [[nodiscard]] virtual std::uint64_t copied_bytes() const = 0;
-    };
-    // `id` is a number that names the task's files.
-    using Task = std::function<Status(int id, Progress& progress)>;
-
     enum class Outcome : std::uint8_t { good, failed, stopped };
     struct End {
         Outcome outcome;
@@ -44,52 +40,27 @@ class SnapshotSource {
         std::uint64_t copied_bytes;
     };
     struct Figures {
-        std::uint64_t keys_written = 0;  // by the task that runs
-        std::uint64_t copied_bytes = 0;  // for it, as it last said
+        std::uint64_t keys_written = 0;  // by the running task
+        std::uint64_t copied_bytes = 0;  // its extra memory: copy-on-write pages, or the buffer
         std::uint64_t copied_peak = 0;
-        std::int64_t told_us = 0;  // when it last said something, or began
-        ChildProcess::Figures forks;
+        std::int64_t told_us = 0;  // when that was measured
     };
 
     virtual ~SnapshotSource() = default;
-    // Returns the id. The error is the system's.
-    [[nodiscard]] virtual Result<int> start(const Task& task) = 0;
+    // Returns the id (task_id.h). `content` may select slots. The error is the system's.
+    [[nodiscard]] virtual Result<int> start(const rdb::SnapshotContent& content, const SnapshotTask& task) = 0;
     // To be called now and then: how the task ended, once.
     [[nodiscard]] virtual std::optional<End> poll(int id) = 0;
-    // The same, waiting for its end, a second at most.
+    // The same after stop(), waiting for the end for a second at most.
     [[nodiscard]] virtual std::optional<End> wait(int id) = 0;
-    // Makes it end. poll() and wait() still say when it has.
+    // Cancels the task. poll() and wait() still report its end.
     virtual void stop(int id) = 0;
-    [[nodiscard]] virtual bool running() const = 0;
-    [[nodiscard]] bool running(int id) const { return running() && id == id_; }
-    [[nodiscard]] const Figures& figures() const { return figures_; }
+    // 0 if no task is running.
+    [[nodiscard]] virtual int running_id() const = 0;
+    [[nodiscard]] virtual const Figures& figures() const = 0;
 
-  protected:
-    int id_ = 0;  // of the last task
-    Figures figures_;
-};
-
-class ForkedSource final : public SnapshotSource {
-  public:
-    // `on_switch` is told when a child begins to share the memory, and when it no longer does.
-    ForkedSource(const Clock& clock, std::function<void(bool)> on_switch)
-        : clock_(clock), child_(clock), on_switch_(std::move(on_switch)) {}
-
-    [[nodiscard]] Result<int> start(const Task& task) override;
-    [[nodiscard]] std::optional<End> poll(int id) override;
-    [[nodiscard]] std::optional<End> wait(int id) override;
-    void stop(int id) override;
-    using SnapshotSource::running;
-    [[nodiscard]] bool running() const override { return child_.running(); }
-
-  private:
-    void hear();
-    std::optional<End> ended(const std::optional<ChildProcess::End>& end);
-
-    const Clock& clock_;
-    ChildProcess child_;
-    std::function<void(bool)> on_switch_;
-    bool stopped_ = false;
+    [[nodiscard]] bool running() const { return running_id() != 0; }
+    [[nodiscard]] bool running(int id) const { return id != 0 && id == running_id(); }
 };
 
 }  // namespace keel

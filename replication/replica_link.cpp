@@ -636,7 +636,7 @@ std::size_t ReplicaLink::apply(Bytes input, std::size_t most) {
         if (taken.bytes < before) {
             rest.erase(0, taken.bytes);
             stored_bytes_ = rest.size();
-            stored_is_part_ = true;
+            stored_is_part_ = !taken.must_wait;
             return input.size();
         }
         forget_stored();
@@ -656,6 +656,7 @@ void ReplicaLink::take_stored(std::size_t most) {
         stored_at_ += taken.bytes;
         stored_bytes_ -= taken.bytes;
         most -= std::min(most, std::max<std::size_t>(taken.bytes, 1));
+        if (taken.must_wait) return;
         if (stored_at_ == front.size()) {
             stored_.pop_front();
             stored_at_ = 0;

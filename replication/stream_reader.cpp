@@ -36,8 +36,8 @@ void StreamReader::begin(int db) {
 
 StreamReader::Taken StreamReader::take(Bytes input, std::size_t most) {
     Taken out;
-    while (out.status && out.bytes < std::min(most, input.size())) {
-        const std::size_t some = take_batch(input.substr(out.bytes), out.status);
+    while (out.status && !out.must_wait && out.bytes < std::min(most, input.size())) {
+        const std::size_t some = take_batch(input.substr(out.bytes), out);
         if (some == 0) break;
         out.bytes += some;
     }
@@ -48,7 +48,7 @@ StreamReader::Taken StreamReader::take(Bytes input, std::size_t most) {
     return out;
 }
 
-std::size_t StreamReader::take_batch(Bytes input, Status& status) {
+std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
     words_.clear();
     requests_.clear();
     runs_.clear();
@@ -60,22 +60,29 @@ std::size_t StreamReader::take_batch(Bytes input, Status& status) {
     };
     while (is_line_end(parsed)) ++parsed;
     if (parsed > 0) return parsed;
+    const bool may_wait = target_.may_wait();
     for (std::size_t count = 0; count < kBatchRequests && parsed < kBatchBytes && !is_line_end(parsed); ++count) {
         const auto outcome = parser_.next(input.substr(parsed), words_);
         parsed += parser_.consumed();
         const bool complete = outcome == RequestParser::Outcome::complete;
         if (outcome == RequestParser::Outcome::incomplete && parser_.consumed() == 0) break;
         if (!complete || parser_.request().raw.size() != parser_.consumed()) {
-            status = Error{fmt::format("the stream has no command where one should begin: {}",
-                                       quoted(user_data(input.substr(parsed).substr(0, 32))))};
+            taken.status = Error{fmt::format("the stream has no command where one should begin: {}",
+                                             quoted(user_data(input.substr(parsed).substr(0, 32))))};
             return parsed;
         }
-        add(parser_.request(), parsed);
+        const Request& request = parser_.request();
+        if (may_wait && target_.must_wait(words_.view(request.first, request.count), db_)) [[unlikely]] {
+            parsed -= parser_.consumed();
+            taken.must_wait = true;
+            break;
+        }
+        add(request, parsed);
     }
     if (!requests_.empty()) {
         Applier::Outcome outcome = target_.apply(words_, requests_);
         if (!outcome.status) {
-            status = std::move(outcome.status);
+            taken.status = std::move(outcome.status);
             return parsed;
         }
     }

@@ -26,6 +26,10 @@ class StreamTarget : public Applier {
   public:
     // After reset(): the stream goes on in this database.
     virtual void select(int db) = 0;
+    // Whether must_wait() can be true at all now.
+    [[nodiscard]] virtual bool may_wait() const { return false; }
+    // The command, and all behind it, should be applied later.
+    [[nodiscard]] virtual bool must_wait(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
 };
 
 // Whole commands that were applied.
@@ -61,8 +65,9 @@ class StreamReader {
     [[nodiscard]] int database() const { return passed_db_; }
 
     struct Taken {
-        std::size_t bytes = 0;  // of the front of the input
-        Status status{};        // an error: what was sent can't be applied, so the data is not the primary's any more
+        std::size_t bytes = 0;   // of the front of the input
+        Status status{};         // an error: what was sent can't be applied, so the data is not the primary's any more
+        bool must_wait = false;  // the next command is complete, but see StreamTarget::must_wait
     };
     // Goes on with the input: the first byte that was not taken yet, and what is behind it. Stops after about `most`
     // bytes.
@@ -76,7 +81,7 @@ class StreamReader {
         int db_after;
     };
 
-    std::size_t take_batch(Bytes input, Status& status);
+    std::size_t take_batch(Bytes input, Taken& taken);
     void add(const Request& request, std::size_t end);
     bool add_control(const Request& request, Bytes name);
     [[nodiscard]] bool is_transient(const Request& request, Bytes name) const;

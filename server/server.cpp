@@ -94,8 +94,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
       evictor(keyspace, removals, settings.memory, clock, random,
               [this, untold = UntoldChanges{effects}]() mutable {
-                  const std::uint64_t buffers =
-                      append_log.memory_bytes() + replicator.memory_bytes() + clients.oversized().bytes();
+                  const std::uint64_t buffers = append_log.memory_bytes() + replicator.memory_bytes() +
+                                                clients.oversized().bytes() + keyspace.views.extra_bytes();
                   return memory_against_limit(*scripting, buffers, untold.bytes()) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
@@ -147,7 +147,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       users(registry, settings.acl),
       access{users, facts.users, access_log, clients, settings, stats, clock},
       acceptor(clients, tls, users, settings, stats),
-      source(clock, [this](bool beside) { keyspace.set_beside_child(beside); }),
+      source(keyspace, settings, clock),
       replay_deps{.settings = settings,
                   .clock = clock,
                   .keyspace = keyspace,
@@ -220,6 +220,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       failover(replication_deps),
       discovery(replication_deps, pubsub),
       consistency(*this),
+      write_gate(*this),
+      sliced_replies(*this),
       sentinel_deps{.config = config,
                     .settings = settings,
                     .clock = clock,
@@ -275,6 +277,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     after_command.set_replicator(&replicator);
     effects.set_heard(false);  // the stream says when
     dispatcher.context().blocker = &blocking;
+    dispatcher.context().slicer = &sliced_replies;
     apply_settings();
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
@@ -319,6 +322,7 @@ Status Server::rename_commands() {
 void Server::reset_statistics() {
     stats.reset();
     keyspace.counters = {};
+    keyspace.views.forced_reads = 0;
     keyspace.expiry_lag.reset();
     lazy_free.reset_freed();
     scripting->scripts.reset_evicted();

@@ -19,7 +19,7 @@
 #include "datatypes/keyspace/key_sizes.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/lazy_free.h"
-#include "persistence/snapshot_source.h"
+#include "persistence/configured_source.h"
 #include "protocol/base/background.h"
 #include "protocol/base/random.h"
 #include "server/acl/access.h"
@@ -63,6 +63,8 @@
 #include "server/request/consistency_gate.h"
 #include "server/request/dispatch.h"
 #include "server/request/script_host.h"
+#include "server/request/sliced_replies.h"
+#include "server/request/write_gate.h"
 #include "server/sentinel/dependencies.h"
 #include "server/session/pause.h"
 #include "server/shutdown.h"
@@ -149,7 +151,7 @@ struct Server {
     const acl::Access access;
     ClientAcceptor acceptor;
     std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes
-    ForkedSource source;
+    ConfiguredSource source;
     const ReplayDependencies replay_deps;
     const ReplicationDependencies replication_deps;
     Replicator replicator;  // before persistence, which takes it as ReplicationHooks
@@ -163,6 +165,8 @@ struct Server {
     Failover failover;
     Discovery discovery;
     ConsistencyGate consistency;
+    WriteGate write_gate;
+    SlicedReplies sliced_replies;
     const SentinelDependencies sentinel_deps;
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
     const ClusterDependencies cluster_deps;

@@ -65,6 +65,23 @@ void schedule_settle_tasks(Server& server) {
         [&server](std::int64_t) { return server.consistency.next_timeout_us(); });
 }
 
+// Writers are resumed in the iteration after a release, in which the replication stream has already had its turn.
+void schedule_read_view_tasks(Server& server) {
+    Scheduler& scheduler = server.scheduler;
+    scheduler.add_background(
+        [&server] {
+            const bool has_resumed = server.write_gate.resume_writers();
+            server.source.forkless().work();
+            return server.sliced_replies.work(has_resumed) || has_resumed;
+        },
+        [&server](std::int64_t now_us) {
+            if (server.write_gate.has_release()) return now_us;
+            const std::int64_t snapshot_us = server.source.forkless().next_work_us(now_us).value_or(kNeverUs);
+            return std::min(snapshot_us,
+                            server.sliced_replies.has_work() ? server.sliced_replies.next_work_us() : kNeverUs);
+        });
+}
+
 void schedule_background_tasks(Server& server) {
     Scheduler& scheduler = server.scheduler;
     Reclaimer& reclaimer = server.reclaimer;
@@ -141,6 +158,7 @@ void schedule_periodic_tasks(Server& server) {
 
 void schedule_tasks(Server& server) {
     schedule_settle_tasks(server);
+    schedule_read_view_tasks(server);
     schedule_background_tasks(server);
     schedule_periodic_tasks(server);
 }

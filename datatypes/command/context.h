@@ -22,6 +22,8 @@
 
 namespace keel {
 
+class Slicer;
+
 struct Context {
     // The world, for the life of the dispatcher.
     Keyspace& keyspace;
@@ -31,6 +33,7 @@ struct Context {
     Random& random;
     const Clock& clock;
     Blocker* blocker = nullptr;  // null: nothing waits here
+    Slicer* slicer = nullptr;    // null: every reply is produced at once
 
     // This request.
     Args args{};
@@ -55,10 +58,12 @@ struct Context {
     }
 
     // Looks a key up for reading. A miss is told to those who listen for keymiss.
-    Entry* read(const Key& key) { return hit_or_miss(db().read(key), key); }
+    const Entry* read(const Key& key) { return hit_or_miss(db().read(key), key); }
     // The same for reading about the key: its age stays.
-    Entry* look(const Key& key) { return hit_or_miss(db().look(key), key); }
+    const Entry* look(const Key& key) { return hit_or_miss(db().look(key), key); }
     Entry* write(const Key& key) { return db().write(key); }
+    // For a write command that counts a hit or a miss, as a read does.
+    Entry* read_to_modify(const Key& key) { return db().modify(key, read(key)); }
 
     // A key came to be. Told, before its change is, to those who listen for new keys.
     void appeared(Bytes key) { appeared(db(), key); }
@@ -106,7 +111,7 @@ struct Context {
     [[nodiscard]] bool publishes_overwrites() const {
         return (settings.notifications.keyspace_events & (kNotifyOverwritten | kNotifyTypeChanged)) != 0;
     }
-    Entry* hit_or_miss(Entry* entry, const Key& key) {
+    const Entry* hit_or_miss(const Entry* entry, const Key& key) {
         if (entry == nullptr && (settings.notifications.keyspace_events & kNotifyKeyMiss) != 0) [[unlikely]]
             effects.happened(db().index(), key.text, events::kKeyMiss);
         return entry;

@@ -37,6 +37,8 @@ class Saver {
     // A string of `bytes` bytes that is squeezed by LZF already.
     virtual void squeezed_string(Bytes lzf, std::size_t bytes) = 0;
     virtual void raw(Bytes bytes) = 0;
+    // As string(), for a block that its owners copy before they change it if it is shared.
+    virtual void shareable_string(Block& block) { string(block.bytes()); }
 
     void byte(std::uint8_t value) { raw({reinterpret_cast<const char*>(&value), 1}); }
     void u64(std::uint64_t value) {

@@ -16,6 +16,7 @@
 #include <span>
 
 #include "datatypes/core/digest.h"
+#include "datatypes/core/steps.h"
 #include "protocol/base/block.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
@@ -88,7 +89,8 @@ struct TypeOps {
     std::uint64_t (*compact)(Entry&, std::uint64_t cursor);
     // The tag that a file of this dialect has it under; an error says why it can have none.
     Result<RdbTag> (*tag)(const ValueRef&, const RdbDialect&);
-    void (*save)(const ValueRef&, RdbTag, Saver&);
+    // A packed value is written at once. Others are written by the returned steps, and must not change until then.
+    Steps (*save)(const ValueRef&, RdbTag, Saver&);
     // Reads what save, or another server, wrote under a tag of this type; checks it to the last byte. The payload is
     // the caller's; a view of text ends as the Loader's do. The form follows the settings.
     Result<ValueRef> (*load)(RdbTag, Loader&, const Encodings&);

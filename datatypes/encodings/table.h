@@ -215,6 +215,22 @@ class Table : public table::TableCore {
             });
         }
     }
+    // visit(Item*) for the items of a bucket (bucket_of) whose mark `wants` accepts.
+    template <typename Wants, typename F>
+    void each_in_bucket(std::uint32_t bucket, unsigned level, Wants&& wants, F&& visit) const {
+        each_segment_of(bucket, level, visit, [&wants](table::Segment segment, auto&& show) {
+            table::each_slot(segment, [&](std::uint8_t mark, std::uint64_t slot) {
+                if (wants(mark)) show(as_item(slot));
+            });
+        });
+    }
+    // The same for one mark, without reading whole segments.
+    template <typename F>
+    void each_with_mark(std::uint32_t bucket, unsigned level, unsigned mark, F&& visit) const {
+        each_segment_of(bucket, level, visit, [mark](table::Segment segment, auto&& show) {
+            each_at_home(segment, table::home_line(mark, segment.lines()), mark, mark + 1, show);
+        });
+    }
     // How many items are in the segment of this hash.
     [[nodiscard]] unsigned crowd(std::uint64_t hash) const noexcept {
         return segment_at(where(spread(hash)).index).count();
@@ -225,6 +241,19 @@ class Table : public table::TableCore {
         table::Line* line = nullptr;
         unsigned slot = 0;
     };
+
+    // search(segment, show) for each segment that holds items of the bucket; `show` passes those on to `visit`.
+    template <typename F, typename Search>
+    void each_segment_of(std::uint32_t bucket, unsigned level, F& visit, Search&& search) const {
+        const Where first = where(bucket);
+        if (first.level < level) {  // merged with other buckets
+            return search(segment_at(first.index), [&](Item* item) {
+                if (bucket_of(hash_of(item), level) == bucket) visit(item);
+            });
+        }
+        for (std::uint64_t i = bucket; i < segments(); i += std::uint64_t{1} << level)
+            search(segment_at(static_cast<std::uint32_t>(i)), visit);
+    }
 
     static void prefetch_items(table::Segment segment, unsigned line) noexcept {
         if (line >= segment.lines()) return;

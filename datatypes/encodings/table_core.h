@@ -33,6 +33,16 @@ class TableCore {
     [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
     [[nodiscard]] std::uint64_t segments() const noexcept { return std::uint64_t{mask_} + 1 + split_; }
 
+    // Every segment is selected by this many low bits of the hash, or by one more.
+    [[nodiscard]] unsigned level() const noexcept { return level_; }
+
+    // A partition of the hashes that splits and merges do not affect: 2^level buckets for a fixed `level`, and 256 marks
+    // within each. It changes only when the table becomes empty.
+    [[nodiscard]] std::uint32_t bucket_of(std::uint64_t hash, unsigned level) const noexcept {
+        return static_cast<std::uint32_t>(spread(hash) & ((std::uint64_t{1} << level) - 1));
+    }
+    [[nodiscard]] std::uint8_t mark_in_bucket(std::uint64_t hash) const noexcept { return mark_of(spread(hash)); }
+
     // Bytes the table takes: lines and directory, not the items and not sizeof the table. Lines that lie idle
     // between segments are no table's: line_heap() counts them. O(1).
     [[nodiscard]] std::size_t memory_bytes() const noexcept;

@@ -10,7 +10,9 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/generic/families.h"
+#include "datatypes/keyspace/point_in_time_scan.h"
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
 
@@ -105,6 +107,37 @@ void each_in_slot(const Database& db, std::uint16_t slot, F&& visit) {
     while (cursor != 0);
 }
 
+// The keys that matched, and had not expired, when the command began.
+class KeyMatcher final : public PointInTimeScan::Visitor {
+  public:
+    KeyMatcher(Bytes pattern, UnixMs horizon, SlicedOutput& out)
+        : pattern_(pattern), matches_all_(pattern == "*"), horizon_(horizon), out_(out) {}
+
+    void visit(std::span<const Entry* const> entries) override {
+        for (const Entry* const entry : entries) {
+            if (entry->due(horizon_) || (!matches_all_ && !glob_match(pattern_, entry->key()))) continue;
+            out_.reply.bulk(entry->key());
+            ++out_.length;
+        }
+    }
+
+  private:
+    std::string pattern_;
+    bool matches_all_;
+    UnixMs horizon_;
+    SlicedOutput& out_;
+};
+
+// The first step copies the pattern.
+Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, SlicedOutput& out) {
+    KeyMatcher matcher{pattern, horizon, out};
+    SlotFilter slots;
+    const std::optional<std::uint16_t> slot = only_slot(pattern);
+    if (slot) slots.set(*slot);
+    PointInTimeScan scan{db, matcher, slot ? &slots : nullptr};
+    while (scan.step()) co_await kEndOfStep;
+}
+
 // KEYS pattern
 Status keys(Context& cx) {
     const Bytes pattern = cx.args.next<Bytes>();
@@ -113,6 +146,12 @@ Status keys(Context& cx) {
         cx.reply().array(there ? 1 : 0);
         if (there) cx.reply().bulk(pattern);
         return {};
+    }
+    const auto slot = only_slot(pattern);
+    if ((slot ? cx.db().slot_size(*slot) : cx.db().size()) >= kLongReplyElements && may_slice(cx)) {
+        const UnixMs horizon = cx.keyspace.due_keys == DueKeys::show ? kNoDeadline : cx.now();
+        return cx.slicer->reply(cx, ReplyKind::array, nullptr,
+                                [&](SlicedOutput& out) { return keys_in_steps(cx.db(), pattern, horizon, out); });
     }
     const bool all = pattern == "*";
     std::size_t found = 0;
@@ -123,7 +162,7 @@ Status keys(Context& cx) {
         cx.reply().bulk(key);
         ++found;
     };
-    if (const auto slot = only_slot(pattern))
+    if (slot)
         each_in_slot(cx.db(), *slot, show);
     else
         cx.db().each(show);

@@ -34,8 +34,8 @@ namespace {
 constexpr std::size_t kBatch = 16;
 
 // The entry at a key that was made up here: the request does not name it.
-Entry* read(Context& cx, const Key& key) {
-    Entry* entry = cx.db().read(key);
+const Entry* read(Context& cx, const Key& key) {
+    const Entry* entry = cx.db().read(key);
     if (entry == nullptr && (cx.settings.notifications.keyspace_events & kNotifyKeyMiss) != 0) [[unlikely]]
         cx.effects.happened(cx.db().index(), cx.effects.keep(key.text), events::kKeyMiss);
     return entry;

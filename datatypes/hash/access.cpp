@@ -3,14 +3,13 @@
 
 namespace keel::hash {
 
-Result<Entry*> open_to_read(Context& cx, const Key& key, std::span<const Bytes> names) {
-    Entry* entry = cx.read(key);
+Result<const Entry*> open_to_read(Context& cx, const Key& key, std::span<const Bytes> names) {
+    const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::hash));
-    if (entry == nullptr || cx.keyspace.due_keys != DueKeys::remove || !has_due(cx, HashView{entry->value()}))
-        [[likely]]
+    if (!may_remove_due(cx, key, entry)) [[likely]]
         return entry;
     {
-        Opened hash{cx, key, entry};
+        Opened hash{cx, key, cx.db().modify(key, entry)};
         for (const Bytes name : names) hash.locate(name);
     }
     return cx.db().peek(key);

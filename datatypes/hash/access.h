@@ -36,8 +36,14 @@ namespace keel::hash {
 // Whether some field of the hash is due.
 [[nodiscard]] inline bool has_due(const Context& cx, const HashView& hash) { return is_due(cx, hash.earliest()); }
 
+// Whether a read should remove expired fields of this hash. It does not wait for a pinned one, whose fields stay hidden.
+[[nodiscard]] inline bool may_remove_due(Context& cx, const Key& key, const Entry* entry) {
+    return entry != nullptr && cx.keyspace.due_keys == DueKeys::remove && has_due(cx, HashView{entry->value()}) &&
+           cx.db().prepare_write(key);
+}
+
 // The hash at a key that a command reads, for the fields it names: those that are due go first. Null: no such hash.
-Result<Entry*> open_to_read(Context& cx, const Key& key, std::span<const Bytes> names);
+Result<const Entry*> open_to_read(Context& cx, const Key& key, std::span<const Bytes> names);
 
 // The spot of a field that is there to be seen.
 [[nodiscard]] inline Spot locate(const Context& cx, const HashView& hash, Bytes name) {

@@ -19,6 +19,7 @@
 #include "conf/settings/encodings.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
+#include "datatypes/encodings/table_cursor.h"
 #include "datatypes/encodings/table_loader.h"
 #include "datatypes/hash/hash.h"
 
@@ -238,17 +239,34 @@ std::uint64_t time_of(UnixMs deadline, UnixMs earliest) {
     return deadline == kNoDeadline ? 0 : static_cast<std::uint64_t>(deadline - earliest) + 1;
 }
 
-void save_fields(const HashView& hash, RdbTag tag, bool valkey, Saver& out) {
+void save_field(Bytes name, Bytes value, UnixMs deadline, RdbTag tag, UnixMs earliest, Saver& out) {
+    if (tag == RdbTag::hash_timed) out.length(time_of(deadline, earliest));
+    out.string(name);
+    out.string(value);
+    if (tag == RdbTag::hash_timed_valkey) out.u64(static_cast<std::uint64_t>(deadline));
+}
+
+Steps save_table(HashView hash, RdbTag tag, Saver& out) {
+    const UnixMs earliest = hash.earliest();
+    TableCursor cursor{hash.table().fields()};
+    StepMeter meter;
+    while (const Field* const field = cursor.next()) {
+        save_field(field->name(), field->value(), field->deadline(), tag, earliest, out);
+        if (meter.add(field->name().size() + field->value().size())) co_await kEndOfStep;
+    }
+}
+
+Steps save_fields(const HashView& hash, RdbTag tag, Saver& out) {
     const UnixMs earliest = hash.earliest();
     if (tag == RdbTag::hash_timed) out.u64(static_cast<std::uint64_t>(earliest));
     out.length(hash.size());
+    if (hash.form() == Form::table) return save_table(hash, tag, out);
     hash.each([&](const Item& name, const Item& value, UnixMs deadline) {
-        ItemText scratch;
-        if (tag == RdbTag::hash_timed) out.length(time_of(deadline, earliest));
-        out.string(name.as_text(scratch));
-        out.string(value.as_text(scratch));
-        if (valkey) out.u64(static_cast<std::uint64_t>(deadline));
+        ItemText name_text;
+        ItemText value_text;
+        save_field(name.as_text(name_text), value.as_text(value_text), deadline, tag, earliest, out);
     });
+    return {};
 }
 
 }  // namespace
@@ -265,14 +283,12 @@ Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect) {
     return hash.form() == Form::table ? RdbTag::hash_timed : RdbTag::hash_listpack_timed;
 }
 
-void save(const ValueRef& value, RdbTag tag, Saver& out) {
+Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
     const HashView hash{value};
-    if (tag == RdbTag::hash_listpack) return out.string(hash.list().bytes());
-    if (tag == RdbTag::hash_listpack_timed) {
-        out.u64(static_cast<std::uint64_t>(hash.earliest()));
-        return out.string(hash.list().bytes());
-    }
-    save_fields(hash, tag, tag == RdbTag::hash_timed_valkey, out);
+    if (tag != RdbTag::hash_listpack && tag != RdbTag::hash_listpack_timed) return save_fields(hash, tag, out);
+    if (tag == RdbTag::hash_listpack_timed) out.u64(static_cast<std::uint64_t>(hash.earliest()));
+    out.string(hash.list().bytes());
+    return {};
 }
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {

@@ -12,6 +12,8 @@
 
 #include "datatypes/command/reply_bound.h"
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/slicer.h"
+#include "datatypes/encodings/table_cursor.h"
 #include "datatypes/hash/access.h"
 #include "datatypes/hash/families.h"
 #include "protocol/base/number.h"
@@ -37,6 +39,20 @@ void begin(Reply& reply, Part part, std::size_t fields) {
         reply.array(fields);
 }
 
+// `horizon`: see access.h.
+Steps reply_in_steps(HashView hash, Part part, UnixMs horizon, SlicedOutput& out) {
+    TableCursor cursor{hash.table().fields()};
+    StepMeter meter;
+    while (const Field* const field = cursor.next()) {
+        if (!field->has_deadline() || field->deadline() > horizon) {
+            if (part != Part::values) out.reply.bulk(field->name());
+            if (part != Part::names) out.reply.bulk(field->value());
+            ++out.length;
+        }
+        if (meter.add(field->name().size() + field->value().size())) co_await kEndOfStep;
+    }
+}
+
 Status reply_all(Context& cx, Part part) {
     const Entry* entry = cx.read(cx.next_key());
     KEEL_TRY(expect_type(entry, Type::hash));
@@ -46,6 +62,10 @@ Status reply_all(Context& cx, Part part) {
         return {};
     }
     const HashView hash{entry->value()};
+    if (hash.form() == Form::table && is_long_reply(cx, *entry, hash.size(), hash.size())) {
+        return cx.slicer->reply(cx, part == Part::both ? ReplyKind::map : ReplyKind::array, entry,
+                                [&](SlicedOutput& out) { return reply_in_steps(hash, part, horizon(cx), out); });
+    }
     if (!has_due(cx, hash)) [[likely]] {
         begin(reply, part, hash.size());
         BulkRun run{reply};
@@ -210,15 +230,14 @@ class Urn {
 };
 
 // The hash to draw from: what is due goes first, as far as it is ours to remove and not very much.
-Result<Entry*> open_to_draw(Context& cx) {
+Result<const Entry*> open_to_draw(Context& cx) {
     constexpr std::size_t kMost = 1024;
     const Key key = cx.next_key();
-    Entry* entry = cx.read(key);
+    const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::hash));
-    if (entry == nullptr || cx.keyspace.due_keys != DueKeys::remove || !has_due(cx, HashView{entry->value()}))
-        return entry;
+    if (!may_remove_due(cx, key, entry)) return entry;
     bool gone = false;
-    cx.db().remove_due_members(entry, cx.now(), kMost, gone);
+    cx.db().remove_due_members(cx.db().modify(key, entry), cx.now(), kMost, gone);
     return gone ? nullptr : entry;
 }
 

@@ -20,8 +20,8 @@ void Compactor::next_part() {
     Database& db = keyspace_.db(db_);
     if (!rests_.empty()) {
         Rest& rest = rests_.back();
-        Entry* const entry = db.peek(Key{rest.key});  // it may be gone, or another
-        rest.cursor = entry == nullptr ? 0 : type_ops(entry->type()).compact(*entry, rest.cursor);
+        const Entry* const entry = db.peek(Key{rest.key});  // it may be gone, or another
+        rest.cursor = entry == nullptr ? 0 : db.compact_value(*entry, rest.cursor);
         if (rest.cursor == 0) rests_.pop_back();
         return;
     }

@@ -10,6 +10,8 @@
 //      if that is due, and no other.
 //   4. Every removal of a due or evicted key is announced to the KeyspaceListener, before the key is gone; except
 //      under DueKeys::hide (keyspace.h), where a write over a due key replaces it and announces nothing.
+//   5. Every insertion, change and removal first passes the before-write hook (read_views.h). Only write() and modify()
+//      return an entry that may be changed.
 //
 // Not here: when due keys are removed, and the inline look-ups (keyspace.h, which users include); what is announced
 // to whom (server/request/after_command).
@@ -24,6 +26,7 @@
 
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/keyspace/key_table.h"
+#include "datatypes/keyspace/read_views.h"
 
 namespace keel {
 
@@ -70,13 +73,27 @@ class Database {
     // What happens to a due entry that look, read or write meet: see DueKeys in keyspace.h.
 
     // Neither counted nor touched; changes nothing.
-    [[nodiscard]] Entry* peek(const Key& key) const;
+    [[nodiscard]] const Entry* peek(const Key& key) const;
     // For reading about the key (TTL, TYPE): counts a hit or a miss.
-    Entry* look(const Key& key);
+    const Entry* look(const Key& key);
     // For reading the value: counts a hit or a miss, refreshes the age.
-    Entry* read(const Key& key);
+    const Entry* read(const Key& key);
     // For changing: refreshes the age.
     Entry* write(const Key& key);
+    // For changing an entry that another lookup has returned. Null stays null.
+    Entry* modify(const Key& key, const Entry* entry) {
+        if (views_ != nullptr && entry != nullptr) [[unlikely]]
+            views_->before_modify(*entry, key.hash);
+        return const_cast<Entry*>(entry);
+    }
+
+    // ---- Readers of an earlier moment (read_views.h) ----
+
+    [[nodiscard]] std::shared_ptr<ReadViews> read_views();
+    // False if a write to the key would now cause a long pause, or exceed the memory limit of a snapshot.
+    [[nodiscard]] bool prepare_write(const Key& key) {
+        return views_ == nullptr || views_->prepare_write(key.text, key.hash);
+    }
 
     // ---- Changes. An `existing` entry is the one `write` gave for the same key, or null. O(1). ----
 
@@ -90,10 +107,12 @@ class Database {
     Entry* set_deadline(const Key& key, Entry* entry, UnixMs deadline);
     Entry* set_deadline(Entry* entry, UnixMs deadline) { return set_deadline(Key{entry->key()}, entry, deadline); }
     // Frees the entry with its value; `lazily` leaves a large value to the background thread whatever its type.
-    void erase(const Key& key, Entry* entry, bool lazily = false) { retire(take(key, entry), lazily); }
-    void erase(Entry* entry, bool lazily = false) { erase(Key{entry->key()}, entry, lazily); }
+    void erase(const Key& key, const Entry* entry, bool lazily = false) {
+        retire(take(key, const_cast<Entry*>(entry)), lazily);
+    }
+    void erase(const Entry* entry, bool lazily = false) { erase(Key{entry->key()}, entry, lazily); }
     // Removes the entry from here and gives back its value, which is now the caller's. Text that lies in the entry
-    // is lost: move_to keeps it.
+    // is lost: move_to keeps it. The entry must come from write().
     ValueRef take(const Key& key, Entry* entry);
     ValueRef take(Entry* entry) { return take(Key{entry->key()}, entry); }
     // Moves the entry at `from` to the key `to` of `target` (which may be this database), where no entry is, with
@@ -110,16 +129,16 @@ class Database {
 
     [[nodiscard]] bool due(const Entry& entry) const;
     // What a command does with a due entry that it met: removes and announces it, if that is ours to do (DueKeys).
-    void expire(Entry* entry);
+    void expire(const Entry* entry);
     // Of an entry or of a member.
     [[nodiscard]] std::optional<UnixMs> earliest_deadline();
     // The entry with the earliest deadline, null if there is none.
-    [[nodiscard]] Entry* next_due();
+    [[nodiscard]] const Entry* next_due();
     // Milliseconds that entries with a deadline have left on average; 0 if there is none. O(1), exact.
     [[nodiscard]] std::int64_t mean_ttl_ms() const;
     // Removes up to `most` entries that are due, announcing each. Returns how many.
     std::size_t remove_due(UnixMs now, std::size_t most);
-    // The same for members, and for the entries they leave empty.
+    // The same for members, and for the entries they leave empty. Stops at an entry that prepare_write() refuses.
     std::size_t remove_due_members(UnixMs now, std::size_t most);
     // Removes up to `most` due members of one entry; returns how many. If that empties it, the entry is gone (`gone`).
     std::size_t remove_due_members(Entry* entry, UnixMs now, std::size_t most, bool& gone);
@@ -129,6 +148,8 @@ class Database {
     // Moves the entries of one segment of the table (KeyTable::segment_from) into fuller memory, and the first part of
     // each value. unfinished(entry, cursor) names those with more: see TypeOps::compact.
     void compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished);
+    // The next part of one value. Returns the next cursor; 0 at the end, and for a pinned value.
+    std::uint64_t compact_value(const Entry& entry, std::uint64_t cursor);
 
     // ---- Walks ----
 
@@ -139,12 +160,12 @@ class Database {
     template <typename F>
     void each(F&& visit) const;
     // Evenly chosen among all entries, due ones included; null when empty.
-    [[nodiscard]] Entry* random(Random& random) const { return table_.random(random); }
+    [[nodiscard]] const Entry* random(Random& random) const { return table_.random(random); }
 
     // ---- Slots, in cluster mode. Due entries are counted and shown: they are erased like the others. ----
 
     [[nodiscard]] std::size_t slot_size(std::uint16_t slot) const { return table_.slot_size(slot); }
-    // Shows some entries of the slot to visit(Entry&), and returns the cursor to go on with: from 0 to 0. To empty a
+    // Shows some entries of the slot to visit(const Entry&), and returns the cursor to go on with: from 0 to 0. To empty a
     // slot, erase what a call has shown before the next call.
     template <typename F>
     std::uint64_t scan_slot(std::uint16_t slot, std::uint64_t cursor, F&& visit) const;
@@ -166,13 +187,15 @@ class Database {
     void enlist_members(Entry* entry);
     void strike_members(const Entry* entry);
     void detach(const Key& key, Entry* entry);
-    void remove_due_entry(const Key& key, Entry* entry);
+    void remove_due_entry(const Key& key, const Entry* entry);
+    void insert(Entry* entry, std::uint64_t hash);
     void retire(const ValueRef& value, bool lazily);
     void announce_expired(const Entry& entry, UnixMs now);
     Entry* compacted(Entry* entry);
 
     Keyspace& home_;
     int index_;
+    ReadViews* views_ = nullptr;  // null while there are no readers
     KeyTable table_;
     std::unique_ptr<DeadlineIndex<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
     std::unique_ptr<DeadlineIndex<MemberDeadlineTraits>> member_deadlines_;

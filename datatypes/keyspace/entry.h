@@ -92,7 +92,8 @@ class Entry {
     [[nodiscard]] ValueRef value() const noexcept;
     // A string as text; an integer is written into `scratch`.
     [[nodiscard]] Bytes text(IntegerText& scratch) const noexcept;
-    [[nodiscard]] void* payload() const noexcept { return load<void*>(value_at()); }
+    [[nodiscard]] void* payload() noexcept { return load<void*>(value_at()); }
+    [[nodiscard]] const void* payload() const noexcept { return load<void*>(value_at()); }
     // Of an entry that has one: it moved, or the structure took another form. Always fits.
     void set_payload(std::uint8_t form, void* payload) noexcept {
         store(value_at(), payload);

@@ -61,7 +61,7 @@ bool Evictor::evict_one() {
             const Candidate best = std::move(candidates_.back());
             candidates_.pop_back();
             Database& db = keyspace_.db(best.db);
-            Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
+            const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
             if (entry == nullptr || (volatile_only() && !entry->has_deadline())) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
             evict(db, entry);
@@ -74,9 +74,9 @@ bool Evictor::evict_one() {
 
 bool Evictor::evict_next_due() {
     Database* chosen = nullptr;
-    Entry* first = nullptr;
+    const Entry* first = nullptr;
     for (int i = 0; i < keyspace_.count(); ++i) {
-        Entry* entry = keyspace_.db(i).next_due();
+        const Entry* entry = keyspace_.db(i).next_due();
         if (entry == nullptr || (first != nullptr && first->deadline() <= entry->deadline())) continue;
         first = entry;
         chosen = &keyspace_.db(i);
@@ -164,7 +164,7 @@ void Evictor::keep_names() {
     }
 }
 
-void Evictor::evict(Database& db, Entry* entry) {
+void Evictor::evict(Database& db, const Entry* entry) {
     ++keyspace_.counters.evicted;
     listener_.on_evicted(db, *entry);
     db.erase(entry, settings_.lazy_eviction);

@@ -89,7 +89,7 @@ class Evictor {
     void keep_names();
     [[nodiscard]] double share() const;
     [[nodiscard]] std::uint64_t score(const Entry& entry) const;
-    void evict(Database& db, Entry* entry);
+    void evict(Database& db, const Entry* entry);
 
     Keyspace& keyspace_;
     KeyspaceListener& listener_;

@@ -147,6 +147,15 @@ class KeyTable {
     template <typename F>
     [[nodiscard]] std::uint64_t scan_slot(std::uint64_t cursor, F&& visit) const;
 
+    // The table that holds exactly the keys of this slot; null if it shares one. Without cluster mode all keys count as
+    // slot 0. A slot keeps its table while it has more than kKeepsTable keys.
+    [[nodiscard]] const EntryTable* sole_table(std::uint16_t slot) const noexcept {
+        if (!keys_have_slots()) return &shared_;
+        const std::uint32_t number = own_ == nullptr ? 0 : own_->number_of(slot);
+        return number == 0 ? nullptr : &own_->at(number);
+    }
+    static constexpr std::size_t kKeepsTable = 16;
+
     // ---- Walks by segment ----
 
     // A position names a segment: | number of the table, 32 bits | segment, 32 bits |. They begin at 0. Returns the first
@@ -177,7 +186,7 @@ class KeyTable {
     static constexpr unsigned kLookEvery = 32;  // ... each time that it has so many more
     static constexpr unsigned kMostCrowded = 1024;
     static constexpr std::size_t kMany = 48;  // keys of a slot
-    static constexpr std::size_t kFew = 16;
+    static constexpr std::size_t kFew = kKeepsTable;
 
     [[nodiscard]] const EntryTable& table_of(std::uint64_t hash) const noexcept {
         if (own_ == nullptr) [[likely]]

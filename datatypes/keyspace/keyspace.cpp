@@ -27,7 +27,7 @@ const Entry* Database::one_with_member_deadline() const {
     return member_deadlines_->size() == 0 ? nullptr : member_deadlines_->front();
 }
 
-Entry* Database::next_due() { return deadlines_->front(); }
+const Entry* Database::next_due() { return deadlines_->front(); }
 
 std::size_t Database::overhead_bytes() const {
     return table_.memory_bytes() + deadlines_->memory_bytes() + member_deadlines_->memory_bytes();
@@ -47,8 +47,21 @@ Entry* Database::write(const Key& key) {
             erase(key, entry, home_.lazy_expire);
         return nullptr;
     }
+    if (views_ != nullptr) [[unlikely]]
+        views_->before_modify(*entry, key.hash);
     if (home_.touching_) home_.ages.touch(*entry);
     return entry;
+}
+
+std::shared_ptr<ReadViews> Database::read_views() {
+    if (views_ != nullptr) return views_->shared_from_this();
+    return std::make_shared<ReadViews>(views_, table_, home_.views, home_.lazy_free_);
+}
+
+inline void Database::insert(Entry* entry, std::uint64_t hash) {
+    if (views_ != nullptr) [[unlikely]]
+        views_->before_change(hash);
+    table_.insert(entry, hash);
 }
 
 void Database::enlist(Entry* entry) {
@@ -95,7 +108,7 @@ std::int64_t Database::mean_ttl_ms() const {
 }
 
 void Database::adopt(Entry* entry, std::uint64_t hash) {
-    table_.insert(entry, hash);
+    insert(entry, hash);
     if (entry->has_deadline()) enlist(entry);
     enlist_members(entry);
 }
@@ -150,6 +163,8 @@ Entry* Database::set_deadline(const Key& key, Entry* entry, UnixMs deadline) {
 
 // Takes the entry out of table and indexes; its memory and its payload stay.
 void Database::detach(const Key& key, Entry* entry) {
+    if (views_ != nullptr) [[unlikely]]
+        views_->before_change(key.hash);
     table_.erase_item(entry, key.hash);
     if (entry->has_deadline()) strike(entry);
     strike_members(entry);
@@ -172,7 +187,7 @@ Entry* Database::move_to(const Key& from, Entry* entry, Database& target, const 
         Entry::release(entry);
         entry = renamed;
     }
-    target.table_.insert(entry, to.hash);
+    target.insert(entry, to.hash);
     if (entry->has_deadline()) target.enlist(entry);
     target.enlist_members(entry);
     return entry;
@@ -180,6 +195,8 @@ Entry* Database::move_to(const Key& from, Entry* entry, Database& target, const 
 
 void Database::retire(const ValueRef& value, bool lazily) {
     if (value.payload == nullptr) return;
+    if (views_ != nullptr && views_->adopt(value)) [[unlikely]]
+        return;
     if (lazily)
         home_.lazy_free_.retire(value);
     else
@@ -187,13 +204,13 @@ void Database::retire(const ValueRef& value, bool lazily) {
 }
 
 void Database::clear(bool lazily) {
-    if (table_.size() == 0) return;
+    if (table_.size() == 0 && views_ == nullptr) return;
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
     home_.expiry_tree_.invalidate(index_);
     // What it takes to hand a job over and to share the heap meanwhile is better spent on freeing a few keys here.
     constexpr std::size_t kFew = 64;
-    if (!lazily || table_.size() <= kFew) {
+    if (views_ == nullptr && (!lazily || table_.size() <= kFew)) {
         deadlines_->clear();
         member_deadlines_->clear();
         table_.drain([this, lazily](Entry* entry) {
@@ -226,14 +243,20 @@ void Database::clear(bool lazily) {
     // Its share of all keys is that of memory, more or less.
     const std::size_t keys = doomed->table.size();
     const double share = static_cast<double>(keys) / static_cast<double>(std::max<std::size_t>(keys + home_.keys(), 1));
-    home_.lazy_free_.submit(keys, free_all, static_cast<std::uint64_t>(share * static_cast<double>(used_memory())));
+    const std::uint64_t used = used_memory();
+    const std::uint64_t live = used - std::min(used, home_.views.extra_bytes());
+    const auto bytes = static_cast<std::uint64_t>(share * static_cast<double>(live));
+    if (views_ == nullptr) return home_.lazy_free_.submit(keys, free_all, bytes);
+    views_->detach(doomed->table, bytes, [&lazy_free = home_.lazy_free_, keys, free_all, bytes] {
+        lazy_free.submit(keys, free_all, bytes);
+    });
 }
 
-void Database::expire(Entry* entry) {
+void Database::expire(const Entry* entry) {
     if (home_.due_keys == DueKeys::remove) remove_due_entry(Key{entry->key()}, entry);
 }
 
-void Database::remove_due_entry(const Key& key, Entry* entry) {
+void Database::remove_due_entry(const Key& key, const Entry* entry) {
     announce_expired(*entry, home_.now());
     erase(key, entry, home_.lazy_expire);
     home_.listener_.on_removed();
@@ -272,10 +295,15 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
     table_.compact(segment, [&](Entry* entry) {
         entry = compacted(entry);
         if (entry->is_string() && entry->value().payload == nullptr) return entry;
-        const std::uint64_t cursor = type_ops(entry->type()).compact(*entry, 0);
+        const std::uint64_t cursor = compact_value(*entry, 0);
         if (cursor != 0) unfinished(*entry, cursor);
         return entry;
     });
+}
+
+std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
+    if (views_ != nullptr && views_->is_pinned(entry.value().payload)) return 0;
+    return type_ops(entry.type()).compact(const_cast<Entry&>(entry), cursor);  // the content stays the same
 }
 
 std::optional<UnixMs> Database::earliest_deadline() {
@@ -314,6 +342,7 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
         const auto earliest = member_deadlines_->earliest();
         if (!earliest || *earliest > now) break;
         bool gone = false;
+        if (views_ != nullptr && !prepare_write(Key{member_deadlines_->front()->key()})) break;
         removed += remove_due_members(member_deadlines_->front(), now, most - removed, gone);
     }
     return removed;
@@ -344,6 +373,13 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
     constexpr std::size_t kBatch = 16;  // keys between two looks at the clock
     const std::int64_t start = clock.steady_us();
     bool left = false;
+    const auto remove_batch = [&](Database& from, std::size_t most) {
+        const std::size_t keys = from.remove_due(now, most);
+        const std::size_t members = from.remove_due_members(now, most - keys);
+        counters.expired_actively += keys;
+        counters.expired_members_actively += members;
+        return keys + members;
+    };
     for (std::size_t in_batch = 0;;) {
         const auto [time, index] = find_earliest_expiry();
         if (!time || *time > now) break;
@@ -352,11 +388,11 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
             if (left) break;
             in_batch = 0;
         }
-        const std::size_t keys = db(index).remove_due(now, kBatch - in_batch);
-        const std::size_t members = db(index).remove_due_members(now, kBatch - in_batch - keys);
-        counters.expired_actively += keys;
-        counters.expired_members_actively += members;
-        in_batch += keys + members;
+        std::size_t removed = remove_batch(db(index), kBatch - in_batch);
+        // The earliest field is in a pinned hash, which must not hold up the other databases.
+        for (int i = 0; removed == 0 && i < count(); ++i) removed = remove_batch(db(i), kBatch - in_batch);
+        if (removed == 0) break;
+        in_batch += removed;
     }
     counters.expire_us += static_cast<std::uint64_t>(clock.steady_us() - start);
     if (left) ++counters.expire_cap_reached;

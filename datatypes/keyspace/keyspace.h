@@ -104,6 +104,7 @@ class Keyspace {
     bool lazy_overwrite = true;  // lazyfree-lazy-server-del
     KeyspaceCounters counters;
     LagHistogram expiry_lag;
+    ReadViewState views;
 
   private:
     friend class Database;
@@ -129,14 +130,14 @@ inline bool Database::due(const Entry& entry) const {
     return entry.due(home_.now()) && home_.due_keys != DueKeys::show;
 }
 
-inline Entry* Database::peek(const Key& key) const {
+inline const Entry* Database::peek(const Key& key) const {
     Entry* entry = table_.find(key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]]
         return nullptr;
     return entry;
 }
 
-inline Entry* Database::look(const Key& key) {
+inline const Entry* Database::look(const Key& key) {
     Entry* entry = table_.find(key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]] {
         if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry);
@@ -146,27 +147,27 @@ inline Entry* Database::look(const Key& key) {
     return entry;
 }
 
-inline Entry* Database::read(const Key& key) {
-    Entry* entry = look(key);
-    if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*entry);
+inline const Entry* Database::read(const Key& key) {
+    const Entry* entry = look(key);
+    if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*const_cast<Entry*>(entry));
     return entry;
 }
 
 template <typename F>
 std::uint64_t Database::scan(std::uint64_t cursor, F&& visit) const {
-    return table_.scan(cursor, [&](Entry* entry) {
+    return table_.scan(cursor, [&](const Entry* entry) {
         if (!due(*entry)) visit(*entry);
     });
 }
 
 template <typename F>
 std::uint64_t Database::scan_slot(std::uint16_t slot, std::uint64_t cursor, F&& visit) const {
-    return table_.scan_slot(cursor == 0 ? slot : cursor, [&](Entry* entry) { visit(*entry); });
+    return table_.scan_slot(cursor == 0 ? slot : cursor, [&](const Entry* entry) { visit(*entry); });
 }
 
 template <typename F>
 void Database::each(F&& visit) const {
-    table_.each([&](Entry* entry) {
+    table_.each([&](const Entry* entry) {
         if (!due(*entry)) visit(*entry);
     });
 }

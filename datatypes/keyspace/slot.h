@@ -21,6 +21,7 @@
 // Not here: which server has a slot (cluster/), and where keys lie (key_table.h).
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <optional>
 
@@ -32,6 +33,8 @@ namespace keel {
 inline constexpr unsigned kSlotBits = 14;
 inline constexpr unsigned kSlotCount = 1U << kSlotBits;
 inline constexpr unsigned kSlotFrom = 32;  // of the hash
+
+using SlotFilter = std::bitset<kSlotCount>;
 
 // CRC-16/XMODEM.
 [[nodiscard]] std::uint16_t crc16(Bytes bytes) noexcept;

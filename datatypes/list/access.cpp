@@ -7,6 +7,7 @@
 // Replies are written straight from the nodes.
 #include <algorithm>
 
+#include "datatypes/command/slicer.h"
 #include "datatypes/list/families.h"
 #include "datatypes/list/handler.h"
 
@@ -69,6 +70,13 @@ Status lrange(Context& cx) {
     }
     const List list = list_of(cx, entry);
     const Range range = clip(start, stop, list.count());
+    if (is_long_reply(cx, *entry, range.count, list.count())) {
+        return cx.slicer->reply(cx, ReplyKind::array, entry, [&](SlicedOutput& out) {
+            out.length = range.count;
+            return List::visit_in_steps(list, range.from, range.count,
+                                        [&out](const ListpackItem& item) { item.reply_to(out.reply); });
+        });
+    }
     cx.reply().array(range.count);
     if (range.count == 0) return {};
     std::size_t left = range.count;

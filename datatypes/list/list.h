@@ -58,6 +58,9 @@ class List {
     void visit(std::size_t from, F&& visit) const;
     template <typename F>
     void visit_back(std::size_t from, F&& visit) const;
+    // visit(const ListpackItem&) for `count` elements from `from` on, one node in each step.
+    template <typename F>
+    static Steps visit_in_steps(List list, std::size_t from, std::size_t count, F visit);
     // look(const ListpackItem&) for the one element at `index`.
     template <typename F>
     void look_at(std::size_t index, F&& look) const {
@@ -111,7 +114,7 @@ class List {
 
 // serde.cpp
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
-void save(const ValueRef& value, RdbTag tag, Saver& out);
+Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
 
 template <typename F>
@@ -129,6 +132,24 @@ void List::visit(std::size_t from, F&& visit) const {
         for (; place != nullptr; place = pack.next(place)) {
             if (!visit(pack.get(place))) return;
         }
+    }
+}
+
+template <typename F>
+Steps List::visit_in_steps(const List list, std::size_t from, std::size_t count, F visit) {
+    for (Position at = list.locate(from); count > 0; ++at.node, at.offset = 0) {
+        {
+            const NodeReader reader{list.node(at.node)};
+            if (reader.plain()) {
+                visit(reader.plain_item());
+                --count;
+            } else {
+                const ListpackView pack = reader.pack();
+                auto place = pack.at(static_cast<std::int64_t>(at.offset));
+                for (; place != nullptr && count > 0; place = pack.next(place), --count) visit(pack.get(place));
+            }
+        }
+        co_await kEndOfStep;
     }
 }
 

@@ -114,14 +114,24 @@ void save_node(const Node& node, Saver& out) {
     out.string(plain ? node.block().bytes() : node.pack().bytes());
 }
 
+Steps save_nodes(const List list, Saver& out) {
+    StepMeter meter;
+    for (std::size_t i = 0; i < list.node_count(); ++i) {
+        save_node(list.node(i), out);
+        if (meter.add(plain_bytes(list.node(i)))) co_await kEndOfStep;
+    }
+}
+
 }  // namespace
 
 Result<RdbTag> tag_of(const ValueRef&, const RdbDialect&) { return RdbTag::list_quicklist2; }
 
-void save(const ValueRef& value, RdbTag, Saver& out) {
+Steps save(const ValueRef& value, RdbTag, Saver& out) {
     const List list{value, Limits{-2, 0}};
     out.length(list.node_count());
-    for (std::size_t i = 0; i < list.node_count(); ++i) save_node(list.node(i), out);
+    if (list.node_count() != 1) return save_nodes(list, out);
+    save_node(list.node(0), out);
+    return {};
 }
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/families.h"
 #include "protocol/base/number.h"
@@ -105,7 +106,15 @@ Status scard(Context& cx) {
 
 // SMEMBERS key
 Status smembers(Context& cx) {
-    KEEL_TRY(const SetView set, read_set(cx, cx.next_key()));
+    const Entry* entry = cx.read(cx.next_key());
+    KEEL_TRY(expect_type(entry, Type::set));
+    const SetView set = entry == nullptr ? SetView{} : SetView{entry->value()};
+    if (set.form() == Form::table && is_long_reply(cx, *entry, set.count(), set.count())) {
+        return cx.slicer->reply(cx, ReplyKind::set, entry, [&set](SlicedOutput& out) {
+            out.length = set.count();
+            return each_in_steps(set, [&out](Bytes member) { out.reply.bulk(member); });
+        });
+    }
     cx.reply().set(set.count());
     set.each([&cx](const Member& member) { member.write_to(cx.reply()); });
     return {};

@@ -77,12 +77,16 @@ Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect) {
     return RdbTag::set;
 }
 
-void save(const ValueRef& value, RdbTag tag, Saver& out) {
+Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
     const SetView set{value};
-    if (tag == RdbTag::set_intset) return out.string(set.integers().bytes());
-    if (tag == RdbTag::set_listpack) return out.string(set.packed().bytes());
+    if (tag != RdbTag::set) {
+        out.string(tag == RdbTag::set_intset ? set.integers().bytes() : set.packed().bytes());
+        return {};
+    }
     out.length(set.count());
+    if (set.form() == Form::table) return each_in_steps(set, [&out](Bytes member) { out.string(member); });
     set.each([&out](const Member& member) { out.string(member.text()); });
+    return {};
 }
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {

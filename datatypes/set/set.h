@@ -33,6 +33,7 @@
 #include "datatypes/core/type.h"
 #include "datatypes/encodings/intset.h"
 #include "datatypes/encodings/listpack.h"
+#include "datatypes/encodings/table_cursor.h"
 #include "datatypes/set/member.h"
 
 namespace keel::set {
@@ -228,9 +229,20 @@ void Set::pop(Random& random, F&& use) {
     }
 }
 
+// visit(Bytes member) for each member of a set in table form.
+template <typename F>
+Steps each_in_steps(SetView set, F visit) {
+    TableCursor cursor{set.table()};
+    StepMeter meter;
+    while (const StoredMember* const member = cursor.next()) {
+        visit(member->text());
+        if (meter.add(member->text().size())) co_await kEndOfStep;
+    }
+}
+
 // serde.cpp
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
-void save(const ValueRef& value, RdbTag tag, Saver& out);
+Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
 
 extern const TypeOps kOps;  // type.cpp

@@ -137,7 +137,7 @@ Status xclaim(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
     const auto consumer_name = cx.args.next<Bytes>();
-    KEEL_TRY(const Stream* stream, read_stream(cx, key));
+    KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, key));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
     KEEL_TRY(const Claim claim, read_claim(cx));
@@ -236,7 +236,7 @@ Status xautoclaim(Context& cx) {
     const auto name = cx.args.next<Bytes>();
     const auto consumer_name = cx.args.next<Bytes>();
     KEEL_TRY(const AutoClaim claim, read_autoclaim(cx.args));
-    KEEL_TRY(const Stream* stream, read_stream(cx, key));
+    KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, key));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
 

@@ -14,8 +14,14 @@ bool is_exclusive(Bytes word) { return word.size() > 1 && word.front() == '('; }
 
 }  // namespace
 
-Result<Stream*> read_stream(Context& cx, const Key& key) {
-    Entry* entry = cx.read(key);
+Result<const Stream*> read_stream(Context& cx, const Key& key) {
+    const Entry* entry = cx.read(key);
+    KEEL_TRY(expect_type(entry, Type::stream));
+    return stream_of(entry);
+}
+
+Result<Stream*> read_stream_to_modify(Context& cx, const Key& key) {
+    Entry* entry = cx.read_to_modify(key);
     KEEL_TRY(expect_type(entry, Type::stream));
     return stream_of(entry);
 }

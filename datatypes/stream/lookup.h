@@ -10,12 +10,18 @@
 
 namespace keel::stream {
 
-[[nodiscard]] inline Stream* stream_of(const Entry* entry) {
+[[nodiscard]] inline Stream* stream_of(Entry* entry) {
     return entry == nullptr ? nullptr : static_cast<Stream*>(entry->payload());
 }
 
+[[nodiscard]] inline const Stream* stream_of(const Entry* entry) {
+    return entry == nullptr ? nullptr : static_cast<const Stream*>(entry->payload());
+}
+
 // The stream at a key; null if there is no such key. WRONGTYPE.
-[[nodiscard]] Result<Stream*> read_stream(Context& cx, const Key& key);
+[[nodiscard]] Result<const Stream*> read_stream(Context& cx, const Key& key);
+// For the commands that change a consumer group, and count as reads of the key.
+[[nodiscard]] Result<Stream*> read_stream_to_modify(Context& cx, const Key& key);
 [[nodiscard]] Result<Stream*> write_stream(Context& cx, const Key& key);
 // An empty stream comes to be at the key, where nothing is.
 Stream& create_stream(Context& cx, const Key& key);

@@ -87,7 +87,7 @@ void replicate_released(Context& cx, Bytes key, Bytes name, Group& group, std::s
 Status xnack(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(const Stream* stream, write_stream(cx, key));
+    KEEL_TRY(Stream* const stream, write_stream(cx, key));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
     KEEL_TRY(const NackOptions options, read_nack_options(cx.args));

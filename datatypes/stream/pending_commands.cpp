@@ -16,7 +16,7 @@ namespace {
 Status xack(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(const Stream* stream, read_stream(cx, key));
+    KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, key));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) {
         cx.reply().integer(0);
@@ -34,7 +34,7 @@ Status xack(Context& cx) {
 Status xackdel(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(Stream * stream, read_stream(cx, key));
+    KEEL_TRY(Stream * stream, read_stream_to_modify(cx, key));
     KEEL_TRY(const IdsOption option, read_ids_option(cx.args));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return reply_not_found(cx.reply(), option.ids.size());
@@ -125,7 +125,7 @@ void reply_pending(Reply& reply, StreamId id, const Nack& nack, UnixMs now) {
     reply.integer(nack.times);
 }
 
-void reply_details(Context& cx, Group& group, const Question& question) {
+void reply_details(Context& cx, const Group& group, const Question& question) {
     const Consumer* consumer = question.consumer ? group.find(*question.consumer) : nullptr;
     if (question.consumer && consumer == nullptr) return cx.reply().empty_array();
     DeferredLength entries = cx.reply().deferred_array();
@@ -139,7 +139,7 @@ void reply_details(Context& cx, Group& group, const Question& question) {
         const auto& ids = consumer->pending;
         for (auto at = ids.lower_bound(question.from); at != ids.end() && *at <= question.to && shown < question.count;
              ++at)
-            show(*at, *group.pending_at(*at));
+            show(*at, group.pending().at(*at));
     } else {
         const auto& ids = group.pending();
         for (auto at = ids.lower_bound(question.from);
@@ -155,7 +155,7 @@ Status xpending(Context& cx) {
     const auto name = cx.args.next<Bytes>();
     KEEL_TRY(const Question question, read_question(cx.args));
     KEEL_TRY(const Stream* stream, read_stream(cx, key));
-    Group* group = stream != nullptr ? stream->group(name) : nullptr;
+    const Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
     if (question.detailed)
         reply_details(cx, *group, question);

@@ -3,6 +3,10 @@
 // Streams: entries of a range of ids.
 //
 //     XRANGE XREVRANGE
+#include <algorithm>
+#include <limits>
+
+#include "datatypes/command/slicer.h"
 #include "datatypes/stream/families.h"
 #include "datatypes/stream/lookup.h"
 
@@ -31,10 +35,35 @@ Result<Range> read_range(Args& args, Stream::Walk::Way way) {
     return out;
 }
 
+// Estimated from the blocks that the range covers.
+bool is_long(const Stream& stream, const Range& range) {
+    const auto most = static_cast<std::uint64_t>(range.count.value_or(std::numeric_limits<std::int64_t>::max()));
+    if (std::min(most, stream.length()) < kLongReplyElements) return false;
+    const std::uint64_t per_block = std::max<std::uint64_t>(stream.length() / stream.blocks().size(), 1);
+    std::uint64_t entries = 0;
+    for (auto at = stream.blocks().lower_bound(range.from); at != stream.blocks().end() && at->first <= range.to; ++at) {
+        entries += per_block;
+        if (entries >= kLongReplyElements) return true;
+    }
+    return false;
+}
+
+Steps range_in_steps(const Stream& stream, Range range, Stream::Walk::Way way, SlicedOutput& out) {
+    StepMeter meter;
+    for (Stream::Walk walk{stream, range.from, range.to, way}; walk.next();) {
+        const std::size_t before = out.reply.output().bytes();
+        reply_entry(out.reply, walk);
+        if (++out.length == static_cast<std::uint64_t>(range.count.value_or(0))) break;
+        if (meter.add(out.reply.output().bytes() - before)) co_await kEndOfStep;
+    }
+}
+
 Status range(Context& cx, Stream::Walk::Way way) {
     const Key key = cx.next_key();
     KEEL_TRY(const Range range, read_range(cx.args, way));
-    KEEL_TRY(const Stream* stream, read_stream(cx, key));
+    const Entry* entry = cx.read(key);
+    KEEL_TRY(expect_type(entry, Type::stream));
+    const Stream* stream = stream_of(entry);
     if (stream == nullptr) {
         cx.reply().empty_array();
         return {};
@@ -42,6 +71,10 @@ Status range(Context& cx, Stream::Walk::Way way) {
     if (range.count && *range.count <= 0) {
         cx.reply().null_array();
         return {};
+    }
+    if (is_long(*stream, range) && may_slice(cx)) {
+        return cx.slicer->reply(cx, ReplyKind::array, entry,
+                                [&](SlicedOutput& out) { return range_in_steps(*stream, range, way, out); });
     }
     DeferredLength entries = cx.reply().deferred_array();
     std::size_t shown = 0;

@@ -54,7 +54,7 @@ struct Request {
 
 // One stream to read from.
 struct Source {
-    Stream* stream = nullptr;  // null: no such key
+    const Stream* stream = nullptr;  // null: no such key
     Group* group = nullptr;
     StreamId after{};       // entries above this one are wanted
     bool fresh = false;     // ">": those that the group has given to no one
@@ -137,9 +137,12 @@ Result<std::vector<Source>> find_sources(Context& cx, const Request& request) {
     out.reserve(request.keys.size());
     for (std::size_t i = 0; i < request.keys.size(); ++i) {
         Source source;
-        KEEL_TRY(source.stream, read_stream(cx, Key{request.keys[i]}));
-        if (request.of_group) {
-            source.group = source.stream != nullptr ? source.stream->group(request.group) : nullptr;
+        if (!request.of_group) {
+            KEEL_TRY(source.stream, read_stream(cx, Key{request.keys[i]}));
+        } else {
+            KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, Key{request.keys[i]}));
+            source.stream = stream;
+            source.group = stream != nullptr ? stream->group(request.group) : nullptr;
             if (source.group == nullptr) {
                 return no_key_or_group(request.keys[i], request.group, " in XREADGROUP with GROUP option");
             }

@@ -329,59 +329,106 @@ void save_id(StreamId id, Saver& out) {
     out.length(id.seq);
 }
 
-void save_consumer(const Consumer& consumer, RdbTag tag, Saver& out) {
+// The header of a consumer, whose `pending` ids follow.
+void save_consumer(const Consumer& consumer, std::size_t pending, RdbTag tag, Saver& out) {
     out.string(consumer.name);
     out.u64(static_cast<std::uint64_t>(consumer.seen_at));
     if (tag >= RdbTag::stream3) out.u64(static_cast<std::uint64_t>(consumer.active_at));
-    out.length(consumer.pending.size());
-    for (const StreamId id : consumer.pending) out.raw(RawId{id});
+    out.length(pending);
 }
 
-void save_consumers_with_placeholder(const Group& group, RdbTag tag, Saver& out) {
-    const Consumer* const existing = group.find(kPlaceholderConsumer);
-    Consumer placeholder = existing != nullptr ? *existing : Consumer{.name = std::string{kPlaceholderConsumer}};
-    for (const auto& [rank, id] : group.released()) placeholder.pending.insert(id);
-    out.length(group.consumers().size() + (existing == nullptr ? 1 : 0));
-    save_consumer(placeholder, tag, out);
-    for (const auto& [name, consumer] : group.consumers()) {
-        if (consumer.get() != existing) save_consumer(*consumer, tag, out);
+// Readers accept the ids of a consumer in any order.
+Steps save_consumers(const Group& group, RdbTag tag, Saver& out, StepMeter& meter) {
+    const bool has_placeholder = tag < RdbTag::stream5 && group.released_count() != 0;
+    const bool adds_placeholder = has_placeholder && group.find(kPlaceholderConsumer) == nullptr;
+    const Consumer added{.name = std::string{kPlaceholderConsumer}};
+    out.length(group.consumers().size() + (adds_placeholder ? 1 : 0));
+    auto next = group.consumers().begin();  // the placeholder's name sorts first
+    for (bool is_first = true; next != group.consumers().end() || (is_first && adds_placeholder); is_first = false) {
+        const Consumer& consumer = is_first && adds_placeholder ? added : *(next++)->second;
+        const bool has_released = is_first && has_placeholder;
+        save_consumer(consumer, consumer.pending.size() + (has_released ? group.released_count() : 0), tag, out);
+        if (meter.add(consumer.name.size())) co_await kEndOfStep;
+        for (const StreamId id : consumer.pending) {
+            out.raw(RawId{id});
+            if (meter.add(kIdBytes)) co_await kEndOfStep;
+        }
+        if (!has_released) continue;
+        for (const auto& released : group.released()) {
+            out.raw(RawId{released.second});
+            if (meter.add(kIdBytes)) co_await kEndOfStep;
+        }
     }
 }
 
-void save_group(Bytes name, const Group& group, RdbTag tag, Saver& out) {
+Steps save_group(Bytes name, const Group& group, RdbTag tag, Saver& out, StepMeter& meter) {
     out.string(name);
     save_id(group.last_id, out);
     out.length(static_cast<std::uint64_t>(group.read));
     out.length(group.pending().size());
-    for (const auto& [id, nack] : group.pending()) {
-        out.raw(RawId{id});
-        out.u64(static_cast<std::uint64_t>(nack.given_at));
-        out.length(static_cast<std::uint64_t>(nack.times));
+    for (const auto& pending : group.pending()) {
+        out.raw(RawId{pending.first});
+        out.u64(static_cast<std::uint64_t>(pending.second.given_at));
+        out.length(static_cast<std::uint64_t>(pending.second.times));
+        if (meter.add(kIdBytes)) co_await kEndOfStep;
     }
-    if (tag < RdbTag::stream5 && group.released_count() != 0) return save_consumers_with_placeholder(group, tag, out);
-    out.length(group.consumers().size());
-    for (const auto& [consumer_name, consumer] : group.consumers()) save_consumer(*consumer, tag, out);
-    if (tag < RdbTag::stream5) return;
+    for (Steps consumers = save_consumers(group, tag, out, meter); consumers.step();) co_await kEndOfStep;
+    if (tag < RdbTag::stream5) co_return;
     out.length(group.released_count());
-    for (const auto& [rank, id] : group.released()) out.raw(RawId{id});
+    for (const auto& released : group.released()) {
+        out.raw(RawId{released.second});
+        if (meter.add(kIdBytes)) co_await kEndOfStep;
+    }
 }
 
-void save_producers(const Stream& stream, Saver& out) {
+Steps save_producers(const Stream& stream, Saver& out, StepMeter& meter) {
     out.length(stream.idmp_limits().seconds);
     out.length(stream.idmp_limits().most);
     const Producers none;
     const Producers& producers = stream.producers != nullptr ? *stream.producers : none;
     out.length(producers.all().size());
-    for (const auto& [name, producer] : producers.all()) {
-        out.string(name);
-        out.length(producer.by_age.size());
-        for (const auto& [id, message] : producer.by_age) {
-            out.string(message);
-            save_id(id, out);
+    for (const auto& producer : producers.all()) {
+        out.string(producer.first);
+        out.length(producer.second.by_age.size());
+        for (const auto& message : producer.second.by_age) {
+            out.string(message.second);
+            save_id(message.first, out);
+            if (meter.add(kIdBytes)) co_await kEndOfStep;
         }
     }
     out.length(producers.added);
     out.length(producers.twice);
+}
+
+Steps save_stream(const Stream& stream, RdbTag tag, Saver& out) {
+    StepMeter meter;
+    // A trim by MINID can leave a block with only deleted entries. Redis 8.8 refuses to load such a block.
+    const auto has_entries = [](const auto& block) { return BlockView{block.first, block.second}.count() != 0; };
+    std::uint64_t blocks = 0;
+    for (const auto& block : stream.blocks()) {
+        blocks += has_entries(block) ? 1 : 0;
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+    out.length(blocks);
+    for (const auto& block : stream.blocks()) {
+        if (!has_entries(block)) continue;
+        const Bytes entries = ListpackView{block.second}.bytes();
+        out.string(RawId{block.first});
+        out.string(entries);
+        if (meter.add(entries.size())) co_await kEndOfStep;
+    }
+    out.length(stream.length());
+    save_id(stream.last_id, out);
+    save_id(stream.first_id(), out);
+    save_id(stream.max_deleted, out);
+    out.length(stream.entries_added);
+    out.length(stream.groups().size());
+    for (const auto& group : stream.groups()) {
+        for (Steps steps = save_group(group.first, *group.second, tag, out, meter); steps.step();) co_await kEndOfStep;
+        if (meter.add(group.first.size())) co_await kEndOfStep;
+    }
+    if (tag < RdbTag::stream4) co_return;
+    for (Steps producers = save_producers(stream, out, meter); producers.step();) co_await kEndOfStep;
 }
 
 }  // namespace
@@ -395,25 +442,8 @@ Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect) {
     return dialect.consumer_times ? RdbTag::stream3 : RdbTag::stream2;
 }
 
-void save(const ValueRef& value, RdbTag tag, Saver& out) {
-    const Stream& stream = *static_cast<const Stream*>(value.payload);
-    // A trim by MINID can leave a block with only deleted entries. Redis 8.8 refuses to load such a block.
-    const auto has_entries = [](const auto& block) { return BlockView{block.first, block.second}.count() != 0; };
-    out.length(static_cast<std::uint64_t>(std::ranges::count_if(stream.blocks(), has_entries)));
-    for (const auto& block : stream.blocks()) {
-        if (!has_entries(block)) continue;
-        const auto& [id, raw] = block;
-        out.string(RawId{id});
-        out.string(ListpackView{raw}.bytes());
-    }
-    out.length(stream.length());
-    save_id(stream.last_id, out);
-    save_id(stream.first_id(), out);
-    save_id(stream.max_deleted, out);
-    out.length(stream.entries_added);
-    out.length(stream.groups().size());
-    for (const auto& [name, group] : stream.groups()) save_group(name, *group, tag, out);
-    if (tag >= RdbTag::stream4) save_producers(stream, out);
+Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
+    return save_stream(*static_cast<const Stream*>(value.payload), tag, out);
 }
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {

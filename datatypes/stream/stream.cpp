@@ -207,7 +207,7 @@ const Groups& Stream::groups() const {
     return groups_ != nullptr ? *groups_ : kNone;
 }
 
-Group* Stream::group(Bytes name) const {
+const Group* Stream::group(Bytes name) const {
     if (groups_ == nullptr) return nullptr;
     const auto found = groups_->find(name);
     return found == groups_->end() ? nullptr : found->second.get();

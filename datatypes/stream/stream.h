@@ -19,6 +19,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <memory>
+#include <utility>
 
 #include "datatypes/core/type.h"
 #include "datatypes/stream/block.h"
@@ -90,7 +91,8 @@ class Stream {
 
     // Groups, by name.
     [[nodiscard]] const Groups& groups() const;
-    [[nodiscard]] Group* group(Bytes name) const;
+    [[nodiscard]] const Group* group(Bytes name) const;
+    [[nodiscard]] Group* group(Bytes name) { return const_cast<Group*>(std::as_const(*this).group(name)); }
     // Null if there is one of that name.
     Group* add_group(Bytes name, StreamId last, std::int64_t entries_read);
     bool remove_group(Bytes name);
@@ -150,7 +152,7 @@ class Stream {
 
 // serde.cpp
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
-void save(const ValueRef& value, RdbTag tag, Saver& out);
+Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
 
 }  // namespace keel::stream

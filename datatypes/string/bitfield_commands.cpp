@@ -174,7 +174,7 @@ enum class Written : std::uint8_t { nothing, the_same, other };
 
 // Runs one step, replies, and says what it wrote over what was there.
 Written run_step(Context& cx, const Key& key, const Step& step) {
-    Entry* entry = cx.db().peek(key);
+    Entry* entry = cx.db().modify(key, cx.db().peek(key));
     IntegerText scratch;
     const Bytes text = text_of(entry, scratch);
     const std::int64_t before = read_number(text, step.type, step.offset);

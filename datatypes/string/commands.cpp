@@ -51,7 +51,7 @@ std::string digest_of(const Entry& entry) {
 
 // GET key
 Status get(Context& cx) {
-    Entry* entry = cx.read(cx.next_key());
+    const Entry* entry = cx.read(cx.next_key());
     KEEL_TRY(expect_type(entry, Type::string));
     reply_value(cx.reply(), entry);
     return {};
@@ -73,7 +73,7 @@ Status keys_of_set(std::span<const Bytes> words, KeyList& out) {
 
 // What the key holds, looked up as one that is read as well as written.
 Entry* read_then_write(Context& cx, const Key& key) {
-    Entry* entry = cx.read(key);
+    Entry* entry = cx.read_to_modify(key);
     return entry != nullptr ? entry : cx.write(key);  // a miss may be a key that is due: then it goes now
 }
 
@@ -194,7 +194,7 @@ void remove(Context& cx, Bytes key, Entry* entry, bool lazily) {
 // GETDEL key
 Status getdel(Context& cx) {
     const Key key = cx.next_key();
-    Entry* entry = cx.read(key);
+    Entry* entry = cx.read_to_modify(key);
     KEEL_TRY(expect_type(entry, Type::string));
     reply_value(cx.reply(), entry);
     if (entry != nullptr) remove(cx, key.text, entry, false);
@@ -222,7 +222,7 @@ void apply_getex(Context& cx, Bytes key, Entry* entry, const SetOptions& options
 Status getex(Context& cx) {
     const Key key = cx.next_key();
     KEEL_TRY(const SetOptions options, parse_set_options(cx.args, {.conditions = false, .persist = true}));
-    Entry* entry = cx.read(key);
+    Entry* entry = cx.read_to_modify(key);
     KEEL_TRY(expect_type(entry, Type::string));
     if (entry == nullptr) {
         cx.reply().null();

@@ -127,7 +127,7 @@ Status pfadd(Context& cx) {
 
 // What was reckoned is kept in the value for the next who asks. A change without an event, but one for the log.
 Status count_one(Context& cx, const Key& key) {
-    Entry* entry = cx.read(key);
+    const Entry* entry = cx.read(key);
     if (entry == nullptr) {
         cx.reply().integer(0);
         return {};
@@ -139,7 +139,7 @@ Status count_one(Context& cx, const Key& key) {
     const bool stores = !cx.keyspace.is_replica;
     if (stores && (!kept || looks_unopened(*entry, text))) {
         const auto bytes = hll::count_bytes(*count);
-        splice(cx, key, entry, hll::kCountAt, {bytes.data(), bytes.size()});
+        splice(cx, key, cx.db().modify(key, entry), hll::kCountAt, {bytes.data(), bytes.size()});
     }
     if (stores && !kept) cx.changed(key.text, events::kNone);
     cx.reply().integer(static_cast<std::int64_t>(*count));
@@ -236,7 +236,7 @@ Status pfdebug(Context& cx) {
     KEEL_TRY(Bytes text, text_of(entry));
     if (looks_unopened(*entry, text)) {
         splice(cx, key, entry, text.size(), {});
-        entry = cx.db().peek(key);
+        entry = cx.db().modify(key, cx.db().peek(key));
         KEEL_TRY(text, text_of(entry));
     }
     if (equal_nocase(what, "GETREG")) return debug_registers(cx, key, entry, text);

@@ -30,7 +30,7 @@ Status getrange(Context& cx) {
     const auto start = cx.args.next<std::int64_t>();
     const auto end = cx.args.next<std::int64_t>();
     KEEL_TRY(cx.args.done());
-    Entry* entry = cx.read(key);
+    const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::string));
     IntegerText scratch;
     cx.reply().bulk(entry == nullptr ? Bytes{} : part_of(entry->text(scratch), start, end));
@@ -39,7 +39,7 @@ Status getrange(Context& cx) {
 
 // STRLEN key
 Status strlen_of(Context& cx) {
-    Entry* entry = cx.read(cx.next_key());
+    const Entry* entry = cx.read(cx.next_key());
     KEEL_TRY(expect_type(entry, Type::string));
     cx.reply().integer(entry == nullptr ? 0 : static_cast<std::int64_t>(length(*entry)));
     return {};

@@ -7,7 +7,7 @@ namespace {
 
 // The block of a heap string if the text fits it without wasting more than a quarter, and nobody else reads it; else
 // null.
-Block* fitting_block(const Entry* entry, std::size_t size) {
+Block* fitting_block(Entry* entry, std::size_t size) {
     if (entry == nullptr || !entry->is_string() || static_cast<StringForm>(entry->form()) != StringForm::heap)
         return nullptr;
     auto* block = static_cast<Block*>(entry->payload());

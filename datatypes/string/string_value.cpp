@@ -48,11 +48,14 @@ std::uint64_t compact(Entry& entry, std::uint64_t) {
 
 Result<RdbTag> tag(const ValueRef&, const RdbDialect&) { return RdbTag::string; }
 
-void save(const ValueRef& value, RdbTag, Saver& out) {
+Steps save(const ValueRef& value, RdbTag, Saver& out) {
     if (value.is_integer())
         out.integer_string(value.integer);
+    else if (value.payload != nullptr)
+        out.shareable_string(*static_cast<Block*>(value.payload));
     else
-        out.string(value.payload != nullptr ? static_cast<const Block*>(value.payload)->bytes() : value.text);
+        out.string(value.text);
+    return {};
 }
 
 Result<ValueRef> load(RdbTag, Loader& in, const Encodings&) {

@@ -8,6 +8,7 @@
 // option.
 #include <optional>
 
+#include "datatypes/command/slicer.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
 #include "protocol/base/number.h"
@@ -103,8 +104,19 @@ Run run_of(const ZSetView& set, const RangeQuery& query) {
 Status range(Context& cx, const RangeDialect& dialect) {
     const Key key = cx.next_key();
     KEEL_TRY(const RangeQuery query, read_query(cx.args, dialect));
-    KEEL_TRY(const ZSetView set, read_set(cx, key));
-    show(cx.reply(), set, run_of(set, query), query.with_scores);
+    const Entry* entry = cx.read(key);
+    KEEL_TRY(expect_type(entry, Type::zset));
+    const ZSetView set = entry == nullptr ? ZSetView{} : ZSetView{entry->value()};
+    const Run run = run_of(set, query);
+    if (set.is_big() && is_long_reply(cx, *entry, run.count, set.size())) {
+        return cx.slicer->reply(cx, ReplyKind::array, entry, [&](SlicedOutput& out) {
+            out.length = query.with_scores && out.reply.protocol() == 2 ? 2 * run.count : run.count;
+            return each_in_steps(set, run, [&out, with_scores = query.with_scores](Bytes member, double score) {
+                show_member(out.reply, member, score, with_scores);
+            });
+        });
+    }
+    show(cx.reply(), set, run, query.with_scores);
     return {};
 }
 

@@ -166,14 +166,16 @@ Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect&) {
     return static_cast<Form>(value.form) == Form::packed ? RdbTag::zset_listpack : RdbTag::zset;
 }
 
-void save(const ValueRef& value, RdbTag, Saver& out) {
+Steps save(const ValueRef& value, RdbTag, Saver& out) {
     const ZSetView set{value};
-    if (!set.is_big()) return out.string(set.pack().bytes());
+    if (!set.is_big()) {
+        out.string(set.pack().bytes());
+        return {};
+    }
     out.length(set.size());
-    set.each(set.by_rank({0, set.size()}, true), [&out](Bytes member, double score) {
+    return each_in_steps(set, set.by_rank({0, set.size()}, true), [&out](Bytes member, double score) {
         out.string(member);
         out.binary_double(score);
-        return true;
     });
 }
 

@@ -68,7 +68,7 @@ struct Limits {
 
 // serde.cpp
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
-void save(const ValueRef& value, RdbTag tag, Saver& out);
+Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
 
 // Members side by side, to be shown in one direction.
@@ -249,6 +249,25 @@ void ZSetView::each(const Run& run, F&& visit) const {
         packed::Scratch scratch;
         if (!visit(list.get(at).as_text(scratch), packed::score_of(list, at))) return;
         if (left > 1) at = run.backwards ? packed::prev(list, at) : packed::next(list, at);
+    }
+}
+
+// visit(Bytes member, double score) for a run of a set in skiplist form.
+template <typename F>
+Steps each_in_steps(ZSetView set, Run run, F visit) {
+    StepMeter meter;
+    const auto visit_next = [&](Bytes member, double score) {
+        visit(member, score);
+        --run.count;
+        if (run.backwards)
+            run.in_list.step_back();
+        else
+            run.in_list.step();
+        return !meter.add(member.size());
+    };
+    while (run.count > 0) {
+        set.each(run, visit_next);
+        co_await kEndOfStep;
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "persistence/task_id.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 
@@ -33,7 +34,7 @@ Folder::Folder(FileSystem& files, Bytes dir, Bytes folder, Bytes name)
     : files_(&files), dir_(dir == "." ? Bytes{} : dir), name_(name), folder_(join_path(dir_, folder)) {}
 
 std::string Folder::temporary_base(int child) const {
-    return path_of(fmt::format("{}bg-{}.aof", kRewritePrefix, child));
+    return path_of(fmt::format("{}bg-{}.aof", kRewritePrefix, task_file_label(child)));
 }
 
 Result<Manifest> Folder::load() const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "persistence/aof/forked_child.h"
 
+#include "persistence/aof/base_file.h"
 #include "protocol/base/log.h"
 
 namespace keel::aof {
@@ -11,14 +12,16 @@ ForkedChild::~ForkedChild() {
     static_cast<void>(source_.wait(pid_));
 }
 
-Result<int> ForkedChild::start(std::function<Status(int pid)> work) {
-    KEEL_TRY(pid_, source_.start([&](int id, SnapshotSource::Progress&) -> Status {
-        in_child_();
-        Status done = work(id);
-        if (!done) log_warning("Writing the new base of the AOF failed: {}", done.error().text());
-        log_notice("AOF rewrite: {} MB of memory used by copy-on-write", private_bytes() >> 20);
+Result<int> ForkedChild::start(bool as_rdb, Work work) {
+    Setup setup = setup_();
+    setup.content.as_payloads = !as_rdb;
+    setup.task.sink = [work = std::move(work), settings = setup.content.settings.aof, now_s = setup.now_s](
+                          int id, rdb::SnapshotStream& stream) {
+        Status done = work(id, [&](AppendFile& file) { return write_base(file, stream, settings, now_s); });
+        if (is_child_task(id)) log_notice("AOF rewrite: {} MB of memory used by copy-on-write", private_bytes() >> 20);
         return done;
-    }));
+    };
+    KEEL_TRY(pid_, source_.start(setup.content, setup.task));
     return int{pid_};
 }
 

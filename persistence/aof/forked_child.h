@@ -13,14 +13,18 @@ namespace keel::aof {
 
 class ForkedChild final : public Child {
   public:
-    // `in_child` runs first there.
-    ForkedChild(SnapshotSource& source, std::function<void()> in_child)
-        : source_(source), in_child_(std::move(in_child)) {}
+    // What a rewrite that begins now saves, and its task without a sink.
+    struct Setup {
+        rdb::SnapshotContent content;
+        SnapshotTask task;
+        std::int64_t now_s;
+    };
+    ForkedChild(SnapshotSource& source, std::function<Setup()> setup) : source_(source), setup_(std::move(setup)) {}
     ~ForkedChild() override;
     ForkedChild(const ForkedChild&) = delete;
     ForkedChild& operator=(const ForkedChild&) = delete;
 
-    [[nodiscard]] Result<int> start(std::function<Status(int pid)> work) override;
+    [[nodiscard]] Result<int> start(bool as_rdb, Work work) override;
     void stop(int pid) override;
 
     struct Ended {
@@ -38,7 +42,7 @@ class ForkedChild final : public Child {
     std::optional<Ended> ended(const std::optional<SnapshotSource::End>& end);
 
     SnapshotSource& source_;
-    std::function<void()> in_child_;
+    std::function<Setup()> setup_;
     int pid_ = 0;  // of the last one
     std::uint64_t last_copied_bytes_ = 0;
 };

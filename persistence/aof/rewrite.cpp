@@ -9,6 +9,7 @@
 
 #include "persistence/aof/elapsed.h"
 #include "persistence/child_process.h"
+#include "persistence/task_id.h"
 #include "protocol/base/log.h"
 
 namespace keel::aof {
@@ -23,14 +24,25 @@ constexpr std::int64_t kHealEveryMs = 1000;
 constexpr std::int64_t kSpeakEveryMs = 30'000;
 constexpr std::size_t kBlock = 64 * 1024;
 
+Status write_temporary_base(const Folder& folder, int pid, const WriteBase& write_base) {
+    const std::string path = folder.temporary_base(pid);
+    FileSystem& files = folder.files();
+    KEEL_TRY(const bool left_over, files.exists(path));
+    if (left_over) {
+        KEEL_TRY(files.remove(path));
+    }
+    if (is_child_task(pid)) remove_if_orphaned(path);
+    KEEL_TRY(auto file, files.create(path));
+    KEEL_TRY(write_base(*file));
+    KEEL_TRY(file->sync());
+    log_notice("Successfully created the temporary AOF base file {}", path);
+    return {};
+}
+
 }  // namespace
 
-Rewrite::Rewrite(Log& log, const Aof& settings, Child& child, WriteBase write_base, std::function<void()> before_switch)
-    : log_(log),
-      settings_(settings),
-      child_(child),
-      write_base_(std::move(write_base)),
-      before_switch_(std::move(before_switch)) {}
+Rewrite::Rewrite(Log& log, const Aof& settings, Child& child, std::function<void()> before_switch)
+    : log_(log), settings_(settings), child_(child), before_switch_(std::move(before_switch)) {}
 
 Rewrite::~Rewrite() = default;
 
@@ -93,27 +105,14 @@ Status Rewrite::begin_log() {
 }
 
 Status Rewrite::fork() {
-    auto pid = child_.start([this](int own_pid) { return in_child(own_pid); });
+    auto pid = child_.start(rdb_, [folder = log_.folder()](int own_pid, const WriteBase& write_base) {
+        return write_temporary_base(folder, own_pid, write_base);
+    });
     if (!pid) return Error{pid.error()};
     pid_ = temporary_of_ = *pid;
     heard_ms_ = now_ms_;
     heard_bytes_ = 0;
-    if (loud_) log_notice("Background append only file rewriting started by pid {}", pid_);
-    return {};
-}
-
-Status Rewrite::in_child(int pid) {
-    const std::string path = log_.folder().temporary_base(pid);
-    FileSystem& files = log_.folder().files();
-    KEEL_TRY(const bool left_over, files.exists(path));
-    if (left_over) {
-        KEEL_TRY(files.remove(path));
-    }
-    remove_if_orphaned(path);
-    KEEL_TRY(auto file, files.create(path));
-    KEEL_TRY(write_base_(*file));
-    KEEL_TRY(file->sync());
-    log_notice("Successfully created the temporary AOF base file {}", path);
+    if (loud_) log_notice("Background append only file rewriting started {}", task_origin(pid_));
     return {};
 }
 
@@ -192,7 +191,7 @@ bool Rewrite::heals() const { return log_.needs_rewrite() || (settings_.enabled 
 
 // It may be a slow disk as well as a child that is stuck: only a person can tell.
 void Rewrite::warn_of_silence() {
-    if (pid_ == 0 || !passed(heard_ms_, kMinuteMs, now_ms_)) return;
+    if (!is_child_task(pid_) || !passed(heard_ms_, kMinuteMs, now_ms_)) return;
     heard_ms_ = now_ms_;
     const std::uint64_t bytes = log_.folder().files().size(log_.folder().temporary_base(pid_)).value_or(0);
     if (std::exchange(heard_bytes_, bytes) != bytes) return;
@@ -250,7 +249,7 @@ void BaseWriter::timestamp(std::int64_t seconds) { buffer_ += fmt::format("#TS:{
 
 Status BaseWriter::finish() {
     flush(Chain::kEnd);
-    return failed_ ? Status{} : Status{failed_.error()};
+    return status();
 }
 
 void BaseWriter::flush(Bytes seal) {

@@ -31,26 +31,27 @@
 
 namespace keel::aof {
 
-// The forked child, run by whoever forks for snapshots too.
+// Writes all data to the file, in the child: as RDB, or as commands through a BaseWriter. Syncing is the caller's.
+using WriteBase = std::function<Status(AppendFile& to)>;
+
+// A task of the SnapshotSource: a forked child, or a thread. `pid` is its id (persistence/task_id.h).
 class Child {
   public:
     virtual ~Child() = default;
-    // Forks. In the child: `work(its pid)`, then exit status 0 if that was good, else 1. In the parent: the pid.
-    [[nodiscard]] virtual Result<int> start(std::function<Status(int pid)> work) = 0;
+    // Runs `work` there, with the data as it is now. Returns the pid.
+    using Work = std::function<Status(int pid, const WriteBase& write_base)>;
+    [[nodiscard]] virtual Result<int> start(bool as_rdb, Work work) = 0;
     // Makes it end (SIGUSR1, which Redis' monitors know as "on purpose"); on_child_done() still comes.
     virtual void stop(int pid) = 0;
 };
 
 enum class ChildEnd { good, failed, stopped };  // stopped: as we asked
 
-// Writes all data to the file, in the child: as RDB, or as commands through a BaseWriter. Syncing is the caller's.
-using WriteBase = std::function<Status(AppendFile& to)>;
-
 class Rewrite {
   public:
     // What is lent must outlive the rewrite. `before_switch`: all effects so far are given to the log now; the next one
     // has to select its database.
-    Rewrite(Log& log, const Aof& settings, Child& child, WriteBase write_base, std::function<void()> before_switch);
+    Rewrite(Log& log, const Aof& settings, Child& child, std::function<void()> before_switch);
     ~Rewrite();
 
     // The log is off: the data gets a log, or, in a log that has a hole, a new one (Mode::waiting until it is there).
@@ -97,7 +98,6 @@ class Rewrite {
     void on_prepared(const Status& prepared);
     void failed_to_start(const Error& why);
     [[nodiscard]] std::function<void(Status)> then(void (Rewrite::*call)(const Status&));
-    Status in_child(int pid);
     void on_segment(const Status& begun);
     void install_if_ready();
     void warn_of_silence();
@@ -108,7 +108,6 @@ class Rewrite {
     Log& log_;
     const Aof& settings_;
     Child& child_;
-    WriteBase write_base_;
     std::function<void()> before_switch_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 
@@ -144,6 +143,7 @@ class BaseWriter {
     void write(Bytes commands);
     // A #TS line (aof-timestamp-enabled): Redis writes one at the beginning of a base.
     void timestamp(std::int64_t seconds);
+    [[nodiscard]] Status status() const { return failed_ ? Status{} : Status{failed_.error()}; }
     // The last line; nothing can follow.
     [[nodiscard]] Status finish();
 

@@ -21,17 +21,21 @@ constexpr ErrorText kBehindValue{"bytes follow behind the value"};
 
 }  // namespace
 
+void write_payload(Writer& out, RdbTag tag, std::uint16_t version, absl::FunctionRef<void(Saver&)> save_value) {
+    out.byte(static_cast<std::uint8_t>(tag));
+    save_value(out);
+    char footer[2];
+    store_le<std::uint16_t>(footer, version);
+    out.raw({footer, sizeof(footer)});
+    out.u64(out.checksum());
+}
+
 Result<std::string> dump_value(const ValueRef& value, const SettingsView& settings) {
-    const RdbDialect dialect = dialect_for(settings, value);
+    const RdbDialect dialect = dialect_for(settings.snapshot.compatible_with, value);
     const TypeOps& ops = type_ops(value.type);
     KEEL_TRY(const RdbTag tag, ops.tag(value, dialect));
     Writer out{{.squeeze = settings.snapshot.compression, .checksum = true}};
-    out.byte(static_cast<std::uint8_t>(tag));
-    ops.save(value, tag, out);
-    char version[2];
-    store_le<std::uint16_t>(version, dialect.version);
-    out.raw({version, sizeof(version)});
-    out.u64(out.checksum());
+    write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
     return std::string{out.bytes()};
 }
 

@@ -22,4 +22,8 @@ namespace keel::rdb {
 // as long as `scratch` (which may be anything before). The error is the reason, for the log.
 [[nodiscard]] Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std::string& scratch);
 
+// A whole payload. `out` must be empty, and compute a checksum.
+class Writer;
+void write_payload(Writer& out, RdbTag tag, std::uint16_t version, absl::FunctionRef<void(Saver&)> save_value);
+
 }  // namespace keel::rdb

@@ -16,6 +16,7 @@
 #include "conf/settings/snapshot.h"
 #include "persistence/file_lock.h"
 #include "persistence/rdb/format.h"
+#include "persistence/task_id.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 
@@ -59,34 +60,34 @@ class FileSink final : public ByteSink {
     std::uint64_t unsynced_ = 0;
 };
 
-Result<std::uint64_t> write_new(FileSystem& files, const std::string& path, const SnapshotContent& content,
-                                KeysWritten tell) {
+Result<std::uint64_t> write_new(FileSystem& files, const std::string& path, SnapshotStream& stream,
+                                bool incremental_sync) {
     KEEL_TRY(const bool left_over, files.exists(path));
     if (left_over) {
         KEEL_TRY(files.remove(path));
     }
     KEEL_TRY(const auto file, files.create(path));
-    return write_snapshot_file(*file, content, content.settings.snapshot.incremental_fsync, tell);
+    return write_snapshot_file(*file, stream, incremental_sync);
 }
 
 }  // namespace
 
-Result<std::uint64_t> write_snapshot_file(AppendFile& file, const SnapshotContent& content, bool incremental_sync,
-                                          KeysWritten tell) {
-    const auto& settings = content.settings.snapshot;
+Result<std::uint64_t> write_snapshot_file(AppendFile& file, SnapshotStream& stream, bool incremental_sync) {
     FileSink sink{file, incremental_sync};
-    Writer writer{{.squeeze = settings.compression, .checksum = settings.checksum}, sink};
-    KEEL_TRY(write_snapshot(writer, content, tell));
+    KEEL_TRY(const std::uint64_t bytes, write_snapshot(sink, stream));
     KEEL_TRY(file.sync());
-    return writer.written();
+    return std::uint64_t{bytes};
 }
 
 Result<std::uint64_t> save_snapshot(FileSystem& files, const std::string& path, const std::string& temporary,
-                                    const SnapshotContent& content, KeysWritten tell, const BeforeName& before_name) {
-    Result<std::uint64_t> bytes = write_new(files, temporary, content, tell);
+                                    SnapshotStream& stream, bool incremental_sync, const BeforeName& before_name) {
+    Result<std::uint64_t> bytes = write_new(files, temporary, stream, incremental_sync);
     Status done = bytes ? Status{} : Status{bytes.error()};
-    if (done && before_name) done = before_name(temporary);
-    if (done) done = files.rename(temporary, path);
+    const auto publish = [&]() -> Status {
+        KEEL_TRY(before_name ? before_name(temporary) : Status{});
+        return files.rename(temporary, path);
+    };
+    if (done) done = stream.commit(publish);
     if (!done) {
         static_cast<void>(files.remove(temporary));  // what stays is removed by the next try
         return std::move(done).error();
@@ -95,8 +96,8 @@ Result<std::uint64_t> save_snapshot(FileSystem& files, const std::string& path, 
     return bytes;
 }
 
-std::string temporary_for(const std::string& path, int pid) {
-    return join_path(folder_of(path), fmt::format("{}{}{}", kTemporary, pid, kEnding));
+std::string temporary_for(const std::string& path, int id) {
+    return join_path(folder_of(path), fmt::format("{}{}{}", kTemporary, task_file_label(id), kEnding));
 }
 
 std::string temporary_of_replica(const std::string& folder, int pid) {
@@ -126,7 +127,7 @@ void remove_left_over_snapshots(FileSystem& files, const std::string& snapshot) 
         const bool received = name.starts_with(kReceived);
         if (received) name.remove_prefix(kReceived.size());
         name.remove_suffix(std::min(name.size(), kEnding.size()));
-        const auto pid = parse_integer(name);
+        const auto pid = pid_in_file_label(name);
         if (!pid || *pid <= 0 || *pid > kMostPid) continue;
         // In a container numbers are few: that of an earlier life may be ours.
         if (*pid != getpid() && runs(files, static_cast<pid_t>(*pid))) continue;

@@ -24,15 +24,14 @@ using BeforeName = std::function<Status(const std::string& temporary)>;
 // Writes the snapshot in place of `path`, by way of `temporary`, which lies in the same folder and is gone afterwards
 // in any case. Returns the bytes written. The error says what could not be done to which file, or names the key.
 Result<std::uint64_t> save_snapshot(FileSystem& files, const std::string& path, const std::string& temporary,
-                                    const SnapshotContent& content, KeysWritten tell,
+                                    SnapshotStream& stream, bool incremental_sync,
                                     const BeforeName& before_name = {});
 
 // Writes the snapshot to an open file, which is synced on the way if `incremental_sync`, at its end in any case.
-Result<std::uint64_t> write_snapshot_file(AppendFile& file, const SnapshotContent& content, bool incremental_sync,
-                                          KeysWritten tell);
+Result<std::uint64_t> write_snapshot_file(AppendFile& file, SnapshotStream& stream, bool incremental_sync);
 
-// The name of the file that process `pid` writes to, in the folder of `path`.
-[[nodiscard]] std::string temporary_for(const std::string& path, int pid);
+// The name of the file that a process, or a task of the SnapshotSource, writes to in the folder of `path`.
+[[nodiscard]] std::string temporary_for(const std::string& path, int id);
 // The same for what a replica receives.
 [[nodiscard]] std::string temporary_of_replica(const std::string& folder, int pid);
 

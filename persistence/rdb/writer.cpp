@@ -129,7 +129,7 @@ void Writer::string(Bytes text) {
 
 bool Writer::put_squeezed(Bytes text) {
     if (text.size() > std::numeric_limits<std::uint32_t>::max() / 2) return false;
-    const std::size_t most = text.size() - kLeastSaved;
+    const std::size_t most = std::min(text.size() - kLeastSaved, options_.max_squeezed_bytes);
     if (most > squeezed_room_) {
         squeezed_room_ = std::max<std::size_t>(most, 4096);
         squeezed_ = std::make_unique_for_overwrite<char[]>(squeezed_room_);

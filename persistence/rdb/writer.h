@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <string>
 
@@ -30,6 +31,8 @@ class Writer final : public Saver {
     struct Options {
         bool squeeze = true;   // rdbcompression
         bool checksum = true;  // rdbchecksum
+        // A string is compressed into a buffer first. One that would need more than this is written as it is.
+        std::size_t max_squeezed_bytes = std::numeric_limits<std::size_t>::max();
     };
     // Into memory.
     explicit Writer(Options options, std::size_t room = 512);

@@ -54,7 +54,6 @@ struct Connection final : Session {
     std::uint32_t events = 0;    // what epoll is asked for
     std::size_t output_mark;     // with so much output its next request waits: its share of a turn, or all it may hold
     bool ending = false;         // the peer closed its sending side: EPOLLRDHUP says nothing new
-    bool ended = false;          // and all that it sent was read; it may still read itself
     bool output_queued = false;  // in the list of those to be written this turn, or as soon as there is a share left
     bool resumed = false;        // in the list of those to be served without news: it holds input that may run
     bool rereads = false;        // in the same list: its socket was not read empty

@@ -200,7 +200,8 @@ bool InputReader::handle_result(Connection& connection, ssize_t result, int fail
         if (result < 0 && failure == EINTR) deps_.run_queue.read_again(connection);
         if (result < 0 && (failure == EAGAIN || failure == EINTR)) return false;
         // A blocked or paused client is considered gone. Any other may have shut down only its sending side.
-        const bool waits = connection.parked == Parked::paused || connection.parked == Parked::blocked;
+        const bool waits =
+            connection.parked == Parked::paused || (connection.parked == Parked::blocked && !connection.is_slicing);
         if (result < 0 || waits) {
             // Requests that were read before the connection broke still run: the client may not need the replies.
             if (!deps_.batch.is_running() && connection.input.empty()) deps_.batch.run();

@@ -224,7 +224,7 @@ void RequestBatch::run() {
             if (session.parked == Parked::output && deps_.budget.spent()) postpone(i + 1);
         }
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
-        if (session.parked == Parked::blocked && connection->ended) deps_.sessions.close(session);
+        if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);
     }
     deps_.dispatcher.end_batch();
     items_.clear();

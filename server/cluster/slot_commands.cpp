@@ -88,7 +88,7 @@ Status ClusterCommands::flushslot(Context& cx) {
         } while (cursor != 0);
         for (const std::string& name : names) {
             const Key key{name};
-            Entry* const entry = db.peek(key);
+            const Entry* const entry = db.peek(key);
             if (entry == nullptr) continue;
             db.erase(key, entry, !waits);
             cx.effects.changed(i, cx.effects.keep(name), events::kDel);

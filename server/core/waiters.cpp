@@ -20,6 +20,7 @@ void Waiters::suspend(Session& session, WaitOptions options) {
     queue_of(wait->options.reason).emplace(wait->ticket, wait);
     if (timeout_us != kNeverUs) timeouts_.emplace(std::pair{timeout_us, wait->ticket}, wait);
     session.parked = Parked::blocked;
+    session.is_slicing = wait->options.reason == WaitReason::sliced_reply;
     session.waiting_bytes = sizeof(Wait) + wait->options.memory_bytes;
 }
 
@@ -53,7 +54,7 @@ bool Waiters::retry(std::uint64_t session_id, Call& call) {
     session.parked = Parked::no;
     executor_.execute_again(session, call);
     sessions_.wrote_to(session);
-    if (find(session_id) != wait) return false;  // the client was closed meanwhile
+    if (find(session_id) != wait) return false;  // the client was closed meanwhile, or has another wait
     if (session.parked == Parked::blocked) return true;
     remove(*wait);
     sessions_.wake(session);

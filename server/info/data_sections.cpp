@@ -26,6 +26,9 @@ void write_child(const Server& server, InfoText& out) {
     out.decimal("current_fork_perc", 100 * share(static_cast<double>(written), static_cast<double>(total)), 2);
     out.field("current_save_keys_processed", written);
     out.field("current_save_keys_total", total);
+    const std::optional<Snapshot::Method> method = server.source.last_method();
+    out.field("snapshot_last_method", !method ? "none" : method == Snapshot::Method::fork ? "fork" : "forkless");
+    out.field("snapshot_buffer_limit", server.source.forkless().buffer_limit_bytes());
 }
 
 void write_snapshots(const Server& server, InfoText& out) {

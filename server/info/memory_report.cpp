@@ -42,9 +42,10 @@ MemoryReport memory_report(const Server& server) {
     out.log = server.append_log.memory_bytes();
     out.backlog = server.replicator.node().backlog().memory_bytes();
     out.stored_stream = server.replicator.node().link().stored_bytes();
+    out.read_views = server.keyspace.views.extra_bytes();
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
-                   out.cluster_links;
+                   out.cluster_links + out.read_views;
     for (int i = 0; i < server.keyspace.count(); ++i) {
         const Database& db = server.keyspace.db(i);
         if (db.size() == 0) continue;

@@ -68,7 +68,7 @@ void write_scripts(const script::Scripting& scripting, InfoText& out) {
 }
 
 void write_buffers(const MemoryReport& report, InfoText& out) {
-    out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream);
+    out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views);
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
     out.field("mem_replica_full_sync_buffer", report.stored_stream);

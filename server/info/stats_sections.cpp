@@ -54,9 +54,14 @@ void write_keys(const Server& server, InfoText& out) {
 }
 
 void write_forks(const Server& server, InfoText& out) {
-    const ChildProcess::Figures& forks = server.source.figures().forks;
+    const ChildProcess::Figures& forks = server.source.forked().forks();
     out.field("latest_fork_usec", forks.last_fork_us);
     out.field("total_forks", forks.forks);
+    out.field("total_fork_failures", server.source.fork_failures());
+    out.field("total_sliced_commands", server.stats.sliced_commands);
+    out.field("total_sliced_commands_cancelled", server.stats.sliced_commands_cancelled);
+    out.field("total_write_delays", server.stats.write_delays);
+    out.field("total_forced_reads", server.keyspace.views.forced_reads);
 }
 
 // Idle: defragmentation.

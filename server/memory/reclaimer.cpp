@@ -52,7 +52,7 @@ std::int64_t Reclaimer::next_eviction_us(std::int64_t now_us) const {
 
 bool Reclaimer::may_expire() const {
     return deps_.keyspace.active_expire && !deps_.pause.active() && !deps_.loading.active() &&
-           !deps_.settings.process.import_mode && !deps_.role.is_replica;
+           !deps_.settings.process.import_mode && !deps_.role.is_replica && !deps_.keyspace.views.is_buffer_full;
 }
 
 bool Reclaimer::expire() {
@@ -72,6 +72,8 @@ std::int64_t Reclaimer::next_expiry_us(std::int64_t now_us) const {
     const auto earliest = may_expire() ? deps_.keyspace.earliest_deadline() : std::nullopt;
     if (!earliest) return kNeverUs;
     const UnixMs now_ms = deps_.clock.wall_ms();
+    // The expired field may be in a pinned hash.
+    if (*earliest <= now_ms && deps_.keyspace.views.has_waiting_writer) return now_us + 1000;
     return *earliest <= now_ms ? now_us : time_after_us(now_us, *earliest - now_ms);
 }
 

@@ -82,6 +82,9 @@ struct Stats {
     std::uint64_t batch_waits = 0;      // io-batch-wait-us
     std::uint64_t error_replies = 0;
     std::uint64_t evicted_clients = 0;
+    std::uint64_t sliced_commands = 0;
+    std::uint64_t sliced_commands_cancelled = 0;
+    std::uint64_t write_delays = 0;
     std::uint64_t output_limit_disconnections = 0;
     std::uint64_t query_limit_disconnections = 0;
     std::uint64_t acl_denied_auth = 0;

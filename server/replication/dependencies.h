@@ -19,7 +19,7 @@ class Confirmations;
 class Dialer;
 class Effects;
 class Executor;
-class ForkedSource;
+class SnapshotSource;
 class Keyspace;
 class Loading;
 class Migrations;
@@ -61,7 +61,7 @@ struct ReplicationDependencies {
     Watches& watches;
     Tracking& tracking;
     script::Scripting& scripting;
-    ForkedSource& source;
+    SnapshotSource& source;
     const ReplayDependencies& replay;
     Snapshots& snapshots;
     CommandStream& stream;

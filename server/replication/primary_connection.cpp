@@ -77,15 +77,17 @@ bool PrimaryConnection::take_received() {
         node_.link().heard();
     }
     if (receiver_.is_full()) node_.link().heard();  // the disk is late, and not the primary
+    if (applier_.is_waiting() && link_->received().size() >= kLinkBytes) node_.link().heard();  // nothing more is read
     // A disk that fails must not fill the memory: the stream waits with the primary.
     if (deps_.append_log.refusal() != nullptr && deps_.append_log.memory_bytes() > kMaxUnwrittenBytes) return false;
+    const auto is_held_up = [this] { return receiver_.is_full() || applier_.is_waiting(); };
     const std::int64_t until_ns = deps_.clock.steady_us() * 1000 + kShareNs;
-    for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !receiver_.is_full();) {
+    for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !is_held_up();) {
         if (share >= kShareBytes || deps_.clock.steady_us() * 1000 >= until_ns) return true;
         const std::size_t taken = node_.link().take(link_->received(), kStepBytes);
         if (link_ == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there
-            if (node_.link().up() && node_.link().stored_bytes() == 0) link_->want_more();
+            if (node_.link().up() && node_.link().stored_bytes() == 0 && !applier_.is_waiting()) link_->want_more();
             break;
         }
         share += taken;
@@ -105,6 +107,7 @@ void PrimaryConnection::update_stats() {
 }
 
 void PrimaryConnection::drain() {
+    applier_.allow_waiting(false);
     for (std::uint64_t before = 0; link_ && link_->received_bytes() != before;) {
         before = link_->received_bytes();
         deps_.poller.poll_nested();
@@ -117,11 +120,13 @@ void PrimaryConnection::drain() {
 }
 
 bool PrimaryConnection::receive() {
-    node_.link().take_stored(kShareBytes);
+    // A failover may depend on what a lost primary has sent.
+    applier_.allow_waiting(link_ != nullptr && link_->state() != OutgoingLink::State::ended);
+    if (!applier_.is_waiting()) node_.link().take_stored(kShareBytes);
     const bool more_on_second = take_second();
     const bool more_on_main = take_received();
     update_stats();
-    return more_on_second || more_on_main || node_.link().has_stored();
+    return more_on_second || more_on_main || (node_.link().has_stored() && !applier_.is_waiting());
 }
 
 void PrimaryConnection::count_received(std::uint64_t bytes) {

@@ -19,13 +19,15 @@
 #include "server/replication/dependencies.h"
 #include "server/replication/link_stats.h"
 #include "server/replication/snapshot_receiver.h"
+#include "server/replication/stream_applier.h"
 
 namespace keel {
 
 class PrimaryConnection {
   public:
-    PrimaryConnection(const ReplicationDependencies& deps, repl::Node& node, const SnapshotReceiver& receiver)
-        : deps_(deps), node_(node), receiver_(receiver) {}
+    PrimaryConnection(const ReplicationDependencies& deps, repl::Node& node, const SnapshotReceiver& receiver,
+                      StreamApplier& applier)
+        : deps_(deps), node_(node), receiver_(receiver), applier_(applier) {}
 
     void connect(const repl::Address& primary);
     void send(Bytes bytes) {
@@ -62,6 +64,7 @@ class PrimaryConnection {
     const ReplicationDependencies& deps_;
     repl::Node& node_;
     const SnapshotReceiver& receiver_;
+    StreamApplier& applier_;
     std::unique_ptr<OutgoingLink> link_;
     std::unique_ptr<OutgoingLink> closed_link_;
     std::unique_ptr<OutgoingLink> second_;

@@ -414,7 +414,7 @@ void Replicator::note_durable(std::uint64_t log_offset) {
 }
 
 void Replicator::cron() {
-    parts_->sender.cron();
+    parts_->sender.cron(parts_->node.replicas());
     parts_->local_expiry.remove_expired();
     parts_->node.tick();
     if (!parts_->node.voters().active()) return;

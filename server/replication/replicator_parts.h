@@ -42,7 +42,7 @@ struct Replicator::Parts final : repl::Node::Host {
           sessions(the_deps.clients, node),
           local_expiry(the_deps),
           full_sync(the_deps, node, files, loaded, local_expiry, durable),
-          primary(the_deps, node, full_sync.receiver()),
+          primary(the_deps, node, full_sync.receiver(), applier),
           voters(the_deps, node, files),
           client_writes(the_deps.clients, the_deps.stream),
           node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,

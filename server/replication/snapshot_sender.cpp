@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <memory>
 #include <utility>
 
 #include "conf/settings/process.h"
@@ -20,6 +21,7 @@
 #include "server/net/poller.h"
 #include "server/process/process.h"
 #include "server/replication/dependencies.h"
+#include "server/storage/snapshot_task.h"
 #include "server/storage/snapshots.h"
 
 namespace keel {
@@ -48,19 +50,35 @@ class PipeSink final : public rdb::ByteSink {
     int pipe_;
 };
 
-Status write_for_replicas(rdb::SnapshotContent content, int data, int last_word, const repl::SnapshotRequest& wish) {
-    content.without_keys = wish.filter != repl::SnapshotFilter::none;
-    if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
-    content.form = wish.form;
-    PipeSink sink{data};
-    const auto& settings = content.settings.snapshot;
-    rdb::Writer writer{{.squeeze = settings.compression, .checksum = settings.checksum}, sink};
-    KEEL_TRY(rdb::write_snapshot(writer, content, [](std::uint64_t) {}));
-    const std::uint64_t bytes = writer.written();
-    [[maybe_unused]] const ssize_t told = ::write(last_word, &bytes, sizeof(bytes));
-    ::close(data);  // the end comes now, and not when all memory of the child is given back
-    return {};
-}
+// The task's ends of the pipes. A forked child has its own copy; a thread keeps this one until it ends.
+class WriteEnds {
+  public:
+    WriteEnds(int data, int final_status) : data_(data), final_status_(final_status) {}
+    ~WriteEnds() { close(); }
+    WriteEnds(const WriteEnds&) = delete;
+    WriteEnds& operator=(const WriteEnds&) = delete;
+
+    Status write(rdb::SnapshotStream& stream) {
+        PipeSink sink{data_};
+        const Result<std::uint64_t> bytes = rdb::write_snapshot(sink, stream);
+        if (bytes) [[maybe_unused]]
+            const ssize_t told = ::write(final_status_, &*bytes, sizeof(*bytes));
+        close();  // the end comes now, and not when all memory of a child is given back
+        if (bytes) return {};
+        const Status cancelled = stream.note_progress();  // which also breaks the pipe
+        return cancelled ? bytes.error() : cancelled.error();
+    }
+
+  private:
+    void close() {
+        if (data_ == -1) return;
+        ::close(std::exchange(data_, -1));
+        ::close(final_status_);
+    }
+
+    int data_;
+    int final_status_;
+};
 
 struct Pipe {
     int from = -1;
@@ -100,14 +118,20 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
         return opened;
     }
     if (!by_file_) ::fcntl(data.to, F_SETPIPE_SZ, kPipeBytes);  // fewer, longer reads; what the system gives will do
-    const Result<int> started = deps_.source.start([&](int, SnapshotSource::Progress&) -> Status {
+    rdb::SnapshotContent content = deps_.snapshots.content();
+    content.without_keys = wish.filter != repl::SnapshotFilter::none;
+    if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
+    content.form = wish.form;
+    SnapshotTask task = snapshot_task(deps_.settings.process, ChildWork::snapshot);
+    task.failure_text = "The snapshot for replicas could not be made";
+    task.in_child = [data, last_word, adjust = std::move(task.in_child)] {
         ::close(data.from), ::close(last_word.from);
-        adjust_child(deps_.settings.process);
-        Status written = write_for_replicas(deps_.snapshots.content(), data.to, last_word.to, wish);
-        if (!written) log_warning("The snapshot for replicas could not be made: {}", written.error().text());
-        return written;
-    });
-    ::close(data.to), ::close(last_word.to);
+        adjust();
+    };
+    task.sink = [ends = std::make_shared<WriteEnds>(data.to, last_word.to)](int, rdb::SnapshotStream& stream) {
+        return ends->write(stream);
+    };
+    const Result<int> started = deps_.source.start(content, task);
     pipe_ = data.from;
     final_status_ = last_word.from;
     if (!started) {
@@ -118,7 +142,7 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     bytes_ = written_ = 0;
     is_written_ = false;
     deps_.poller.add_wakeup(by_file_ ? final_status_ : pipe_);
-    log_notice("Background RDB transfer started by pid {}", id_);
+    log_notice("Background RDB transfer started {}", task_origin(id_));
     return {};
 }
 
@@ -130,9 +154,8 @@ void SnapshotSender::close_pipes() {
 }
 
 void SnapshotSender::stop() {
-    close_pipes();
-    if (!running()) return;
     deps_.source.stop(id_);
+    close_pipes();  // ends a write that a thread is blocked in
     static_cast<void>(deps_.source.wait(id_));
 }
 
@@ -174,8 +197,12 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
     return false;
 }
 
-void SnapshotSender::cron() {
-    if (deps_.source.poll(id_)) log_notice("Background RDB transfer terminated");
+void SnapshotSender::cron(repl::Replicas& replicas) {
+    const auto ended = deps_.source.poll(id_);
+    if (!ended) return;
+    log_notice("Background RDB transfer terminated");
+    // A stalled thread keeps the pipe open. A child may have been killed after its last write.
+    if (ended->outcome != SnapshotSource::Outcome::good && !is_child_task(id_) && pipe_ != -1) end(replicas, false);
 }
 
 }  // namespace keel

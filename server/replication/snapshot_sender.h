@@ -34,7 +34,7 @@ class SnapshotSender {
     // Passes on what the child has written, a turn's share. True: there is more at once.
     bool pump(repl::Replicas& replicas);
     // Several times a second.
-    void cron();
+    void cron(repl::Replicas& replicas);
     // The task is there.
     [[nodiscard]] bool running() const;
 

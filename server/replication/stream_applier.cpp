@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/replication/stream_applier.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -41,6 +42,24 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     if (std::exchange(session_.used_peer_order, false)) deps_.append_log.mark_peer_commands();
     return outcome;
 }
+
+bool StreamApplier::may_wait() const { return deps_.keyspace.views.databases != 0 && allows_waiting_; }
+
+bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
+    waits_since_.reset();
+    Call call{.words = words};
+    resolve(call);
+    const bool writes = call.command != nullptr && call.command->is(Flag::write) && db >= 0 &&
+                        db < deps_.keyspace.count() && call.command->spec().arity.accepts(words.size());
+    KeyList keys;
+    if (!writes || !call.command->find_keys(words, keys)) return false;
+    const auto is_ready = [&](const KeyPosition& key) { return deps_.keyspace.db(db).prepare_write(words[key.index]); };
+    if (std::ranges::all_of(keys.all(), is_ready)) return false;
+    waits_since_ = deps_.keyspace.views.releases;
+    return true;
+}
+
+bool StreamApplier::is_waiting() const { return may_wait() && waits_since_ == deps_.keyspace.views.releases; }
 
 Status StreamApplier::run(Call& call) {
     const std::uint64_t errors_before = session_.reply.errors_written();

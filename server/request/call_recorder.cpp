@@ -33,7 +33,8 @@ void CallRecorder::update_thresholds() {
     if (server_.hot_keys.active() || (server_.cluster && server_.settings.cluster.slot_stats)) slow_threshold_ns_ = 0;
 }
 
-void CallRecorder::record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes) {
+void CallRecorder::record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes,
+                          bool was_sliced) {
     // A script's commands are part of its call.
     if (server_.hot_keys.active() && &server_.scripting->runner.client_of(session) == &session)
         server_.hot_keys.note(*call.command, call.words, took_ns, call.request_bytes + reply_bytes);
@@ -58,7 +59,7 @@ void CallRecorder::record(const Session& session, const Call& call, std::uint64_
     note(server_.call_logs.large_request, call.request_bytes, large_request_bytes_, logged.large_request_max_entries);
     note(server_.call_logs.large_reply, reply_bytes, large_reply_bytes_, logged.large_reply_max_entries);
     const std::uint64_t took_ms = took_us / 1000;
-    if (took_ms >= threshold(server_.settings.latency.monitor_threshold_ms) &&
+    if (!was_sliced && took_ms >= threshold(server_.settings.latency.monitor_threshold_ms) &&
         server_.settings.latency.monitor_threshold_ms != 0) {
         server_.latency.add(call.command->is(Flag::fast) ? "fast-command" : "command", now_s,
                             static_cast<std::uint32_t>(took_ms));

@@ -23,7 +23,9 @@ class CallRecorder {
         return took_ns >= slow_threshold_ns_ || call.request_bytes >= large_request_bytes_ ||
                reply_bytes >= large_reply_bytes_;
     }
-    void record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes);
+    // A command that ran in slices is no event for the latency monitor, since it stalled nobody.
+    void record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes,
+                bool was_sliced = false);
 
   private:
     Server& server_;

@@ -86,7 +86,7 @@ template <auto... kGates>
     // A stranger learns nothing, not even which commands exist: whether he is known comes before all else.
     return ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
                &Dispatcher::gate_protected, &Dispatcher::gate_queueable, &Dispatcher::gate_permitted,
-               &Dispatcher::gate_migrating, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk,
+               &Dispatcher::gate_locked_keys, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk,
                &Dispatcher::gate_subscribed, &Dispatcher::gate_loading, &Dispatcher::gate_replica,
                &Dispatcher::gate_paused, &Dispatcher::gate_consistency>(session, call);
 }
@@ -156,15 +156,18 @@ Dispatcher::Verdict Dispatcher::check_rights(Session& session, Call& call) {
 }
 
 // Before the slot check: a key that is still locked must not be redirected either.
-Dispatcher::Verdict Dispatcher::gate_migrating(Session& session, Call& call) {
-    if (!server_.migrations.has_locks()) [[likely]]
+Dispatcher::Verdict Dispatcher::gate_locked_keys(Session& session, Call& call) {
+    if (!server_.migrations.has_locks() && server_.keyspace.views.databases == 0) [[likely]]
         return Verdict::pass;
-    return check_migrating(session, call);
+    return check_locked_keys(session, call);
 }
 
-[[gnu::cold, gnu::noinline]] Dispatcher::Verdict Dispatcher::check_migrating(Session& session, Call& call) {
-    if (server_.migrations.awaits_lost_majority(session, call)) return refuse(errors::kNoReplicas);
-    if (!server_.migrations.defer(session, call)) return Verdict::pass;
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_locked_keys(Session& session, Call& call) {
+    const bool has_locks = server_.migrations.has_locks();
+    if (has_locks && server_.migrations.awaits_lost_majority(session, call)) return refuse(errors::kNoReplicas);
+    const bool is_deferred = (has_locks && server_.migrations.defer(session, call)) ||
+                             (server_.keyspace.views.databases != 0 && server_.write_gate.defer(session, call));
+    if (!is_deferred) return Verdict::pass;
     if (session.asking == Asking::current_request) session.asking = Asking::no;  // that was for the previous request
     return Verdict::park;
 }
@@ -541,6 +544,8 @@ Ran Dispatcher::execute(Session& session, Call& call) {
 void Dispatcher::execute_again(Session& session, Call& call) {
     if (server_.migrations.has_locks() && server_.migrations.conflicts(session, call)) [[unlikely]]
         return server_.blocking.postpone(session);
+    if (server_.keyspace.views.databases != 0 && server_.write_gate.must_wait(session, call)) [[unlikely]]
+        return server_.blocking.postpone(session);
     resume_reply(session);
     begin_laps();
     Status permitted = permit(session, call, acl::Where::toplevel);
@@ -566,7 +571,7 @@ void Dispatcher::answer_late(Session& session, absl::FunctionRef<void(Reply&)> w
     if (session.reply.errors_written() != errors_before) session.holds_reply = false;
     if (session.holds_reply) server_.consistency.hold(session, nullptr);
     // A session's last command is the one that waited; rows are constant, what is counted of them is not.
-    count(session, const_cast<Command&>(*session.last_command), 0, errors_before);
+    count(session, const_cast<Command&>(*session.last_command), std::exchange(session.sliced_ns, 0), errors_before);
     end_reply(session);
 }
 

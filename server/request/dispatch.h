@@ -101,7 +101,7 @@ class Dispatcher final : public Executor {
     Verdict gate_protected(Session& session, Call& call);
     Verdict gate_queueable(Session& session, Call& call);
     Verdict gate_permitted(Session& session, Call& call);
-    Verdict gate_migrating(Session& session, Call& call);
+    Verdict gate_locked_keys(Session& session, Call& call);
     Verdict gate_slot(Session& session, Call& call);
     Verdict gate_memory(Session& session, Call& call);
     Verdict gate_disk(Session& session, Call& call);
@@ -114,7 +114,7 @@ class Dispatcher final : public Executor {
     // What a gate asks when its first question does not let the request pass.
     Verdict check_protected(Session& session, Call& call);
     Verdict check_rights(Session& session, Call& call);
-    Verdict check_migrating(Session& session, Call& call);
+    Verdict check_locked_keys(Session& session, Call& call);
     Verdict check_slot(Session& session, Call& call);
     Verdict check_memory(Session& session, Call& call);
     Verdict check_disk(Session& session, Call& call);

@@ -44,7 +44,7 @@ enum class Parked : std::uint8_t {
     paused,    // CLIENT PAUSE: its next request waits where it is
     room,      // its next request takes memory, which eviction is about to free
     blocked,   // a blocking command waits for keys, or MIGRATE for its target
-    deferred,  // its next request would modify a key that MIGRATE is transferring
+    deferred,  // its next request would modify a key that MIGRATE, a snapshot or a sliced command needs
     output,    // it has much to read before more is done for it
 };
 
@@ -83,6 +83,7 @@ class Session : public Caller {
     Parked parked = Parked::no;
     bool closing = false;            // to be freed at the end of the turn; output is dropped
     bool close_after_reply = false;  // to be freed once its output is sent
+    bool ended = false;              // the peer has closed its sending side, and all input was read; it may still read
     bool no_evict = false;
     bool no_touch = false;
     bool import_source = false;  // CLIENT IMPORT-SOURCE: sees keys that are due while import-mode is on
@@ -119,6 +120,8 @@ class Session : public Caller {
     std::size_t input_capacity = 0;     // memory held for input
     std::size_t argument_bytes = 0;     // of the request being gathered
     std::size_t waiting_bytes = 0;      // of the command that waits for keys
+    std::uint64_t sliced_ns = 0;        // the CPU time of a sliced command, until it is counted
+    bool is_slicing = false;            // Parked::blocked by its own sliced command, and so not gone when its input ends
     std::size_t transport_bytes = 0;    // what its TLS holds
     InvalidationBacklog invalidations;
     ConsistencyState consistency;

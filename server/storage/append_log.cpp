@@ -10,14 +10,10 @@
 #include "conf/settings/aof.h"
 #include "conf/settings/snapshot.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "persistence/rdb/dump.h"
-#include "persistence/rdb/snapshot_file.h"
 #include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
-#include "protocol/resp/request_writer.h"
 #include "server/core/executor.h"
-#include "server/script/scripting.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log_parts.h"
 #include "server/storage/command_stream.h"
@@ -202,46 +198,6 @@ bool AppendLog::beginning() const { return on_ && parts_->log.mode() == aof::Log
 
 bool AppendLog::child_running() const {
     return parts_ != nullptr && (parts_->child.running() || parts_->rewrite.running());
-}
-
-Status AppendLog::write_base_commands(AppendFile& file) const {
-    aof::BaseWriter out{file};
-    if (deps_.settings.aof.timestamps) out.timestamp(deps_.clock.wall_ms() / 1000);
-    std::string text;
-    for (const auto& [name, library] : deps_.scripting.libraries.all()) {
-        text.clear();
-        append_request(text, {"FUNCTION", "LOAD", library->code});
-        out.write(text);
-    }
-    for (int i = 0; i < deps_.keyspace.count(); ++i) {
-        const Database& db = std::as_const(deps_.keyspace).db(i);
-        if (db.size() == 0) continue;
-        text.clear();
-        append_request(text, {"SELECT", integer_text(i)});
-        out.write(text);
-        Status written;
-        db.table().each([&](const Entry* entry) {
-            if (!written) return;
-            Result<std::string> payload = rdb::dump_value(entry->value(), deps_.settings);
-            if (!payload) {
-                written = Error{payload.error()};
-                return;
-            }
-            const std::string deadline = integer_text(entry->has_deadline() ? entry->deadline() : 0);
-            text.clear();
-            append_request(text, {"RESTORE", entry->key(), deadline, *payload, "REPLACE", "ABSTTL"});
-            out.write(text);
-        });
-        KEEL_TRY(std::move(written));
-    }
-    return out.finish();
-}
-
-Status AppendLog::write_base(AppendFile& file) const {
-    if (!deps_.settings.aof.rdb_preamble) return write_base_commands(file);
-    KEEL_TRY(rdb::write_snapshot_file(file, deps_.snapshots.content(true),
-                                      deps_.settings.aof.rewrite_incremental_fsync, [](std::uint64_t) {}));
-    return {};
 }
 
 // The log goes on in another file, from the next effect on.

@@ -66,7 +66,9 @@ class AppendLog final : private DurabilityListener {
 
     // The start with `appendonly no`: names an AOF that lies there and may have more than the snapshot.
     void name_unread_log();
-    // A snapshot is about to get its name. Maybe in a child.
+    // Records a snapshot of the data as it is now, just before that gets its name. May be called on any thread, or in a child.
+    [[nodiscard]] std::function<void(std::uint64_t fingerprint)> snapshot_recorder();
+    // The same at once, on the main thread.
     void note_newer_snapshot(std::uint64_t fingerprint);
     // One was saved of data that the log has, too.
     void note_covered_snapshot(std::uint64_t fingerprint);
@@ -182,8 +184,6 @@ class AppendLog final : private DurabilityListener {
     Status keep_unread_log();
     void note_snapshots();
     void note_last_snapshot(bool had_all);
-    Status write_base(AppendFile& file) const;
-    Status write_base_commands(AppendFile& file) const;
     void before_switch();
     Status start_rewrite(bool asked);
     void end_rewrite();
@@ -193,7 +193,7 @@ class AppendLog final : private DurabilityListener {
     void run_completions();
 
     const StorageDependencies& deps_;
-    PosixFileSystem files_;
+    FileSystem& files_ = system_files();
     std::unique_ptr<Parts> parts_;
     bool unread_ = false;                        // the folder has a log that the data did not come from
     std::optional<std::uint64_t> last_saved_;    // the fingerprint of the last snapshot of this log's data

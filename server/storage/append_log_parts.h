@@ -16,6 +16,8 @@
 #include "server/process/process.h"
 #include "server/storage/append_log.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/snapshot_task.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -27,14 +29,18 @@ struct AppendLog::Parts {
                  [list = deps.settings.process.background_cpus] { bind_thread("bio-cpulist", list); }),
           child(deps.source,
                 [this, &deps] {
-                    if (!rewrite.loud()) log_level(LogLevel::nothing);
-                    adjust_child(deps.settings.process, ChildWork::log_rewrite);
+                    SnapshotTask task = snapshot_task(deps.settings.process, ChildWork::log_rewrite);
+                    if (rewrite.loud()) task.failure_text = "Writing the new base of the AOF failed";
+                    task.in_child = [is_loud = rewrite.loud(), adjust = std::move(task.in_child)] {
+                        if (!is_loud) log_level(LogLevel::nothing);
+                        adjust();
+                    };
+                    return aof::ForkedChild::Setup{deps.snapshots.content(true), std::move(task),
+                                                   deps.clock.wall_ms() / 1000};
                 }),
           log(aof::Folder{owner.files_, directory, deps.settings.aof.directory, deps.settings.aof.file},
               deps.settings.aof, helper, owner),
-          rewrite(
-              log, deps.settings.aof, child, [&owner](AppendFile& file) { return owner.write_base(file); },
-              [&owner] { owner.before_switch(); }) {}
+          rewrite(log, deps.settings.aof, child, [&owner] { owner.before_switch(); }) {}
 
     std::string directory;
     FolderLock lock;

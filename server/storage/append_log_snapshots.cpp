@@ -130,32 +130,46 @@ Status AppendLog::keep_unread_log() {
 
 // ---- Saves
 
-void AppendLog::note_newer_snapshot(std::uint64_t fingerprint) {
-    // Somebody forgot `appendonly yes` once, and corrects that: what was saved meanwhile is not the data of the AOF.
-    if (unread_) return;
-    if (has_all()) {
-        // Before it has its name, so that a crash leaves no snapshot that nobody knows.
-        if (const Status noted = folder().cover_snapshot(fingerprint); !noted)
-            log_warning("Can't record the new snapshot in the AOF directory: {}", noted.error().text());
-        return;
-    }
-    const aof::KnownSnapshot snapshot{.fingerprint = fingerprint, .has = Has::more};
-    last_saved_.reset();
-    if (parts_ != nullptr && parts_->rewrite.running()) {
-        to_note_ = snapshot;  // again when the rewrite is over, which writes a manifest of its own
-        if (parts_->log.busy()) return;
-    }
-    const aof::Folder there = folder();
-    if (!files_.exists(there.manifest_path()).value_or(false)) return;
+namespace {
+
+void record_newer_snapshot(const aof::Folder& there, bool has_lock, std::uint64_t fingerprint) {
+    if (!there.files().exists(there.manifest_path()).value_or(false)) return;
     FolderLock lock;
-    const bool ours = parts_ != nullptr && parts_->lock.held();
-    if (!ours && !lock.take(there.path(), Patience::none)) return;  // the log is another server's
-    if (const Status noted = there.note_snapshot(snapshot); !noted) {
+    if (!has_lock && !lock.take(there.path(), Patience::none)) return;  // the log is another server's
+    if (const Status noted = there.note_snapshot({.fingerprint = fingerprint, .has = Has::more}); !noted) {
         log_warning(
             "Can't record in the manifest of the disabled AOF that the snapshot is newer. A start with `appendonly "
             "yes` would load the older AOF: {}",
             noted.error().text());
     }
+}
+
+}  // namespace
+
+std::function<void(std::uint64_t)> AppendLog::snapshot_recorder() {
+    const auto nothing = [](std::uint64_t) {};
+    // Somebody forgot `appendonly yes` once, and corrects that: what was saved meanwhile is not the data of the AOF.
+    if (unread_) return nothing;
+    if (has_all()) {
+        // Before it has its name, so that a crash leaves no snapshot that nobody knows.
+        return [there = folder()](std::uint64_t fingerprint) {
+            if (const Status noted = there.cover_snapshot(fingerprint); !noted)
+                log_warning("Can't record the new snapshot in the AOF directory: {}", noted.error().text());
+        };
+    }
+    if (parts_ != nullptr && parts_->rewrite.running() && parts_->log.busy()) return nothing;
+    return [there = folder(), has_lock = parts_ != nullptr && parts_->lock.held()](std::uint64_t fingerprint) {
+        record_newer_snapshot(there, has_lock, fingerprint);
+    };
+}
+
+void AppendLog::note_newer_snapshot(std::uint64_t fingerprint) {
+    if (!unread_ && !has_all()) {
+        last_saved_.reset();
+        // Again when the rewrite is over, which writes a manifest of its own.
+        if (parts_ != nullptr && parts_->rewrite.running()) to_note_ = {.fingerprint = fingerprint, .has = Has::more};
+    }
+    snapshot_recorder()(fingerprint);
 }
 
 void AppendLog::note_covered_snapshot(std::uint64_t fingerprint) {

@@ -20,6 +20,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "persistence/aof/base_file.h"
 #include "persistence/aof/replay.h"
 #include "protocol/base/log.h"
 #include "server/core/loading.h"
@@ -134,7 +135,10 @@ Status AppendLog::begin_with_data(aof::Manifest manifest) {
     KEEL_TRY(files_.make_folder(folder.path()));
     const auto write = [&]() -> Status {
         KEEL_TRY(const auto file, files_.create(temporary));
-        KEEL_TRY(write_base(*file));
+        rdb::SnapshotContent content = deps_.snapshots.content(true);
+        content.as_payloads = !deps_.settings.aof.rdb_preamble;
+        rdb::KeyspaceStream stream{content};
+        KEEL_TRY(aof::write_base(*file, stream, deps_.settings.aof, deps_.clock.wall_ms() / 1000));
         return file->sync();
     };
     Status begun = write();

@@ -15,7 +15,7 @@ struct DebugSwitches;
 class Dialer;
 class Effects;
 class Executor;
-class ForkedSource;
+class SnapshotSource;
 class HeldReplies;
 class Keyspace;
 class Loading;
@@ -67,7 +67,7 @@ struct StorageDependencies {
     Loading& loading;
     const DebugSwitches& debug;
     script::Scripting& scripting;
-    ForkedSource& source;
+    SnapshotSource& source;
     const ReplayDependencies& replay;
     Snapshots& snapshots;
     CommandStream& stream;

@@ -46,11 +46,12 @@ class CommandApplier : public repl::StreamTarget {
     [[nodiscard]] std::string describe_failure(const Call& call) const;
     void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
+    void resolve(Call& call) const;
+
     const ReplayDependencies& replay_;
     Session session_;
 
   private:
-    void resolve(Call& call) const;
     [[nodiscard]] static Status check(const Call& call);
     Status take(Call& call);
     Status execute(Call& call);

@@ -17,6 +17,7 @@ void add_to_write_set(WriteSet& writes, Flag flags, const Call& call) {
     const bool writes_keys =
         has(flags, Flag::write) || (is_script && has(flags, Flag::may_replicate)) || name == "watch";
     if (!writes_keys) return;
+    writes.has_script = writes.has_script || is_script;
     KeyList found;
     if (!call.command->find_keys(call.words, found)) return;  // a syntax error: the command will fail
     for (const KeyPosition& position : found.all()) writes.keys.push_back(call.words[position.index]);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The keys that a request may modify, as far as that is known before it runs. MIGRATE uses it to decide which requests
-// must wait (migrations.h).
+// must wait (migrations.h), and so does the WriteGate.
 #pragma once
 
 #include <vector>
@@ -20,6 +20,7 @@ struct WriteSet {
     std::vector<Bytes> keys;        // views into the request, or into the session's queued commands
     bool is_unbounded = false;      // it may also modify keys that it does not name: a script, FLUSHALL
     bool changes_database = false;  // `keys` may be in a database other than the selected one
+    bool has_script = false;
     bool has_migrate = false;
 };
 

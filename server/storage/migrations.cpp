@@ -87,7 +87,7 @@ class Migrations::Job final : public MigrationSource {
     }
     [[nodiscard]] Bytes name(std::size_t key) const { return request_().keys[key]; }
     [[nodiscard]] Database& db() const { return deps_.keyspace.db(request_().from_db); }
-    [[nodiscard]] Entry* entry(std::size_t key) const { return db().peek(Key{name(key)}); }
+    [[nodiscard]] const Entry* entry(std::size_t key) const { return db().peek(Key{name(key)}); }
     bool look();
     void greet();
     bool read_replies();

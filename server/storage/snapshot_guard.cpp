@@ -58,16 +58,19 @@ void SnapshotGuard::cron() {
     if (deps_.settings.snapshot.save.empty()) lock_.release();
 }
 
-rdb::BeforeName SnapshotGuard::before_name(const std::string& path) const {
-    return [this, path, unread = unread_ == path](const std::string& temporary) -> Status {
-        KEEL_TRY(const bool there, files_.exists(path));
+rdb::BeforeName SnapshotGuard::before_name(const std::string& path, bool in_background) const {
+    AppendLog& log = deps_.append_log;
+    std::function<void(std::uint64_t)> record = [&log](std::uint64_t saved) { log.note_newer_snapshot(saved); };
+    if (in_background) record = log.snapshot_recorder();
+    return [&files = files_, path, record, unread = unread_ == path](const std::string& temporary) -> Status {
+        KEEL_TRY(const bool there, files.exists(path));
         if (unread && there) {
-            KEEL_TRY(const std::string kept, set_aside(files_, path, "unread"));
+            KEEL_TRY(const std::string kept, set_aside(files, path, "unread"));
             log_warning("Saving a new {}. The previous file, which was not loaded at startup, is kept as {}", path,
                         kept);
         }
-        KEEL_TRY(const std::uint64_t fingerprint, rdb::fingerprint(files_, temporary));
-        deps_.append_log.note_newer_snapshot(fingerprint);
+        KEEL_TRY(const std::uint64_t fingerprint, rdb::fingerprint(files, temporary));
+        record(fingerprint);
         return {};
     };
 }

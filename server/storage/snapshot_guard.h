@@ -36,7 +36,7 @@ class SnapshotGuard {
     // Now and then, while nothing is saved: without save points the file is free for others.
     void cron();
     // For save_snapshot(). It is a value, and may run in a child.
-    [[nodiscard]] rdb::BeforeName before_name(const std::string& path) const;
+    [[nodiscard]] rdb::BeforeName before_name(const std::string& path, bool in_background = false) const;
     // The snapshot got its name.
     void saved() { unread_.clear(); }
     // The process ends.

@@ -27,6 +27,7 @@
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/replication_hooks.h"
+#include "server/storage/snapshot_task.h"
 
 namespace keel {
 
@@ -287,9 +288,9 @@ Status Snapshots::save_now() {
     logged_at_fork_ = deps_.append_log.has_all();
     const auto save = [this]() -> Status {
         KEEL_TRY(guard_.begin(saves_to_));
-        KEEL_TRY(rdb::save_snapshot(
-            files_, saves_to_, rdb::temporary_for(saves_to_, getpid()), content(), [](std::uint64_t) {},
-            guard_.before_name(saves_to_)));
+        rdb::KeyspaceStream stream{content()};
+        KEEL_TRY(rdb::save_snapshot(files_, saves_to_, rdb::temporary_for(saves_to_, getpid()), stream,
+                                    deps_.settings.snapshot.incremental_fsync, guard_.before_name(saves_to_)));
         return {};
     };
     if (const Status saved = save(); !saved) {
@@ -328,8 +329,8 @@ Status Snapshots::start_child() {
     logged_at_fork_ = deps_.append_log.has_all();
     Status started = guard_.begin(saves_to_);
     if (started) {
-        started = child_.start(
-            content(), saves_to_, [this] { adjust_child(deps_.settings.process); }, guard_.before_name(saves_to_));
+        started = child_.start(content(), saves_to_, snapshot_task(deps_.settings.process, ChildWork::snapshot),
+                               guard_.before_name(saves_to_, true));
     }
     if (!started) {
         figures_.last_ok = false;
@@ -337,7 +338,7 @@ Status Snapshots::start_child() {
         log_warning("{}", started.error().text());
         return started;
     }
-    log_notice("Background saving started by pid {}", child_.pid());
+    log_notice("Background saving started {}", task_origin(child_.id()));
     return {};
 }
 

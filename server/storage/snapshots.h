@@ -107,7 +107,7 @@ class Snapshots final : private rdb::LibrarySink {
     [[nodiscard]] bool may_retry() const;
 
     const StorageDependencies& deps_;
-    PosixFileSystem files_;
+    FileSystem& files_ = system_files();
     SnapshotGuard guard_;
     SnapshotChild child_;
     Figures figures_;

@@ -13,6 +13,7 @@
 #include "persistence/rdb/snapshot_writer.h"
 #include "protocol/base/check.h"
 #include "tests/fuzz/keyspace_fixture.h"
+#include "tests/support/string_sink.h"
 
 namespace {
 
@@ -59,9 +60,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     keel.keyspace.due_keys = DueKeys::show;
     if (!load(keel, {reinterpret_cast<const char*>(data) + 1, size - 1}, data[0] + std::size_t{1})) return 0;
     const std::string before = digest_of(keel.keyspace).hex();
-    Writer out{{}};
-    KEEL_CHECK(write_snapshot(out, {keel.keyspace, keel.settings}, [](std::uint64_t) {}).has_value());
-    const std::string again{out.bytes()};
+    test::StringSink out;
+    KeyspaceStream stream{{keel.keyspace, keel.settings}};
+    KEEL_CHECK(write_snapshot(out, stream).has_value());
+    const std::string& again = out.bytes;
     keel.read_and_change();
     KEEL_CHECK(load(keel, again, 64 * 1024));
     KEEL_CHECK(digest_of(keel.keyspace).hex() == before);

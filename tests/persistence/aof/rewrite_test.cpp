@@ -21,20 +21,22 @@ namespace {
 // A child that does its work when the test says so, with the data as it was when it was forked.
 class FakeChild final : public aof::Child {
   public:
-    Result<int> start(std::function<Status(int)> work) override {
+    explicit FakeChild(aof::WriteBase write_base) : write_base_(std::move(write_base)) {}
+    Result<int> start(bool, Work work) override {
         if (no_fork) return Error{std::string{"fork: Resource temporarily unavailable"}};
         work_ = std::move(work);
         return ++pid;
     }
     void stop(int) override { stopped = true; }
-    bool run() { return work_(pid).has_value(); }
+    bool run() { return work_(pid, write_base_).has_value(); }
 
     int pid = 100;
     bool no_fork = false;
     bool stopped = false;
 
   private:
-    std::function<Status(int)> work_;
+    aof::WriteBase write_base_;
+    Work work_;
 };
 
 // A server whose data are keys with a count: every command is INCR, so one too many or too few shows.
@@ -80,9 +82,8 @@ struct Counting {
     LogLife life;
     std::map<std::string, int> counts;
     std::map<std::string, int> forked;
-    FakeChild child;
-    aof::Rewrite rewrite{life.log, life.settings, child, [this](AppendFile& to) { return write(to); },
-                         [this] { forked = counts; }};
+    FakeChild child{[this](AppendFile& to) { return write(to); }};
+    aof::Rewrite rewrite{life.log, life.settings, child, [this] { forked = counts; }};
 };
 
 // What many tests begin with: a server with an open log on a disk of its own.

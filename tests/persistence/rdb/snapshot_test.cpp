@@ -10,6 +10,7 @@
 #include "tests/support/dump_runner.h"
 #include "tests/support/fake_disk.h"
 #include "tests/support/rdb_bytes.h"
+#include "tests/support/string_sink.h"
 
 using namespace keel;
 using namespace keel::rdb;
@@ -27,10 +28,10 @@ class Libraries final : public LibrarySink {
 };
 
 std::string snapshot_of(DumpRunner& keel, std::vector<std::string> libraries = {}) {
-    Writer out{{}};
-    const SnapshotContent content{keel.keyspace, keel.settings, {{"redis-ver", "7.4.0"}}, std::move(libraries)};
-    REQUIRE(write_snapshot(out, content, [](std::uint64_t) {}));
-    return std::string{out.bytes()};
+    test::StringSink out;
+    KeyspaceStream stream{{keel.keyspace, keel.settings, {{"redis-ver", "7.4.0"}}, std::move(libraries)}};
+    REQUIRE(write_snapshot(out, stream));
+    return out.bytes;
 }
 
 // Loads into an emptied keyspace; the reason if that fails.
@@ -95,9 +96,9 @@ TEST_CASE("snapshot: the version is the oldest that can hold the data") {
     CHECK(keel("HPEXPIRETIME hash FIELDS 1 f") == "*1\r\n:1800000000000\r\n");
 
     keel.snapshot.compatible_with = Snapshot::CompatibleWith::redis70;
-    Writer out{{}};
-    const SnapshotContent content{keel.keyspace, keel.settings};
-    const Status refused = write_snapshot(out, content, [](std::uint64_t) {});
+    test::StringSink out;
+    KeyspaceStream stream{{keel.keyspace, keel.settings}};
+    const auto refused = write_snapshot(out, stream);
     REQUIRE_FALSE(refused);
     CHECK(refused.error().text() == "key \"hash\": fields with deadlines cannot be told to redis-7.0 and redis-7.2");
 }
@@ -279,7 +280,6 @@ TEST_CASE("snapshot: whatever call to the disk fails, a whole file stays under t
     DumpRunner keel;
     fill(keel);
     const SnapshotContent content{keel.keyspace, keel.settings};
-    const auto nobody = [](std::uint64_t) {};
     const std::string path = "/data/dump.rdb";
     for (std::uint64_t nth = 1;; ++nth) {
         FakeDisk disk{nth};
@@ -287,7 +287,8 @@ TEST_CASE("snapshot: whatever call to the disk fails, a whole file stays under t
         disk.put(path, "what was there");
         const std::uint64_t before = disk.changing_calls();
         disk.fail(std::nullopt, nth);
-        const auto saved = save_snapshot(disk, path, temporary_for(path, 7), content, nobody);
+        KeyspaceStream stream{content};
+        const auto saved = save_snapshot(disk, path, temporary_for(path, 7), stream, true);
         const bool failed = disk.changing_calls() - before >= nth;
         INFO("call " << nth);
         CHECK(saved.has_value() != failed);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "persistence/snapshot_source.h"
+#include "persistence/forked_source.h"
 
 #include <unistd.h>
 
 #include <algorithm>
 #include <utility>
+
+#include "protocol/base/log.h"
 
 namespace keel {
 
@@ -17,17 +19,16 @@ struct Report {
 };
 
 // The child's side of the pipe.
-class Reporter final : public SnapshotSource::Progress {
+class Reporter {
   public:
     Reporter(int pipe, const Clock& clock) : pipe_(pipe), clock_(clock), told_us_(clock.steady_us()) {}
 
-    void add(std::uint64_t keys) override {
+    void add(std::uint64_t keys) {
         constexpr std::int64_t kEachUs = 100'000;
         keys_ += keys;
         const std::int64_t now = clock_.steady_us();
         if (now - told_us_ >= kEachUs) tell(now);
     }
-    [[nodiscard]] std::uint64_t copied_bytes() const override { return copied_; }
 
     void finish() {
         measure_from_us_ = 0;
@@ -59,18 +60,20 @@ class Reporter final : public SnapshotSource::Progress {
 
 }  // namespace
 
-Result<int> ForkedSource::start(const Task& task) {
+Result<int> ForkedSource::start(const rdb::SnapshotContent& content, const SnapshotTask& task) {
     KEEL_TRY(child_.start([&](int pipe) {
+        task.in_child();
         Reporter reporter{pipe, clock_};
-        const Status done = task(getpid(), reporter);
+        rdb::KeyspaceStream stream{content, [&reporter](std::uint64_t keys) { reporter.add(keys); }};
+        const Status done = task.sink(getpid(), stream);
+        if (!done && !task.failure_text.empty()) log_warning("{}: {}", task.failure_text, done.error().text());
         reporter.finish();
         return done ? 0 : 1;
     }));
-    id_ = child_.pid();
     stopped_ = false;
-    figures_ = {.told_us = clock_.steady_us(), .forks = child_.figures()};
+    figures_ = {.told_us = clock_.steady_us()};
     on_switch_(true);
-    return int{id_};
+    return int{child_.pid()};
 }
 
 void ForkedSource::hear() {

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// How a read-only command produces a long reply in slices, between which other clients are served. The reply is that of the
+// moment at which the command began.
+//
+//     if (is_long_reply(cx, *entry, count, total))
+//         return cx.slicer->reply(cx, ReplyKind::array, entry, [&](SlicedOutput& out) { return write_all(view, out); });
+//     ... the same reply at once ...
+//
+// The steps may read the value of `entry`, which is pinned, or whatever a PointInTimeScan of their own shows them. The first
+// step runs before reply() returns. They must keep no reference to the Context or to the arguments.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+
+#include "datatypes/command/context.h"
+#include "datatypes/core/steps.h"
+
+namespace keel {
+
+enum class ReplyKind : std::uint8_t { array, map, set };
+
+struct SlicedOutput {
+    Reply& reply;            // for the elements; the header is added at the end
+    std::size_t length = 0;  // of the aggregate; a map counts pairs
+};
+
+class Slicer {
+  public:
+    // False inside MULTI and scripts, and wherever else the client cannot be suspended.
+    [[nodiscard]] virtual bool accepts(const Context& cx) const = 0;
+    // `entry` is null if no single value is read. Nothing may have been replied or changed: the command may be run again.
+    virtual Status reply(Context& cx, ReplyKind kind, const Entry* entry,
+                         absl::FunctionRef<Steps(SlicedOutput&)> start) = 0;
+
+  protected:
+    ~Slicer() = default;
+};
+
+// From this many elements on, a reply takes about 100 microseconds.
+inline constexpr std::size_t kLongReplyElements = 4096;
+
+[[nodiscard]] inline bool may_slice(const Context& cx) { return cx.slicer != nullptr && cx.slicer->accepts(cx); }
+
+// For a reply with `count` of the `total` elements of a value.
+[[nodiscard]] inline bool is_long_reply(const Context& cx, const Entry& entry, std::size_t count, std::size_t total) {
+    constexpr std::size_t kAlwaysShort = 128;
+    constexpr std::size_t kLongReplyBytes = std::size_t{256} * 1024;
+    if (count <= kAlwaysShort) [[likely]]
+        return false;
+    return (count >= kLongReplyElements || estimated_bytes(entry.value()) / total * count >= kLongReplyBytes) &&
+           may_slice(cx);
+}
+
+}  // namespace keel

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "persistence/aof/base_file.h"
+
+#include <string>
+
+#include "persistence/aof/rewrite.h"
+#include "persistence/rdb/dump.h"
+#include "persistence/rdb/snapshot_file.h"
+#include "protocol/base/number.h"
+#include "protocol/resp/request_writer.h"
+
+namespace keel::aof {
+
+Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s) {
+    if (stream.plan().dialect) {
+        KEEL_TRY(rdb::write_snapshot_file(file, stream, settings.rewrite_incremental_fsync));
+        return {};
+    }
+    BaseWriter out{file};
+    if (settings.timestamps) out.timestamp(now_s);
+    std::string text;
+    const auto write = [&](std::initializer_list<Bytes> words) {
+        text.clear();
+        append_request(text, words);
+        out.write(text);
+    };
+    for (const std::string& code : stream.plan().libraries) write({"FUNCTION", "LOAD", code});
+    int selected = -1;
+    KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
+        if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});
+        rdb::Writer payload{{.squeeze = stream.plan().options.squeeze, .checksum = true}};
+        rdb::write_payload(payload, key.header.tag, key.header.version, save_value);
+        const UnixMs deadline = key.header.deadline != kNoDeadline ? key.header.deadline : 0;
+        write({"RESTORE", key.name, integer_text(deadline), payload.bytes(), "REPLACE", "ABSTTL"});
+        return out.status();
+    }));
+    return out.finish();
+}
+
+}  // namespace keel::aof

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Writes the base file of an AOF: an RDB snapshot, or FUNCTION LOAD, SELECT and one RESTORE per key.
+#pragma once
+
+#include <cstdint>
+
+#include "conf/settings/aof.h"
+#include "persistence/file_system.h"
+#include "persistence/rdb/snapshot_stream.h"
+
+namespace keel::aof {
+
+// A stream with SnapshotContent::as_payloads is written as commands, which holds the payload of one key in memory at a time.
+Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s);
+
+}  // namespace keel::aof

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "persistence/forkless/recorder.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel::forkless {
+
+namespace {
+
+constexpr std::size_t kKiB = 1024;
+// Larger collections are recorded in steps. One call of the visitor also copies about this much at most.
+constexpr std::size_t kLargeValueBytes = 128 * kKiB;
+// A write to a shared string would copy it. For larger ones the writer waits instead.
+constexpr std::size_t kLargeStringBytes = 512 * kKiB;
+constexpr std::uint64_t kMaxReadAheadBytes = 4096 * kKiB;
+constexpr std::uint64_t kSinkBytes = 768 * kKiB;  // its output and compression buffers, and the chunks being filled
+
+std::size_t chunk_bytes_for(std::uint64_t limit_bytes) {
+    return std::clamp<std::uint64_t>(limit_bytes / 16, kKiB, 128 * kKiB);
+}
+
+bool is_large(const ValueRef& value) {
+    return estimated_bytes(value) > (value.type == Type::string ? kLargeStringBytes : kLargeValueBytes);
+}
+
+}  // namespace
+
+Recorder::DatabaseScan::DatabaseScan(Recorder& owner, int db)
+    : index(db),
+      scan(owner.keyspace_.db(db), *this, owner.stream_.plan().slots ? &*owner.stream_.plan().slots : nullptr),
+      owner_(owner) {}
+
+Recorder::PinnedKey::PinnedKey(Recorder& owner, rdb::SavedKey saved, const DatabaseScan& from, const ValueRef& value,
+                               bool large)
+    : name(saved.name), key(std::move(saved)), is_large(large), owner_(owner) {
+    key.name = name;
+    pin(from.scan.views(), value);
+}
+
+Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes)
+    : keyspace_(keyspace),
+      stream_(stream),
+      limit_bytes_(limit_bytes),
+      read_ahead_bytes_(std::clamp<std::uint64_t>(limit_bytes / 4, 1, kMaxReadAheadBytes)),
+      tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) { stream_.push(std::move(chunk)); }),
+      side_tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) {
+          side_bytes_ += chunk.memory_bytes;
+          side_chunks_.push_back(std::move(chunk));
+      }) {
+    for (const auto& database : stream.plan().databases) scans_.emplace_back(*this, database.db);
+}
+
+Recorder::~Recorder() {
+    keyspace_.views.is_buffer_full = false;
+    keyspace_.views.release();
+    keyspace_.views.buffer_bytes = 0;
+}
+
+void Recorder::update_state() {
+    ReadViewState& state = keyspace_.views;
+    const std::uint64_t bytes = buffer_bytes();
+    peak_bytes_ = std::max(peak_bytes_, bytes);
+    state.buffer_bytes = bytes + scan_bytes_ + kSinkBytes;
+    // The read-ahead is reserved, so that a large value can be completed while the side tape is full.
+    const bool is_full = !scans_.empty() && bytes != 0 && bytes + read_ahead_bytes_ >= limit_bytes_;
+    if (std::exchange(state.is_buffer_full, is_full) && !is_full) state.release();
+}
+
+bool Recorder::step() {
+    if (stream_.is_aborted()) return false;
+    while (!shared_.empty() && shared_.front().tape_end <= stream_.consumed_bytes()) shared_.pop_front();
+    if (current_.empty() && !(urgent_.empty() && queued_.empty())) {
+        if (urgent_.empty() && stream_.queued_bytes() >= read_ahead_bytes_) return false;
+        begin_next_pinned();
+    } else if (!current_.empty()) {
+        const bool is_urgent = current_.front().has_waiting_writer || !urgent_.empty();
+        const bool has_room = is_urgent && buffer_bytes() < limit_bytes_ / 2;
+        if (!has_room && stream_.queued_bytes() >= read_ahead_bytes_) return false;
+        if (!current_steps_.step()) end_current();
+    } else if (!scans_.empty()) {
+        if (stream_.queued_bytes() >= read_ahead_bytes_) return false;
+        DatabaseScan& first = scans_.front();
+        if (first.scan.step()) return true;
+        scan_bytes_ -= first.counted_bytes;
+        scans_.pop_front();
+    } else {
+        if (!std::exchange(has_ended_, true)) tape_.end_tape();
+        return false;
+    }
+    return true;
+}
+
+void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) {
+    const TapeWriter& out = current_.empty() ? tape_ : side_tape_;
+    const std::uint64_t enough_bytes = out.recorded_bytes() + kLargeValueBytes;
+    for (const Entry* const entry : entries) {
+        Result<rdb::SavedKey> key = rdb::describe_key(stream_.plan(), keyspace_.ages, from.index, *entry);
+        if (!key) return stream_.abort(key.error());
+        const ValueRef value = entry->value();
+        const bool large = value.payload != nullptr && is_large(value);
+        if (large || (value.payload != nullptr && out.recorded_bytes() >= enough_bytes)) {
+            queued_.emplace_back(*this, *std::move(key), from, value, large);
+            queued_.back().position = std::prev(queued_.end());
+        } else {
+            record_whole(*key, value);
+        }
+    }
+    const std::size_t scan_bytes = from.scan.memory_bytes();
+    scan_bytes_ += scan_bytes - std::exchange(from.counted_bytes, scan_bytes);
+    update_state();
+}
+
+void Recorder::record_whole(const rdb::SavedKey& key, const ValueRef& value) {
+    TapeWriter& out = current_.empty() ? tape_ : side_tape_;
+    out.begin_key(key);
+    type_ops(value.type).save(value, key.header.tag, out).finish();
+    out.end_value();
+}
+
+void Recorder::hurry(PinnedKey& pinned) {
+    pinned.has_waiting_writer = true;
+    if (pinned.state == PinnedKey::State::recorded) return;
+    if (!pinned.is_large && !keyspace_.views.is_buffer_full) return finish(pinned);
+    if (pinned.state != PinnedKey::State::queued) return;
+    pinned.state = PinnedKey::State::urgent;
+    urgent_.splice(urgent_.end(), queued_, pinned.position);
+}
+
+void Recorder::finish(PinnedKey& pinned) {
+    const PinnedKey::State state = std::exchange(pinned.state, PinnedKey::State::recorded);
+    if (state == PinnedKey::State::recording) {
+        current_steps_.finish();  // the next step() ends the value
+    } else if (state != PinnedKey::State::recorded) {
+        record_whole(pinned.key, pinned.pinned_value());
+    }
+    pinned.unpin();
+    update_state();
+}
+
+void Recorder::begin_next_pinned() {
+    PinnedKeys& from = urgent_.empty() ? queued_ : urgent_;
+    PinnedKey& next = from.front();
+    if (next.state == PinnedKey::State::recorded) return from.pop_front();
+    current_.splice(current_.end(), from, from.begin());
+    next.state = PinnedKey::State::recording;
+    tape_.begin_key(next.key);
+    current_steps_ = type_ops(next.pinned_value().type).save(next.pinned_value(), next.key.header.tag, tape_);
+    if (!current_steps_.step()) end_current();
+}
+
+void Recorder::end_current() {
+    tape_.end_value();
+    PinnedKey& done = current_.front();
+    done.state = PinnedKey::State::recorded;
+    side_tape_.flush();
+    const bool is_shared = done.is_pinned() && done.is_large && done.pinned_value().type == Type::string;
+    if (is_shared || !side_chunks_.empty()) tape_.flush();
+    done.tape_end = stream_.pushed_bytes();
+    if (is_shared) shared_.splice(shared_.end(), current_);
+    current_.clear();
+    for (TapeChunk& chunk : std::exchange(side_chunks_, {})) stream_.push(std::move(chunk));
+    side_bytes_ = 0;
+}
+
+}  // namespace keel::forkless

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "persistence/forkless/tape_stream.h"
+
+#include <chrono>
+#include <utility>
+
+#include "protocol/base/check.h"
+
+namespace keel::forkless {
+
+void TapeStream::push(TapeChunk chunk) {
+    if (is_aborted()) return;
+    pushed_bytes_ += chunk.memory_bytes;
+    {
+        const std::lock_guard lock{mutex_};
+        chunks_.push_back(std::move(chunk));
+    }
+    changed_.notify_one();
+}
+
+void TapeStream::abort(const Error& reason) {
+    std::deque<TapeChunk> dropped;  // a sink that hangs must not keep them
+    {
+        const std::scoped_lock lock{commit_mutex_, mutex_};
+        if (!reason_) reason_ = reason;
+        is_aborted_ = true;
+        dropped.swap(chunks_);
+    }
+    changed_.notify_one();
+}
+
+Status TapeStream::status() {
+    if (!is_aborted()) return {};
+    const std::lock_guard lock{mutex_};
+    return Error{reason_.value()};
+}
+
+Status TapeStream::each_key(KeyVisitor visit) {
+    const auto save_value = [this](Saver& out) {
+        for (auto op = next_op(); op && op != TapeOp::end_of_value; op = next_op()) reader_.replay(*op, out);
+    };
+    std::string name;  // the value may continue in another chunk
+    std::uint64_t keys = 0;
+    for (auto op = next_op(); op && op != TapeOp::end; op = next_op()) {
+        KEEL_CHECK(op == TapeOp::key);
+        rdb::SavedKey key = reader_.read_key();
+        key.name = name.assign(key.name);
+        KEEL_TRY(visit(key, save_value));
+        keys_read_.store(++keys, std::memory_order_relaxed);
+        if (const std::int64_t delay_us = plan().delay_after_us(keys); delay_us != 0) sleep(delay_us);
+    }
+    consumed_bytes_ += std::exchange(chunk_, {}).memory_bytes;
+    return status();
+}
+
+std::optional<TapeOp> TapeStream::next_op() {
+    if (reader_.at_end() && !next_chunk()) [[unlikely]]
+        return std::nullopt;
+    return reader_.next_op();
+}
+
+bool TapeStream::next_chunk() {
+    reader_ = {};
+    const std::size_t consumed = std::exchange(chunk_, {}).memory_bytes;  // releases its blocks first
+    consumed_bytes_.fetch_add(consumed, std::memory_order_release);
+    std::unique_lock lock{mutex_};
+    changed_.wait(lock, [this] { return is_aborted() || !chunks_.empty(); });
+    if (is_aborted()) return false;
+    chunk_ = std::move(chunks_.front());
+    chunks_.pop_front();
+    reader_ = TapeReader{chunk_};
+    return true;
+}
+
+void TapeStream::sleep(std::int64_t delay_us) {
+    std::unique_lock lock{mutex_};
+    changed_.wait_for(lock, std::chrono::microseconds{delay_us}, [this] { return is_aborted(); });
+}
+
+Status TapeStream::note_progress() {
+    writes_.fetch_add(1, std::memory_order_relaxed);
+    return status();
+}
+
+Status TapeStream::commit(absl::FunctionRef<Status()> publish) {
+    const std::lock_guard lock{commit_mutex_};
+    KEEL_TRY(status());
+    return publish();
+}
+
+}  // namespace keel::forkless

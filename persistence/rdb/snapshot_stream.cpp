@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "persistence/rdb/snapshot_stream.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "conf/settings/memory.h"
+#include "datatypes/core/active_times.h"
+#include "datatypes/core/newest_part.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+
+namespace keel::rdb {
+
+namespace {
+
+SnapshotPlan::Age age_for(EvictionPolicy policy) {
+    switch (policy) {
+        case EvictionPolicy::allkeys_lrm:
+        case EvictionPolicy::volatile_lrm:
+        case EvictionPolicy::allkeys_lru:
+        case EvictionPolicy::volatile_lru: return SnapshotPlan::Age::idle;
+        case EvictionPolicy::allkeys_lfu:
+        case EvictionPolicy::volatile_lfu: return SnapshotPlan::Age::frequency;
+        default: return SnapshotPlan::Age::none;
+    }
+}
+
+std::uint64_t count_keys(const Database& db, const std::optional<SlotFilter>& slots) {
+    if (!slots || db.size() == 0) return db.size();
+    std::uint64_t keys = 0;
+    for (std::uint16_t slot = 0; slot < kSlotCount; ++slot) keys += (*slots)[slot] ? db.slot_size(slot) : 0;
+    return keys;
+}
+
+template <typename F>
+void each_entry(const Database& db, const std::optional<SlotFilter>& slots, F&& visit) {
+    if (!slots) return db.table().each([&visit](const Entry* entry) { visit(*entry); });
+    for (std::uint16_t slot = 0; slot < kSlotCount; ++slot) {
+        if (!(*slots)[slot]) continue;
+        std::uint64_t cursor = 0;
+        do cursor = db.scan_slot(slot, cursor, visit);
+        while (cursor != 0);
+    }
+}
+
+// Null: whatever is the oldest that can hold the data.
+const RdbDialect* chosen(Snapshot::CompatibleWith form) {
+    switch (form) {
+        case Snapshot::CompatibleWith::redis70: return &kRedis70;
+        case Snapshot::CompatibleWith::redis72: return &kRedis72;
+        case Snapshot::CompatibleWith::redis74: return &kRedis74;
+        case Snapshot::CompatibleWith::redis88: return &kRedis88;
+        case Snapshot::CompatibleWith::valkey9: return &kValkey9;
+        case Snapshot::CompatibleWith::oldest:
+        case Snapshot::CompatibleWith::oldest_up_to_redis86: break;
+    }
+    return nullptr;
+}
+
+}  // namespace
+
+RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) {
+    if (const RdbDialect* dialect = chosen(form)) return *dialect;
+    if (Redis88Part::any() && form == Snapshot::CompatibleWith::oldest) return kRedis88;
+    if (Redis86Part::any()) return kRedis86;
+    for (int i = 0; i < keyspace.count(); ++i) {
+        if (keyspace.db(i).member_deadline_count() != 0) return kRedis74;
+    }
+    return kRedis70;
+}
+
+RdbDialect dialect_for(Snapshot::CompatibleWith form, const ValueRef& value) {
+    if (const RdbDialect* dialect = chosen(form)) return *dialect;
+    if (value.type == Type::stream) {
+        const RdbTag tag = *type_ops(value.type).tag(value, kRedis88);
+        if (tag >= RdbTag::stream4) return tag == RdbTag::stream5 ? kRedis88 : kRedis86;
+    }
+    return members_may_expire(value.type) && type_ops(value.type).next_deadline(value) != kNoDeadline ? kRedis74
+                                                                                                      : kRedis70;
+}
+
+std::uint64_t SnapshotPlan::keys() const {
+    std::uint64_t total = 0;
+    for (const DatabaseSize& database : databases) total += database.keys;
+    return total;
+}
+
+// A negative setting means one microsecond after that many keys.
+std::int64_t SnapshotPlan::delay_after_us(std::uint64_t keys) const {
+    if (key_delay_us >= 0) return key_delay_us;
+    return keys % static_cast<std::uint64_t>(-std::int64_t{key_delay_us}) == 0 ? 1 : 0;
+}
+
+SnapshotPlan plan_snapshot(const SnapshotContent& content) {
+    const Snapshot& settings = content.settings.snapshot;
+    const Snapshot::CompatibleWith form = content.form.value_or(settings.compatible_with);
+    SnapshotPlan plan{.facts = content.facts,
+                      .libraries = content.libraries,
+                      .databases = {},
+                      .slots = content.slots,
+                      .form = form,
+                      .dialect = std::nullopt,
+                      .age = age_for(content.settings.memory.policy),
+                      .options = {.squeeze = settings.compression, .checksum = settings.checksum},
+                      .key_delay_us = settings.key_save_delay_us};
+    if (!content.as_payloads) plan.dialect = dialect_for(form, content.keyspace);
+    for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {
+        const Database& db = content.keyspace.db(i);
+        if (const std::uint64_t keys = count_keys(db, content.slots); keys != 0)
+            plan.databases.push_back({i, keys, std::min<std::uint64_t>(keys, db.deadline_count())});
+    }
+    return plan;
+}
+
+Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db, const Entry& entry) {
+    const ValueRef value = entry.value();
+    const RdbDialect dialect = plan.dialect ? *plan.dialect : dialect_for(plan.form, value);
+    const Result<RdbTag> tag = type_ops(value.type).tag(value, dialect);
+    if (!tag) return Error{fmt::format("key {}: {}", user_data(quoted(entry.key())), tag.error().text())};
+    SavedKey key{.header = {.deadline = entry.deadline(), .age = 0, .db = db, .version = dialect.version, .tag = *tag},
+                 .name = entry.key()};
+    if (plan.age == SnapshotPlan::Age::idle) key.header.age = ages.idle_seconds(entry);
+    if (plan.age == SnapshotPlan::Age::frequency) key.header.age = ages.frequency(entry);
+    if (*tag == RdbTag::stream2) key.active_times = stream::encode_active_times(value);
+    return key;
+}
+
+Status KeyspaceStream::each_key(KeyVisitor visit) {
+    constexpr std::uint64_t kTellEach = 1024;
+    std::uint64_t keys = 0;
+    const auto show = [&](int db, const Entry& entry) -> Status {
+        const Result<SavedKey> key = describe_key(plan(), keyspace_.ages, db, entry);
+        if (!key) return key.error();
+        KEEL_TRY(visit(*key,
+                       [&](Saver& out) { type_ops(entry.type()).save(entry.value(), key->header.tag, out).finish(); }));
+        if (++keys % kTellEach == 0 && tell_) tell_(kTellEach);
+        if (const std::int64_t delay_us = plan().delay_after_us(keys); delay_us != 0)
+            std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
+        return {};
+    };
+    for (const SnapshotPlan::DatabaseSize& database : plan().databases) {
+        Status status;
+        each_entry(keyspace_.db(database.db), plan().slots, [&](const Entry& entry) {
+            if (status) status = show(database.db, entry);
+        });
+        KEEL_TRY(std::move(status));
+    }
+    if (tell_) tell_(keys % kTellEach);
+    return {};
+}
+
+Status ReportingSink::write(Bytes bytes) {
+    constexpr std::size_t kPieceBytes = std::size_t{256} * 1024;
+    for (; !bytes.empty(); bytes.remove_prefix(std::min(bytes.size(), kPieceBytes))) {
+        KEEL_TRY(sink_.write(bytes.substr(0, kPieceBytes)));
+        KEEL_TRY(stream_.note_progress());
+    }
+    return {};
+}
+
+}  // namespace keel::rdb

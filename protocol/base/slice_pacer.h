@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Decides how long the event loop works on a background computation before it serves clients again.
+//
+// A slice is short on a lightly loaded server, where it adds directly to the latency of requests. Under load it grows to half
+// the time that clients took since the last one, so that the computation still gets about a third of the CPU.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "protocol/base/clock.h"
+
+namespace keel {
+
+class SlicePacer {
+  public:
+    // `delay_us` is the setting `slice-delay`, and may change.
+    SlicePacer(const Clock& clock, const std::int32_t& delay_us) : clock_(clock), delay_us_(delay_us) {}
+
+    // Calls step() for one slice, or until it returns false. Returns its last result.
+    template <typename F>
+    bool run(F&& step) {
+        std::int64_t now_us = clock_.steady_us();
+        if (has_more_ && now_us < next_us()) return true;
+        const std::int64_t share_us = has_more_ ? (now_us - ended_us_) / 2 : 0;
+        const std::int64_t end_us = now_us + std::clamp(share_us, kMinSliceUs, kMaxSliceUs);
+        do {
+            has_more_ = step();
+            now_us = clock_.steady_us();
+        } while (has_more_ && now_us < end_us && delay_us_ == 0);
+        ended_us_ = now_us;
+        return has_more_;
+    }
+    // When the next slice is due, by the steady clock.
+    [[nodiscard]] std::int64_t next_us() const { return ended_us_ + delay_us_; }
+
+  private:
+    static constexpr std::int64_t kMinSliceUs = 40;
+    static constexpr std::int64_t kMaxSliceUs = 250;
+
+    const Clock& clock_;
+    const std::int32_t& delay_us_;
+    std::int64_t ended_us_ = 0;
+    bool has_more_ = false;
+};
+
+}  // namespace keel

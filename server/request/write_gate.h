@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Delays a write while it would cause a long pause, or exceed the memory limit of a forkless snapshot:
+//
+//     its key has a large value that a snapshot or a sliced command is reading
+//     the snapshot's buffer is full, and its key is not saved yet (or it is a script, or would evict keys)
+//
+// The request has not started, and passes all checks again when it is resumed. A write that gets past this gate, such as that
+// of a script to an undeclared key, is still correct: see datatypes/keyspace/read_views.h.
+#pragma once
+
+#include <cstdint>
+
+#include "server/session/call.h"
+#include "server/session/session.h"
+
+namespace keel {
+
+struct Server;
+
+class WriteGate {
+  public:
+    explicit WriteGate(Server& server) : server_(server) {}
+
+    [[nodiscard]] bool must_wait(Session& session, const Call& call);
+    // Suspends the client if it must wait.
+    [[nodiscard]] bool defer(Session& session, const Call& call);
+    // A reason to wait has ended since the last resume_writers().
+    [[nodiscard]] bool has_release() const;
+    // Resumes all waiting clients if so, and returns true.
+    bool resume_writers();
+
+  private:
+    Server& server_;
+    std::uint64_t seen_releases_ = 0;
+};
+
+}  // namespace keel
