@@ -155,7 +155,9 @@ bool SlicedReplies::run_slice(bool has_resumed_writers) {
     }
     running_.splice(running_.end(), running_, running_.begin());
     job.session.waiting_bytes = job.elements.memory_bytes();
-    return job.session.ended && probe_connection(job);
+    if (job.session.ended) probe_connection(job);
+    server_.clients.wrote_to(job.session);  // which also accounts for its memory
+    return job.session.ended;
 }
 
 // The writers of a value that is no longer pinned have had their turn.
@@ -174,13 +176,11 @@ void SlicedReplies::retry_postponed() {
 
 // The end of the input does not tell whether the client has gone, or has only shut down its sending side and waits for the
 // reply. One that has gone answers any byte with a reset, which closes the connection and cancels the command.
-bool SlicedReplies::probe_connection(Job& job) {
+void SlicedReplies::probe_connection(Job& job) {
     Session& session = job.session;
     const bool gets_other_output = session.subscribed() || session.tracker != nullptr || session.monitor;
-    if (job.has_written() || job.is_muted() || session.holds_reply || gets_other_output) return false;
+    if (job.has_written() || job.is_muted() || session.holds_reply || gets_other_output) return;
     job.write_first_byte(session.reply);
-    server_.clients.wrote_to(session);
-    return true;
 }
 
 void SlicedReplies::complete(Job& job) {

@@ -48,7 +48,7 @@ class SlicedReplies final : public Slicer {
     void cancel(std::uint64_t session_id);
     bool run_slice(bool has_resumed_writers);
     void retry_postponed();
-    bool probe_connection(Job& job);
+    static void probe_connection(Job& job);
     void complete(Job& job);
 
     Server& server_;

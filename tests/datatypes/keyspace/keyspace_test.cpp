@@ -245,7 +245,7 @@ class World {
         }
         const std::uint64_t hits = keyspace_.counters.hits;
         const std::uint64_t misses = keyspace_.counters.misses;
-        Entry* entry = random_.below(2) == 0 ? db(i).look(Key{name}) : db(i).read(Key{name});
+        const Entry* entry = random_.below(2) == 0 ? db(i).look(Key{name}) : db(i).read(Key{name});
         const Known* known = meet(i, name);
         REQUIRE((entry != nullptr) == (known != nullptr));
         REQUIRE(keyspace_.counters.hits == hits + (known != nullptr ? 1 : 0));
@@ -361,16 +361,16 @@ TEST_CASE("keyspace: where keys expire is announced, a due key goes at the first
     Silent listener;
     Keyspace keyspace{1, lazy_free, listener, 1000};
     Database& db = keyspace.db(0);
-    const auto look_ups = {&Database::look, &Database::read, &Database::write};
-    for (const auto look_up : look_ups) {
+    using LookUp = std::function<const Entry*(Database&, const Key&)>;
+    for (const LookUp& look_up : {LookUp{&Database::look}, LookUp{&Database::read}, LookUp{&Database::write}}) {
         db.put(Key{"k"}, nullptr, integer(1), keyspace.now() + 10);
         keyspace.set_now(keyspace.now() + 10);
         listener.expired = 0;
         CHECK(db.peek(Key{"k"}) == nullptr);
         CHECK(listener.expired == 0);
         CHECK(db.size() == 1);
-        CHECK((db.*look_up)(Key{"k"}) == nullptr);
-        CHECK((db.*look_up)(Key{"k"}) == nullptr);
+        CHECK(look_up(db, Key{"k"}) == nullptr);
+        CHECK(look_up(db, Key{"k"}) == nullptr);
         CHECK(listener.expired == 1);
         CHECK(db.size() == 0);
     }
