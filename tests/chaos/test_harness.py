@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Each check of tools/chaos fails when its guarantee is broken on real servers, and a run leaves nothing behind."""
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -56,3 +57,11 @@ def test_a_signal_ends_all_processes(command, tmp_path, number):
             launcher.send_signal(number)
     assert launcher.returncode != 0
     wait_for(lambda: not namespaces & {network_namespace(pid) for pid in processes})
+
+
+def test_the_summary_counts_forkless_snapshots(chaos):
+    status, output = chaos(*SMALL, "--set=snapshot-method=forkless", "--actions", "replica_fails_in_resync")
+    assert status == 0
+    saves, rewrites, resyncs = map(int, re.search(r"forkless: (\d+) saves, (\d+) AOF rewrites, (\d+) full resyncs", output).groups())
+    assert saves + rewrites > 0 and resyncs > 1
+    assert "forked: 0 saves, 0 AOF rewrites, 0 full resyncs" in output

@@ -7,6 +7,7 @@
     actions/               what operators and faults do
     workload, driver       the client threads, and the writes of the ledger
     clients                the clients that use redis-py; ioredis_client uses ioredis
+    snapshot_load          saves and AOF rewrites during the actions; snapshot_settings selects each node's method
     consistency/           the clients and checks of --consistency
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each

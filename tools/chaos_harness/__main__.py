@@ -85,6 +85,8 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
 
 def make_plans(arguments: argparse.Namespace) -> list[Plan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
+    if not keel and fixed.setdefault("snapshot-method", "fork") != "fork":
+        raise ValueError("forkless snapshots need keel-server")
     if not arguments.consistency and not arguments.control:
         if fixed.keys() & CONSISTENCY_CHOICES.keys():
             raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")

@@ -11,6 +11,7 @@ from . import config
 from .network import Network
 from .node import Node
 from .options import Options
+from .snapshot_settings import SnapshotSettings
 from .violation import Check, Violation, poll, require
 
 FAILOVER_ATTEMPTS = 3
@@ -31,7 +32,7 @@ class Shard:
 
 
 class Deployment(abc.ABC):
-    def __init__(self, options: Options, binary: Path, logs: Path, note: Callable[[str], None]) -> None:
+    def __init__(self, options: Options, binary: Path, logs: Path, note: Callable[[str], None], snapshots: SnapshotSettings) -> None:
         self.options = options
         self.binary = binary
         self.keel = is_keel(binary)
@@ -42,6 +43,7 @@ class Deployment(abc.ABC):
         self.sentinels: list[Node] = []
         self.unplanned_failovers = 0
         self._logs = logs
+        self._snapshots = snapshots
         self._created = 0
 
     @abc.abstractmethod
@@ -91,7 +93,8 @@ class Deployment(abc.ABC):
 
     def new_node(self, address: str | None = None, sentinel: bool = False) -> Node:
         self._created += 1
-        node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self._logs, sentinel)
+        node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self._logs, sentinel,
+                    self._snapshots)
         self.network.attach(node.name, address or self.network.new_address())
         self.nodes.append(node)
         return node

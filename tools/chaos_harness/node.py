@@ -14,6 +14,7 @@ import redis  # type: ignore[import]
 from . import config, sandbox
 from .network import DOMAIN, Network
 from .options import Options
+from .snapshot_settings import SnapshotSettings
 from .violation import PATIENCE, Check, CommandFailed, Violation, require
 from .volume import Volume
 
@@ -22,7 +23,8 @@ Argument = str | int | bytes
 
 
 class Node:
-    def __init__(self, name: str, binary: Path, options: Options, network: Network, logs: Path, sentinel: bool) -> None:
+    def __init__(self, name: str, binary: Path, options: Options, network: Network, logs: Path, sentinel: bool,
+                 snapshots: SnapshotSettings) -> None:
         self.name = name
         self.binary = binary
         self.volume = Volume(name)
@@ -32,10 +34,10 @@ class Node:
         self._options = options
         self._network = network
         self._sentinel = sentinel
+        self._snapshots = snapshots
         self._socket = sandbox.ROOT / f"{name}.sock"
         self._process: subprocess.Popen[bytes] | None = None
-        self._connection = redis.UnixDomainSocketConnection(str(self._socket), socket_timeout=PATIENCE / 2, decode_responses=True,
-                                                            **config.credentials(options, "default" if sentinel else "admin"))
+        self._connection = self._new_connection(PATIENCE / 2)
 
     def __str__(self) -> str:
         return self.name
@@ -63,9 +65,12 @@ class Node:
         """Returns when the node has loaded its files."""
         assert self._process is None
         command = [*self._network.command_prefix(self.name), str(self.binary), str(self.volume.path / CONFIG_FILE)]
+        arguments = ["--sentinel"] if self._sentinel else self._snapshots.arguments(self.name, self.binary)
         with self.log.open("ab") as log:
-            self._process = subprocess.Popen(command + ["--sentinel"] * self._sentinel, stdin=subprocess.DEVNULL, stdout=log,
-                                             stderr=log, cwd=self.volume.path, start_new_session=True)
+            log.write(f"tools/chaos starts {self.binary} {' '.join(arguments)}\n".encode())
+            log.flush()
+            self._process = subprocess.Popen(command + arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                             cwd=self.volume.path, start_new_session=True)
         self.starts += 1
 
         def problem() -> str | None:
@@ -126,6 +131,17 @@ class Node:
             self._connection.disconnect()
             raise CommandFailed(f"{self}: {' '.join(map(str, commands[0]))[:80]}: {error}") from None
 
+    def call_on_new_connection(self, timeout: float, *arguments: Argument) -> Any:
+        """Unlike call(), any thread may use it."""
+        connection = self._new_connection(timeout)
+        try:
+            connection.send_command(*arguments)
+            return connection.read_response()
+        except (redis.RedisError, OSError) as error:
+            raise CommandFailed(f"{self}: {arguments[0]!r}: {error}") from None
+        finally:
+            connection.disconnect()
+
     def insist(self, *arguments: Argument) -> None:
         """Repeats a command until it succeeds."""
         def attempt() -> None:
@@ -141,6 +157,10 @@ class Node:
 
     def is_primary(self) -> bool:
         return self.info("replication")["role"] == "master"
+
+    def _new_connection(self, timeout: float) -> Any:
+        return redis.UnixDomainSocketConnection(str(self._socket), socket_timeout=timeout, decode_responses=True,
+                                                **config.credentials(self._options, "default" if self._sentinel else "admin"))
 
     def _forget_process(self) -> None:
         self._process = None

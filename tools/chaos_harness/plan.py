@@ -9,6 +9,7 @@ from .options import Options, choose_consistency_options, choose_options
 
 UPGRADE = ["upgrade_some", "kill_primary", "upgrade_rest"]
 SINGLE_SERVER = ["kill_group", "brief_primary_outage", "kill_group"]
+RESYNC_FAULTS = ["replica_fails_in_resync"] + ["primary_fails_in_resync"] * 3
 CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
@@ -20,7 +21,7 @@ class Plan:
 
 
 def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, keel: bool, upgrade: bool) -> Plan:
-    """`names` replaces the seed's actions. A plan ends with a killed primary: the deployment must still survive that."""
+    """`names` replaces the seed's actions. A killed primary follows them: the deployment must still survive that."""
     if upgrade:
         fixed = {"ip": "4"} | fixed  # older releases cannot replicate over IPv6
     if not keel and "topology" not in fixed:
@@ -28,7 +29,9 @@ def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, ke
     options = choose_options(seed, fixed)
     if options.single:
         raise ValueError("the topology single needs --consistency")
-    return _plan(seed, options, names or (UPGRADE if upgrade else _draw_actions(seed, options, steps, keel)) + ["kill_primary"])
+    if names or upgrade:
+        return _plan(seed, options, names or UPGRADE + ["kill_primary"])
+    return _plan(seed, options, _draw_actions(seed, options, steps, keel) + ["kill_primary", _draw_resync_fault(seed, options, keel)])
 
 
 def make_consistency_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, control: str | None) -> Plan:
@@ -45,6 +48,11 @@ def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[s
     # Each action draws its own rank, so that a new action leaves most plans unchanged.
     candidates.sort(key=lambda action: random.Random(f"{seed}/{action.name}").expovariate(action.weight))
     return [action.name for action in candidates[:steps]]
+
+
+def _draw_resync_fault(seed: int, options: Options, keel: bool) -> str:
+    names = [name for name in RESYNC_FAULTS if ACTIONS[name].applies(options) and (keel or not ACTIONS[name].keel_only)]
+    return random.Random(f"{seed}/resync").choice(names)
 
 
 def _plan(seed: int, options: Options, names: list[str]) -> Plan:

@@ -21,6 +21,8 @@ from .node import Node
 from .options import Options
 from .plan import Plan
 from .sentinel_group import SentinelGroup
+from .snapshot_load import SnapshotLoad
+from .snapshot_settings import SnapshotSettings
 from .violation import Check, CommandFailed, Violation
 from .voter_group import VoterGroup
 from .workload import TAGS, LedgerWriter, Workload
@@ -47,9 +49,11 @@ class Run:
         sandbox.prepare()
         if plan.options.tls:
             config.create_certificate()
-        arguments = plan.options, older_server or server, directory, self._note
+        snapshot_settings = SnapshotSettings(plan.seed, plan.options.snapshot_method, server, plan.options.cluster)
+        arguments = plan.options, older_server or server, directory, self._note, snapshot_settings
         self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
+        self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory)
         self._ledger = Ledger()
         clients = [new_redis_py_client(self._deployment) for _ in range(1 if plan.options.consistency else 2)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
@@ -62,6 +66,7 @@ class Run:
         """Prints the steps, and the result as the last line."""
         try:
             self._deployment.create()
+            self._snapshots.fill()
             self._warm_up()
             for number, action in enumerate(self._plan.actions, 1):
                 self._stage = f"step {number}, {action.name}"
@@ -83,6 +88,7 @@ class Run:
             if self._consistency:
                 self._consistency.save_history(self._directory / "history.log")
         summary = f"{self._ledger.acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step"
+        summary += f"; {self._snapshots.summary()}"
         print(f"{summary}; {self._consistency.summary()}" if self._consistency else summary, flush=True)
         return True
 
@@ -103,8 +109,9 @@ class Run:
         failovers, starts = deployment.unplanned_failovers, {node: node.starts for node in deployment.nodes}
         self._resume_clients()
         self._workload.await_progress()
-        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency)
-        action.run(step)
+        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency, self._snapshots)
+        with self._snapshots.running():
+            action.run(step)
         self._workload.tags = TAGS
         deployment.settle()
         self._workload.await_progress()

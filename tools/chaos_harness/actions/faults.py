@@ -15,6 +15,8 @@ FAULTS = ("kill", "pause", "partition")
 def outage(step: Step, fault: str, *nodes: Node) -> Iterator[None]:
     """After a failed check the fault stays, so that the saved state shows it."""
     step.note(f"{fault} {' '.join(map(str, nodes))}")
+    for node in nodes:
+        step.snapshots.count_fault(node)
     if fault == "partition":
         step.deployment.isolate(*nodes)
         yield
@@ -40,6 +42,7 @@ def slow_link(step: Step, node: Node, kilobytes_per_second: int) -> Iterator[Non
 @contextlib.contextmanager
 def full_disk(step: Step, node: Node) -> Iterator[None]:
     step.note(f"fill the disk of {node}")
+    step.snapshots.count_fault(node)
     node.volume.fill()
     yield
     node.volume.free()

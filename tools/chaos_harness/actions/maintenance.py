@@ -16,7 +16,7 @@ def move(step: Step, node: Node, address: str) -> None:
     step.deployment.network.attach(node.name, address)
 
 
-def _restart_empty(step: Step, shard: Shard, node: Node, new_address: bool) -> None:
+def restart_empty(step: Step, shard: Shard, node: Node, new_address: bool) -> None:
     step.note(f"restart {node} with an empty volume")
     node.stop()
     node.volume.erase()
@@ -70,7 +70,7 @@ def rolling_new_addresses(step: Step) -> None:
 def rolling_empty_volumes(step: Step) -> None:
     """Restart each member of a shard with an empty volume, on its old address or a new one."""
     shard, new_addresses = step.any_shard(), step.rng.random() < 0.5
-    step.roll(shard, lambda node: _restart_empty(step, shard, node, new_addresses))
+    step.roll(shard, lambda node: restart_empty(step, shard, node, new_addresses))
 
 
 @action(lossless=True)

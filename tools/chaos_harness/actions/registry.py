@@ -16,6 +16,7 @@ from ..deployment import Deployment, Shard
 from ..node import Node
 from ..options import Options
 from ..sentinel_group import SentinelGroup
+from ..snapshot_load import SnapshotLoad
 from ..workload import Workload
 
 
@@ -27,6 +28,7 @@ class Step:
     server: Path  # the binary under test; during an upgrade, nodes may still run an older one
     lossless: bool
     consistency: ConsistencySuite | None
+    snapshots: SnapshotLoad
 
     @property
     def cluster(self) -> Cluster:
