@@ -8,9 +8,11 @@
 //     --server-pid PID               the server's process, see below
 //     --insert N --insert-rate R     beside that load: N new keys, in pipelines of 50; the run ends when all are in
 //     --insert-size BYTES            of their values, by default 8; from 1,000 bytes on each is sent alone
+//     --key-digits N                 width of the number in a key, by default 12; 1 gives the keys of DEBUG POPULATE
+//     --sleep 1                      sleep between requests instead of busy waiting, so that the core can be shared
 //
 // GET and SET go to key:000000000000 .. key:<keys-1>, chosen at random; inserts make grow:<n>. One line of JSON at the
-// end: latencies in microseconds of the timed requests (never of the inserts).
+// end: latencies in microseconds of the timed requests (never of the inserts). SIGTERM ends the run early.
 //
 // One thread, busy waiting: pin it to a core of its own, and the server to another. Time in which the machine took
 // either core away says nothing of the server: its own shows as a gap of over 200 us between two turns of this loop,
@@ -22,7 +24,9 @@
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -30,6 +34,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -58,7 +63,11 @@ struct Options {
     double insert_rate = 200000;
     std::size_t insert_size = 8;
     int server_pid = 0;
+    std::size_t key_digits = 12;
+    bool sleeps = false;
 };
+
+volatile std::sig_atomic_t is_terminated = 0;
 
 constexpr std::uint64_t kTakenAwayNs = 200'000;
 constexpr std::uint64_t kLookEveryNs = 1'000'000;
@@ -158,6 +167,7 @@ class Load {
             send_what_is_due(now);
             insert_what_is_due(now_ns());
             for (auto& connection : connections_) flush(connection);
+            if (options_.sleeps) sleep_until_request_or_reply();
             receive();
         }
         took_ns_ = now_ns() - start;
@@ -177,22 +187,35 @@ class Load {
     // Done when nothing more is due and all is answered; five seconds without an answer end it, too.
     bool finished(std::uint64_t now) {
         if (options_.insert > 0 && inserted_ == options_.insert && end_ == UINT64_MAX) end_ = now;
+        if (is_terminated != 0) end_ = std::min(end_, now);
         if (now < end_) return false;
         const bool open =
             std::any_of(connections_.begin(), connections_.end(), [](const auto& c) { return !c.due.empty(); });
         return !open || now > end_ + 5'000'000'000;
     }
 
+    void sleep_until_request_or_reply() const {
+        constexpr std::uint64_t kMaxSleepNs = kTakenAwayNs / 2;
+        const std::uint64_t now = now_ns();
+        const std::uint64_t due = next_ < end_ ? next_ : UINT64_MAX;
+        if (due <= now) return;
+        pollfd replies{.fd = epoll_, .events = POLLIN, .revents = 0};
+        const timespec timeout{0, static_cast<long>(std::min(due - now, kMaxSleepNs))};
+        ::ppoll(&replies, 1, &timeout, nullptr);
+    }
+
     void send_what_is_due(std::uint64_t now) {
         const auto gap = static_cast<std::uint64_t>(1e9 / options_.rate);
         for (; next_ <= now && next_ < end_; next_ += gap) {
             Connection& connection = connections_[turn_++ % options_.clients];
-            const std::uint64_t key = random() % options_.keys;
+            const std::string number = fmt::format("{:0{}}", random() % options_.keys, options_.key_digits);
             if (random() % 100 < options_.sets_percent) {
                 fmt::format_to(std::back_inserter(connection.out),
-                               "*3\r\n$3\r\nSET\r\n$16\r\nkey:{:012}\r\n${}\r\n{}\r\n", key, value_.size(), value_);
+                               "*3\r\n$3\r\nSET\r\n${}\r\nkey:{}\r\n${}\r\n{}\r\n", number.size() + 4, number,
+                               value_.size(), value_);
             } else {
-                fmt::format_to(std::back_inserter(connection.out), "*2\r\n$3\r\nGET\r\n$16\r\nkey:{:012}\r\n", key);
+                fmt::format_to(std::back_inserter(connection.out), "*2\r\n$3\r\nGET\r\n${}\r\nkey:{}\r\n",
+                               number.size() + 4, number);
             }
             connection.due.push_back(next_);
         }
@@ -316,6 +339,10 @@ Options read_options(int count, char** words) {
             options.insert_rate = value;
         else if (name == "--insert-size")
             options.insert_size = static_cast<std::size_t>(value);
+        else if (name == "--key-digits")
+            options.key_digits = static_cast<std::size_t>(value);
+        else if (name == "--sleep")
+            options.sleeps = value != 0;
         else {
             fmt::print(stderr, "keel_bench_load: unknown option {}\n", name);
             std::exit(2);
@@ -331,6 +358,8 @@ Options read_options(int count, char** words) {
 }  // namespace
 
 int main(int count, char** words) {
+    std::signal(SIGTERM, [](int) { is_terminated = 1; });
+    ::prctl(PR_SET_TIMERSLACK, 1UL);  // by default Linux extends a sleep by up to 50 us
     Load load(read_options(count, words));
     load.run();
     load.print();

@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The server, data sets, operations and loads that snapshot_speed.py measures.
+
+The server's threads run on the first core. The snapshot's child process or thread, and all clients, run on the last.
+"""
+import json
+import os
+import random
+import signal
+import socket
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from threading import Event
+from typing import Callable, Dict, Iterator, List, Set
+from unittest.mock import patch
+
+from gate import encode, read_reply
+from replication_speed import Node
+from slice_timer import SliceTimer
+
+SERVER_CORE, LOAD_CORE = min(os.sched_getaffinity(0)), max(os.sched_getaffinity(0))
+RATE = 10_000
+VALUE_BYTES = 64
+COLLECTION = "collection"
+FILL_SCRIPT = "for i = tonumber(ARGV[2]), ARGV[3] - 1 do redis.call(ARGV[1], KEYS[1], i, 'member:' .. i) end"
+
+
+def wait_until(what: str, condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 600
+    while not condition():
+        if time.monotonic() > deadline:
+            raise SystemExit("timeout while waiting for " + what)
+        time.sleep(0.01)
+
+
+class Server(Node):
+    """A server with a slice timer, and with `keys` string keys. Closing `stack` kills it and its child."""
+
+    def __init__(self, stack: ExitStack, binary: str, timer_library: str, keys: int) -> None:
+        self.timer = SliceTimer(stack, timer_library)
+        with patch.dict(os.environ, self.timer.environment):
+            super().__init__(binary, more=("--bgsave_cpulist", str(LOAD_CORE), "--aof_rewrite_cpulist", str(LOAD_CORE)))
+        stack.callback(self.stop)
+        self.do("PING")  # all threads have started
+        for task in self.tasks():
+            os.sched_setaffinity(task, {SERVER_CORE})
+        self.keys = keys
+        self.do("DEBUG", "POPULATE", keys, "key", VALUE_BYTES)
+        time.sleep(1)
+
+    def children(self) -> Set[int]:
+        with open("/proc/{0}/task/{0}/children".format(self.process.pid), encoding="utf-8") as file:
+            return set(map(int, file.read().split()))
+
+    def tasks(self) -> Set[int]:
+        """The IDs of its threads and child processes."""
+        return set(map(int, os.listdir("/proc/%d/task" % self.process.pid))) | self.children()
+
+    def kill_children(self) -> None:
+        with suppress(ProcessLookupError, FileNotFoundError):
+            for child in self.children():
+                os.kill(child, signal.SIGKILL)
+
+    def stop(self) -> None:
+        self.kill_children()
+        super().stop()
+
+    def connect(self) -> socket.socket:
+        return socket.create_connection(("127.0.0.1", self.port), 600)
+
+    def fill_collection(self, command: str, elements: int) -> None:
+        """With ZADD or HSET."""
+        for first in range(0, elements, 100_000):
+            self.do("EVAL", FILL_SCRIPT, 1, COLLECTION, command, first, min(elements, first + 100_000))
+        time.sleep(1)
+
+    def start_snapshot(self, command: str) -> None:
+        """The snapshot's child or thread gets the idle policy, so that it never delays the clients on its core."""
+        before = self.tasks()
+        self.do(command)
+        for task in self.tasks() - before:
+            with suppress(ProcessLookupError):
+                os.sched_setscheduler(task, os.SCHED_IDLE, os.sched_param(0))
+
+    def wait_for_snapshot(self, max_seconds: float = float("inf")) -> None:
+        deadline = time.monotonic() + max_seconds
+
+        def has_ended() -> bool:
+            info = self.info("persistence")
+            if info["rdb_last_bgsave_status"] != "ok" or info["aof_last_bgrewrite_status"] != "ok":
+                raise SystemExit("a snapshot has failed; check the free space in " + self.folder)
+            return info["rdb_bgsave_in_progress"] == info["aof_rewrite_in_progress"] == "0"
+        wait_until("the end of a snapshot", lambda: has_ended() or time.monotonic() > deadline)
+
+
+# --- operations ---
+def take_snapshot(server: Server, command: str, max_seconds: float = float("inf")) -> None:
+    server.start_snapshot(command)
+    server.wait_for_snapshot(max_seconds)
+
+
+def discard_until(read: Callable[[int], bytes], marker: bytes) -> None:
+    """Reads until the received data ends with the marker."""
+    tail = b""
+    while tail != marker:
+        data = read(1 << 20)
+        if not data:
+            raise SystemExit("the server closed the connection")
+        tail = (tail + data[-len(marker):])[-len(marker):]
+
+
+def full_sync(server: Server) -> None:
+    """A diskless full resynchronization of a replica that discards the snapshot."""
+    with server.connect() as connection, connection.makefile("rb") as replies:
+        for command in (("REPLCONF", "capa", "eof", "capa", "psync2"), ("PSYNC", "?", -1)):
+            connection.sendall(encode(command))
+        header = next((line for line in replies if line[:1] in b"$-"), b"")
+        if not header.startswith(b"$EOF:"):
+            raise SystemExit("PSYNC returned %r instead of a diskless snapshot" % header)
+        discard_until(replies.read1, header[5:].rstrip())
+
+        def is_online() -> bool:
+            connection.sendall(encode(("REPLCONF", "ACK", 0)))
+            return "state=online" in server.info("replication").get("slave0", "")
+        wait_until("the replica to be online", is_online)
+    server.wait_for_snapshot()
+
+
+def read_array(server: Server, elements: int, *command: object) -> None:
+    """Sends a command, checks the length of the array that it returns, and discards the elements."""
+    with server.connect() as connection, connection.makefile("rb") as replies:
+        connection.sendall(encode(command) + encode(("ECHO", "end of reply")))
+        header = replies.readline()
+        if header != b"*%d\r\n" % elements:
+            raise SystemExit("%s returned %r instead of %d elements" % (command[0], header, elements))
+        discard_until(replies.read1, b"end of reply\r\n")
+
+
+# --- loads ---
+@contextmanager
+def open_loop_load(server: Server, generator: str) -> Iterator[Dict[str, float]]:
+    """GETs and SETs of random keys during the block. Afterwards the dictionary has the results of keel_bench_load."""
+    options = {"port": server.port, "server-pid": server.process.pid, "rate": RATE, "seconds": 3600, "clients": 8, "sets": 50,
+               "keys": server.keys, "key-digits": 1, "size": VALUE_BYTES, "sleep": 1}
+    results: Dict[str, float] = {}
+    connections = int(server.info("stats")["total_connections_received"]) + options["clients"]
+    with subprocess.Popen([generator, *(text for name, value in options.items() for text in ("--" + name, str(value)))],
+                          stdout=subprocess.PIPE) as process:
+        try:
+            if LOAD_CORE != SERVER_CORE:
+                with suppress(PermissionError):  # without privileges, other tasks on its core can delay the generator
+                    os.sched_setscheduler(process.pid, os.SCHED_FIFO, os.sched_param(1))
+            wait_until("the load generator", lambda: process.poll() is not None
+                       or int(server.info("stats")["total_connections_received"]) >= connections)
+            yield results
+        finally:
+            process.terminate()
+        output = process.communicate()[0]
+    if process.returncode != 0:
+        raise SystemExit("%s exited with %d; if it is out of date, delete it" % (generator, process.returncode))
+    results.update(json.loads(output))
+    if results["errors"]:
+        raise SystemExit("%d requests of the load generator failed" % results["errors"])
+
+
+@contextmanager
+def sorted_set_writers(server: Server, members: int) -> Iterator[List[float]]:
+    """One client sends ZADD and one ZINCRBY, with 1 ms between a reply and the next request. Yields their latencies in seconds."""
+    latencies: List[float] = []
+    has_ended = Event()
+
+    def write(command: str) -> None:
+        with server.connect() as connection, connection.makefile("rb") as replies:
+            while not has_ended.wait(0.001):
+                request = encode((command, COLLECTION, random.randrange(members), "member:%d" % random.randrange(members)))
+                began = time.monotonic()
+                connection.sendall(request)
+                read_reply(replies)
+                latencies.append(time.monotonic() - began)
+
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write, command) for command in (("ZADD", "ZINCRBY") if members else ())]
+        try:
+            yield latencies
+        finally:
+            has_ended.set()
+        for writer in writers:
+            writer.result()
+
+
+@contextmanager
+def busy_load_core() -> Iterator[None]:
+    """Takes the snapshot's place in a baseline. Otherwise the clients' core would halt, and its wake-ups would count as latency."""
+    with subprocess.Popen([sys.executable, "-Sc", "import os\nparent = os.getppid()\nwhile os.getppid() == parent: pass"]) as process:
+        try:
+            os.sched_setscheduler(process.pid, os.SCHED_IDLE, os.sched_param(0))
+            yield
+        finally:
+            process.kill()
