@@ -6,7 +6,8 @@
 
     Journal()               stdout and stderr are one socket, as systemd and Node's child_process give them
     SmallDisk(megabytes)    the server's folder is a file system of its own: for full disks
-    MemoryLimit(megabytes)  a cgroup; .peak() in bytes, .killed() counts what the kernel killed in it
+    MemoryLimit(megabytes)  a cgroup; .peak() in bytes, .killed() counts what the kernel killed in it;
+                            .used() in bytes, .lower_to(bytes) lowers the limit
     ReadOnlyRoot()          nothing can be written to but the server's folder
     Clock()                 .jump(seconds) moves the wall clock of the running server; the monotonic clock stays
     Hosts(text)             the server sees this /etc/hosts
@@ -282,8 +283,9 @@ class MemoryLimit(Surrounding):
     to hold; only where version 2 forbids that (a group has either processes or groups with limits), beside it."""
 
     rank = 10
-    V1 = {"limit": "memory.limit_in_bytes", "peak": "memory.max_usage_in_bytes", "events": "memory.oom_control"}
-    V2 = {"limit": "memory.max", "peak": "memory.peak", "events": "memory.events"}
+    V1 = {"limit": "memory.limit_in_bytes", "peak": "memory.max_usage_in_bytes", "events": "memory.oom_control",
+          "used": "memory.usage_in_bytes"}
+    V2 = {"limit": "memory.max", "peak": "memory.peak", "events": "memory.events", "used": "memory.current"}
 
     def __init__(self, megabytes):
         self.megabytes = megabytes
@@ -297,11 +299,14 @@ class MemoryLimit(Surrounding):
         except OSError as e:
             pytest.skip("a cgroup cannot be made here: %s" % e)
         server.at_end(self._remove)
-        self._write(self.names["limit"], self.megabytes << 20)
+        self.lower_to(self.megabytes << 20)
+
+    def lower_to(self, limit_bytes):
+        self._write(self.names["limit"], limit_bytes)
         if self.names is self.V2:
             self._write("memory.swap.max", 0)
         elif os.path.exists(os.path.join(self.group, "memory.memsw.limit_in_bytes")):
-            self._write("memory.memsw.limit_in_bytes", self.megabytes << 20)
+            self._write("memory.memsw.limit_in_bytes", limit_bytes)
 
     @classmethod
     def _parent(cls, process="/proc/self"):
@@ -344,6 +349,10 @@ class MemoryLimit(Surrounding):
     def _read(self, name):
         with open(os.path.join(self.group, name)) as f:
             return f.read()
+
+    def used(self):
+        """The memory that is charged to the cgroup, in bytes, including the page cache."""
+        return int(self._read(self.names["used"]))
 
     def peak(self):
         """The most memory that was in use at once, in bytes; files in the page cache and on a tmpfs count."""
