@@ -193,12 +193,18 @@ set(e2e_asan test_addresses test_blocking test_client_command test_io_threads te
              test_valkey_files
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads)
+# Files about persistence and replication, which the long form repeats with forkless snapshots.
+set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
+                 test_newest_data test_process test_replication test_replication_data test_replication_links
+                 test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
+                 test_snapshot_files test_voters test_wait)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
     if((prefix STREQUAL "tls.e2e" AND name IN_LIST e2e_plain)
        OR (prefix STREQUAL "tsan.e2e" AND name IN_LIST e2e_without_tsan)
        OR (prefix STREQUAL "asan.e2e" AND NOT name IN_LIST e2e_asan AND NOT long)
+       OR (prefix STREQUAL "forkless.e2e" AND NOT name IN_LIST e2e_forkless)
        OR (prefix STREQUAL "newest.e2e" AND NOT name IN_LIST e2e_newest))
       continue()
     endif()
@@ -228,6 +234,7 @@ if(extended)
 endif()
 if(long)
   add_e2e(threads.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_THREADS=4")
+  add_e2e(forkless.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_SNAPSHOT_METHOD=forkless")
 endif()
 if(KEEL_ASAN_DIR)
   add_e2e(asan.e2e ${KEEL_ASAN_DIR}/keel-server "e2e;asan;extended")
@@ -240,7 +247,7 @@ if(long)
   add_test(NAME timing COMMAND ${PROJECT_SOURCE_DIR}/tools/bench timing --server $<TARGET_FILE:keel-server> --peer ${KEEL_PEER_SERVER})
   set_tests_properties(timing PROPERTIES LABELS bench TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endif()
-# kill -9 at random moments: nine times in e2e.append_log, here for long.
+# kill -9 at random moments, with both snapshot methods: a few times in e2e.append_log, here for long.
 if(long)
   add_test(NAME crashes COMMAND ${pytest} test_append_log.py -k kill_at_any_moment
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)

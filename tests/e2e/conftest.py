@@ -63,6 +63,13 @@ def pytest_terminal_summary(terminalreporter):
             terminalreporter.write_line("%9.1f ms of %7.0f  %s: %s" % (seconds * 1000, limit * 1000, report.nodeid, what))
 
 
+@pytest.fixture(params=[None] if keel.IS_PEER else [keel.SNAPSHOT_METHOD] if keel.SNAPSHOT_METHOD else ["fork", "forkless"])
+def snapshot_method(request, monkeypatch):
+    """Repeats the test for each `snapshot-method`, which applies to the servers that the test starts."""
+    monkeypatch.setattr(keel, "SNAPSHOT_METHOD", request.param)
+    return request.param
+
+
 @pytest.fixture
 def private_network():
     """The test and the servers that it starts get a network namespace with only a loopback interface."""

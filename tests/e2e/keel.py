@@ -2,7 +2,7 @@
 """Starts, watches and stops the server that the suite tests.
 
 With KEEL_TEST_TLS set, servers listen for TLS only, and Server.client() speaks it. With KEEL_TEST_THREADS=N, N I/O threads
-take every single request.
+take every single request. KEEL_TEST_SNAPSHOT_METHOD sets `snapshot-method` for servers whose test does not set it.
 
 The program comes from the environment: KEEL_SERVER, else the newest build/*/keel-server. It may be redis-server 7.0
 as well: most facts here are facts about Redis, and running the suite against it shows that they are
@@ -84,6 +84,10 @@ plain_only = pytest.mark.skipif("KEEL_TEST_TLS" in os.environ, reason="a fact ab
 # A test of the order in which different clients' requests run.
 one_thread_only = pytest.mark.skipif("KEEL_TEST_THREADS" in os.environ, reason="I/O threads change this order")
 keel_only = pytest.mark.skipif(IS_PEER, reason="a fact about keel alone")
+SNAPSHOT_METHOD = os.environ.get("KEEL_TEST_SNAPSHOT_METHOD")
+fork_only = pytest.mark.skipif(SNAPSHOT_METHOD == "forkless", reason="a fact about the child process")
+# A test of crashes or failing disks. It runs once for each `snapshot-method`.
+both_snapshot_methods = pytest.mark.usefixtures("snapshot_method")
 needs_redis_7_0 = pytest.mark.skipif(not PEER_IS_7_0, reason="needs Redis 7.0, which has no hash field TTLs")
 
 _tls = {}
@@ -193,6 +197,8 @@ class Server:
         directives = dict(self.BASE, port=self.port, dir=self.dir) if base else {}
         if os.environ.get("KEEL_TEST_THREADS") and base and self.binary == BINARY:
             directives.update({"io-threads": os.environ["KEEL_TEST_THREADS"], "io-threads-always-active": "yes"})
+        if SNAPSHOT_METHOD and base and self.binary == BINARY:
+            directives["snapshot-method"] = SNAPSHOT_METHOD
         directives.update(config or {})
         self.tls = None
         if tls_by_default() and directives.get("port") and "tls-port" not in directives:
