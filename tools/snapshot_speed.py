@@ -157,7 +157,7 @@ class Measurements:
 
     def add_latency(self) -> None:
         def save() -> None:
-            self.server.start_snapshot("BGSAVE")
+            self.server.do("BGSAVE")
             # INFO reports the end only after the next cron cycle.
             wait_until("dump.rdb", partial(os.path.exists, os.path.join(self.server.folder, "dump.rdb")))
 

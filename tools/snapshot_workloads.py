@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from threading import Event
@@ -45,8 +46,8 @@ class Server(Node):
             super().__init__(binary, more=("--bgsave_cpulist", str(LOAD_CORE), "--aof_rewrite_cpulist", str(LOAD_CORE)))
         stack.callback(self.stop)
         self.do("PING")  # all threads have started
-        for task in self.tasks():
-            os.sched_setaffinity(task, {SERVER_CORE})
+        for thread in os.listdir("/proc/%d/task" % self.process.pid):
+            os.sched_setaffinity(int(thread), {SERVER_CORE})
         self.keys = keys
         self.do("DEBUG", "POPULATE", keys, "key", VALUE_BYTES)
         time.sleep(1)
@@ -54,10 +55,6 @@ class Server(Node):
     def children(self) -> Set[int]:
         with open("/proc/{0}/task/{0}/children".format(self.process.pid), encoding="utf-8") as file:
             return set(map(int, file.read().split()))
-
-    def tasks(self) -> Set[int]:
-        """The IDs of its threads and child processes."""
-        return set(map(int, os.listdir("/proc/%d/task" % self.process.pid))) | self.children()
 
     def kill_children(self) -> None:
         with suppress(ProcessLookupError, FileNotFoundError):
@@ -77,14 +74,6 @@ class Server(Node):
             self.do("EVAL", FILL_SCRIPT, 1, COLLECTION, command, first, min(elements, first + 100_000))
         time.sleep(1)
 
-    def start_snapshot(self, command: str) -> None:
-        """The snapshot's child or thread gets the idle policy, so that it never delays the clients on its core."""
-        before = self.tasks()
-        self.do(command)
-        for task in self.tasks() - before:
-            with suppress(ProcessLookupError):
-                os.sched_setscheduler(task, os.SCHED_IDLE, os.sched_param(0))
-
     def wait_for_snapshot(self, max_seconds: float = float("inf")) -> None:
         deadline = time.monotonic() + max_seconds
 
@@ -98,7 +87,7 @@ class Server(Node):
 
 # --- operations ---
 def take_snapshot(server: Server, command: str, max_seconds: float = float("inf")) -> None:
-    server.start_snapshot(command)
+    server.do(command)
     server.wait_for_snapshot(max_seconds)
 
 
@@ -140,6 +129,14 @@ def read_array(server: Server, elements: int, *command: object) -> None:
 
 
 # --- loads ---
+def set_real_time_priority(pid: int) -> None:
+    """So that the snapshot, which shares a core with the load generator, does not delay it."""
+    try:
+        os.sched_setscheduler(pid, os.SCHED_FIFO, os.sched_param(1))
+    except PermissionError:
+        warnings.warn("real-time priority is not permitted: latencies include the load generator's waits for its core")
+
+
 @contextmanager
 def open_loop_load(server: Server, generator: str) -> Iterator[Dict[str, float]]:
     """GETs and SETs of random keys during the block. Afterwards the dictionary has the results of keel_bench_load."""
@@ -150,9 +147,7 @@ def open_loop_load(server: Server, generator: str) -> Iterator[Dict[str, float]]
     with subprocess.Popen([generator, *(text for name, value in options.items() for text in ("--" + name, str(value)))],
                           stdout=subprocess.PIPE) as process:
         try:
-            if LOAD_CORE != SERVER_CORE:
-                with suppress(PermissionError):  # without privileges, other tasks on its core can delay the generator
-                    os.sched_setscheduler(process.pid, os.SCHED_FIFO, os.sched_param(1))
+            set_real_time_priority(process.pid)
             wait_until("the load generator", lambda: process.poll() is not None
                        or int(server.info("stats")["total_connections_received"]) >= connections)
             yield results
@@ -196,7 +191,6 @@ def busy_load_core() -> Iterator[None]:
     """Takes the snapshot's place in a baseline. Otherwise the clients' core would halt, and its wake-ups would count as latency."""
     with subprocess.Popen([sys.executable, "-Sc", "import os\nparent = os.getppid()\nwhile os.getppid() == parent: pass"]) as process:
         try:
-            os.sched_setscheduler(process.pid, os.SCHED_IDLE, os.sched_param(0))
             yield
         finally:
             process.kill()
