@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The append-only log: what comes back, what is promised under each appendfsync, and what a failing disk does."""
+import contextlib
 import os
 import random
 import re
@@ -17,7 +18,7 @@ import pytest
 import data
 import keel
 from aof import FOLDER, again, crash, digest, files, incremental, log_of, persistence, rewritten
-from keel import PATIENCE, config_get, keel_only, plain_only, wait_for
+from keel import PATIENCE, both_snapshot_methods, config_get, fork_only, keel_only, plain_only, wait_for
 from resp import Closed, Error, encode
 from tracing import needs_strace, wait_until_traced
 
@@ -430,6 +431,7 @@ def test_turned_on_and_off_live(start):
 
 
 @pytest.mark.parametrize("nth", [1, 2, 3])
+@both_snapshot_methods
 def test_killed_while_a_log_begins(start, nth):
     """Whichever of the files came to its name last: the next start takes the folder, and finds what was there."""
     strace = needs_strace()
@@ -747,6 +749,7 @@ def rewriting_child(server, c):
 
 
 @pytest.mark.parametrize("then", ["CONFIG SET appendonly no", "DEBUG LOADAOF", "SHUTDOWN NOSAVE"])
+@fork_only
 def test_a_child_that_stands_still_holds_nobody_up(start, then):
     server = log_of(start, {"rdb-key-save-delay": 1000})
     with server.client(timeout=10 * PATIENCE) as c:
@@ -841,6 +844,7 @@ def test_a_flipped_letter_of_the_manifest_is_refused(start):
         assert c("EXISTS", "k", "l") == 2
 
 
+@fork_only
 def test_a_killed_rewrite_leaves_what_was(start):
     server = log_of(start, {"rdb-key-save-delay": 1000})
     with server.client() as c:
@@ -931,6 +935,7 @@ CHILDREN = (None, "BGREWRITEAOF", "BGSAVE")
 
 
 @pytest.mark.parametrize("fsync", ["always", "everysec"])
+@both_snapshot_methods
 def test_kill_at_any_moment(start, fsync):
     """`always`: nothing that was acknowledged is lost. `everysec`: nothing older than two seconds. Both: what comes back
     of a connection is what it sent up to some point, nothing halved; also while a child writes. KEEL_CRASHES says how
@@ -961,6 +966,93 @@ def test_kill_at_any_moment(start, fsync):
             assert len(c("KEYS", "filler:*")) == 100
             for w in writers:
                 w.check(c, fsync, killed_at)
+
+
+FILLER_KEYS = 300
+
+
+def write_generation(c, generation):
+    """Gives the filler keys, and the elements of a large list, the same new value."""
+    c.pipeline([["MULTI"], ["MSET"] + [part for n in range(FILLER_KEYS) for part in ("filler:%d" % n, generation)],
+                ["DEL", "large"], ["RPUSH", "large"] + ["%0100d" % generation] * 2000, ["EXEC"]])
+
+
+def read_generation(c):
+    values = c("MGET", *("filler:%d" % n for n in range(FILLER_KEYS))) + c("LRANGE", "large", 0, -1)
+    assert len(values) == FILLER_KEYS + 2000 and len(set(map(int, values))) == 1, "the data is not of one moment"
+    return int(values[0])
+
+
+def overwrite_until_killed(c, generation):
+    with contextlib.suppress(OSError, Closed, EOFError):
+        write_generation(c, generation)
+
+
+def snapshots_started(server):
+    return len(re.findall("started (by pid|without fork)", server.log()))
+
+
+def temporary_files(server):
+    """Without a complete snapshot that had yet to be renamed, which a server keeps."""
+    return [name for name in server.files() + files(server)
+            if name.startswith("temp-") and name + " looks like a file that a save left" not in server.log()]
+
+
+@pytest.mark.parametrize("command, preamble", [("BGSAVE", "yes"), ("BGREWRITEAOF", "yes"), ("BGREWRITEAOF", "no")])
+def test_kill_at_any_moment_of_a_snapshot(start, snapshot_method, command, preamble):
+    """No acknowledged write is lost, dump.rdb is the old or the new snapshot, and no temporary file stays. The first
+    snapshot is killed before its end, the second after it, and the others at random moments."""
+    server = log_of(start, {"appendfsync": "always", "aof-use-rdb-preamble": preamble, "auto-aof-rewrite-percentage": 0})
+    reader = start()
+    rng = random.Random(keel.SEED)
+    in_progress = "rdb_bgsave_in_progress" if command == "BGSAVE" else "aof_rewrite_in_progress"
+    duration = 0
+    for i in range(max(2, int(os.environ.get("KEEL_CRASHES", "9")) * 2 // 3)):
+        old, new, later = 3 * i, 3 * i + 1, 3 * i + 2
+        with server.client() as c:
+            rewritten(server, 0)  # the start may have begun one
+            c("FLUSHALL")
+            write_generation(c, old)
+            assert c("SAVE") == "OK"
+            write_generation(c, new)
+            writers = [Writer(server, number) for number in range(2)]
+            for w in writers:
+                w.start()
+            wait_for(lambda: all(w.pairs for w in writers))
+            assert c("CONFIG", "SET", "rdb-key-save-delay", 100 if i else 1_000_000,
+                     "snapshot-buffer-limit", rng.choice(["0", "4kb"]) if i else "0") == "OK"
+            earlier = snapshots_started(server)
+            assert not isinstance(c(command), Error)
+            wait_for(lambda: snapshots_started(server) > earlier)  # a rewrite is scheduled while the AOF is being synced
+            began = time.monotonic()
+            if i == 0:
+                wait_for(lambda: any(re.match("temp-(forkless|rewriteaof-bg|[0-9])", name) for name in temporary_files(server)))
+            with server.client() as overwriter:
+                overwriting = threading.Thread(target=overwrite_until_killed, args=(overwriter, later))
+                overwriting.start()
+                if i == 1:
+                    wait_for(lambda: persistence(server)[in_progress] == "0")
+                    duration = time.monotonic() - began
+                    assert persistence(server)["snapshot_last_method"] == snapshot_method
+                else:
+                    time.sleep(rng.uniform(0, duration))
+                server.kill(signal.SIGKILL)
+                server.wait_exit()
+                for thread in writers + [overwriting]:
+                    thread.join(20 * PATIENCE)
+        if i == 0 and snapshot_method == "forkless":  # a child process removes its own file
+            assert temporary_files(server)
+        shutil.copy(server.file("dump.rdb"), reader.dir)
+        with reader.client() as c:
+            assert c("DEBUG", "RELOAD", "NOSAVE") == "OK"
+            assert read_generation(c) in ([old] if i == 0 or command != "BGSAVE" else [new] if i == 1 else [old, new])
+            assert all(len(set(c("MGET", "{w%d}a" % w.number, "{w%d}b" % w.number))) == 1 for w in writers)
+        again(server)
+        wait_for(lambda: not temporary_files(server), what="the removal of temporary files")
+        with server.client() as c:
+            assert read_generation(c) in (new, later)
+            for w in writers:
+                w.check(c, "always", None)
 
 
 @plain_only  # a trace of system calls shows no reply of TLS
@@ -1388,6 +1480,7 @@ def small_disk(tmp_path):
 
 
 @pytest.mark.parametrize("fsync", ["always", "everysec", "no"])
+@both_snapshot_methods
 def test_a_disk_without_room_for_anything(start, small_disk, fsync):
     """Log, rewrite and snapshot meet ENOSPC: the server stays up, says so, loses nothing that was acknowledged, and goes
     on when there is room."""

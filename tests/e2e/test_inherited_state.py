@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from aof import again, digest, log_of, persistence, rewritten
-from keel import keel_only, wait_for
+from keel import fork_only, keel_only, wait_for
 from surroundings import Journal, NoDescriptors, SigchldIgnored, Surrounding
 
 pytestmark = keel_only
@@ -36,6 +36,7 @@ def test_children_write_nothing_into_data_files(start, surrounding, preamble):
         assert c("DEBUG", "RELOAD", "NOSAVE") == "OK" and c("DEBUG", "DIGEST") == before
 
 
+@fork_only
 def test_lines_of_a_child_reach_the_journal(start):
     server = log_of(start, surroundings=[Journal()])
     with server.client() as c:

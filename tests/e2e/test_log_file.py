@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from keel import NOBODY, keel_only, wait_for
+from keel import NOBODY, fork_only, keel_only, wait_for
 from surroundings import Journal, LogRotation, NoDescriptors
 
 LOG = "server.log"
@@ -65,6 +65,7 @@ def test_sighup_lets_go_of_the_renamed_file_at_once(start):
 
 
 @keel_only
+@fork_only
 def test_a_child_follows_the_log_file_too(start):
     server = start({"logfile": LOG, "rdb-key-save-delay": "20000"})
     with server.client() as c:

@@ -10,7 +10,7 @@ import pytest
 
 import keel
 from aof import FOLDER, MANIFEST, again, digest, log_of, persistence
-from keel import keel_only, wait_for
+from keel import both_snapshot_methods, keel_only, wait_for
 from surroundings import Refused
 
 pytestmark = keel_only
@@ -70,6 +70,7 @@ def change_with_the_aof_off(c):
 
 @pytest.mark.parametrize("rewrite", ["CONFIG SET", "BGREWRITEAOF"])
 @pytest.mark.parametrize("end", ["SHUTDOWN FORCE", "SAVE and a kill"])
+@both_snapshot_methods
 def test_saved_while_the_aof_gets_a_base(start, rewrite, end):
     """The base that would have all data never gets there."""
     server = log_of(start, {"save": "3600 1000000"})
@@ -229,6 +230,7 @@ def test_redis_takes_a_manifest_with_our_lines(start):
     assert digest(peer) == before
 
 
+@both_snapshot_methods
 def test_kills_leave_no_copies_of_its_own_snapshots(start):
     """A rewrite is under way when the process is killed, time after time."""
     server = log_of(start, {"save": "3600 1000000"})
@@ -247,6 +249,7 @@ def test_kills_leave_no_copies_of_its_own_snapshots(start):
     assert snapshots(server) == ["dump.rdb"]
 
 
+@both_snapshot_methods
 def test_the_aof_has_more_from_its_first_write_on(start):
     """The last stop left both equal. A rewrite, which would note more, does not come to its end."""
     server = log_of(start, {"save": "3600 1000000"})

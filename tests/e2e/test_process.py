@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The process: what it refuses to start with, how addresses change while it runs, how it ends."""
+import glob
 import os
 import re
 import signal
@@ -312,7 +313,7 @@ def cpus_of(path):
 
 
 @keel_only
-def test_processors_of_the_threads_and_the_child(start):
+def test_processors_of_the_threads_and_the_child(start, snapshot_method):
     usable = sorted(os.sched_getaffinity(0))
     if len(usable) < 2:
         pytest.skip("one processor: there is nothing to choose")
@@ -331,8 +332,11 @@ def test_processors_of_the_threads_and_the_child(start):
     with server.client() as c:
         c("MSET", *(word for i in range(20000) for word in (str(i), "v")))
         assert c("BGSAVE") == "Background saving started"
-        child = int(re.search(r"started by pid (\d+)", server.log()).group(1))
-        wait_for(lambda: cpus_of("/proc/%d" % child) == second)
+        if snapshot_method == "fork":
+            saver = "/proc/" + re.search(r"started by pid (\d+)", server.log()).group(1)
+        else:
+            saver = wait_for(lambda: [task for task in glob.glob(process + "/task/*") if open(task + "/comm").read() == "snapshot\n"])[0]
+        wait_for(lambda: cpus_of(saver) == second)
         assert c("BGSAVE", "CANCEL") == "Background saving cancelled"
 
 

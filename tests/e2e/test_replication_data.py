@@ -6,9 +6,11 @@ import time
 
 import pytest
 
+from aof import again
 from group import (Load, digest, is_up, linked, position, primary, replica_of, replication, restarted, syncs,
                    together)
-from keel import keel_only, wait_for
+from keel import both_snapshot_methods, keel_only, wait_for
+from surroundings import SmallDisk
 from test_replication_links import ID, fake, follower, frame, full, snapshot_of  # noqa: F401  (fake is a fixture)
 
 pytestmark = keel_only
@@ -224,6 +226,49 @@ def test_a_snapshot_by_way_of_a_file(start):
     second, third = replica_of(start, first), replica_of(start, first)
     together(first, second, third)
     assert not [name for name in first.files() if name.startswith("temp-")]
+
+
+@pytest.mark.parametrize("diskless", ["yes", "no"])
+@pytest.mark.parametrize("victim", ["primary", "replica"])
+def test_a_kill_during_a_full_resync(start, snapshot_method, victim, diskless):
+    """The replica keeps its old data, and the next resynchronization succeeds."""
+    first = primary(start, {"appendonly": "yes", "repl-diskless-sync": diskless})
+    second = primary(start, {"appendonly": "yes"})
+    with first.client() as c, second.client() as d:
+        c("MSET", *(part for i in range(2000) for part in ("key:%d" % i, i)))
+        c("CONFIG", "SET", "rdb-key-save-delay", 100_000)
+        d("SET", "old", "1")
+        follow(second, first)
+        first.wait_log("Background RDB transfer started " + ("by pid" if snapshot_method == "fork" else "without fork"))
+        c("CONFIG", "SET", "rdb-key-save-delay", 0)
+        assert c("SET", "key:1", "changed") == "OK"
+    killed = first if victim == "primary" else second
+    killed.kill(signal.SIGKILL)
+    killed.wait_exit()
+    if victim == "replica":
+        again(second)
+    with second.client() as d:
+        assert d("KEYS", "*") == [b"old"]
+    if victim == "primary":
+        again(first)
+    follow(second, first)
+    together(first, second)
+    with second.client() as d:
+        assert d("DBSIZE") == 2000 and d("GET", "key:1") == b"changed"
+    assert not [name for name in first.files() + second.files() if name.startswith("temp-")]
+
+
+@both_snapshot_methods
+def test_a_full_disk_delays_a_full_resync_by_way_of_a_file(start):
+    first = primary(start, {"repl-diskless-sync": "no", "rdbcompression": "no", "snapshot-buffer-limit": "16kb"},
+                    surroundings=[SmallDisk(megabytes=1)])
+    with first.client() as c:
+        c("DEBUG", "POPULATE", 2000, "key", 1000)
+        second = replica_of(start, first)
+        first.wait_log("No space left on device")
+        assert c("SET", "key:1", "changed") == "OK" and not is_up(second)
+        c("DEL", *("key:%d" % i for i in range(100, 2000)))
+    together(first, second)
 
 
 def test_own_keys_of_a_writable_replica_expire(start):

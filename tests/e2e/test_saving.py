@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """When snapshots are made, what is said of them, and what happens when they cannot be made or read."""
+import glob
 import os
 import re
 import signal
@@ -8,8 +9,9 @@ import time
 import pytest
 
 import data
-from keel import keel_only, wait_for
-from resp import Closed, Error
+from keel import SNAPSHOT_METHOD, both_snapshot_methods, fork_only, keel_only, wait_for
+from resp import Closed, Error, encode
+from surroundings import SmallDisk
 
 MISCONF = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk."
 
@@ -86,8 +88,11 @@ def test_bgsave(start):
         assert after["rdb_changes_since_last_save"] == "100"
         assert int(after["rdb_last_cow_size"]) > 0
         stats = server.info("stats")
+    if SNAPSHOT_METHOD == "forkless":
+        assert stats["total_forks"] == "0" and "DB saved on disk" in server.log()
+    else:
         assert stats["total_forks"] == "1" and int(stats["latest_fork_usec"]) > 0
-    assert re.search(r":C .* DB saved on disk", server.log())
+        assert re.search(r":C .* DB saved on disk", server.log())
 
 
 def test_bgsave_in_a_transaction_waits_for_its_end(server, c):
@@ -117,6 +122,7 @@ def test_bgsave_cancel(start):
 
 
 @keel_only  # without CANCEL, and a SAVE beside it, in 7.0
+@fork_only
 def test_a_snapshot_and_a_rewrite_wait_for_each_other(start):
     server = start({"rdb-key-save-delay": 10000})
     with server.client() as c:
@@ -148,6 +154,7 @@ def test_a_snapshot_and_a_rewrite_wait_for_each_other(start):
 
 
 @keel_only  # the child of the peer holds it open
+@fork_only
 def test_a_connection_that_ends_while_a_child_saves_is_closed(start):
     server = start({"rdb-key-save-delay": 10000})
     with server.client() as c, server.client() as other:
@@ -164,6 +171,7 @@ def children(server):
     return [int(p) for p in os.popen("pgrep -P %d" % server.pid).read().split()]
 
 
+@fork_only
 def test_a_killed_child_is_a_failed_save_and_writes_are_refused(start):
     server = start({"rdb-key-save-delay": 10000, "save": "3600 1000000"})
     with server.client() as c:
@@ -233,6 +241,7 @@ def test_the_end_does_not_save_without_them(start):
         assert not os.path.exists(server.file("dump.rdb"))
 
 
+@both_snapshot_methods
 def test_a_save_that_fails_changes_nothing(start):
     server = start({"save": "3600 1000"})
     os.mkdir(server.file("dump.rdb"))
@@ -251,7 +260,58 @@ def test_a_save_that_fails_changes_nothing(start):
         assert c("SET", "k", "w") == "OK"
 
 
+def fill_disk(server, free_bytes):
+    disk = os.statvfs(server.dir)
+    with open(server.file("ballast"), "wb") as f:
+        f.write(bytes(disk.f_bavail * disk.f_frsize - free_bytes))
+
+
+@keel_only
+@pytest.mark.parametrize("command, status", [("BGSAVE", "rdb_last_bgsave_status"), ("BGREWRITEAOF", "aof_last_bgrewrite_status")])
+@pytest.mark.parametrize("reason", ["large value", "full buffer"])
+def test_a_full_disk_fails_a_forkless_snapshot_and_releases_its_writers(start, command, status, reason):
+    server = start({"snapshot-method": "forkless", "snapshot-buffer-limit": "16kb", "rdbcompression": "no"},
+                   surroundings=[SmallDisk(megabytes=16)])
+    with server.client() as c, server.client() as writer:
+        assert c("SET", "old", "1") == "OK" and c("SAVE") == "OK"
+        old_file = server.text("dump.rdb")
+        fill_disk(server, 256 * 1024)
+        if reason == "large value":  # it does not fit on the disk, so only the failure can end the wait
+            c("RPUSH", "large", *["x" * 1000] * 4000)
+            c("CONFIG", "SET", "slice-delay", 600_000_000)
+            assert not isinstance(c(command), Error)
+            wait_for(lambda: "started without fork" in server.log())
+            writer.send("RPUSH", "large", "new")
+            wait_for(lambda: server.info("clients")["blocked_clients"] == "1")
+            c("CONFIG", "SET", "slice-delay", 0)
+            assert writer.read() == 4001
+        else:  # the old values do not fit on the disk either
+            c("DEBUG", "POPULATE", 2000, "key", 2000)
+            c("CONFIG", "SET", "rdb-key-save-delay", 1000, "slice-delay", 600_000_000)
+            assert not isinstance(c(command), Error)
+            wait_for(lambda: "started without fork" in server.log())
+            writer.send_raw(b"".join(encode("SET", "key:%d" % i, "new") for i in range(1000)))
+            wait_for(lambda: server.info("stats")["total_write_delays"] != "0")
+            c("CONFIG", "SET", "slice-delay", 0)
+            assert [writer.read() for _ in range(1000)] == ["OK"] * 1000
+        wait_for(lambda: persistence(server)[status] == "err")
+        assert "No space left on device" in server.log()
+        assert server.info("clients")["blocked_clients"] == "0" and persistence(server)["current_cow_size"] == "0"
+        assert server.text("dump.rdb") == old_file
+        wait_for(lambda: not glob.glob(server.file("**/temp-*"), recursive=True))
+
+        os.remove(server.file("ballast"))
+        c("CONFIG", "SET", "rdb-key-save-delay", 0)
+        assert not isinstance(c(command), Error)
+        wait_for(lambda: persistence(server)[status] == "ok")
+        digest = c("DEBUG", "DIGEST")
+    server.restart(appendonly="no" if command == "BGSAVE" else "yes")
+    with server.client() as c:
+        assert c("DEBUG", "DIGEST") == digest
+
+
 @keel_only  # the peer does not wait for the end of its child
+@fork_only
 def test_sigterm_ends_a_child_with_its_file(start):
     server = start({"rdb-key-save-delay": 10000})
     with server.client() as c:

@@ -13,7 +13,7 @@ import pytest
 
 import keel
 from aof import again
-from keel import free_port, keel_only, wait_for
+from keel import fork_only, free_port, keel_only, wait_for
 from resp import Client, Error
 from surroundings import Refused
 
@@ -138,6 +138,7 @@ def saving_child(server, c):
     return wait_for(lambda: glob.glob(server.file("temp-*.rdb")))
 
 
+@fork_only
 def test_a_child_that_loses_its_server_removes_its_file(start):
     server = start({"rdb-key-save-delay": "1000000"})
     with server.client() as c:
@@ -148,6 +149,7 @@ def test_a_child_that_loses_its_server_removes_its_file(start):
 
 
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
+@fork_only
 def test_the_start_removes_what_killed_saves_left(start, appendonly):
     server = start({"rdb-key-save-delay": "1000000", "appendonly": appendonly})
     with server.client() as c:

@@ -8,10 +8,10 @@ import subprocess
 import pytest
 
 from group import primary, replica_of, replication, together
-from keel import keel_only, wait_for
+from keel import fork_only, keel_only, wait_for
 from resp import Error
 
-pytestmark = keel_only
+pytestmark = [keel_only, fork_only]
 
 
 @pytest.fixture(scope="module")
