@@ -11,6 +11,7 @@ namespace keel {
 namespace {
 
 constexpr std::uint32_t kBucketsPerPage = 256;
+constexpr unsigned kEmptySlotsPerStep = 1024;
 
 std::uint16_t scan_slot_of(std::uint64_t hash) { return keys_have_slots() ? slot_of_hash(hash) : 0; }
 
@@ -42,8 +43,14 @@ PointInTimeScan::~PointInTimeScan() { std::erase(views_->scans_, this); }
 
 bool PointInTimeScan::step() {
     const std::size_t slots = keys_have_slots() ? kSlotCount : 1;
-    while (next_slot_ < slots && !pending_[next_slot_]) ++next_slot_;
+    for (unsigned empty_slots = 0; next_slot_ < slots && empty_slots < kEmptySlotsPerStep; ++next_slot_) {
+        if (!pending_[next_slot_]) continue;
+        if (!keys_have_slots() || views_->table_->slot_size(static_cast<std::uint16_t>(next_slot_)) != 0) break;
+        pending_.reset(next_slot_);
+        ++empty_slots;
+    }
     if (next_slot_ == slots) return false;
+    if (!pending_[next_slot_]) return true;
     const auto slot = static_cast<std::uint16_t>(next_slot_);
     const EntryTable* const table = large_table(slot);
     if (table == nullptr) {

@@ -31,6 +31,7 @@ namespace {
 constexpr int kPipeBytes = 1 << 20;
 constexpr std::size_t kReadBytes = 64 * 1024 - sizeof(Block) - 2;
 constexpr std::size_t kTurnBytes = 1 << 20;
+constexpr std::size_t kForklessTurnBytes = 192 * 1024;  // it is chosen for short pauses
 
 // The child's end of the pipe.
 class PipeSink final : public rdb::ByteSink {
@@ -180,7 +181,7 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
     }
     std::size_t share = 0;
     while (replicas.wants_snapshot()) {
-        if (share >= kTurnBytes) return true;
+        if (share >= (is_child_task(id_) ? kTurnBytes : kForklessTurnBytes)) return true;
         const BlockPtr block{Block::make(kReadBytes)};
         const ssize_t got = ::read(pipe_, block->data(), kReadBytes);
         if (got < 0 && errno == EINTR) continue;

@@ -189,7 +189,10 @@ void SlicedReplies::complete(Job& job) {
     if (server_.call_recorder.wants(job.request, took_ns, job.elements.bytes()))
         server_.call_recorder.record(session, job.request, took_ns, job.elements.bytes(), /*was_sliced=*/true);
     session.sliced_ns = took_ns;
-    server_.waiters.reply(session.id, [&job](Reply& out) { job.write_reply(out); });
+    server_.waiters.reply(session.id, [&](Reply& out) {
+        job.write_reply(out);
+        session.sliced_reply_end = session.output_end();
+    });
 }
 
 }  // namespace keel

@@ -122,14 +122,15 @@ TEST_CASE("value pin: the value outlives its key") {
     keel("HSET hash a 1 b 2");
     keel("PEXPIRE hash 10");
     CountingPin pin{keel.keyspace.db(0), "hash"};
-    if (GENERATE(false, true))
+    const bool flushes = GENERATE(false, true);
+    if (flushes)
         keel("FLUSHALL SYNC");
     else
         keel.advance_ms(10);
     CHECK(keel("HSET hash c 3") == ":1\r\n");
     CHECK(pin.count() == 2);
     CHECK(pin.count_at_finish == 0);
-    CHECK(keel.keyspace.views.retained_bytes > 0);
+    if (!flushes) CHECK(keel.keyspace.views.retained_bytes > 0);  // a flush estimates it from used_memory()
     pin.unpin();
     CHECK(keel.keyspace.views.retained_bytes == 0);
 }
