@@ -12,6 +12,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <limits>
 #include <mutex>
 
 #if defined(KEEL_JEMALLOC)
@@ -165,7 +166,12 @@ std::string allocator_name() {
 
 bool purge_in_background([[maybe_unused]] bool on) {
 #if defined(KEEL_JEMALLOC)
-    return mallctl("background_thread", nullptr, nullptr, &on, sizeof(on)) == 0;
+    if (mallctl("background_thread", nullptr, nullptr, &on, sizeof(on)) != 0) return false;
+    // Otherwise free() itself purges adjacent free extents once they reach this size, which takes a millisecond or more.
+    // Allocations of that size have an arena of their own, and are still purged at once.
+    std::size_t threshold = on ? std::numeric_limits<std::size_t>::max() : control<std::size_t>("opt.oversize_threshold");
+    if (threshold != 0) mallctl("arena.0.oversize_threshold", nullptr, nullptr, &threshold, sizeof(threshold));
+    return true;
 #else
     return false;
 #endif
