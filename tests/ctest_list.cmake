@@ -50,7 +50,7 @@ set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_seed}
-               "background*,block*,child process*,cpu lists*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
+               "background*,block*,child process*,cpu lists*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
   set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
 
@@ -192,18 +192,22 @@ set(e2e_asan test_addresses test_blocking test_client_command test_io_threads te
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
-             test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads)
+             test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
+             test_forkless test_sliced_commands test_snapshot_model)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
                  test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
                  test_snapshot_files test_voters test_wait)
+# Files that need gigabytes of memory and disk, and run only in the long form.
+set(e2e_long test_snapshot_memory)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
     if((prefix STREQUAL "tls.e2e" AND name IN_LIST e2e_plain)
        OR (prefix STREQUAL "tsan.e2e" AND name IN_LIST e2e_without_tsan)
        OR (prefix STREQUAL "asan.e2e" AND NOT name IN_LIST e2e_asan AND NOT long)
+       OR (name IN_LIST e2e_long AND NOT (long AND prefix STREQUAL "e2e"))
        OR (prefix STREQUAL "forkless.e2e" AND NOT name IN_LIST e2e_forkless)
        OR (prefix STREQUAL "newest.e2e" AND NOT name IN_LIST e2e_newest))
       continue()
