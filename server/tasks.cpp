@@ -72,13 +72,13 @@ void schedule_read_view_tasks(Server& server) {
         [&server] {
             const bool has_resumed = server.write_gate.resume_writers();
             server.source.forkless().work();
-            return server.sliced_replies.work(has_resumed) || has_resumed;
+            server.sliced_replies.work();
+            return has_resumed;
         },
         [&server](std::int64_t now_us) {
             if (server.write_gate.has_release()) return now_us;
             const std::int64_t snapshot_us = server.source.forkless().next_work_us(now_us).value_or(kNeverUs);
-            return std::min(snapshot_us,
-                            server.sliced_replies.has_work() ? server.sliced_replies.next_work_us() : kNeverUs);
+            return std::min(snapshot_us, server.sliced_replies.next_work_us());
         });
 }
 

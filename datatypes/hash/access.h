@@ -39,7 +39,7 @@ namespace keel::hash {
 // Whether a read should remove expired fields of this hash. It does not wait for a pinned one, whose fields stay hidden.
 [[nodiscard]] inline bool may_remove_due(Context& cx, const Key& key, const Entry* entry) {
     return entry != nullptr && cx.keyspace.due_keys == DueKeys::remove && has_due(cx, HashView{entry->value()}) &&
-           cx.db().prepare_write(key);
+           cx.db().prepare_expiry(key, *entry);
 }
 
 // The hash at a key that a command reads, for the fields it names: those that are due go first. Null: no such hash.

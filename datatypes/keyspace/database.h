@@ -94,6 +94,10 @@ class Database {
     [[nodiscard]] bool prepare_write(const Key& key) {
         return views_ == nullptr || views_->prepare_write(key.text, key.hash);
     }
+    // The same for removing expired fields, which can be left for later.
+    [[nodiscard]] bool prepare_expiry(const Key& key, const Entry& entry) {
+        return views_ == nullptr || views_->prepare_expiry(entry, key.hash);
+    }
 
     // ---- Changes. An `existing` entry is the one `write` gave for the same key, or null. O(1). ----
 
@@ -138,7 +142,7 @@ class Database {
     [[nodiscard]] std::int64_t mean_ttl_ms() const;
     // Removes up to `most` entries that are due, announcing each. Returns how many.
     std::size_t remove_due(UnixMs now, std::size_t most);
-    // The same for members, and for the entries they leave empty. Stops at an entry that prepare_write() refuses.
+    // The same for members, and for the entries they leave empty. Stops at an entry that prepare_expiry() refuses.
     std::size_t remove_due_members(UnixMs now, std::size_t most);
     // Removes up to `most` due members of one entry; returns how many. If that empties it, the entry is gone (`gone`).
     std::size_t remove_due_members(Entry* entry, UnixMs now, std::size_t most, bool& gone);

@@ -10,6 +10,39 @@
 
 namespace keel {
 
+namespace {
+
+// From the first keys in scan order, which are a random sample.
+double sampled_bytes(const KeyTable& table) {
+    constexpr std::size_t kSamples = 256;
+    std::size_t keys = 0;
+    std::size_t bytes = 0;
+    std::uint64_t cursor = 0;
+    do {
+        cursor = table.scan(cursor, [&](const Entry* entry) {
+            ++keys;
+            bytes += entry->allocated_bytes() + estimated_bytes(entry->value());
+        });
+    } while (cursor != 0 && keys < kSamples);
+    const double per_key = static_cast<double>(bytes) / static_cast<double>(std::max<std::size_t>(keys, 1));
+    return per_key * static_cast<double>(table.size()) + static_cast<double>(table.memory_bytes());
+}
+
+// The part of the used memory that a table takes, which has just left the keyspace.
+std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) {
+    if (flushed.empty()) return 0;
+    const double own = sampled_bytes(flushed);
+    double all = own;
+    for (int i = 0; i < keyspace.count(); ++i) {
+        if (keyspace.db(i).size() != 0) all += sampled_bytes(keyspace.db(i).table());
+    }
+    const std::uint64_t used = used_memory();
+    const std::uint64_t live = used - std::min(used, keyspace.views.extra_bytes() + keyspace.bytes_being_freed());
+    return static_cast<std::uint64_t>(own / all * static_cast<double>(live));
+}
+
+}  // namespace
+
 // ---- Database ----
 
 Database::Database(Keyspace& home, int index)
@@ -243,13 +276,11 @@ void Database::clear(bool lazily) {
     // Its share of all keys is that of memory, more or less.
     const std::size_t keys = doomed->table.size();
     const double share = static_cast<double>(keys) / static_cast<double>(std::max<std::size_t>(keys + home_.keys(), 1));
-    const std::uint64_t used = used_memory();
-    const std::uint64_t live = used - std::min(used, home_.views.extra_bytes());
-    const auto bytes = static_cast<std::uint64_t>(share * static_cast<double>(live));
+    const auto bytes = static_cast<std::uint64_t>(share * static_cast<double>(used_memory()));
     if (views_ == nullptr) return home_.lazy_free_.submit(keys, free_all, bytes);
-    views_->detach(doomed->table, bytes, [&lazy_free = home_.lazy_free_, keys, free_all, bytes] {
-        lazy_free.submit(keys, free_all, bytes);
-    });
+    const std::uint64_t retained = estimate_share(doomed->table, home_);
+    views_->detach(doomed->table, retained,
+                   [&lazy_free = home_.lazy_free_, keys, free_all, retained] { lazy_free.submit(keys, free_all, retained); });
 }
 
 void Database::expire(const Entry* entry) {
@@ -342,8 +373,9 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
         const auto earliest = member_deadlines_->earliest();
         if (!earliest || *earliest > now) break;
         bool gone = false;
-        if (views_ != nullptr && !prepare_write(Key{member_deadlines_->front()->key()})) break;
-        removed += remove_due_members(member_deadlines_->front(), now, most - removed, gone);
+        Entry* const entry = member_deadlines_->front();
+        if (views_ != nullptr && !prepare_expiry(Key{entry->key()}, *entry)) break;
+        removed += remove_due_members(entry, now, most - removed, gone);
     }
     return removed;
 }
@@ -391,6 +423,7 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
         std::size_t removed = remove_batch(db(index), kBatch - in_batch);
         // The earliest field is in a pinned hash, which must not hold up the other databases.
         for (int i = 0; removed == 0 && i < count(); ++i) removed = remove_batch(db(i), kBatch - in_batch);
+        views.delays_expiry = removed == 0;
         if (removed == 0) break;
         in_batch += removed;
     }

@@ -40,10 +40,20 @@ void ReadViews::before_modify(const Entry& entry, std::uint64_t hash) {
     }
 }
 
+bool ReadViews::needs_full_buffer(std::uint64_t hash) const {
+    const auto needs_buffer = [hash](const PointInTimeScan* scan) { return scan->needs_buffer_for(hash); };
+    return state_.is_buffer_full && std::any_of(scans_.begin(), scans_.end(), needs_buffer);
+}
+
+bool ReadViews::prepare_expiry(const Entry& entry, std::uint64_t hash) {
+    if (needs_full_buffer(hash)) return false;
+    before_change(hash);
+    return !is_pinned(entry.payload());
+}
+
 bool ReadViews::prepare_write(Bytes key, std::uint64_t hash) {
     const auto wait = [this] { return !(state_.has_waiting_writer = true); };
-    const auto needs_buffer = [hash](const PointInTimeScan* scan) { return scan->needs_buffer_for(hash); };
-    if (state_.is_buffer_full && std::any_of(scans_.begin(), scans_.end(), needs_buffer)) return wait();
+    if (needs_full_buffer(hash)) return wait();
     before_change(hash);
     const Entry* const entry = pins_.empty() ? nullptr : table_->find(key, hash);
     const auto found = entry == nullptr ? pins_.end() : pins_.find(entry->value().payload);

@@ -36,6 +36,7 @@ struct ReadViewState {
     std::size_t databases = 0;         // with readers, including flushed ones
     bool is_buffer_full = false;       // of the snapshot: its unsaved keys must not change
     bool has_waiting_writer = false;   // since the last release()
+    bool delays_expiry = false;        // the field that expires next is in a pinned hash
     std::uint64_t releases = 0;        // when it grows, waiting writers should ask again
     std::uint64_t buffer_bytes = 0;    // held by the snapshot
     std::uint64_t retained_bytes = 0;  // of deleted data that readers still need; an estimate
@@ -62,6 +63,8 @@ class ReadViews : public std::enable_shared_from_this<ReadViews> {
     // Saves the key's old state ahead of a write. Returns false if the writer should wait and ask again after
     // ReadViewState::release().
     [[nodiscard]] bool prepare_write(Bytes key, std::uint64_t hash);
+    // The same for field expiry, which does not count as a waiting writer.
+    [[nodiscard]] bool prepare_expiry(const Entry& entry, std::uint64_t hash);
     [[nodiscard]] bool is_pinned(const void* payload) const { return pins_.contains(payload); }
     // Takes over a value that left the database, if it is pinned.
     [[nodiscard]] bool adopt(const ValueRef& value);
@@ -77,6 +80,7 @@ class ReadViews : public std::enable_shared_from_this<ReadViews> {
         bool is_adopted = false;
         std::uint64_t bytes = 0;  // if adopted
     };
+    [[nodiscard]] bool needs_full_buffer(std::uint64_t hash) const;
     void remove_pin(ValuePin& pin);
 
     ReadViews** owner_;  // null after a flush

@@ -108,19 +108,19 @@ void ForklessSource::check_progress() {
     constexpr std::int64_t kPatienceWithoutWriters = 6;
     Job& job = *job_;
     const std::uint64_t progress = job.stream.progress();
-    if (std::exchange(job.progress, progress) != progress || job.stream.queued_bytes() == 0) {
+    const bool is_idle = job.stream.queued_bytes() == 0 && !job.recorder->has_ended();
+    if (std::exchange(job.progress, progress) != progress || is_idle || (!job.has_work && job.has_ended())) {
         job.progress_us = figures_.told_us;
         return;
     }
     const std::int64_t stalled_s = (figures_.told_us - job.progress_us) / 1'000'000;
     const std::int64_t factor = keyspace_.views.has_waiting_writer ? 1 : kPatienceWithoutWriters;
-    if (stalled_s < factor * settings_.snapshot.stall_timeout_s) return;
+    if (stalled_s < factor * settings_.snapshot.stall_timeout_s || !job.stream.try_abort(kAlreadyLogged)) return;
     if (!job.failure_text.empty()) {
         log_warning("{}: its disk or replica has accepted no data for {} s (`snapshot-stall-timeout`)",
                     job.failure_text, stalled_s);
     }
     job.is_stalled = true;
-    job.stream.abort(kAlreadyLogged);
 }
 
 std::optional<std::int64_t> ForklessSource::next_work_us(std::int64_t now_us) const {

@@ -11,6 +11,7 @@ namespace {
 constexpr std::size_t kKiB = 1024;
 // Larger collections are recorded in steps. One call of the visitor also copies about this much at most.
 constexpr std::size_t kLargeValueBytes = 128 * kKiB;
+constexpr std::size_t kLargeValueAllocations = 1024;
 // A write to a shared string would copy it. For larger ones the writer waits instead.
 constexpr std::size_t kLargeStringBytes = 512 * kKiB;
 constexpr std::uint64_t kMaxReadAheadBytes = 4096 * kKiB;
@@ -21,7 +22,10 @@ std::size_t chunk_bytes_for(std::uint64_t limit_bytes) {
 }
 
 bool is_large(const ValueRef& value) {
-    return estimated_bytes(value) > (value.type == Type::string ? kLargeStringBytes : kLargeValueBytes);
+    const TypeOps& ops = type_ops(value.type);
+    if (value.type == Type::string) return value.text.size() > kLargeStringBytes;
+    // Not from a sample: a few elements may be far larger than the rest.
+    return ops.free_effort(value) > kLargeValueAllocations || ops.memory(value, 0) > kLargeValueBytes;
 }
 
 }  // namespace
@@ -61,7 +65,7 @@ void Recorder::update_state() {
     ReadViewState& state = keyspace_.views;
     const std::uint64_t bytes = buffer_bytes();
     peak_bytes_ = std::max(peak_bytes_, bytes);
-    state.buffer_bytes = bytes + scan_bytes_ + kSinkBytes;
+    state.buffer_bytes = bytes - std::min(bytes, shared_bytes_) + scan_bytes_ + kSinkBytes;
     // The read-ahead is reserved, so that a large value can be completed while the side tape is full.
     const bool is_full = !scans_.empty() && bytes != 0 && bytes + read_ahead_bytes_ >= limit_bytes_;
     if (std::exchange(state.is_buffer_full, is_full) && !is_full) state.release();
@@ -69,7 +73,10 @@ void Recorder::update_state() {
 
 bool Recorder::step() {
     if (stream_.is_aborted()) return false;
-    while (!shared_.empty() && shared_.front().tape_end <= stream_.consumed_bytes()) shared_.pop_front();
+    while (!shared_.empty() && shared_.front().tape_end <= stream_.consumed_bytes()) {
+        shared_bytes_ -= shared_.front().pinned_value().text.size();
+        shared_.pop_front();
+    }
     if (current_.empty() && !(urgent_.empty() && queued_.empty())) {
         if (urgent_.empty() && stream_.queued_bytes() >= read_ahead_bytes_) return false;
         begin_next_pinned();
@@ -157,7 +164,10 @@ void Recorder::end_current() {
     const bool is_shared = done.is_pinned() && done.is_large && done.pinned_value().type == Type::string;
     if (is_shared || !side_chunks_.empty()) tape_.flush();
     done.tape_end = stream_.pushed_bytes();
-    if (is_shared) shared_.splice(shared_.end(), current_);
+    if (is_shared) {
+        shared_bytes_ += done.pinned_value().text.size();
+        shared_.splice(shared_.end(), current_);
+    }
     current_.clear();
     for (TapeChunk& chunk : std::exchange(side_chunks_, {})) stream_.push(std::move(chunk));
     side_bytes_ = 0;

@@ -36,6 +36,8 @@ class Recorder {
     // Returns false if there is nothing to do until the sink has read more, or ever again.
     bool step();
     [[nodiscard]] std::uint64_t buffer_bytes() const { return stream_.queued_bytes() + side_bytes_; }
+    // The whole tape has been passed to the stream.
+    [[nodiscard]] bool has_ended() const { return has_ended_; }
     [[nodiscard]] std::uint64_t peak_bytes() const { return peak_bytes_; }
     // Publishes the buffer's size in ReadViewState.
     void update_state();
@@ -97,6 +99,7 @@ class Recorder {
     std::uint64_t side_bytes_ = 0;
     std::uint64_t peak_bytes_ = 0;
     std::uint64_t scan_bytes_ = 0;
+    std::uint64_t shared_bytes_ = 0;  // of shared_: queued, but no extra memory
     std::deque<DatabaseScan> scans_;  // unfinished ones
     // Each may hold keys that finish() has recorded out of turn.
     PinnedKeys queued_;

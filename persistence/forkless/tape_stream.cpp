@@ -19,9 +19,21 @@ void TapeStream::push(TapeChunk chunk) {
 }
 
 void TapeStream::abort(const Error& reason) {
+    if (is_aborted()) return;
+    const std::lock_guard lock{commit_mutex_};
+    set_aborted(reason);
+}
+
+bool TapeStream::try_abort(const Error& reason) {
+    const std::unique_lock lock{commit_mutex_, std::try_to_lock};
+    if (lock) set_aborted(reason);
+    return lock.owns_lock();
+}
+
+void TapeStream::set_aborted(const Error& reason) {
     std::deque<TapeChunk> dropped;  // a sink that hangs must not keep them
     {
-        const std::scoped_lock lock{commit_mutex_, mutex_};
+        const std::lock_guard lock{mutex_};
         if (!reason_) reason_ = reason;
         is_aborted_ = true;
         dropped.swap(chunks_);

@@ -27,6 +27,8 @@ class TapeStream final : public rdb::SnapshotStream {
     void push(TapeChunk chunk);
     // Only the first reason is kept.
     void abort(const Error& reason);
+    // The same, unless a commit() has begun.
+    [[nodiscard]] bool try_abort(const Error& reason);
     [[nodiscard]] bool is_aborted() const { return is_aborted_.load(); }
     // The memory of all chunks so far, and of those that the sink has finished.
     [[nodiscard]] std::uint64_t pushed_bytes() const { return pushed_bytes_; }
@@ -48,6 +50,7 @@ class TapeStream final : public rdb::SnapshotStream {
     // None after abort().
     std::optional<TapeOp> next_op();
     bool next_chunk();
+    void set_aborted(const Error& reason);
     void sleep(std::int64_t delay_us);
     Status status();
 

@@ -16,7 +16,8 @@ namespace keel {
 class SlicePacer {
   public:
     // `delay_us` is the setting `slice-delay`, and may change.
-    SlicePacer(const Clock& clock, const std::int32_t& delay_us) : clock_(clock), delay_us_(delay_us) {}
+    SlicePacer(const Clock& clock, const std::int32_t& delay_us, std::int64_t min_slice_us = kMinSliceUs)
+        : clock_(clock), delay_us_(delay_us), min_slice_us_(min_slice_us) {}
 
     // Calls step() for one slice, or until it returns false. Returns its last result.
     template <typename F>
@@ -24,7 +25,7 @@ class SlicePacer {
         std::int64_t now_us = clock_.steady_us();
         if (has_more_ && now_us < next_us()) return true;
         const std::int64_t share_us = has_more_ ? (now_us - ended_us_) / 2 : 0;
-        const std::int64_t end_us = now_us + std::clamp(share_us, kMinSliceUs, kMaxSliceUs);
+        const std::int64_t end_us = now_us + std::clamp(share_us, min_slice_us_, kMaxSliceUs);
         do {
             has_more_ = step();
             now_us = clock_.steady_us();
@@ -41,6 +42,7 @@ class SlicePacer {
 
     const Clock& clock_;
     const std::int32_t& delay_us_;
+    const std::int64_t min_slice_us_;
     std::int64_t ended_us_ = 0;
     bool has_more_ = false;
 };

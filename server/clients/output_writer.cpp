@@ -75,9 +75,10 @@ void OutputWriter::write(Connection& connection) {
     session.output_peak_bytes = std::max(session.output_peak_bytes, session.output.bytes());
     // A fast reader must not delay other clients: the rest is written in the next iteration.
     std::size_t share = TurnBudget::kConnectionBytes;
-    if (session.output.bytes() > TurnBudget::kSlicedReplyBytes && session.bytes_out < session.sliced_reply_end)
-        [[unlikely]]
-        share = TurnBudget::kSlicedReplyBytes;
+    // Output behind a paced part, such as the replication stream, raises the share so that it does not fall behind.
+    if (session.output.bytes() > TurnBudget::kPacedBytes && session.bytes_out < session.paced_until) [[unlikely]]
+        share = std::min(share, TurnBudget::kPacedBytes +
+                                    (session.output_end() - std::min(session.output_end(), session.paced_until)));
     if (session.has_held_output()) [[unlikely]] {
         deps_.held.replace_failed(connection);
         share = std::min(share, deps_.held.sendable_bytes(connection));

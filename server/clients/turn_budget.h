@@ -24,7 +24,7 @@ class TurnBudget {
   public:
     static constexpr std::size_t kReadBytes = 32 * 1024;
     static constexpr std::size_t kConnectionBytes = 1024 * 1024;
-    static constexpr std::size_t kSlicedReplyBytes = std::size_t{128} * 1024;  // in its place, for a sliced command
+    static constexpr std::size_t kPacedBytes = std::size_t{128} * 1024;  // in its place: see Session::paced_until
     static constexpr std::uint64_t kOutputBytes = 4 * 1024 * 1024;
     static constexpr std::size_t kShortReplyBytes = 16 * 1024;
 

@@ -28,6 +28,7 @@ Room Reclaimer::make_room(const Call* call) {
 bool Reclaimer::evict() {
     MemoryLimit& limit = deps_.memory_limit;
     is_evicting_ = false;
+    if (deps_.keyspace.views.is_buffer_full) return false;  // evicted keys would only move into that buffer
     if (!may_evict() || !(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
     const std::uint64_t started = CycleClock::ticks();
     is_evicting_ = limit.work();
@@ -72,8 +73,7 @@ std::int64_t Reclaimer::next_expiry_us(std::int64_t now_us) const {
     const auto earliest = may_expire() ? deps_.keyspace.earliest_deadline() : std::nullopt;
     if (!earliest) return kNeverUs;
     const UnixMs now_ms = deps_.clock.wall_ms();
-    // The expired field may be in a pinned hash.
-    if (*earliest <= now_ms && deps_.keyspace.views.has_waiting_writer) return now_us + 1000;
+    if (*earliest <= now_ms && deps_.keyspace.views.delays_expiry) return now_us + 1000;
     return *earliest <= now_ms ? now_us : time_after_us(now_us, *earliest - now_ms);
 }
 

@@ -119,9 +119,15 @@ void PrimaryConnection::drain() {
     }
 }
 
+void PrimaryConnection::hurry() {
+    constexpr std::int64_t kHurryUs = 2'000'000;
+    hurries_until_us_ = deps_.clock.steady_us() + kHurryUs;
+}
+
 bool PrimaryConnection::receive() {
     // A failover may depend on what a lost primary has sent.
-    applier_.allow_waiting(link_ != nullptr && link_->state() != OutgoingLink::State::ended);
+    if (hurries_until_us_ != 0 && deps_.clock.steady_us() >= hurries_until_us_) hurries_until_us_ = 0;
+    applier_.allow_waiting(link_ != nullptr && link_->state() != OutgoingLink::State::ended && hurries_until_us_ == 0);
     if (!applier_.is_waiting()) node_.link().take_stored(kShareBytes);
     const bool more_on_second = take_second();
     const bool more_on_main = take_received();

@@ -50,6 +50,10 @@ class PrimaryConnection {
     // Before a promotion: applies everything that has arrived.
     void drain();
 
+    // Another voter suspects the primary, or is to take over. Only a replica that has applied all it was sent can tell whether
+    // the primary is silent, so the stream does not wait for a snapshot for a while.
+    void hurry();
+
     [[nodiscard]] std::string primary_ip() const { return link_ ? link_->address() : std::string{}; }
     [[nodiscard]] const LinkStats& stats() const { return stats_; }
     void reset_stats() { stats_ = {}; }
@@ -72,6 +76,7 @@ class PrimaryConnection {
     bool link_opened_ = false;
     bool second_opened_ = false;
     std::uint64_t link_bytes_ = 0;  // received, and counted
+    std::int64_t hurries_until_us_ = 0;
     LinkStats stats_;
 };
 

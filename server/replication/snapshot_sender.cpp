@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -21,6 +22,7 @@
 #include "server/net/poller.h"
 #include "server/process/process.h"
 #include "server/replication/dependencies.h"
+#include "server/session/sessions.h"
 #include "server/storage/snapshot_task.h"
 #include "server/storage/snapshots.h"
 
@@ -30,8 +32,9 @@ namespace {
 
 constexpr int kPipeBytes = 1 << 20;
 constexpr std::size_t kReadBytes = 64 * 1024 - sizeof(Block) - 2;
+constexpr std::size_t kPipeWriteBytes = 64 * 1024;  // a write holds the pipe's lock, for which the reader waits
 constexpr std::size_t kTurnBytes = 1 << 20;
-constexpr std::size_t kForklessTurnBytes = 192 * 1024;  // it is chosen for short pauses
+constexpr std::size_t kForklessTurnBytes = 2 * kReadBytes;  // it is chosen for short pauses
 
 // The child's end of the pipe.
 class PipeSink final : public rdb::ByteSink {
@@ -39,7 +42,7 @@ class PipeSink final : public rdb::ByteSink {
     explicit PipeSink(int pipe) : pipe_(pipe) {}
     Status write(Bytes bytes) override {
         while (!bytes.empty()) {
-            const ssize_t written = ::write(pipe_, bytes.data(), bytes.size());
+            const ssize_t written = ::write(pipe_, bytes.data(), std::min(bytes.size(), kPipeWriteBytes));
             if (written < 0 && errno == EINTR) continue;
             if (written < 0) return io_error("Can't write", "the snapshot for replicas", errno);
             bytes.remove_prefix(static_cast<std::size_t>(written));
@@ -194,8 +197,17 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
         bytes_ += block->size;
         share += block->size;
         replicas.snapshot_piece(*block, block->size);
+        if (!is_child_task(id_)) pace_output(replicas);
     }
     return false;
+}
+
+void SnapshotSender::pace_output(const repl::Replicas& replicas) const {
+    for (const auto& replica : replicas.all()) {
+        Session* const session = deps_.clients.find(replica->session);
+        if (session != nullptr && replica->state == repl::Replica::State::receiving)
+            session->paced_until = session->output_end();
+    }
 }
 
 void SnapshotSender::cron(repl::Replicas& replicas) {

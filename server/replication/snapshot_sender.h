@@ -40,6 +40,7 @@ class SnapshotSender {
 
   private:
     void close_pipes();
+    void pace_output(const repl::Replicas& replicas) const;
     [[nodiscard]] bool read_final_status();
     void end(repl::Replicas& replicas, bool whole);
 

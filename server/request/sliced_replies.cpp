@@ -13,8 +13,7 @@ namespace keel {
 
 class SlicedReplies::Job final : public ValuePin {
   public:
-    Job(SlicedReplies& owner, Session& client, ReplyKind kind)
-        : session(client), owner_(owner), kind_(kind), reply_(elements, client.reply.protocol()) {
+    Job(Session& client, ReplyKind kind) : session(client), kind_(kind), reply_(elements, client.reply.protocol()) {
         reply_.set_muted(client.reply.muted());
     }
 
@@ -23,16 +22,17 @@ class SlicedReplies::Job final : public ValuePin {
         steps_ = start(output_);
     }
     bool step() {
-        if (steps_.step()) return true;
-        unpin();
-        return false;
+        const std::uint64_t started = CycleClock::ticks();
+        const bool has_more = steps_.step();
+        ticks += CycleClock::ticks() - started;
+        if (!has_more) unpin();
+        return has_more;
     }
-    void hurry() override { owner_.contended_.insert(pinned_value().payload); }
+    void hurry() override { has_waiting_writer = true; }
     void finish() override {
         steps_.finish();
         unpin();
     }
-    [[nodiscard]] bool pins(const void* payload) const { return is_pinned() && pinned_value().payload == payload; }
 
     // The first byte of the reply, which does not depend on its length.
     void write_first_byte(Reply& out) {
@@ -56,6 +56,7 @@ class SlicedReplies::Job final : public ValuePin {
     OutputBuffer elements;
     Call request;
     std::uint64_t ticks = 0;  // of all its steps
+    bool has_waiting_writer = false;
 
   private:
     [[nodiscard]] std::string header() const {
@@ -71,7 +72,6 @@ class SlicedReplies::Job final : public ValuePin {
         return {static_cast<const char*>(piece.iov_base), piece.iov_len};
     }
 
-    SlicedReplies& owner_;
     const ReplyKind kind_;
     Reply reply_;
     SlicedOutput output_{reply_};
@@ -95,90 +95,96 @@ bool SlicedReplies::accepts(const Context& cx) const {
 
 Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
-    auto job = std::make_unique<Job>(*this, session_of(cx), kind);
-    if (entry != nullptr && contended_.contains(entry->payload())) {
-        suspend(cx, postponed_, std::move(job));
+    Lane& lane = lanes_[entry == nullptr ? 0 : 1];
+    auto job = std::make_unique<Job>(session_of(cx), kind);
+    if (!lane.is_free() && retried_ != &job->session) {
+        suspend(cx, *lane.queued.emplace_back(std::move(job)));
         return {};
     }
-    const std::uint64_t started = CycleClock::ticks();
     job->begin(cx.db(), entry, start);
-    SlicePacer first_slice{server_.clock, server_.settings.debug.slice_delay_us};
+    // Long enough for most commands to end in it, which saves their suspension.
+    constexpr std::int64_t kFirstSliceUs = 200;
+    SlicePacer first_slice{server_.clock, server_.settings.debug.slice_delay_us, kFirstSliceUs};
     if (!first_slice.run([&job] { return job->step(); })) {
         job->write_reply(cx.reply());
         return {};
     }
-    job->ticks = CycleClock::ticks() - started;
     ++server_.stats.sliced_commands;
-    suspend(cx, running_, std::move(job));
+    lane.running = std::move(job);
+    suspend(cx, *lane.running);
     return {};
 }
 
 // A QUORUM or STRONG read is confirmed when it ends, which proves nothing if the server was a replica in between.
-void SlicedReplies::suspend(Context& cx, Jobs& jobs, std::unique_ptr<Job> job) {
+void SlicedReplies::suspend(Context& cx, Job& job) {
     Session& session = session_of(cx);
-    job->keep_request(*server_.dispatcher.running());
-    server_.dispatcher.resolve(job->request);
-    jobs.push_back(std::move(job));
+    job.keep_request(*server_.dispatcher.running());
+    server_.dispatcher.resolve(job.request);
+    has_work_ = true;
     server_.waiters.suspend(session, {.reason = WaitReason::sliced_reply,
                                       .ends_on_role_change = session.holds_reply,
                                       .on_cancel = [this, id = session.id](bool) { cancel(id); }});
 }
 
 void SlicedReplies::cancel(std::uint64_t session_id) {
-    for (Jobs* const jobs : {&running_, &postponed_}) {
-        const auto found = std::ranges::find(*jobs, session_id, [](const auto& job) { return job->session.id; });
-        if (found == jobs->end()) continue;
+    const auto is_cancelled = [session_id](const auto& job) { return job != nullptr && job->session.id == session_id; };
+    for (Lane& lane : lanes_) {
+        server_.stats.sliced_commands_cancelled += std::erase_if(lane.queued, is_cancelled);
+        if (!is_cancelled(lane.running)) continue;
         ++server_.stats.sliced_commands_cancelled;
-        OutputBuffer& elements = (*found)->elements;
-        const std::size_t bytes = elements.memory_bytes();
-        const auto garbage = std::make_shared<OutputBuffer>(std::move(elements));
-        server_.lazy_free.submit(
-            0, [garbage] { garbage->clear(); }, bytes);
-        jobs->erase(found);
+        const auto garbage = std::make_shared<OutputBuffer>(std::move(take_running(lane)->elements));
+        const auto free_reply = [garbage] { garbage->clear(); };
+        server_.lazy_free.submit(0, free_reply, garbage->memory_bytes());
     }
 }
 
-bool SlicedReplies::run_slice(bool has_resumed_writers) {
-    // Not twice in a row, or a stream of releases could starve the readers.
-    has_yielded_ = has_resumed_writers && !has_yielded_;
-    if (!has_yielded_) retry_postponed();
-    if (running_.empty()) return true;
-    Job& job = *running_.front();
-    const std::uint64_t started = CycleClock::ticks();
-    const bool has_more = pacer_.run([&job] { return job.step(); });
-    job.ticks += CycleClock::ticks() - started;
-    if (!has_more) {
-        const std::unique_ptr<Job> done = std::move(running_.front());
-        running_.pop_front();
-        complete(*done);
-        return true;
+// Writers are resumed in the next iteration, and run in the one after it.
+std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
+    if (lane.running->has_waiting_writer) lane.idle_iterations = 2;
+    return std::move(lane.running);
+}
+
+std::int64_t SlicedReplies::next_work_us() const {
+    if (!has_work_) return kNeverUs;
+    const auto is_waiting = [](const Lane& lane) { return lane.running == nullptr && !lane.is_free(); };
+    return std::ranges::any_of(lanes_, is_waiting) ? 0 : pacer_.next_us();
+}
+
+void SlicedReplies::run_slice() {
+    for (Lane& lane : lanes_) {
+        if (lane.idle_iterations > 0) --lane.idle_iterations;
+        if (lane.idle_iterations == 0 && lane.running == nullptr && !lane.queued.empty()) start_next(lane);
     }
-    running_.splice(running_.end(), running_, running_.begin());
+    if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
+    if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
+    has_work_ = !std::ranges::all_of(lanes_, &Lane::is_free);
+}
+
+void SlicedReplies::start_next(Lane& lane) {
+    const std::unique_ptr<Job> job = std::move(lane.queued.front());
+    lane.queued.pop_front();
+    // A full resync has begun since the request was admitted.
+    if (server_.loading.active()) return server_.waiters.cancel(job->session.id, errors::kLoading);
+    retried_ = &job->session;
+    static_cast<void>(server_.waiters.retry(job->session.id, job->request));
+    retried_ = nullptr;
+}
+
+void SlicedReplies::continue_running(Lane& lane) {
+    Job& job = *lane.running;
+    if (!pacer_.run([&job] { return job.step(); })) return complete(*take_running(lane));
     job.session.waiting_bytes = job.elements.memory_bytes();
     if (job.session.ended) probe_connection(job);
     server_.clients.wrote_to(job.session);  // which also accounts for its memory
-    return job.session.ended;
-}
-
-// The writers of a value that is no longer pinned have had their turn.
-void SlicedReplies::retry_postponed() {
-    if (contended_.empty() && postponed_.empty()) return;
-    const auto is_read = [this](const void* payload) {
-        return std::ranges::any_of(running_, [payload](const auto& job) { return job->pins(payload); });
-    };
-    if (std::erase_if(contended_, [&](const void* payload) { return !is_read(payload); }) == 0) return;
-    for (std::size_t left = postponed_.size(); left > 0 && !postponed_.empty(); --left) {
-        const std::unique_ptr<Job> job = std::move(postponed_.front());
-        postponed_.pop_front();
-        static_cast<void>(server_.waiters.retry(job->session.id, job->request));
-    }
 }
 
 // The end of the input does not tell whether the client has gone, or has only shut down its sending side and waits for the
 // reply. One that has gone answers any byte with a reset, which closes the connection and cancels the command.
+// Requests that it has sent behind this one must still run.
 void SlicedReplies::probe_connection(Job& job) {
     Session& session = job.session;
     const bool gets_other_output = session.subscribed() || session.tracker != nullptr || session.monitor;
+    if (session.input_bytes != 0) return;
     if (job.has_written() || job.is_muted() || session.holds_reply || gets_other_output) return;
     job.write_first_byte(session.reply);
 }
@@ -191,7 +197,7 @@ void SlicedReplies::complete(Job& job) {
     session.sliced_ns = took_ns;
     server_.waiters.reply(session.id, [&](Reply& out) {
         job.write_reply(out);
-        session.sliced_reply_end = session.output_end();
+        session.paced_until = session.output_end();
     });
 }
 

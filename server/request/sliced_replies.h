@@ -3,18 +3,23 @@
 // Runs long read-only commands in slices (datatypes/command/slicer.h). The client is suspended, and its reply is collected
 // apart from its output, so that neither a slow reader nor a pushed message interferes.
 //
-//     handler ─> first slice ─┬─ complete: an ordinary reply
-//                             `─ suspended ─> work(): a slice of each command in turn ─> the reply
+//     handler ─┬─ its lane is busy: queued ─> run again in its turn
+//              `─ first slice ─┬─ complete: an ordinary reply
+//                              `─ suspended ─> work() ─> the reply
+//
+// There is one lane for scans of the keyspace and one for pinned values, so that a long KEYS does not delay the others.
 //
 // Invariants:
-//   1. A command that was cancelled holds no pin and no scan.
-//   2. Readers cannot starve a writer: once one waits for a value, further commands on it start after that writer's turn.
+//   1. A lane runs one command at a time. So unfinished replies take no more memory than blocking commands would.
+//   2. If a writer has waited for a command, nothing is pinned here until that writer has had its turn. So readers starve
+//      neither a writer of several keys nor the replication stream.
+//   3. A command that was cancelled holds no pin and no scan.
 #pragma once
 
+#include <array>
 #include <cstdint>
-#include <list>
+#include <deque>
 #include <memory>
-#include <unordered_set>
 
 #include "datatypes/command/slicer.h"
 #include "protocol/base/slice_pacer.h"
@@ -35,28 +40,39 @@ class SlicedReplies final : public Slicer {
     Status reply(Context& cx, ReplyKind kind, const Entry* entry,
                  absl::FunctionRef<Steps(SlicedOutput&)> start) override;
 
-    // One slice. `has_resumed_writers`: they have yet to run. Returns true if it may have written to a client.
-    bool work(bool has_resumed_writers) { return has_work() && run_slice(has_resumed_writers); }
-    [[nodiscard]] bool has_work() const { return !running_.empty() || !postponed_.empty() || !contended_.empty(); }
-    [[nodiscard]] std::int64_t next_work_us() const { return pacer_.next_us(); }
+    // One slice, after waiting writers were resumed. Its replies are sent in the next iteration.
+    void work() {
+        if (has_work_) [[unlikely]]
+            run_slice();
+    }
+    // When work() has to be called next, by the steady clock.
+    [[nodiscard]] std::int64_t next_work_us() const;
 
   private:
     class Job;
-    using Jobs = std::list<std::unique_ptr<Job>>;
+    struct Lane {
+        std::unique_ptr<Job> running;
+        std::deque<std::unique_ptr<Job>> queued;  // they have not started
+        int idle_iterations = 0;                  // invariant 2
 
-    void suspend(Context& cx, Jobs& jobs, std::unique_ptr<Job> job);
+        [[nodiscard]] bool is_free() const { return running == nullptr && queued.empty() && idle_iterations == 0; }
+    };
+
+    void suspend(Context& cx, Job& job);
     void cancel(std::uint64_t session_id);
-    bool run_slice(bool has_resumed_writers);
-    void retry_postponed();
+    void run_slice();
+    void start_next(Lane& lane);
+    void continue_running(Lane& lane);
+    static std::unique_ptr<Job> take_running(Lane& lane);
     static void probe_connection(Job& job);
     void complete(Job& job);
 
     Server& server_;
     SlicePacer pacer_;
-    Jobs running_;
-    Jobs postponed_;                             // invariant 2; they have not started
-    std::unordered_set<const void*> contended_;  // payloads that a writer waits for
-    bool has_yielded_ = false;
+    std::array<Lane, 2> lanes_;
+    std::size_t next_lane_ = 0;
+    const Session* retried_ = nullptr;  // its turn has come
+    bool has_work_ = false;
 };
 
 }  // namespace keel

@@ -121,7 +121,7 @@ class Session : public Caller {
     std::size_t argument_bytes = 0;     // of the request being gathered
     std::size_t waiting_bytes = 0;      // of the command that waits for keys
     std::uint64_t sliced_ns = 0;        // the CPU time of a sliced command, until it is counted
-    std::uint64_t sliced_reply_end = 0;  // output up to here is also written in small slices; see output_end()
+    std::uint64_t paced_until = 0;  // output up to here is sent in small slices; see output_end()
     bool is_slicing = false;            // Parked::blocked by its own sliced command, and so not gone when its input ends
     std::size_t transport_bytes = 0;    // what its TLS holds
     InvalidationBacklog invalidations;

@@ -8,8 +8,9 @@ import time
 
 import pytest
 
-from group import digest, linked, replica_of, restarted, together
+from group import digest, linked, replica_of, replication, restarted, together
 from keel import info_of, keel_only, plain_only, stopped, wait_for
+from levels import stalled_fsync, voter_group
 from slicing import (FORKLESS, HOLD_US, KINDS, WRITES, fill, finish_snapshot, load_into, on_key, set_delay, stat,
                      wait_for_blocked)
 from surroundings import Refused
@@ -101,6 +102,74 @@ def test_evicted_keys_are_saved(start):
         set_delay(c, 0)
         finish_snapshot(c)
         assert saved_digest(start, server) == before
+
+
+def test_eviction_pauses_at_the_limit(start):
+    with populated(start, {**STALLED, "maxmemory-policy": "allkeys-random"}, 20000, 1000) as (server, c):
+        assert c.pipeline([["BGSAVE"], ["CONFIG", "SET", "maxmemory", "5mb"]]) == [STARTED, "OK"]
+        wait_for(lambda: stat(c, "current_cow_size") >= 750 * 1024, what="a full buffer")
+        time.sleep(0.1)
+        assert stat(c, "current_cow_size") < 4 * 2**20 and c("DBSIZE") > 15000
+        c("BGSAVE", "CANCEL")
+        wait_for(lambda: c("DBSIZE") < 5000, what="evictions")
+
+
+def test_a_collection_with_a_few_huge_elements_is_saved_in_steps(start):
+    with populated(start, {"snapshot-buffer-limit": "1mb"}) as (server, c):
+        c.pipeline(["ZADD", "skewed", i, "%d%s" % (i, "" if i < 10 else "x" * 50000)] for i in range(200))
+        assert c("BGSAVE") == STARTED
+        assert int(finish_snapshot(c)["rdb_last_cow_size"]) < 2**20
+
+
+@pytest.mark.parametrize("flushed", [0, 1])
+def test_a_flushed_database_does_not_count_against_maxmemory(start, flushed):
+    with populated(start, {"slice-delay": HOLD_US}, 20000, 8) as (server, c):
+        small = stat(c, "used_memory")
+        c.pipeline([["SELECT", 1], ["DEBUG", "POPULATE", 300, "large", 100_000]])
+        large = stat(c, "used_memory") - small
+        assert c.pipeline([["BGSAVE"], ["SELECT", flushed], ["FLUSHDB"]]) == [STARTED, "OK", "OK"]
+        share = stat(c, "mem_not_counted_for_evict") / large
+        assert share > 0.8 if flushed == 1 else share < 0.2
+
+
+def test_a_shared_string_still_counts_against_maxmemory(start):
+    with populated(start, {"rdb-key-save-delay": HOLD_US}, 3, 20_000_000) as (server, c):
+        assert c("BGSAVE") == STARTED
+        wait_for(lambda: stat(c, "current_save_keys_processed") == 1 and stat(c, "current_cow_size") >= 20_000_000)
+        assert stat(c, "mem_not_counted_for_evict") < 5_000_000
+
+
+def test_field_expiry_does_not_shorten_the_stall_timeout(start):
+    with populated(start, {"snapshot-stall-timeout": 1, "rdb-key-save-delay": 2_000_000, "snapshot-buffer-limit": "64kb"}, 0) as (_, c):
+        for key in ("first", "second"):
+            fill(c, key, "hash", 20000)
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        c.pipeline([*(["HPEXPIRE", key, 1, "FIELDS", 1, "f1"] for key in ("first", "second")), ["BGSAVE"], ["DEBUG", "SET-ACTIVE-EXPIRE", 1]])
+        assert finish_snapshot(c)["rdb_last_bgsave_status"] == "ok"
+
+
+def test_a_final_fsync_that_hangs_fails_the_save(start):
+    with populated(start, {"snapshot-stall-timeout": 1}) as (server, c):
+        with stalled_fsync(server):
+            assert c("BGSAVE") == STARTED
+            assert finish_snapshot(c)["rdb_last_bgsave_status"] == "err"
+            assert "has accepted no data" in server.log()
+        wait_for(lambda: temporary_files(server) == [])
+        server.wait_until_idle()
+        assert "dump.rdb" not in server.files()
+
+
+def test_a_voter_that_waits_for_its_snapshot_does_not_block_a_failover(start):
+    old, slow, other = voter_group(start, {**FORKLESS, "consistency-election-timeout": 1000, "snapshot-stall-timeout": 3600})
+    with old.client() as c, slow.client() as s:
+        fill(c, "large", "set")
+        together(old, slow, other)
+        assert s.pipeline([["CONFIG", "SET", "slice-delay", HOLD_US], ["BGSAVE"]]) == ["OK", STARTED]
+        c.pipeline([["SADD", "large", "new"], *(["SET", i, "x" * 10000] for i in range(300))])
+        together(old, other)
+        with stopped(old):
+            wait_for(lambda: "master" in (replication(slow)["role"], replication(other)["role"]), 60, what="an election")
+        assert stat(s, "rdb_bgsave_in_progress") == 1
 
 
 def test_writers_of_unsaved_keys_wait_at_the_limit(start):

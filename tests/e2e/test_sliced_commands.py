@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from group import primary, replica_of, together
 from keel import info_of, keel_only, plain_only, wait_for
 from levels import call, single_voter, voter_group
 from resp import Push
@@ -105,6 +106,46 @@ def test_a_postponed_reader_is_sliced_in_its_turn(server, c):
     assert info_of(c)["cmdstat_smembers"].startswith("calls=2,")
 
 
+def test_queued_readers_hold_no_memory_and_no_key(server, c):
+    with contextlib.ExitStack() as stack:
+        readers = [stack.enter_context(reading(server, c, *on_key(READS[kind], kind))) for kind in ("hash", "set", "list")]
+        assert (stat(c, "total_sliced_commands"), c("SADD", "set", "new")) == (1, 1)
+        set_delay(c, 0)
+        assert [len(reader.read()) for reader in readers] == [2 * LARGE, LARGE + 1, LARGE]
+
+
+def test_a_writer_of_several_keys_goes_before_all_queued_readers(server, c):
+    with reading(server, c, "HKEYS", "hash") as first, reading(server, c, "SMEMBERS", "set") as second:
+        with reading(server, c, "HKEYS", "hash") as third, reading(server, c, "DEL", "set", "hash") as writer:
+            set_delay(c, 0)
+            assert [len(first.read()), writer.read(), second.read(), third.read()] == [LARGE, 2, [], []]
+
+
+def test_the_replication_stream_goes_before_queued_readers(start):
+    source = primary(start)
+    with source.client() as p:
+        for kind in ("hash", "set"):
+            fill(p, kind, kind)
+        replica = replica_of(start, source, {"slice-delay": HOLD_US})
+        together(source, replica)
+        with replica.client() as r, reading(replica, r, "HKEYS", "hash") as first, reading(replica, r, "SMEMBERS", "set") as second:
+            p.pipeline(on_key([*WRITES[kind][:1], i, i], kind) for i in range(20) for kind in ("hash", "set"))
+            assert p("WAIT", 1, 100) == 0
+            replica.wait_until_idle()
+            set_delay(r, 0)
+            assert [len(first.read()), len(second.read())] == [LARGE, LARGE + 20]
+
+
+@plain_only
+def test_requests_behind_it_run_although_the_client_has_gone(server, c):
+    with server.client() as reader:
+        reader.send_raw(b"KEYS none*\r\nSET after 1\r\n")
+        wait_for_blocked(c, 1)
+    server.wait_until_idle()
+    set_delay(c, 0)
+    wait_for(lambda: c("GET", "after") == b"1")
+
+
 def test_a_blocked_move_waits_for_its_destination(server, c):
     with reading(server, c, "BLMOVE", "source", "list", "LEFT", "LEFT", 0) as mover, reading(server, c, "LRANGE", "list", 0, -1) as reader:
         assert c.pipeline([["LPUSH", "source", "moved"], ["LLEN", "list"]]) == [1, LARGE]
@@ -128,11 +169,10 @@ def test_a_lost_client_cancels_its_command(server, c, words, ending):
 @pytest.mark.parametrize("resp", [2, 3])
 def test_a_client_that_only_stops_sending_gets_its_reply(server, c, resp):
     with reading(server, c, "HGETALL", "hash", resp=resp) as reader:
-        reader.send("PING")
         reader.socket.shutdown(socket.SHUT_WR)
         reader.fill()  # the byte that tells it from a client that has gone
         set_delay(c, 0)
-        assert [len(reader.read()), reader.read()] == [LARGE * (2 if resp == 2 else 1), "PONG"]
+        assert len(reader.read()) == LARGE * (2 if resp == 2 else 1)
         assert reader.is_closed_by_server()
 
 

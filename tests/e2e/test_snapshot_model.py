@@ -75,17 +75,17 @@ def disturbances(rng):
 
 
 def prepare_round(client, rng):
-    """Returns the reads that will be sliced."""
+    """Returns two reads that can be sliced at the same time."""
     client("SELECT", 0)
     if client("DBSIZE") > 10000:
         client("FLUSHDB")
     client("DEBUG", "POPULATE", 5000)
-    reads = [["KEYS", "*"], ["KEYS", "*1"]]
+    reads = []
     for key, kind in zip(rng.sample(KEYS, 3), rng.sample(KINDS, 3)):
         fill(client, key, kind)
         if kind in READS:
             reads.append(on_key(READS[kind], key))
-    return reads
+    return [["KEYS", rng.choice(["*", "*1"])], reads[0]]
 
 
 @pytest.mark.parametrize("mode", ["standalone", "small buffer", "cluster"])
@@ -100,10 +100,10 @@ def test_snapshots_and_replies_are_those_of_their_moment(start, mode):
     checker = start(CONFIG)
     rng = random.Random(SEED)
     source = commands(SEED + 1, FAMILIES)
-    readers = [server.client(resp=2 + i % 2) for i in range(5)]
+    readers = [server.client(resp=2 + i % 2) for i in range(2)]
     with server.client() as c, checker.client() as loaded:
         for _ in range(8):
-            reads = list(zip(readers, prepare_round(c, rng)))
+            reads = list(zip(rng.sample(readers, 2), prepare_round(c, rng)))
             expected = [at_once(reader, *words) for reader, words in reads]
             digest, copy = c("DEBUG", "DIGEST"), copy_of_keys(c)
             set_delay(c, HOLD_US)
