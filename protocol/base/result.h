@@ -69,6 +69,7 @@ class [[nodiscard]] Result {
     Result(T value) : has_value_(true) { new (&value_) T(std::move(value)); }
     Result(Error error) noexcept : has_value_(false) { new (&error_) Error(std::move(error)); }
     Result(const ErrorText& fixed) noexcept : Result(Error{fixed}) {}
+    Result(ErrorText&&) = delete;  // a temporary would dangle
     Result(Result&& other) noexcept(std::is_nothrow_move_constructible_v<T>) : has_value_(other.has_value_) {
         if (has_value_) new (&value_) T(std::move(other.value_));
         else new (&error_) Error(std::move(other.error_));
@@ -129,6 +130,7 @@ class [[nodiscard]] Result<void> {
     Result() noexcept = default;
     Result(Error error) noexcept : error_(std::move(error)) {}
     Result(const ErrorText& fixed) noexcept : error_(fixed) {}
+    Result(ErrorText&&) = delete;
 
     [[nodiscard]] bool has_value() const noexcept { return error_.word_ == 0; }
     explicit operator bool() const noexcept { return has_value(); }
