@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/command_commands.h"
 
+#include <algorithm>
+
 #include "datatypes/command/context.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/glob.h"
@@ -124,7 +126,8 @@ Status keys_of_request(Context& cx, std::span<const Bytes>& words, KeyList& keys
     }
     if (command == nullptr) return errors::kInvalidCommandSpecified;
     const CommandSpec& spec = command->spec();
-    if (spec.keys.count == 0 && spec.find_keys == nullptr) return errors::kNoKeyArguments;
+    const auto is_key = [](const KeySpec& key) { return !has(key.use, Use::not_key); };
+    if (std::ranges::none_of(spec.keys.all(), is_key) && spec.find_keys == nullptr) return errors::kNoKeyArguments;
     if (!spec.arity.accepts(words.size())) return errors::kInvalidArityOfCommand;
     const Status found = command->find_keys(words, keys);
     if (found && !keys.empty()) return {};

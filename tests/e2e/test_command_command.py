@@ -74,6 +74,7 @@ def test_getkeys(c, words, keys):
 def test_getkeys_refusals(c):
     assert c("COMMAND", "GETKEYS", "NOSUCH", "a") == Error("ERR Invalid command specified")
     assert c("COMMAND", "GETKEYS", "PING", "x") == Error("ERR The command has no key arguments")
+    assert c("COMMAND", "GETKEYS", "SPUBLISH", "channel", "x") == Error("ERR The command has no key arguments")
     assert c("COMMAND", "GETKEYS", "GET", "a", "b") == Error("ERR Invalid number of arguments specified for command")
 
 
