@@ -18,7 +18,8 @@ void FailureDetector::tick(std::int64_t now) {
         const bool is_sending = now - node->data_received_us <= timeout_us;
         if (now - node->ping_sent_us <= (is_sending ? 2 : 1) * timeout_us) continue;
         log_notice("Marking node {} as PFAIL: no PONG for {} ms", node->text(), (now - node->ping_sent_us) / 1000);
-        node->is_pfail = has_new_pfail = true;
+        cx_.nodes.set_pfail(*node, true);
+        has_new_pfail = true;
         cx_.bus.config_changed();
         mark_fail_if_agreed(*node, now);
     }
@@ -38,7 +39,7 @@ void FailureDetector::handle_pong(Node& node, std::int64_t now) {
     node.ping_sent_us = 0;
     node.pong_received_us = now;
     if (node.is_pfail) {
-        node.is_pfail = false;
+        cx_.nodes.set_pfail(node, false);
         cx_.bus.config_changed();
     }
     if (node.is_fail) clear_fail_flag_if_due(node, now);
@@ -97,7 +98,7 @@ void FailureDetector::mark_fail_if_agreed(Node& node, std::int64_t now) {
 
 void FailureDetector::set_fail_flag(Node& node, std::int64_t now) {
     KEEL_CHECK(!node.is_self && !node.is_fail);
-    node.is_pfail = false;
+    cx_.nodes.set_pfail(node, false);
     node.is_fail = true;
     node.fail_us = now;
     cx_.bus.config_changed();

@@ -12,7 +12,7 @@
 //   2. After this process has stalled for more than T/2, the timeouts of all other nodes start again.
 //   3. A failure report counts for 2 T.
 //
-// Not here: sending PINGs (this_node_links.cpp).
+// Not here: when PINGs are sent (heartbeats.h).
 #pragma once
 
 #include <cstdint>

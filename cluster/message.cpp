@@ -12,11 +12,16 @@ namespace {
 
 constexpr Bytes kSignature{"RCmb"};
 constexpr std::uint16_t kVersion = 1;
+constexpr std::uint16_t kCompactVersion = 0x4B01;
+constexpr std::size_t kMinCompactBytes = kHeaderBytes - SlotSet::kBytes + 2;
+constexpr std::size_t kRangeBytes = 4;
 constexpr std::size_t kIpChars = 46;
 constexpr std::size_t kReserved = 30;
 constexpr Bytes kKeelMark{"keel1"};
+constexpr std::size_t kUnusedReserved = kReserved - 8 - 1 - kKeelMark.size();
 constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
 constexpr std::uint8_t kSeveralDatabases = 1U << 1;
+constexpr std::uint8_t kReadsCompact = 1U << 2;
 constexpr std::size_t kGossipBytes = 104;
 constexpr std::size_t kExtensionHead = 8;
 
@@ -43,6 +48,7 @@ constexpr ErrorText kOtherVersion{"unsupported protocol version"};
 constexpr ErrorText kBadLength{"the length does not match the content"};
 constexpr ErrorText kBadId{"invalid node id"};
 constexpr ErrorText kBadText{"invalid character in an address or name"};
+constexpr ErrorText kBadSlots{"invalid slot range"};
 constexpr ErrorText kUnknownKind{"unknown message type"};
 
 // The caller checks that enough bytes are left.
@@ -100,6 +106,57 @@ class PacketWriter {
 };
 
 bool is_optional_id(Bytes text) { return text.empty() || is_node_id(text); }
+
+Status read_ranges(PacketReader& in, std::size_t packet_bytes, SlotSet& slots) {
+    const std::size_t count = in.number<std::uint16_t>();
+    if (packet_bytes < kMinCompactBytes + count * kRangeBytes) return kBadLength;
+    unsigned next = 0;
+    for (std::size_t i = 0; i < count; ++i) {
+        const unsigned first = in.number<std::uint16_t>();
+        const unsigned last = in.number<std::uint16_t>();
+        if (first < next || last < first || last >= kSlotCount) return kBadSlots;
+        slots.set_range(first, last);
+        next = last + 1;
+    }
+    return {};
+}
+
+// Empty if the bitmap is no longer.
+std::string write_ranges(const SlotSet& slots) {
+    std::size_t count = 0;
+    PacketWriter ranges;
+    slots.each_range([&](unsigned first, unsigned last) {
+        if (++count * kRangeBytes >= SlotSet::kBytes) return;
+        ranges.number(static_cast<std::uint16_t>(first));
+        ranges.number(static_cast<std::uint16_t>(last));
+    });
+    if (count * kRangeBytes >= SlotSet::kBytes) return {};
+    PacketWriter out;
+    out.number(static_cast<std::uint16_t>(count));
+    out.bytes(ranges.written());
+    return std::string{out.written()};
+}
+
+void read_reserved(PacketReader& in, Message& message) {
+    in.take(kUnusedReserved);
+    const auto id_digest = in.number<std::uint64_t>();
+    const auto flags = in.number<std::uint8_t>();
+    message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
+    if (!message.is_keel) return;
+    message.id_digest = id_digest;
+    message.is_elected = (flags & kElected) != 0;
+    message.has_several_databases = (flags & kSeveralDatabases) != 0;
+    message.reads_compact = (flags & kReadsCompact) != 0;
+}
+
+void write_reserved(PacketWriter& out, const Message& message) {
+    out.text({}, kUnusedReserved);
+    out.number(message.id_digest);
+    out.number(static_cast<std::uint8_t>((message.is_elected ? kElected : 0) |
+                                         (message.has_several_databases ? kSeveralDatabases : 0) |
+                                         (message.reads_compact ? kReadsCompact : 0)));
+    out.text(message.is_keel ? kKeelMark : Bytes{}, kKeelMark.size());
+}
 
 Status read_gossip(PacketReader& in, std::size_t count, Message& message) {
     message.gossip.reserve(count);
@@ -336,7 +393,10 @@ Result<std::size_t> packet_length(Bytes received) {
     if (received.size() < 8) return std::size_t{0};
     PacketReader in{received.substr(4)};
     const std::size_t length = in.number<std::uint32_t>();
-    if (length < kHeaderBytes) return kBadLength;
+    if (length >= kHeaderBytes) return length;
+    if (length < kMinCompactBytes) return kBadLength;
+    if (in.left() < 2) return std::size_t{0};
+    if (in.number<std::uint16_t>() != kCompactVersion) return kBadLength;
     return length;
 }
 
@@ -344,7 +404,8 @@ Result<Message> parse_message(Bytes packet) {
     KEEL_TRY(const std::size_t length, packet_length(packet));
     if (length == 0 || packet.size() != length) return kBadLength;
     PacketReader in{packet.substr(8)};
-    if (in.number<std::uint16_t>() != kVersion) return kOtherVersion;
+    const auto version = in.number<std::uint16_t>();
+    if (version != kVersion && version != kCompactVersion) return kOtherVersion;
     Message message;
     message.port = in.number<std::uint16_t>();
     message.kind = static_cast<Kind>(in.number<std::uint16_t>());
@@ -353,15 +414,15 @@ Result<Message> parse_message(Bytes packet) {
     message.epoch = in.number<std::uint64_t>();
     message.offset = in.number<std::uint64_t>();
     message.sender = in.text(kIdChars);
-    message.slots.read(in.take(SlotSet::kBytes).data());
+    if (version == kCompactVersion) {
+        KEEL_TRY(read_ranges(in, length, message.slots));
+    } else {
+        message.slots.read(in.take(SlotSet::kBytes).data());
+    }
     message.primary = in.text(kIdChars);
     message.ip = in.text(kIpChars);
     const std::size_t extensions = in.number<std::uint16_t>();
-    in.take(kReserved - kKeelMark.size() - 1);
-    const auto keel_flags = in.number<std::uint8_t>();
-    message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
-    message.is_elected = message.is_keel && (keel_flags & kElected) != 0;
-    message.has_several_databases = message.is_keel && (keel_flags & kSeveralDatabases) != 0;
+    read_reserved(in, message);
     message.other_port = in.number<std::uint16_t>();
     message.bus_port = in.number<std::uint16_t>();
     message.flags = in.number<std::uint16_t>();
@@ -378,13 +439,14 @@ Result<Message> parse_message(Bytes packet) {
     return message;
 }
 
-std::string write_message(const Message& message) {
+std::string write_message(const Message& message, Encoding encoding) {
+    const std::string ranges = encoding == Encoding::compact ? write_ranges(message.slots) : "";
     std::size_t count = 0;
     const std::string extensions = message.sends_extensions ? write_extensions(message.extensions, count) : "";
     PacketWriter out;
     out.bytes(kSignature);
     out.number(std::uint32_t{0});  // set by take()
-    out.number(kVersion);
+    out.number(ranges.empty() ? kVersion : kCompactVersion);
     out.number(message.port);
     out.number(static_cast<std::uint16_t>(message.kind));
     out.number(static_cast<std::uint16_t>(message.gossip.size()));
@@ -392,14 +454,14 @@ std::string write_message(const Message& message) {
     out.number(message.epoch);
     out.number(message.offset);
     out.text(message.sender, kIdChars);
-    out.slots(message.slots);
+    if (ranges.empty())
+        out.slots(message.slots);
+    else
+        out.bytes(ranges);
     out.text(message.primary, kIdChars);
     out.text(message.ip, kIpChars);
     out.number(static_cast<std::uint16_t>(count));
-    out.text({}, kReserved - kKeelMark.size() - 1);
-    out.number(static_cast<std::uint8_t>((message.is_elected ? kElected : 0) |
-                                         (message.has_several_databases ? kSeveralDatabases : 0)));
-    out.text(message.is_keel ? kKeelMark : Bytes{}, kKeelMark.size());
+    write_reserved(out, message);
     out.number(message.other_port);
     out.number(message.bus_port);
     out.number(message.flags);

@@ -12,12 +12,16 @@
 //     update                    | epoch u64 | id 40 | slots 2048 |
 //     others                    nothing
 //
-// keel ends the reserved bytes with one byte of flags and "keel1". Redis and Valkey leave them zero and ignore them.
+// keel ends the reserved bytes with | digest of the node ids u64 | flags u8 | "keel1" |. Redis and Valkey leave them zero
+// and ignore them.
+//
+// The compact encoding, version 0x4B01, replaces the header's bitmap of slots with | n u16 | n x (first u16, last u16) |.
 //
 // Invariants:
 //   1. parse_message() validates lengths, ids and texts, and rejects an invalid message as a whole.
 //   2. Extensions go only to nodes that have shown that they read them; others drop the message.
-//   3. Extension numbers above 3 mean different things to Redis 8 and Valkey: a client address is taken only if it is one.
+//   3. Compact messages go only over links whose other end has shown that it reads them.
+//   4. Extension numbers above 3 mean different things to Redis 8 and Valkey: a client address is taken only if it is one.
 #pragma once
 
 #include <cstdint>
@@ -123,6 +127,8 @@ struct Message {
     bool is_keel = false;
     bool is_elected = false;             // keel only: the sender has won an election and is being promoted
     bool has_several_databases = false;  // keel only: so it answers slot queries
+    bool reads_compact = false;          // keel only
+    std::uint64_t id_digest = 0;         // keel only: Nodes::id_digest() of the sender; 0: unknown
 
     std::vector<GossipEntry> gossip;
     Extensions extensions;
@@ -139,7 +145,9 @@ struct Message {
 // The length of the packet that begins here; 0: more bytes are needed. An error: the bytes are not a bus packet.
 [[nodiscard]] Result<std::size_t> packet_length(Bytes received);
 [[nodiscard]] Result<Message> parse_message(Bytes packet);
-[[nodiscard]] std::string write_message(const Message& message);
+enum class Encoding : std::uint8_t { standard, compact };
+// Uses the standard encoding if the compact one would be no shorter.
+[[nodiscard]] std::string write_message(const Message& message, Encoding encoding = Encoding::standard);
 
 [[nodiscard]] bool is_node_id(Bytes text);
 // Whether a text is safe in nodes.conf and in replies, where spaces, commas and control characters are separators.

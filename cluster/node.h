@@ -49,7 +49,7 @@ struct Node {
     bool was_forgotten = false;   // the handshake ended a ban
     bool has_no_address = false;  // another node replied at its address
     bool no_failover = false;     // `cluster-replica-no-failover`
-    bool is_pfail = false;
+    bool is_pfail = false;        // set with Nodes::set_pfail()
     bool is_fail = false;
     bool has_lost_data = false;  // it reported FAIL about itself
     bool had_replicas = false;   // a target for replica migration
@@ -57,12 +57,14 @@ struct Node {
     bool reads_client_addresses = false;  // keel and Valkey; Redis 8 uses the same extension numbers differently
     bool is_keel = false;
     bool has_several_databases = false;  // known only of keel nodes
+    std::uint64_t id_digest = 0;         // of its node table; 0: unknown
 
     // By the steady clock; 0: never.
     std::int64_t created_us = 0;
     std::int64_t met_us = 0;        // by CLUSTER MEET on either node
     std::int64_t ping_sent_us = 0;  // the oldest PING without a PONG; 0: none
     std::int64_t last_ping_us = 0;
+    std::int64_t ping_received_us = 0;
     std::int64_t pong_received_us = 0;
     std::int64_t data_received_us = 0;
     std::int64_t inbound_received_us = 0;  // on a link that the node opened

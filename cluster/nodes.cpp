@@ -1,26 +1,50 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "cluster/nodes.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
+#include <utility>
 
 #include "protocol/base/check.h"
 
 namespace keel::cluster {
 
-Nodes::Nodes(const std::string& id) : self_(&add(id)) { self_->is_self = true; }
+namespace {
+
+bool has_lower_id(const Node* a, const Node* b) { return a->id < b->id; }
+
+// The same in all processes and releases.
+std::uint64_t hash_of_id(const Node& node) { return XXH64(node.id.data(), node.id.size(), 0); }
+
+}  // namespace
+
+Nodes::Nodes(const std::string& id) : self_(&add(id)) {
+    self_->is_self = true;
+    others_.clear();
+}
+
+void Nodes::add_to_index(Node& node) {
+    id_digest_ ^= hash_of_id(node);
+    if (!node.is_self) others_.insert(std::upper_bound(others_.begin(), others_.end(), &node, has_lower_id), &node);
+}
+
+void Nodes::remove_from_index(Node& node) {
+    id_digest_ ^= hash_of_id(node);
+    std::erase(others_, &node);
+}
+
+void Nodes::set_pfail(Node& node, bool is_pfail) {
+    if (std::exchange(node.is_pfail, is_pfail) == is_pfail) return;
+    if (is_pfail)
+        pfail_.push_back(&node);
+    else
+        std::erase(pfail_, &node);
+}
 
 Node* Nodes::find(Bytes id) const {
     const auto found = all_.find(id);
     return found == all_.end() ? nullptr : found->second.get();
-}
-
-std::vector<Node*> Nodes::others() const {
-    std::vector<Node*> others;
-    others.reserve(all_.size());
-    for (const auto& [id, node] : all_) {
-        if (!node->is_self) others.push_back(node.get());
-    }
-    return others;
 }
 
 Node& Nodes::add(const std::string& id) {
@@ -28,6 +52,7 @@ Node& Nodes::add(const std::string& id) {
     if (!place) {
         place = std::make_unique<Node>();
         place->id = id;
+        add_to_index(*place);
     }
     return *place;
 }
@@ -40,14 +65,18 @@ void Nodes::remove(Node& node) {
     std::erase_if(leaving_, [&](const auto& move) { return move.second == &node; });
     std::erase_if(arriving_, [&](const auto& move) { return move.second == &node; });
     for (const auto& [id, other] : all_) other->failure_reports.erase(node.id);
+    set_pfail(node, false);
+    remove_from_index(node);
     all_.erase(all_.find(node.id));
 }
 
 void Nodes::rename(Node& node, const std::string& id) {
+    remove_from_index(node);
     auto taken = all_.extract(node.id);
     taken.key() = node.id = id;
     const auto placed = all_.insert(std::move(taken));
     KEEL_CHECK(placed.inserted);
+    add_to_index(node);
 }
 
 void Nodes::assign(unsigned slot, Node* node) {
@@ -79,8 +108,8 @@ void Nodes::make_replica(Node& node, Node* primary) {
     node.is_replica = true;
     node.primary = primary;
     if (primary == nullptr) return;
-    const auto by_id = [](const Node* a, const Node* b) { return a->id < b->id; };  // all nodes show them in one order
-    primary->replicas.insert(std::upper_bound(primary->replicas.begin(), primary->replicas.end(), &node, by_id), &node);
+    std::vector<Node*>& replicas = primary->replicas;  // all nodes show them in one order
+    replicas.insert(std::upper_bound(replicas.begin(), replicas.end(), &node, has_lower_id), &node);
     primary->had_replicas = true;
 }
 

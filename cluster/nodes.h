@@ -5,7 +5,8 @@
 // Invariants:
 //   1. owner(s) is n exactly if n.slots has s; n.slot_count is their number.
 //   2. r.primary is p exactly if p.replicas has r.
-//   3. Nothing refers to a node that was removed.
+//   3. pfail() has n exactly if n.is_pfail.
+//   4. Nothing refers to a node that was removed.
 #pragma once
 
 #include <array>
@@ -36,8 +37,13 @@ class Nodes {
     [[nodiscard]] const Node& leader() const { return self_->primary != nullptr ? *self_->primary : *self_; }
     [[nodiscard]] const All& all() const { return all_; }
     // All but this node. The caller may remove nodes while it iterates.
-    [[nodiscard]] std::vector<Node*> others() const;
+    [[nodiscard]] std::vector<Node*> others() const { return others_; }
     [[nodiscard]] std::size_t size() const { return all_.size(); }
+
+    // Equal on two nodes if they know the same nodes.
+    [[nodiscard]] std::uint64_t id_digest() const { return id_digest_; }
+    [[nodiscard]] const std::vector<Node*>& pfail() const { return pfail_; }
+    void set_pfail(Node& node, bool is_pfail);
 
     [[nodiscard]] Node* find(Bytes id) const;
     // Returns the existing node if there is one.
@@ -82,7 +88,13 @@ class Nodes {
             moves[slot] = node;
     }
 
+    void add_to_index(Node& node);
+    void remove_from_index(Node& node);
+
     All all_;
+    std::vector<Node*> others_;  // ordered by id
+    std::vector<Node*> pfail_;
+    std::uint64_t id_digest_ = 0;
     Node* self_;
     std::array<Node*, kSlotCount> owners_{};
     Moves leaving_;

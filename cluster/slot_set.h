@@ -18,6 +18,12 @@ class SlotSet {
 
     [[nodiscard]] bool test(unsigned slot) const { return (words_[slot / 64] >> (slot % 64) & 1) != 0; }
     void set(unsigned slot) { words_[slot / 64] |= std::uint64_t{1} << (slot % 64); }
+    void set_range(unsigned first, unsigned last) {
+        for (unsigned i = first / 64; i <= last / 64; ++i) {
+            const std::uint64_t from_first = i == first / 64 ? ~std::uint64_t{0} << (first % 64) : ~std::uint64_t{0};
+            words_[i] |= i == last / 64 ? from_first & ~std::uint64_t{0} >> (63 - last % 64) : from_first;
+        }
+    }
     void clear(unsigned slot) { words_[slot / 64] &= ~(std::uint64_t{1} << (slot % 64)); }
 
     [[nodiscard]] unsigned count() const {
@@ -49,15 +55,19 @@ class SlotSet {
     template <typename F>
     void each_range(F&& visit) const {
         unsigned first = 0;
-        unsigned next = kSlotCount + 1;  // behind the run that is open; beyond all: none is
-        each([&](unsigned slot) {
-            if (slot != next) {
-                if (next <= kSlotCount) visit(first, next - 1);
-                first = slot;
+        std::uint64_t previous = 0;  // the last bit of the word before
+        for (unsigned i = 0; i < words_.size(); ++i) {
+            const std::uint64_t word = words_[i];
+            for (std::uint64_t edges = word ^ (word << 1 | previous); edges != 0; edges &= edges - 1) {
+                const unsigned slot = i * 64 + static_cast<unsigned>(std::countr_zero(edges));
+                if (test(slot))
+                    first = slot;
+                else
+                    visit(first, slot - 1);
             }
-            next = slot + 1;
-        });
-        if (next <= kSlotCount) visit(first, next - 1);
+            previous = word >> 63;
+        }
+        if (previous != 0) visit(first, kSlotCount - 1);
     }
 
   private:

@@ -208,8 +208,7 @@ void ThisNode::tick() {
     ticked_us_ = now;
     std::erase_if(bans_, [now](const auto& ban) { return ban.second.until_us <= now; });
     for (Node* const node : nodes_.others()) maintain_link(*node, now);
-    ping_random_node(now);
-    for (Node* const node : nodes_.others()) ping_if_due(*node, now);
+    send_pings(now);
     detector_.tick(now);
     poll_silence(now);
     poll_failover(now);

@@ -3,7 +3,8 @@
 // This node as a member of its cluster: the node table, the bus protocol, slot ownership and role changes. The messages are
 // those of Redis and Valkey, so that all three can form one cluster.
 //
-//     packets, ticks, commands ─> ThisNode ─┬─ FailureDetector   PFAIL and FAIL
+//     packets, ticks, commands ─> ThisNode ─┬─ Heartbeats        when to ping, and what to gossip
+//                                           ├─ FailureDetector   PFAIL and FAIL
 //                                           ├─ Election          this replica as a candidate
 //                                           ├─ VoteGranter       this primary as a voter
 //                                           ├─ ManualFailover    CLUSTER FAILOVER
@@ -30,6 +31,7 @@
 
 #include "cluster/election.h"
 #include "cluster/failure_detector.h"
+#include "cluster/heartbeats.h"
 #include "cluster/key_retention.h"
 #include "cluster/manual_failover.h"
 #include "cluster/node_context.h"
@@ -144,6 +146,7 @@ class ThisNode final : private Bus {
         Node* node = nullptr;  // null: an unknown node
         bool is_inbound = false;
         bool is_open = false;
+        Encoding encoding = Encoding::standard;  // that the other end reads
         std::string remote_ip;
         std::string local_ip;
         std::int64_t identified_us = 0;  // when `node` was set
@@ -166,10 +169,8 @@ class ThisNode final : private Bus {
     void maintain_link(Node& node, std::int64_t now);
     [[nodiscard]] bool should_reconnect(const Node& node, std::int64_t now) const;
     [[nodiscard]] bool is_connected(const Node& node) const { return node.link != 0 && links_.at(node.link).is_open; }
-    [[nodiscard]] std::int64_t ping_interval_us() const;
     void ping(Node& node) override;
-    void ping_if_due(Node& node, std::int64_t now);
-    void ping_random_node(std::int64_t now);
+    void send_pings(std::int64_t now);
     [[nodiscard]] bool needs_meet(const Node& node, std::int64_t now) const;
     void remove_node(Node& node);
     void close_link(Node& node);
@@ -245,6 +246,7 @@ class ThisNode final : private Bus {
     Counters counters_;
 
     const NodeContext context_{host_, *this, settings_, nodes_, epochs_};
+    Heartbeats heartbeats_{context_, random_};
     FailureDetector detector_{context_};
     ShardCopy copy_{context_};
     ManualFailover manual_failover_{context_};
@@ -265,7 +267,6 @@ class ThisNode final : private Bus {
     std::int64_t own_fail_sent_us_ = 0;
     std::int64_t begun_us_ = 0;
     std::int64_t ticked_us_ = 0;
-    std::int64_t random_ping_us_ = 0;
     std::int64_t minority_us_ = 0;  // when this node was last in a minority
     std::int64_t drop_logged_us_ = 0;
     std::int64_t duplicate_logged_us_ = 0;

@@ -64,7 +64,7 @@ bool ThisNode::should_reconnect(const Node& node, std::int64_t now) const {
     // Another MEET needs another link.
     const std::int64_t meet_us = links_.at(node.link).meet_sent_us;
     const bool was_answered = meet_us != 0 && node.pong_received_us >= meet_us;
-    if (was_answered && now - meet_us > std::max(ping_interval_us(), kMinHandshakeUs) && needs_meet(node, now))
+    if (was_answered && now - meet_us > std::max(heartbeats_.interval_us(), kMinHandshakeUs) && needs_meet(node, now))
         return true;
     // An overdue PONG may be the fault of the link rather than the node.
     if (node.ping_sent_us == 0 || now - node.link_created_us <= timeout_us()) return false;
@@ -125,12 +125,6 @@ void ThisNode::note_link_failure(Node& node, std::int64_t now) {
 
 // ---- Heartbeats
 
-std::int64_t ThisNode::ping_interval_us() const {
-    if (settings_.ping_interval_ms > 0) return settings_.ping_interval_ms * 1000;
-    constexpr std::size_t kLargeCluster = 100;
-    return timeout_us() / (nodes_.size() <= kLargeCluster ? 4 : 2);
-}
-
 // At most one MEET per link: a second one can crash Valkey 8.0.
 void ThisNode::ping(Node& node) {
     if (!is_connected(node)) return;
@@ -139,15 +133,16 @@ void ThisNode::ping(Node& node) {
     const bool is_meet = link.meet_sent_us == 0 && needs_meet(node, now);
     if (is_meet) link.meet_sent_us = now;
     node.last_ping_us = now;
+    heartbeats_.on_ping_sent(now);
     if (node.ping_sent_us == 0) node.ping_sent_us = now;
     send_heartbeat(node.link, is_meet ? Kind::meet : Kind::ping, &node);
 }
 
-void ThisNode::ping_if_due(Node& node, std::int64_t now) {
-    // An unanswered PING is repeated, in case the node dropped it.
-    const bool is_due = node.ping_sent_us != 0 ? now - node.last_ping_us >= ping_interval_us() / 2
-                                               : now - node.pong_received_us >= ping_interval_us();
-    if (is_due || manual_failover_.is_paused_for(node)) ping(node);
+void ThisNode::send_pings(std::int64_t now) {
+    if (Node* const extra = heartbeats_.pick_extra(now)) ping(*extra);
+    for (Node* const node : nodes_.others()) {
+        if (heartbeats_.is_due(*node, now) || manual_failover_.is_paused_for(*node)) ping(*node);
+    }
 }
 
 // A node that replies but never connects has lost its nodes.conf or has an old one. If most nodes do not connect, they have
@@ -163,22 +158,6 @@ bool ThisNode::needs_meet(const Node& node, std::int64_t now) const {
     const auto connecting =
         std::count_if(all.begin(), all.end(), [&](const auto& one) { return connects(*one.second); });
     return static_cast<std::size_t>(connecting) * 2 >= all.size();
-}
-
-// Once per second, so that gossip spreads when the node timeout is long.
-void ThisNode::ping_random_node(std::int64_t now) {
-    constexpr std::int64_t kIntervalUs = 1'000'000;
-    if (now - random_ping_us_ < kIntervalUs) return;
-    random_ping_us_ = now;
-    const std::vector<Node*> nodes = nodes_.others();
-    Node* oldest = nullptr;
-    constexpr int kSamples = 5;
-    for (int i = 0; i < kSamples && !nodes.empty(); ++i) {
-        Node* const node = nodes[random_.below(nodes.size())];
-        if (node->ping_sent_us != 0 || node->in_handshake || !is_connected(*node)) continue;
-        if (oldest == nullptr || node->pong_received_us < oldest->pong_received_us) oldest = node;
-    }
-    if (oldest != nullptr && now != oldest->pong_received_us) ping(*oldest);
 }
 
 Message ThisNode::new_message(Kind kind) const {
@@ -203,7 +182,8 @@ Message ThisNode::new_message(Kind kind) const {
     message.is_paused = manual_failover_.is_paused() && !host_.data().is_migrating_keys;
     message.has_several_databases = settings_.databases > 1;
     message.is_elected = election_.is_promoting();
-    message.is_keel = true;
+    message.is_keel = message.reads_compact = true;
+    message.id_digest = nodes_.id_digest();
     return message;
 }
 
@@ -222,29 +202,8 @@ GossipEntry ThisNode::gossip_entry(const Node& node) const {
             .flags = flags_on_wire(node)};
 }
 
-// A random sample of nodes, and all nodes with the PFAIL flag so that failure reports spread quickly.
 void ThisNode::add_gossip(Message& message, const Node* to) {
-    constexpr std::size_t kMin = 3;
-    constexpr std::size_t kMax = 100;
-    constexpr std::size_t kMaxPfail = 400;
-    std::vector<const Node*> healthy;
-    std::vector<const Node*> pfail;
-    for (const auto& [id, node] : nodes_.all()) {
-        if (node->is_self || node.get() == to || node->in_handshake || node->needs_meet) continue;
-        if (node->is_pfail)
-            pfail.push_back(node.get());
-        else if (!node->has_no_address && !node->at.ip.empty() && (node->link != 0 || node->slot_count > 0))
-            healthy.push_back(node.get());
-    }
-    const std::size_t share = nodes_.size() * static_cast<std::size_t>(settings_.gossip_percent) / 100;
-    const auto add_sample = [&](std::vector<const Node*>& from, std::size_t limit) {
-        for (std::size_t i = 0; i < std::min(limit, from.size()); ++i) {
-            std::swap(from[i], from[i + random_.below(from.size() - i)]);
-            message.gossip.push_back(gossip_entry(*from[i]));
-        }
-    };
-    add_sample(healthy, std::clamp(share, kMin, kMax));
-    add_sample(pfail, kMaxPfail);
+    for (const Node* const node : heartbeats_.pick_gossip(to)) message.gossip.push_back(gossip_entry(*node));
 }
 
 void ThisNode::send_to(Node& node, const Message& message) {
@@ -252,7 +211,7 @@ void ThisNode::send_to(Node& node, const Message& message) {
 }
 
 void ThisNode::send(LinkId link, const Message& message) {
-    const auto packet = std::make_shared<const std::string>(write_message(message));
+    const auto packet = std::make_shared<const std::string>(write_message(message, links_.at(link).encoding));
     ++counters_.sent[static_cast<std::size_t>(message.kind)];
     counters_.bytes_sent += packet->size();
     host_.send(link, packet);
@@ -309,10 +268,13 @@ void ThisNode::publish(Bytes channel, Bytes text, bool to_shard) {
     Message message = new_message(to_shard ? Kind::publish_shard : Kind::publish);
     message.channel = channel;
     message.text = text;
-    const auto packet = std::make_shared<const std::string>(write_message(message));
+    std::array<Packet, 2> packets;  // by encoding
     for (Node* const node : nodes_.others()) {
         if (node->in_handshake || !is_connected(*node)) continue;
         if (to_shard && !in_one_shard(*node, nodes_.self())) continue;
+        const Encoding encoding = links_.at(node->link).encoding;
+        Packet& packet = packets[static_cast<std::size_t>(encoding)];
+        if (packet == nullptr) packet = std::make_shared<const std::string>(write_message(message, encoding));
         ++counters_.sent[static_cast<std::size_t>(message.kind)];
         counters_.bytes_sent += packet->size();
         host_.send(node->link, packet);

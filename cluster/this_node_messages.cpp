@@ -49,6 +49,7 @@ bool ThisNode::handle_packet(LinkId id, Bytes packet) {
     }
     const Message& message = *parsed;
     ++counters_.received[static_cast<std::size_t>(message.kind)];
+    link.encoding = message.reads_compact ? Encoding::compact : Encoding::standard;
     if (message.sender == nodes_.self().id) {
         if (message.port != new_message(Kind::ping).port || link.remote_ip != link.local_ip)
             warn_of_duplicate_id(fmt::format("The node at {} has the same id as this node", link.remote_ip), now);
@@ -159,7 +160,9 @@ void ThisNode::reply_to_unknown_node(LinkId link, const Message& ping) {
 
 void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t now) {
     sender.data_received_us = now;
+    if (message.kind == Kind::ping) sender.ping_received_us = now;
     sender.is_keel = message.is_keel;
+    sender.id_digest = message.id_digest;
     sender.has_several_databases = message.has_several_databases;
     if (message.is_keel) migration_.handle_extensions(sender, message.extensions);
     sender.reads_client_addresses = message.is_keel || (message.flags & wire::kReadsShortHeaders) != 0;

@@ -45,7 +45,8 @@ void add_membership(Rows& rows) {
     rows.push_back(integer("cluster-ping-interval", clu<&Cluster::ping_interval_ms>, {0, kMaxLong},
                            ParameterFlag::hidden, "For tests: milliseconds between cluster bus pings."));
     rows.push_back(integer("cluster-message-gossip-perc", clu<&Cluster::gossip_percent>, {1, 100},
-                           ParameterFlag::hidden, "Percentage of the known nodes in the gossip section of a ping."));
+                           ParameterFlag::hidden, "Percentage of the known nodes in the gossip section of a ping. In clusters of more than 16 "
+                           "nodes, a keel node that knows the same nodes gets three entries."));
     rows.push_back(integer("cluster-blacklist-ttl", clu<&Cluster::blacklist_ttl_s>, {0, kMaxLong}, {},
                            "Seconds for which gossip cannot add a node again after CLUSTER FORGET."));
     rows.push_back(memory("cluster-link-sendbuf-limit", clu<&Cluster::link_send_limit_bytes>, {0, kMaxUlong}, {},

@@ -72,3 +72,8 @@ keel_join_sources(keel_sim)
 add_executable(keel_cluster_sim ${cluster_sim_sources})
 target_link_libraries(keel_cluster_sim PRIVATE keel_cluster)
 keel_join_sources(keel_cluster_sim)
+
+# That of large clusters: tests/sim/scale/cluster_scale.h.
+add_executable(keel_cluster_scale sim/scale/cluster_scale.cpp sim/scale/main.cpp)
+target_link_libraries(keel_cluster_scale PRIVATE keel_cluster)
+keel_join_sources(keel_cluster_scale)

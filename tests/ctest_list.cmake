@@ -148,6 +148,13 @@ math(EXPR mass_seeds "1 + ${sim_seeds} / 2000")
 add_cpu_test(sim.cluster.mass_failure $<TARGET_FILE:keel_cluster_sim> --mass 1 --busy 1 --nodes 60 --timeout 15000 --steps 1
              --seeds ${mass_seeds})
 list(APPEND sim_tests sim.cluster.mass_failure)
+# More than 16 nodes ping in turn, and more than 100 less often: cluster/heartbeats.h.
+math(EXPR large_seeds "1 + ${sim_seeds} / 200")
+add_cpu_test(sim.cluster.large $<TARGET_FILE:keel_cluster_sim> --nodes 20 --seeds ${large_seeds})
+add_cpu_test(sim.cluster.large.single_faults $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 --nodes 20 --seeds ${large_seeds})
+add_cpu_test(sim.cluster.scale $<TARGET_FILE:keel_cluster_scale> --nodes 104 --freeze 1 --max-idle-bytes 12000
+             --max-recovery-ms 24000)
+list(APPEND sim_tests sim.cluster.large sim.cluster.large.single_faults sim.cluster.scale)
 foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
@@ -181,7 +188,7 @@ set(e2e_plain test_bullmq test_client_features test_client_types test_clients te
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
               test_voters_membership test_consistency_clients)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_cluster_key_retention test_cluster_membership test_cluster_shutdown
+set(e2e_newest test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.

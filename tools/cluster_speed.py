@@ -1,30 +1,35 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures clusters of three primaries and three replicas (`cluster-node-timeout 2000`), all nodes of one kind.
 
-    tools/bench cluster [--only get,set,killed,many,many-busy] [--scale X] [--peer BINARY,BINARY...]
+    tools/bench cluster [--only get,set,killed,idle,many,many-busy,many-frozen] [--scale X] [--peer BINARY,BINARY...]
 
 get, set  microseconds of a primary's processor for a request, in pipelines of 16; redis-benchmark sends them
 killed    seconds from SIGKILL of a primary until one of its keys can be written again, of a hundred
 
 With 30 primaries, 30 replicas and `cluster-node-timeout 15000`:
 
-many       seconds from SIGKILL of 10 primaries until every other node reports that all slots are served, of three tries
-many-busy  the same while two busy loops run on each core
+idle         CPU time and bytes sent on the bus, per node and second, without clients; needs `ss` from iproute2
+many         seconds from SIGKILL of 10 primaries until every other node reports that all slots are served, of three tries
+many-busy    the same while two busy loops run on each core
+many-frozen  the same with SIGSTOP, which resets no connection
 """
 import contextlib
 import os
 import random
+import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 from typing import Dict, Iterator, List
 
 from sentinel_speed import ask
 from side_by_side import times
 
-KINDS = ["get", "set", "killed", "many", "many-busy"]
+KINDS = ["get", "set", "killed", "idle", "many", "many-busy", "many-frozen"]
 GROUPS = 3
 PRIMARIES = 3
 BUS = 10000  # between a node's port for clients and that of its bus
@@ -90,6 +95,18 @@ class Cluster:
             ticks += int(fields[11]) + int(fields[12])
         return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
 
+    def cpu_ns(self) -> int:
+        """Of all threads of all nodes. Clock ticks are too coarse for idle nodes."""
+        paths = (path for process in self.processes.values() for path in Path("/proc/%d/task" % process.pid).glob("*/schedstat"))
+        return sum(int(path.read_text().split()[0]) for path in paths)
+
+    def bus_bytes(self) -> int:
+        """Sent over all bus connections, as the kernel counts them."""
+        ports = "( sport >= :{0} and sport <= :{1} ) or ( dport >= :{0} and dport <= :{1} )".format(
+            self.ports[0] + BUS, self.ports[-1] + BUS)
+        sockets = subprocess.run(["ss", "-tinH", ports], check=True, capture_output=True, text=True).stdout
+        return sum(map(int, re.findall(r"bytes_sent:(\d+)", sockets)))
+
     def stop(self) -> None:
         for process in self.processes.values():
             process.kill()
@@ -148,7 +165,20 @@ def serves_without(port: int, dead: List[int]) -> bool:
     return bool(owners) and not set(owners) & set(dead) and "cluster_state:ok" in ask(port, "CLUSTER", "INFO")
 
 
-def many_killed(binary: str, loops: int) -> float:
+def idle(binary: str, seconds: float) -> Dict[str, float]:
+    cluster = Cluster(binary, primaries=30, node_timeout_ms=15000)
+    try:
+        time.sleep(20)
+        sent = cluster.bus_bytes()
+        cpu_ns, began = cluster.cpu_ns(), time.monotonic()
+        time.sleep(seconds)
+        node_seconds = len(cluster.ports) * (time.monotonic() - began)
+        return {"CPU ms/s": (cluster.cpu_ns() - cpu_ns) / 1e6 / node_seconds, "kB/s": (cluster.bus_bytes() - sent) / 1000 / node_seconds}
+    finally:
+        cluster.stop()
+
+
+def many_killed(binary: str, loops: int, signal_number: int) -> float:
     """Gives up after four minutes, and returns that time."""
     cluster = Cluster(binary, primaries=30, node_timeout_ms=15000)
     try:
@@ -158,7 +188,7 @@ def many_killed(binary: str, loops: int) -> float:
         with busy_loops(loops):
             began = time.monotonic()
             for port in dead:
-                cluster.processes[port].kill()
+                cluster.processes[port].send_signal(signal_number)
             while waiting and time.monotonic() - began < 240:
                 if serves_without(waiting[-1], dead):
                     waiting.pop()
@@ -169,16 +199,19 @@ def many_killed(binary: str, loops: int) -> float:
         cluster.stop()
 
 
-def mass_failovers(binary: str, loops: int, tries: int) -> Dict[str, float]:
-    figures = sorted(many_killed(binary, loops) for _ in range(max(1, tries)))
+def mass_failovers(binary: str, loops: int, signal_number: int, tries: int) -> Dict[str, float]:
+    figures = sorted(many_killed(binary, loops, signal_number) for _ in range(max(1, tries)))
     return {"median": figures[len(figures) // 2], "longest": figures[-1], "tries": float(len(figures))}
 
 
 def measure(binary: str, kind: str, scale: float) -> Dict[str, float]:
     if kind == "killed":
         return failovers(binary, int(100 * scale))
-    if kind in ("many", "many-busy"):
-        return mass_failovers(binary, 2 * len(os.sched_getaffinity(0)) if kind == "many-busy" else 0, int(3 * scale))
+    if kind == "idle":
+        return idle(binary, 60 * scale)
+    if kind.startswith("many"):
+        loops = 2 * len(os.sched_getaffinity(0)) if kind == "many-busy" else 0
+        return mass_failovers(binary, loops, signal.SIGSTOP if kind == "many-frozen" else signal.SIGKILL, int(3 * scale))
     cluster = Cluster(binary)
     try:
         load(cluster, "set", int(1_000_000 * scale))
@@ -194,5 +227,5 @@ def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Fig
         for name, binary in servers.items():
             results[kind][name] = measure(binary, kind, scale)
             figures = "  ".join("%s %.3f" % item for item in results[kind][name].items())
-            print("%-9s %-14s %s" % (kind, name, figures), flush=True)
+            print("%-11s %-14s %s" % (kind, name, figures), flush=True)
     return results

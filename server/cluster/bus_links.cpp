@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "cluster/message.h"
 #include "conf/settings/clients.h"
@@ -58,9 +59,8 @@ Status BusLinks::listen(std::uint16_t port) {
 
 void BusLinks::on_connection(const Incoming& incoming) {
     const int socket = incoming.socket;
-    const auto unknown = std::count_if(links_.begin(), links_.end(), [this](const auto& one) {
-        return one.second->target.empty() && !owner_.is_known(one.first);
-    });
+    const auto unknown = std::count_if(links_.begin(), links_.end(),
+                                       [this](const auto& one) { return is_unknown(one.first, *one.second); });
     if (static_cast<std::size_t>(unknown) >= kMaxUnknownLinks) {
         ::close(socket);
         return;
@@ -71,13 +71,13 @@ void BusLinks::on_connection(const Incoming& incoming) {
     link->created_us = deps_.clock.steady_us();
     link->was_open = true;
     link->facts = {.is_inbound = true, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
-    link->socket = deps_.dialer.adopt_bus_socket(
-        socket, [this] { has_events_ = true; }, kUnknownNodeBytes);
-    if (link->socket == nullptr) return;
     const LinkId id = next_++;
+    const auto on_event = [this, id, &link = *link] { note_event(id, link); };
+    link->socket = deps_.dialer.adopt_bus_socket(socket, on_event, kUnknownNodeBytes);
+    if (link->socket == nullptr) return;
+    on_event();
     links_[id] = std::move(link);
     owner_.on_accepted(id, remote_ip, local_ip);
-    has_events_ = true;
 }
 
 BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) {
@@ -85,13 +85,19 @@ BusLinks::LinkId BusLinks::connect(const std::string& host, std::uint16_t port) 
     link->target = fmt::format("{}:{}", host, port);
     link->created_us = deps_.clock.steady_us();
     link->facts = {.is_inbound = false, .created_ms = deps_.clock.wall_ms(), .unsent_bytes = 0};
-    link->socket = deps_.dialer.connect(
-        {host, integer_text(port)}, LinkPurpose::bus, [this] { has_events_ = true; }, kUnknownNodeBytes);
     const LinkId id = next_++;
+    const auto on_event = [this, id, &link = *link] { note_event(id, link); };
+    link->socket = deps_.dialer.connect({host, integer_text(port)}, LinkPurpose::bus, on_event, kUnknownNodeBytes);
+    on_event();
     links_[id] = std::move(link);
-    has_events_ = true;
     return id;
 }
+
+void BusLinks::note_event(LinkId id, Link& link) {
+    if (!std::exchange(link.has_events, true)) ready_.push_back(id);
+}
+
+bool BusLinks::is_unknown(LinkId id, const Link& link) const { return link.target.empty() && !owner_.is_known(id); }
 
 void BusLinks::close(LinkId id) {
     const auto found = links_.find(id);
@@ -137,35 +143,47 @@ void BusLinks::feed(Link& link) {
 }
 
 void BusLinks::work() {
-    if (!std::exchange(has_events_, false)) [[likely]]
+    if (ready_.empty()) [[likely]]
         return;
-    std::vector<std::pair<LinkId, std::shared_ptr<Link>>> links{links_.begin(), links_.end()};
-    for (auto& [id, link] : links) {
-        if (link->is_closed) continue;
-        if (!link->was_open && link->socket->was_open()) {
-            link->was_open = true;
-            errors_.erase(link->target);
-            owner_.on_connected(id, link->socket->local_address(), link->socket->address());
-            if (link->is_closed) continue;
-        }
-        const bool is_valid = read(id, *link);
-        if (link->is_closed) continue;
-        feed(*link);
-        const bool is_unknown = link->target.empty() && !owner_.is_known(id);
-        const bool is_late = is_unknown && (deps_.clock.steady_us() - link->created_us > kUnknownNodeUs ||
-                                            link->socket->unsent() > kUnknownNodeBytes);
-        if (is_valid && !is_late && link->socket->state() != OutgoingLink::State::ended) continue;
-        constexpr std::size_t kMaxErrors = 1000;  // entries for old addresses are never removed
-        if (errors_.size() >= kMaxErrors) errors_.clear();
-        if (!link->target.empty()) errors_[link->target] = link->socket->error();
-        link->is_closed = true;
-        links_.erase(id);
-        owner_.on_lost(id);
+    for (const LinkId id : std::exchange(ready_, {})) {
+        const auto found = links_.find(id);
+        if (found == links_.end()) continue;
+        const std::shared_ptr<Link> link = found->second;  // the owner may close it
+        link->has_events = false;
+        handle_events(id, *link);
     }
 }
 
+void BusLinks::tick(std::int64_t now) {
+    constexpr std::int64_t kIntervalUs = 1'000'000;
+    if (now - swept_us_ < kIntervalUs) return;
+    swept_us_ = now;
+    for (const auto& [id, link] : links_) {
+        if (is_unknown(id, *link)) note_event(id, *link);
+    }
+}
+
+void BusLinks::handle_events(LinkId id, Link& link) {
+    if (!link.was_open && link.socket->was_open()) {
+        link.was_open = true;
+        errors_.erase(link.target);
+        owner_.on_connected(id, link.socket->local_address(), link.socket->address());
+        if (link.is_closed) return;
+    }
+    const bool is_valid = read(id, link);
+    if (link.is_closed) return;
+    feed(link);
+    const bool is_late = is_unknown(id, link) && (deps_.clock.steady_us() - link.created_us > kUnknownNodeUs ||
+                                                  link.socket->unsent() > kUnknownNodeBytes);
+    if (is_valid && !is_late && link.socket->state() != OutgoingLink::State::ended) return;
+    constexpr std::size_t kMaxErrors = 1000;  // entries for old addresses are never removed
+    if (errors_.size() >= kMaxErrors) errors_.clear();
+    if (!link.target.empty()) errors_[link.target] = link.socket->error();
+    lose(id);
+}
+
 void BusLinks::answer_pings() {
-    if (!has_events_) return;
+    if (ready_.empty()) return;
     for (const auto& [id, link] : links_) {
         if (link->socket->unsent() > kUnknownNodeBytes) continue;
         std::size_t at = 0;

@@ -17,6 +17,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
 #include "cluster/host.h"
 #include "protocol/base/result.h"
@@ -56,6 +57,8 @@ class BusLinks final : private ConnectionSink {
     void send(LinkId link, const cluster::Packet& packet);
     // Once per event-loop iteration: handles received packets.
     void work();
+    // Closes links that have stayed unknown for too long, in the next work().
+    void tick(std::int64_t now);
     // During a slow script: replies to PINGs and defers all other packets.
     void answer_pings();
 
@@ -91,10 +94,14 @@ class BusLinks final : private ConnectionSink {
         std::size_t answered_bytes = 0;  // received, and looked at by answer_pings()
         std::int64_t created_us = 0;
         bool was_open = false;
-        bool is_closed = false;  // read() may still be using its buffer
+        bool has_events = false;  // it is in ready_
+        bool is_closed = false;   // read() may still be using its buffer
         mutable Facts facts{};
     };
     void on_connection(const Incoming& incoming) override;
+    void note_event(LinkId id, Link& link);
+    [[nodiscard]] bool is_unknown(LinkId id, const Link& link) const;
+    void handle_events(LinkId id, Link& link);
     [[nodiscard]] bool read(LinkId id, Link& link);
     void feed(Link& link);
     [[nodiscard]] std::size_t data_limit() const;
@@ -105,7 +112,8 @@ class BusLinks final : private ConnectionSink {
     std::unordered_map<LinkId, std::shared_ptr<Link>> links_;
     std::unordered_map<std::string, std::string> errors_;
     LinkId next_ = 1;
-    bool has_events_ = false;
+    std::vector<LinkId> ready_;
+    std::int64_t swept_us_ = 0;
     std::uint64_t dropped_ = 0;
 };
 

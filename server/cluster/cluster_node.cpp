@@ -131,6 +131,7 @@ void ClusterNode::work() {
     if (now >= next_tick_us()) {
         look_at_settings();
         file_.tick();
+        links_.tick(now);
         rules_.tick();
         foreign_.tick(now);
     }

@@ -199,3 +199,56 @@ TEST_CASE("cluster message: other protocols are recognized by their first bytes"
     CHECK(*packet_length("RC") == 0);
     CHECK(*packet_length("RCmb\0\0") == 0);
 }
+
+TEST_CASE("cluster message: the compact encoding has the same content") {
+    for (const Bytes digits : {kPing, kPong, kFail, kUpdate, kPublish, kHold}) {
+        const std::string original = packet_of(digits);
+        Message message = *parse_message(original);
+        message.is_keel = message.reads_compact = true;
+        message.id_digest = 0x0102030405060708;
+        const std::string packet = write_message(message, Encoding::compact);
+        CHECK(packet.size() == write_message(message).size() - SlotSet::kBytes + 6);
+        const auto again = parse_message(packet);
+        REQUIRE(again);
+        CHECK(again->reads_compact);
+        CHECK(again->id_digest == message.id_digest);
+        CHECK(write_message(*again) == write_message(message));
+        for (std::size_t length = 8; length < packet.size(); ++length) {
+            std::string cut = packet.substr(0, length);
+            if (!packet_length(cut)) FAIL("the first " << length << " bytes are refused");
+            cut[6] = static_cast<char>(length >> 8);
+            cut[7] = static_cast<char>(length);
+            if (parse_message(cut)) FAIL("shortened to " << length);
+        }
+    }
+}
+
+TEST_CASE("cluster message: fragmented slots are sent as a bitmap") {
+    Message message;
+    message.sender = std::string(kIdChars, 'a');
+    for (unsigned slot = 0; slot < 1100; slot += 2) {
+        message.slots.set(slot);
+        const std::string packet = write_message(message, Encoding::compact);
+        REQUIRE(packet.size() <= kHeaderBytes);
+        REQUIRE(parse_message(packet)->slots == message.slots);
+    }
+    CHECK(write_message(message, Encoding::compact) == write_message(message));
+}
+
+TEST_CASE("cluster message: invalid slot ranges are refused") {
+    Message message;
+    message.sender = std::string(kIdChars, 'a');
+    message.slots.set_range(1, 2);
+    message.slots.set_range(5, 6);
+    const auto parses_with = [&](Bytes digits) {
+        constexpr std::size_t kRangesAt = 80;
+        return parse_message(write_message(message, Encoding::compact).replace(kRangesAt, 10, packet_of(digits)))
+            .has_value();
+    };
+    CHECK(parses_with("0002 0000 0002 0005 3fff"));
+    CHECK_FALSE(parses_with("0002 0001 0002 0005 4000"));
+    CHECK_FALSE(parses_with("0002 0002 0001 0005 0006"));
+    CHECK_FALSE(parses_with("0002 0001 0005 0005 0006"));
+    CHECK_FALSE(parses_with("0003 0001 0002 0005 0006"));
+    CHECK_FALSE(parses_with("ffff 0001 0002 0005 0006"));
+}

@@ -65,3 +65,21 @@ TEST_CASE("slot set: on the wire, bit s % 8 of byte s / 8 stands for slot s") {
     again.read(bytes.data());
     CHECK(again == slots);
 }
+
+TEST_CASE("slot set: ranges agree with single slots") {
+    Random random{5};
+    for (int round = 0; round < 300; ++round) {
+        SlotSet slots;
+        SlotSet model;
+        std::string expected;
+        for (auto first = static_cast<unsigned>(random.below(70)); first < kSlotCount;) {
+            const unsigned last = std::min(first + static_cast<unsigned>(random.below(200)), kSlotCount - 1);
+            slots.set_range(first, last);
+            for (unsigned slot = first; slot <= last; ++slot) model.set(slot);
+            expected += std::to_string(first) + "-" + std::to_string(last) + " ";
+            first = last + 2 + static_cast<unsigned>(random.below(200));
+        }
+        REQUIRE(slots == model);
+        REQUIRE(ranges_of(slots) == expected);
+    }
+}

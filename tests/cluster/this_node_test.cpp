@@ -392,3 +392,84 @@ TEST_CASE("cluster node: a primary that has just restarted does not complete an 
     }
     CHECK(pair.node.nodes().self().slots.test(100));
 }
+
+TEST_CASE("cluster node: compact messages go only over a link that has announced them") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    CHECK(pair.host.sent[link].back().size() >= kHeaderBytes);
+    Message pong = pair.message(Kind::pong);
+    pong.is_keel = true;
+    pong.reads_compact = GENERATE(false, true);  // false: an older release
+    CHECK(pair.hear(link, pong));
+    pair.pass(600);
+    CHECK((pair.host.sent[link].back().size() < kHeaderBytes) == pong.reads_compact);
+    pair.node.publish("channel", "text", false);
+    CHECK((pair.host.sent[link].back().size() < kHeaderBytes) == pong.reads_compact);
+
+    // Another program may listen there now.
+    pair.node.on_lost(link);
+    pair.pass(200);
+    REQUIRE(pair.host.last != link);
+    pair.node.on_connected(pair.host.last, "10.0.0.1");
+    CHECK(pair.host.sent[pair.host.last].back().size() >= kHeaderBytes);
+}
+
+namespace {
+
+// 20 nodes, of which only kOther replies.
+struct LargeCluster : Pair {
+    static std::string others() {
+        std::string lines;
+        for (int i = 10; i < 28; ++i)
+            lines += std::string(kIdChars - 2, 'd') + std::to_string(i) + " 10.0.1." + std::to_string(i) +
+                     ":1@2,,tls-port=0 master - 0 0 0 connected\n";
+        return lines;
+    }
+    LargeCluster() : Pair(others()), link(other().link) {
+        node.on_connected(link, "10.0.0.1");
+        node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+        for (int i = 0; i < 20; ++i) {  // extra PINGs spread the new node table at first
+            pass(100);
+            CHECK(hear(link, message(Kind::pong)));
+        }
+    }
+    // Passes time until this node pings kOther, which itself pings at the given interval.
+    int ms_until_ping(int other_interval_ms) {
+        for (int ms = 100;; ms += 100) {
+            pass(100);
+            if (other().ping_sent_us != 0) return ms;
+            if (ms % other_interval_ms == 0) CHECK(hear(1, message(Kind::ping)));
+        }
+    }
+    [[nodiscard]] std::size_t gossip_in_reply(std::uint64_t id_digest) {
+        Message ping = message(Kind::ping);
+        ping.is_keel = true;
+        ping.id_digest = id_digest;
+        CHECK(hear(1, ping));
+        return parse_message(host.sent[1].back())->gossip.size();
+    }
+    const LinkId link;
+};
+
+}  // namespace
+
+TEST_CASE("cluster node: in a large cluster, a PING of the other node postpones its own") {
+    LargeCluster cluster;
+    SECTION("a silent primary is pinged after T/5") { CHECK(cluster.ms_until_ping(10'000) == 400); }
+    SECTION("after a PING it goes ahead of the other's next one") {
+        cluster.pass(300);
+        CHECK(cluster.hear(1, cluster.message(Kind::ping)));
+        CHECK(cluster.ms_until_ping(10'000) == 300);
+    }
+    SECTION("constant PINGs do not keep it from testing its own link") { CHECK(cluster.ms_until_ping(100) == 800); }
+}
+
+TEST_CASE("cluster node: a node that knows the same nodes gets little gossip") {
+    LargeCluster cluster;
+    cluster.settings.gossip_percent = 50;
+    CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest()) == 3);
+    CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest() + 1) == 10);
+    cluster.pass(200);
+    CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest()) == 18);  // all have the PFAIL flag
+}

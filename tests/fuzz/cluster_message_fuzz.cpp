@@ -162,6 +162,7 @@ class FuzzedNode final : public Host {
         message.is_paused = (marks & 2U) != 0;
         message.forces_vote = (marks & 4U) != 0;
         message.is_keel = (marks & 8U) != 0;
+        message.reads_compact = message.is_keel;
         message.sends_extensions = (marks & 16U) != 0;
         message.port = message.bus_port = 7;
         message.epoch = draws.next() % 16;
@@ -195,6 +196,8 @@ class FuzzedNode final : public Host {
             if (node->primary != nullptr) KEEL_CHECK(nodes.find(node->primary->id) == node->primary);
         }
         KEEL_CHECK(owned <= kSlotCount);
+        KEEL_CHECK(nodes.others().size() + 1 == nodes.size());
+        for (const Node* const node : nodes.pfail()) KEEL_CHECK(node->is_pfail && nodes.find(node->id) == node);
     }
 
     keel::Cluster settings_;
@@ -216,7 +219,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (input.empty()) return 0;
     const Bytes rest = input.substr(1);
     if (input[0] == 'm') {
-        if (const auto message = parse_message(rest)) static_cast<void>(parse_message(write_message(*message)));
+        if (const auto message = parse_message(rest)) {
+            const auto standard = parse_message(write_message(*message));
+            const auto compact = parse_message(write_message(*message, Encoding::compact));
+            KEEL_CHECK(standard.has_value() == compact.has_value());
+            if (compact) KEEL_CHECK(write_message(*compact) == write_message(*standard));
+        }
     } else if (input[0] == 'f') {
         if (const auto saved = read_nodes(rest, false)) FuzzedNode{}.restore(*saved);
     } else {
