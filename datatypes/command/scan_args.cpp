@@ -5,11 +5,16 @@
 #include <cstdlib>
 #include <string>
 
+#include "datatypes/keyspace/slot.h"
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/errors.h"
 
 namespace keel {
+
+namespace {
+constexpr ErrorText kRepeatedSlot{"ERR SLOT option can only be specified once"};
+}  // namespace
 
 bool ScanOptions::matches(Bytes name) const { return !pattern || glob_match(*pattern, name); }
 
@@ -36,6 +41,11 @@ Result<ScanOptions> read_scan_options(Args& args, ScanDialect dialect) {
             if (out.pattern == "*") out.pattern.reset();
         } else if (dialect.type && args.accept_with_value("TYPE")) {
             out.type = args.next<Bytes>();
+        } else if (dialect.slot && args.accept_with_value("SLOT")) {
+            if (out.slot) return kRepeatedSlot;
+            const std::int64_t slot = parse_integer(args.next<Bytes>()).value_or(-1);
+            if (slot < 0 || slot >= kSlotCount) return errors::kInvalidSlot;
+            out.slot = static_cast<unsigned>(slot);
         } else if ((dialect.no_values && args.accept("NOVALUES")) || (dialect.no_scores && args.accept("NOSCORES"))) {
             out.no_values = true;
         } else {

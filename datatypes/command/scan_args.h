@@ -14,6 +14,7 @@ struct ScanOptions {
     std::optional<Bytes> pattern;  // none: everything matches
     std::optional<Bytes> type;     // SCAN only; none: every type
     bool no_values = false;        // names alone: NOVALUES of HSCAN, NOSCORES of ZSCAN
+    std::optional<unsigned> slot;  // CLUSTERSCAN only
 
     [[nodiscard]] bool matches(Bytes name) const;
 };
@@ -23,6 +24,7 @@ struct ScanDialect {
     bool type = false;
     bool no_values = false;
     bool no_scores = false;
+    bool slot = false;
 };
 
 // The cursor that an earlier reply gave, or 0.

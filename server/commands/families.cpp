@@ -4,6 +4,7 @@
 #include "datatypes/all_types.h"
 #include "persistence/dump_commands.h"
 #include "server/cluster/cluster_commands.h"
+#include "server/cluster/cluster_scan.h"
 #include "server/commands/acl_commands.h"
 #include "server/commands/call_log_commands.h"
 #include "server/commands/client_commands.h"
@@ -72,6 +73,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
     add<ClusterCommands>(server, server.cluster_deps);
+    add<ClusterScan>(server, server.cluster_deps);
     add<ConsistencyCommands>(server);
     add<DiscoveryCommands>(server);
     server.dispatcher.set_prefix_command(server.registry.find(kConsistencyCommand));

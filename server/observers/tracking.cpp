@@ -125,7 +125,9 @@ void Tracking::after(const Command& command, std::span<const Bytes> words) {
     if (command.spec().group == Group::scripting) return;  // what a script reads, not what it names
     found_.clear();
     if (!command.find_keys(words, found_)) return;
-    for (const KeyPosition& position : found_.all()) remember(session->id, words[position.index]);
+    for (const KeyPosition& position : found_.all()) {
+        if (!has(position.use, Use::not_key)) remember(session->id, words[position.index]);
+    }
 }
 
 void Tracking::use_up_caching(Session& session, const Command& command) {
