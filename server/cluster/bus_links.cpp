@@ -209,6 +209,7 @@ bool BusLinks::read(LinkId id, Link& link) {
     std::size_t taken = 0;
     link.answered_bytes = 0;
     const Bytes received = link.socket->received();
+    bool has_partial_packet = false;
     while (taken < received.size()) {
         const Bytes rest = received.substr(taken);
         const auto length = cluster::packet_length(rest);
@@ -218,7 +219,7 @@ bool BusLinks::read(LinkId id, Link& link) {
             const std::uint64_t most =
                 owner_.is_known(id) ? deps_.settings.clients.max_bulk_bytes + kUnknownNodeBytes : kUnknownNodeBytes;
             if (*length > most) return false;
-            if (taken == 0) link.socket->want_more();
+            has_partial_packet = true;
             break;
         }
         if (kind_of(rest) == faults.dropped_kind) [[unlikely]] {
@@ -232,6 +233,7 @@ bool BusLinks::read(LinkId id, Link& link) {
         taken += *length;
     }
     if (taken > 0) link.socket->consume(taken);
+    if (has_partial_packet) link.socket->want_more();  // or the link might never have another event
     return true;
 }
 

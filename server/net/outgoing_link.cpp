@@ -327,7 +327,7 @@ void OutgoingLink::send(std::string bytes) {
 
 void OutgoingLink::want_more() {
     if (socket_->in.size() < socket_->most_received) return;
-    socket_->most_received *= 2;
+    socket_->most_received = 2 * socket_->in.size();
     socket_->read();
 }
 

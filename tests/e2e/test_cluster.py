@@ -311,6 +311,15 @@ def test_publish_reaches_all_nodes(nodes):
         client.close()
 
 
+@pytest.mark.parametrize("size", [70_000, 150_000, 300_000])
+def test_a_burst_of_large_messages_arrives(nodes, c, size):
+    with nodes[1].client() as subscriber:
+        subscriber("SUBSCRIBE", "large")
+        texts = [b"%d" % i * size for i in range(10)]
+        c.pipeline(["PUBLISH", "large", text] for text in texts)
+        assert [subscriber.read()[2] for _ in texts] == texts
+
+
 def test_sharded_channels_have_a_slot(nodes, c):
     with nodes[0].client() as first, nodes[3].client() as second:
         assert first("SSUBSCRIBE", "foo") == moved(FOO, nodes[2])
