@@ -42,6 +42,10 @@ void MemoryLimit::wake(absl::FunctionRef<void(std::uint64_t session_id)> go_on) 
     }
 }
 
+void MemoryLimit::wake_all(absl::FunctionRef<void(std::uint64_t session_id)> go_on) {
+    for (const std::uint64_t id : std::exchange(waiting_, {})) go_on(id);
+}
+
 void MemoryLimit::note(Room room) {
     if (room == Room::enough) {
         exceeded_us_ += current_exceeded_us();

@@ -47,6 +47,8 @@ class MemoryLimit {
     bool work();
     // Names sessions that may go on; to be called after work().
     void wake(absl::FunctionRef<void(std::uint64_t session_id)> go_on);
+    // Names all waiting sessions, although there may be no room.
+    void wake_all(absl::FunctionRef<void(std::uint64_t session_id)> go_on);
 
     [[nodiscard]] bool exceeded() const { return exceeded_since_us_.has_value(); }
     // How long used memory has been above the limit: in all, and since it last rose above it (0: it is not).

@@ -19,6 +19,8 @@ bool Reclaimer::may_evict() const {
 Room Reclaimer::make_room(const Call* call) {
     if (!may_evict()) return Room::enough;
     if (call != nullptr && call->is_oversized) return Room::none;
+    // Eviction is paused. WriteGate holds back the writes, and nothing else has to wait for the snapshot.
+    if (deps_.keyspace.views.is_buffer_full && deps_.evictor.may_evict()) return Room::enough;
     const std::uint64_t started = CycleClock::ticks();
     const Room room = deps_.memory_limit.ask();
     finish_eviction(started);
@@ -28,15 +30,20 @@ Room Reclaimer::make_room(const Call* call) {
 bool Reclaimer::evict() {
     MemoryLimit& limit = deps_.memory_limit;
     is_evicting_ = false;
-    if (deps_.keyspace.views.is_buffer_full) return false;  // evicted keys would only move into that buffer
+    const auto wake = [this](std::uint64_t id) {
+        Session* const session = deps_.clients.find(id);
+        if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
+    };
+    if (deps_.keyspace.views.is_buffer_full) {  // evicted keys would only move into that buffer
+        if (!limit.anyone_waits()) return false;
+        limit.wake_all(wake);
+        return true;
+    }
     if (!may_evict() || !(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
     const std::uint64_t started = CycleClock::ticks();
     is_evicting_ = limit.work();
     finish_eviction(started);
-    limit.wake([this](std::uint64_t id) {
-        Session* const session = deps_.clients.find(id);
-        if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
-    });
+    limit.wake(wake);
     return true;
 }
 

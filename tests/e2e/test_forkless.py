@@ -114,6 +114,15 @@ def test_eviction_pauses_at_the_limit(start):
         wait_for(lambda: c("DBSIZE") < 5000, what="evictions")
 
 
+def test_a_reading_transaction_does_not_wait_for_paused_eviction(start):
+    with populated(start, {**STALLED, "maxmemory-policy": "allkeys-random"}, 20000, 1000) as (server, c):
+        assert c.pipeline([["BGSAVE"], ["CONFIG", "SET", "maxmemory", "5mb"]]) == [STARTED, "OK"]
+        for _ in range(300):
+            assert c.pipeline([["MULTI"], ["EXISTS", "none"], ["EXEC"]])[-1] == [0]
+        assert stat(c, "rdb_bgsave_in_progress") == 1
+        assert stat(c, "current_cow_size") < 4 * 2**20
+
+
 def test_a_collection_with_a_few_huge_elements_is_saved_in_steps(start):
     with populated(start, {"snapshot-buffer-limit": "1mb"}) as (server, c):
         c.pipeline(["ZADD", "skewed", i, "%d%s" % (i, "" if i < 10 else "x" * 50000)] for i in range(200))
