@@ -98,6 +98,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
     auto job = std::make_unique<Job>(session_of(cx), kind);
     if (!lane.is_free() && retried_ != &job->session) {
+        if (entry != nullptr) --cx.keyspace.counters.hits;  // its turn looks the key up again
         suspend(cx, *lane.queued.emplace_back(std::move(job)));
         return {};
     }
@@ -160,11 +161,20 @@ void SlicedReplies::run_slice() {
     has_work_ = !std::ranges::all_of(lanes_, &Lane::is_free);
 }
 
+// The server may have become a replica, lost its primary or begun a full resync since the request was admitted.
+Status SlicedReplies::check_role(const Session& session) const {
+    if (server_.loading.active()) return errors::kLoading;
+    if (auto redirect = server_.replicator.redirect_for(session); redirect && !session.reads_replica)
+        return *std::move(redirect);
+    if (const ErrorText* const refusal = server_.replicator.refusal_of_reads()) return *refusal;
+    return {};
+}
+
 void SlicedReplies::start_next(Lane& lane) {
     const std::unique_ptr<Job> job = std::move(lane.queued.front());
     lane.queued.pop_front();
-    // A full resync has begun since the request was admitted.
-    if (server_.loading.active()) return server_.waiters.cancel(job->session.id, errors::kLoading);
+    if (const Status admitted = check_role(job->session); !admitted)
+        return server_.waiters.cancel(job->session.id, admitted.error());
     retried_ = &job->session;
     static_cast<void>(server_.waiters.retry(job->session.id, job->request));
     retried_ = nullptr;

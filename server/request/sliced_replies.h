@@ -61,6 +61,7 @@ class SlicedReplies final : public Slicer {
     void suspend(Context& cx, Job& job);
     void cancel(std::uint64_t session_id);
     void run_slice();
+    [[nodiscard]] Status check_role(const Session& session) const;
     void start_next(Lane& lane);
     void continue_running(Lane& lane);
     static std::unique_ptr<Job> take_running(Lane& lane);

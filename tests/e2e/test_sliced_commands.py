@@ -112,6 +112,22 @@ def test_queued_readers_hold_no_memory_and_no_key(server, c):
         assert (stat(c, "total_sliced_commands"), c("SADD", "set", "new")) == (1, 1)
         set_delay(c, 0)
         assert [len(reader.read()) for reader in readers] == [2 * LARGE, LARGE + 1, LARGE]
+    assert stat(c, "keyspace_hits") == 3
+
+
+@pytest.mark.parametrize("setup, code", [(["CONFIG", "SET", "replica-serve-stale-data", "no"], "MASTERDOWN"),
+                                         (["CLIENT", "CAPA", "redirect"], "REDIRECT")])
+def test_a_queued_reader_is_refused_after_a_role_change(start, setup, code):
+    server = start({"slice-delay": HOLD_US})
+    with server.client() as c, server.client() as queued, socket.create_server(("127.0.0.1", 0)) as silent_primary:
+        fill(c, "hash", "hash")
+        assert queued(*setup) == "OK"
+        with reading(server, c, "HKEYS", "hash") as first:
+            queued.send("HKEYS", "hash")
+            wait_for_blocked(c, 2)
+            assert c("REPLICAOF", *silent_primary.getsockname()) == "OK"
+            set_delay(c, 0)
+            assert (len(first.read()), queued.read().code) == (LARGE, code)
 
 
 def test_a_writer_of_several_keys_goes_before_all_queued_readers(server, c):
