@@ -33,15 +33,24 @@ void CallRecorder::update_thresholds() {
     if (server_.hot_keys.active() || (server_.cluster && server_.settings.cluster.slot_stats)) slow_threshold_ns_ = 0;
 }
 
+// Scripts, XREAD and others have no key at a fixed position.
+std::optional<unsigned> CallRecorder::slot_of_call(const Call& call) {
+    if (call.first_key_at != 0) return slot_of_hash(call.first_key_hash);
+    if (!call.command->is(Flag::movablekeys) || !call.command->find_keys(call.words, keys_) || keys_.empty())
+        return std::nullopt;
+    return slot_of(call.words[keys_.all().front().index]);
+}
+
 void CallRecorder::record(const Session& session, const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes,
                           bool was_sliced) {
     // A script's commands are part of its call.
     if (server_.hot_keys.active() && &server_.scripting->runner.client_of(session) == &session)
         server_.hot_keys.note(*call.command, call.words, took_ns, call.request_bytes + reply_bytes);
-    if (server_.cluster && server_.settings.cluster.slot_stats && call.first_key_at != 0 &&
-        !server_.scripting->runner.is_own(session))
-        server_.cluster->use().add(slot_of_hash(call.first_key_hash),
-                                   {.cpu_ns = took_ns, .bytes_in = call.request_bytes, .bytes_out = reply_bytes});
+    if (server_.cluster && server_.settings.cluster.slot_stats && !server_.scripting->runner.is_own(session)) {
+        if (const std::optional<unsigned> slot = slot_of_call(call))
+            server_.cluster->use().add(*slot,
+                                       {.cpu_ns = took_ns, .bytes_in = call.request_bytes, .bytes_out = reply_bytes});
+    }
     const std::uint64_t took_us = took_ns / 1000;
     const std::int64_t now_s = server_.clock.wall_ms() / 1000;
     const CommandLog& logged = server_.settings.command_log;

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
+#include "datatypes/command/registry.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
 
@@ -28,7 +30,10 @@ class CallRecorder {
                 bool was_sliced = false);
 
   private:
+    [[nodiscard]] std::optional<unsigned> slot_of_call(const Call& call);
+
     Server& server_;
+    KeyList keys_;
     std::uint64_t slow_threshold_ns_ = 0;
     std::uint64_t large_request_bytes_ = 0;
     std::uint64_t large_reply_bytes_ = 0;

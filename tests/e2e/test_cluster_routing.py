@@ -11,7 +11,7 @@ import pytest
 from clusters import ask, cluster, order, slot_of
 from keel import keel_only, plain_only
 from migrations import migrate_request, open_slot
-from resp import Error
+from resp import Error, encode
 
 pytestmark = [keel_only, plain_only]
 SLOT = slot_of("b")  # in the first of two shards
@@ -182,3 +182,12 @@ def test_slot_statistics_start_at_zero_after_a_reset(start, kind):
     order(node, "RESET")
     order(node, "ADDSLOTS", SLOT)
     assert bytes_in() == 0
+
+
+def test_slot_statistics_count_commands_with_movable_keys_once(start):
+    node, = cluster(start, 1, config={"cluster-slot-stats-enabled": "yes"})
+    with node.client() as c:
+        for request in (["EVAL", "return redis.call('GET', KEYS[1])", 1, "b"], ["XREAD", "STREAMS", "b", 0], ["ZUNION", 1, "b"]):
+            assert c("CONFIG", "RESETSTAT") == "OK"
+            assert not c(*request)
+            assert as_dict(c("CLUSTER", "SLOT-STATS", "SLOTSRANGE", SLOT, SLOT)[0][1])["network-bytes-in"] == len(encode(*request))
