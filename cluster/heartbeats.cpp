@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/node_context.h"
+
 namespace keel::cluster {
 
 bool Heartbeats::is_small_cluster() const {

@@ -18,7 +18,7 @@ EFFECTIVE_THROUGH_INFO = {"latency-tracking-info-percentiles", "replica-announce
 STARTUP_FILES = {"server/server_main.cpp", "server/setting_hooks.cpp", "server/process/process.cpp",
                  "server/process/start_checks.cpp", "server/process/machine_check.cpp", "server/net/tls_context.cpp"}
 # They look like copies made at startup, but the code runs each time the value is needed.
-READ_AT_EACH_USE = {"rdbcompression", "tls-auto-reload-interval"}
+READ_AT_EACH_USE = {"rdb-key-save-delay", "rdbcompression", "tls-auto-reload-interval"}
 
 
 @pytest.fixture(scope="module")
