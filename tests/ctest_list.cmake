@@ -206,8 +206,8 @@ set(e2e_forkless test_append_log test_consistency_command test_failover test_inh
                  test_newest_data test_process test_replication test_replication_data test_replication_links
                  test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
                  test_snapshot_files test_voters test_wait)
-# Files that need gigabytes of memory and disk, and run only in the long form.
-set(e2e_long test_snapshot_memory)
+# Files that need gigabytes of memory and disk, or many servers, and run only in the long form.
+set(e2e_long test_cluster_large test_snapshot_memory)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
