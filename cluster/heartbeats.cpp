@@ -25,8 +25,8 @@ bool Heartbeats::is_due(const Node& node, std::int64_t now) const {
     if (node.ping_sent_us != 0) return now - node.last_ping_us >= interval / 2;
     const std::int64_t since_pong = now - node.pong_received_us;
     const Node& self = cx_.nodes.self();
-    if (is_small_cluster() || cx_.settings.ping_interval_ms > 0 || in_one_shard(node, self))
-        return since_pong >= interval;
+    const bool is_in_shard = &node == self.primary || node.primary == &cx_.nodes.leader();
+    if (is_small_cluster() || cx_.settings.ping_interval_ms > 0 || is_in_shard) return since_pong >= interval;
     interval = self.is_voting_primary() && node.is_voting_primary() ? interval * 4 / 5 : cx_.node_timeout_us() / 2;
     if (node.ping_received_us <= node.pong_received_us) return since_pong >= interval;
     // This node's turn. It goes ahead of the other, which waits for a whole interval.

@@ -207,7 +207,7 @@ void ThisNode::tick() {
     if (stall_us >= kTickUs) detector_.compensate_stall(stall_us, now);
     ticked_us_ = now;
     std::erase_if(bans_, [now](const auto& ban) { return ban.second.until_us <= now; });
-    for (Node* const node : nodes_.others()) maintain_link(*node, now);
+    maintain_links(now);
     send_pings(now);
     detector_.tick(now);
     poll_silence(now);

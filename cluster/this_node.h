@@ -166,6 +166,7 @@ class ThisNode final : private Bus {
     [[nodiscard]] std::string find_down_reason(std::int64_t now);
 
     // this_node_links.cpp
+    void maintain_links(std::int64_t now);
     void maintain_link(Node& node, std::int64_t now);
     [[nodiscard]] bool should_reconnect(const Node& node, std::int64_t now) const;
     [[nodiscard]] bool is_connected(const Node& node) const { return node.link != 0 && links_.at(node.link).is_open; }

@@ -28,6 +28,23 @@ std::uint16_t flags_on_wire(const Node& node) {
 
 // ---- Links
 
+// A received MEET makes this node connect to an address of the sender's choice, so only a few such links exist at a time.
+void ThisNode::maintain_links(std::int64_t now) {
+    constexpr std::ptrdiff_t kMaxRequestedLinks = 20;
+    std::vector<Node*> requested;
+    for (Node* const node : nodes_.others()) {
+        if (node->in_handshake && !node->needs_meet)
+            requested.push_back(node);
+        else
+            maintain_link(*node, now);
+    }
+    auto links = std::count_if(requested.begin(), requested.end(), [](const Node* node) { return node->link != 0; });
+    for (Node* const node : requested) {
+        if (node->link == 0 && now >= node->retry_us && links++ >= kMaxRequestedLinks) node->retry_us = now + 1;
+        maintain_link(*node, now);
+    }
+}
+
 void ThisNode::maintain_link(Node& node, std::int64_t now) {
     if (node.in_handshake && now - node.created_us > std::max(timeout_us(), kMinHandshakeUs)) {
         log_warning(
@@ -62,10 +79,11 @@ void ThisNode::maintain_link(Node& node, std::int64_t now) {
 
 bool ThisNode::should_reconnect(const Node& node, std::int64_t now) const {
     // Another MEET needs another link.
-    const std::int64_t meet_us = links_.at(node.link).meet_sent_us;
-    const bool was_answered = meet_us != 0 && node.pong_received_us >= meet_us;
-    if (was_answered && now - meet_us > std::max(heartbeats_.interval_us(), kMinHandshakeUs) && needs_meet(node, now))
-        return true;
+    if (needs_meet(node, now)) {
+        const std::int64_t meet_us = links_.at(node.link).meet_sent_us;
+        const bool was_answered = meet_us != 0 && node.pong_received_us >= meet_us;
+        if (was_answered && now - meet_us > std::max(heartbeats_.interval_us(), kMinHandshakeUs)) return true;
+    }
     // An overdue PONG may be the fault of the link rather than the node.
     if (node.ping_sent_us == 0 || now - node.link_created_us <= timeout_us()) return false;
     const bool is_sending = now - node.data_received_us <= timeout_us() / 2;

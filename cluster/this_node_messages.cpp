@@ -194,8 +194,8 @@ void ThisNode::accept_meet(const Link& link, const Message& message) {
     const Endpoint at =
         endpoint(message.ip.empty() ? link.remote_ip : message.ip, message.port, message.other_port, message.bus_port);
     const bool was_forgotten = bans_.erase(message.sender) != 0;
-    constexpr std::size_t kMaxHandshakes = 20;
-    std::size_t begun = 0;  // by other nodes: each makes this node connect to an address of their choice
+    constexpr std::size_t kMaxHandshakes = 1000;  // when a cluster is created, all nodes meet the first at once
+    std::size_t begun = 0;                        // by other nodes
     for (const Node* const node : nodes_.others()) {
         if (!node->in_handshake) continue;
         if (node->at == at) return;

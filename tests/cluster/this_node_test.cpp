@@ -473,3 +473,25 @@ TEST_CASE("cluster node: a node that knows the same nodes gets little gossip") {
     cluster.pass(200);
     CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest()) == 18);  // all have the PFAIL flag
 }
+
+TEST_CASE("cluster node: many MEETs at once are all accepted, and served 20 at a time") {
+    Pair pair;
+    constexpr LinkId kSenders = 50;
+    const auto id_of = [](LinkId number) { return std::string(kIdChars - 2, 'e') + std::to_string(10 + number); };
+    for (LinkId i = 1; i <= kSenders; ++i) {
+        pair.node.on_accepted(i, "10.0.1." + std::to_string(i), "10.0.0.1");
+        CHECK(pair.hear(i, pair.message(Kind::meet, id_of(i))));
+    }
+    LinkId answered = pair.host.last;
+    for (const LinkId expected : {20U, 20U, 10U}) {
+        pair.pass(200);
+        CHECK(pair.host.last - answered == expected);
+        while (answered < pair.host.last) {
+            pair.node.on_connected(++answered, "10.0.0.1");
+            Message pong = pair.message(Kind::pong, id_of(std::stoul(pair.host.opened[answered].substr(7))));
+            pong.slots = {};
+            CHECK(pair.hear(answered, pong));
+        }
+    }
+    for (LinkId i = 1; i <= kSenders; ++i) CHECK(pair.node.nodes().find(id_of(i)) != nullptr);
+}
