@@ -39,8 +39,8 @@ class [[nodiscard]] Error {
     }
     Error(const Error& other) : word_(other.owned() ? Error{std::string{other.text()}}.release() : other.word_) {}
     Error& operator=(const Error& other) { return *this = Error{other}; }
-    ~Error() {
-        if (owned()) delete string();
+    [[gnu::always_inline]] ~Error() {
+        if (owned()) free_string(string());
     }
 
     [[nodiscard]] Bytes text() const noexcept {
@@ -58,6 +58,7 @@ class [[nodiscard]] Error {
     Error() noexcept : word_(0) {}  // only inside Result: "no error"
     [[nodiscard]] bool owned() const noexcept { return (word_ & kOwned) != 0; }
     [[nodiscard]] std::string* string() const noexcept { return reinterpret_cast<std::string*>(word_ & ~kOwned); }
+    [[gnu::cold, gnu::noinline]] static void free_string(std::string* text) noexcept { delete text; }
     std::uintptr_t release() noexcept { return std::exchange(word_, 0); }
 
     std::uintptr_t word_;

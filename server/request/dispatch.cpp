@@ -67,8 +67,8 @@ void Dispatcher::prefetch(std::span<const Call> calls, const Session& session) {
 
 // ---- Gates ----
 
-// Nearly every request passes each gate at its first question. What else a gate asks is a function of its own (check_...): the
-// compiler then inlines the first questions, and the list costs no calls.
+// Nearly every request passes each gate at its first question. What else a gate asks is a function of its own (check_...), and
+// the first questions are inlined, so the list costs no calls. That is forced: the compiler's choice changes as the code grows.
 
 [[gnu::cold, gnu::noinline]] Dispatcher::Verdict Dispatcher::refuse(Error error) {
     refusal_ = Status{std::move(error)};
@@ -91,14 +91,14 @@ template <auto... kGates>
                &Dispatcher::gate_paused, &Dispatcher::gate_consistency>(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::gate_authenticated(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_authenticated(Session& session, Call& call) {
     if (session.authenticated) [[likely]]
         return Verdict::pass;
     if (call.command != nullptr && call.command->is(Flag::no_auth)) return Verdict::pass;
     return refuse(errors::kNoAuth);
 }
 
-Dispatcher::Verdict Dispatcher::gate_known(Session&, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_known(Session&, Call& call) {
     const Command* command = call.command;
     if (command == nullptr) return refuse(errors::unknown_command(call.words));
     if (!command->subcommands().empty() && call.words.size() > 1 && command->parent() == nullptr) {
@@ -107,19 +107,19 @@ Dispatcher::Verdict Dispatcher::gate_known(Session&, Call& call) {
     return Verdict::pass;
 }
 
-Dispatcher::Verdict Dispatcher::gate_arity(Session&, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_arity(Session&, Call& call) {
     if (call.command->spec().arity.accepts(call.words.size())) [[likely]]
         return Verdict::pass;
     return refuse(errors::wrong_arity(call.command->name()));
 }
 
-Dispatcher::Verdict Dispatcher::gate_protected(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_protected(Session& session, Call& call) {
     if (!call.command->is(Flag::is_protected)) [[likely]]
         return Verdict::pass;
     return check_protected(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::check_protected(Session& session, Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_protected(Session& session, Call& call) {
     const bool module = call.command->spec().name == "module" ||
                         (call.command->parent() != nullptr && call.command->parent()->spec().name == "module");
     const Protected setting = module ? server_.settings.acl.module_command : server_.settings.acl.debug_command;
@@ -139,7 +139,7 @@ bool passes_at_once(const Session& session, const Call& call) {
 }
 }  // namespace
 
-Dispatcher::Verdict Dispatcher::gate_permitted(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_permitted(Session& session, Call& call) {
     if (session.rights != nullptr && session.rights->unrestricted()) [[likely]]
         return Verdict::pass;
     return check_rights(session, call);
@@ -156,7 +156,7 @@ Dispatcher::Verdict Dispatcher::check_rights(Session& session, Call& call) {
 }
 
 // Before the slot check: a key that is still locked must not be redirected either.
-Dispatcher::Verdict Dispatcher::gate_locked_keys(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_locked_keys(Session& session, Call& call) {
     if (!server_.migrations.has_locks() && server_.keyspace.views.databases == 0) [[likely]]
         return Verdict::pass;
     return check_locked_keys(session, call);
@@ -172,7 +172,7 @@ Dispatcher::Verdict Dispatcher::gate_locked_keys(Session& session, Call& call) {
     return Verdict::park;
 }
 
-Dispatcher::Verdict Dispatcher::gate_slot(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_slot(Session& session, Call& call) {
     if (!server_.cluster) [[likely]]
         return Verdict::pass;
     return check_slot(session, call);
@@ -212,7 +212,7 @@ Flag Dispatcher::wanted_flags(const Session& session, const Call& call) const {
     return is_exec(*call.command) && session.in_transaction() ? flags | session.transaction->flags : flags;
 }
 
-Dispatcher::Verdict Dispatcher::gate_queueable(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_queueable(Session& session, Call& call) {
     if (!session.in_transaction() || !call.command->is(Flag::no_multi)) [[likely]]
         return Verdict::pass;
     return refuse(errors::kNotInsideMulti);
@@ -229,13 +229,13 @@ Dispatcher::Need Dispatcher::need_of_memory(const Session& session, const Call& 
     return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
 }
 
-Dispatcher::Verdict Dispatcher::gate_memory(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_memory(Session& session, Call& call) {
     if (server_.settings.memory.max_bytes == 0) [[likely]]
         return Verdict::pass;
     return check_memory(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::check_memory(Session& session, Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_memory(Session& session, Call& call) {
     if (!server_.evictor.over_limit() && !server_.compaction.catching_up() && !call.is_oversized) return Verdict::pass;
     const Need need = need_of_memory(session, call);
     if (need == Need::no) return Verdict::pass;
@@ -253,13 +253,13 @@ void Dispatcher::wait_for_room(Session& session) {
 }
 
 // PING too: whoever watches over the server asks with it.
-Dispatcher::Verdict Dispatcher::gate_disk(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_disk(Session& session, Call& call) {
     if (!server_.snapshots.refuses_writes() && server_.append_log.refusal() == nullptr) [[likely]]
         return Verdict::pass;
     return check_disk(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::check_disk(Session& session, Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_disk(Session& session, Call& call) {
     const bool snapshot_fails = server_.snapshots.refuses_writes();
     const Error* const log_fails = server_.append_log.refusal();
     const bool writes = has(wanted_flags(session, call), Flag::write);
@@ -268,13 +268,13 @@ Dispatcher::Verdict Dispatcher::check_disk(Session& session, Call& call) {
 }
 
 // RESP2 has no way to tell a reply from a message: once subscribed, only a few commands may be sent.
-Dispatcher::Verdict Dispatcher::gate_subscribed(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_subscribed(Session& session, Call& call) {
     if (!session.subscribed() || session.reply.protocol() == 3) [[likely]]
         return Verdict::pass;
     return check_subscribed(call);
 }
 
-Dispatcher::Verdict Dispatcher::check_subscribed(Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_subscribed(Call& call) {
     static constexpr Bytes kAllowed[] = {"ping",       "subscribe",    "unsubscribe", "psubscribe", "punsubscribe",
                                          "ssubscribe", "sunsubscribe", "quit",        "reset"};
     for (const Bytes name : kAllowed) {
@@ -283,26 +283,26 @@ Dispatcher::Verdict Dispatcher::check_subscribed(Call& call) {
     return refuse(errors::not_while_subscribed(call.command->name()));
 }
 
-Dispatcher::Verdict Dispatcher::gate_loading(Session&, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_loading(Session&, Call& call) {
     if (!server_.loading.active() || call.command->is(Flag::loading)) [[likely]]
         return Verdict::pass;
     return check_loading(call);
 }
 
-Dispatcher::Verdict Dispatcher::check_loading(Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_loading(Call& call) {
     // A replica that loads can be told to follow another one, or none.
     const Bytes name = call.command->spec().name;
     if (server_.role.is_replica && (name == "replicaof" || name == "slaveof")) return Verdict::pass;
     return refuse(errors::kLoading);
 }
 
-Dispatcher::Verdict Dispatcher::gate_paused(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_paused(Session& session, Call& call) {
     if (!server_.pause.active()) [[likely]]
         return Verdict::pass;
     return check_paused(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::check_paused(Session& session, Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_paused(Session& session, Call& call) {
     if (session.client_class == ClientClass::replica || session.client_class == ClientClass::primary)
         return Verdict::pass;
     const Command& command = *call.command;
@@ -316,13 +316,13 @@ Dispatcher::Verdict Dispatcher::check_paused(Session& session, Call& call) {
 }
 
 // What a replica refuses, and a primary with too few of them.
-Dispatcher::Verdict Dispatcher::gate_replica(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_replica(Session& session, Call& call) {
     if (!server_.replicator.restricts()) [[likely]]
         return Verdict::pass;
     return check_replica(session, call);
 }
 
-Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
+[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
     if (session.understands_redirect && needs_primary(session, wanted_flags(session, call))) {
         // During FAILOVER the target may still be a replica, which would redirect the client back.
         if (auto redirect = server_.replicator.redirect_for(session))
@@ -336,7 +336,7 @@ Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
 }
 
 // Last, as it prepares the request to run.
-Dispatcher::Verdict Dispatcher::gate_consistency(Session& session, Call& call) {
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_consistency(Session& session, Call& call) {
     if (session.is_eventual) [[likely]]
         return Verdict::pass;
     return check_consistency(session, call);
