@@ -83,12 +83,6 @@ RdbDialect dialect_for(Snapshot::CompatibleWith form, const ValueRef& value) {
                                                                                                       : kRedis70;
 }
 
-std::uint64_t SnapshotPlan::keys() const {
-    std::uint64_t total = 0;
-    for (const DatabaseSize& database : databases) total += database.keys;
-    return total;
-}
-
 // A negative setting means one microsecond after that many keys.
 std::int64_t SnapshotPlan::delay_after_us(std::uint64_t keys) const {
     if (key_delay_us >= 0) return key_delay_us;

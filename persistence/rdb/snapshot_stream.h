@@ -55,7 +55,6 @@ struct SnapshotPlan {
     Writer::Options options;
     std::int32_t key_delay_us;  // rdb-key-save-delay
 
-    [[nodiscard]] std::uint64_t keys() const;
     // How long to sleep after this many keys.
     [[nodiscard]] std::int64_t delay_after_us(std::uint64_t keys) const;
 };

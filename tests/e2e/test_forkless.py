@@ -76,7 +76,8 @@ def test_expired_keys_and_fields_are_saved_as_they_were(start):
     with populated(start, {"slice-delay": HOLD_US, "rdbcompression": "no"}) as (server, c):
         fill(c, "large", "hash")
         fill(c, "doomed", "set")
-        c.pipeline([["DEBUG", "SET-ACTIVE-EXPIRE", 0], ["HSET", "small", "field", "small's value"], ["HSET", "large", "f1", "large's value"],
+        c.pipeline([["DEBUG", "SET-ACTIVE-EXPIRE", 0], ["HSET", "small", "field", "small's value"],
+                    ["HSET", "large", "f1", "large's value"],
                     ["SET", "string", "string's value", "PX", 1], ["PEXPIRE", "doomed", 1], ["HPEXPIRE", "small", 1, "FIELDS", 1, "field"],
                     ["HPEXPIRE", "large", 20, "FIELDS", 1, "f1"]])
         time.sleep(0.03)
@@ -153,7 +154,8 @@ def test_field_expiry_does_not_shorten_the_stall_timeout(start):
         for key in ("first", "second"):
             fill(c, key, "hash", 20000)
         c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-        c.pipeline([*(["HPEXPIRE", key, 1, "FIELDS", 1, "f1"] for key in ("first", "second")), ["BGSAVE"], ["DEBUG", "SET-ACTIVE-EXPIRE", 1]])
+        c.pipeline([*(["HPEXPIRE", key, 1, "FIELDS", 1, "f1"] for key in ("first", "second")),
+                    ["BGSAVE"], ["DEBUG", "SET-ACTIVE-EXPIRE", 1]])
         assert finish_snapshot(c)["rdb_last_bgsave_status"] == "ok"
 
 

@@ -26,7 +26,8 @@ def c(server):
         client("DEBUG", "POPULATE", KEY_COUNT)
         for kind in READS:
             fill(client, kind, kind)
-        client.pipeline([["CONFIG", "RESETSTAT"], ["SLOWLOG", "RESET"], ["HSET", "wide", *(w for i in range(200) for w in (i, "x" * 2000))]])
+        client.pipeline([["CONFIG", "RESETSTAT"], ["SLOWLOG", "RESET"],
+                         ["HSET", "wide", *(w for i in range(200) for w in (i, "x" * 2000))]])
         set_delay(client, HOLD_US)
         yield client
 
@@ -66,7 +67,8 @@ def test_scripts_and_short_replies_are_not_sliced(c):
 def test_keys_does_not_delay_writers(server, c):
     expected = sorted(at_once(c, "KEYS", "*"))
     with reading(server, c, "KEYS", "*") as reader:
-        assert c.pipeline([["DEL", "key:1", "hash"], ["SET", "new", 1], ["RENAME", "key:2", "other"], ["FLUSHALL"]]) == [2, "OK", "OK", "OK"]
+        writes = [["DEL", "key:1", "hash"], ["SET", "new", 1], ["RENAME", "key:2", "other"], ["FLUSHALL"]]
+        assert c.pipeline(writes) == [2, "OK", "OK", "OK"]
         set_delay(c, 0)
         assert sorted(reader.read()) == expected
     assert stat(c, "total_write_delays") == 0

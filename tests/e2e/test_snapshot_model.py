@@ -47,7 +47,8 @@ def missing_values(copy, data):
 
 
 @pytest.mark.parametrize("families", [["strings", "values_since_8", "bitmaps", "hyperloglog"], ["streams", "streams_since_8"],
-                                      ["hashes", "hash_field_ttls", "expiry"], FAMILIES], ids=lambda names: "%s-%d" % (names[0], len(names)))
+                                      ["hashes", "hash_field_ttls", "expiry"], FAMILIES],
+                         ids=lambda names: "%s-%d" % (names[0], len(names)))
 def test_no_value_changes_without_the_hook(start, families):
     """Few commands per snapshot, as only the first change of a key shows whether its old state was saved."""
     server = start({**CONFIG, "slice-delay": HOLD_US})

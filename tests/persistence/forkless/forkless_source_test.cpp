@@ -65,7 +65,6 @@ TEST_CASE("forkless source: the same keys as a direct read, with and without a s
     Payloads expected;
     rdb::KeyspaceStream direct{content};
     REQUIRE(read_payloads(direct, expected));
-    CHECK(expected.size() == direct.plan().keys());
     CHECK(expected.size() == (content.slots ? 123 : 3009));
     Payloads saved;
     const auto id = fixture.source.start(
