@@ -32,7 +32,7 @@ import time
 import pytest
 
 import certificates
-from ports import free_port  # tests import it from here
+from ports import free_node_port, free_port  # tests import the second from here
 from resp import Client, Error  # noqa: F401  (tests import both from here)
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
@@ -173,7 +173,7 @@ class Server:
     def __init__(self, config=None, args=(), ready=True, text=None, environment=None, file_limit=None, base=True,
                  binary=None, nobody=False, surroundings=()):
         self.binary = binary or BINARY
-        self.port = free_port()
+        self.port = free_node_port() if (config or {}).get("cluster-enabled") == "yes" else free_port()
         self.process = None
         self.nobody = nobody and os.getuid() == 0
         self.surroundings = sorted(surroundings, key=lambda s: s.rank)
