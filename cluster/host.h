@@ -20,10 +20,11 @@ struct DataState {
     bool is_complete = true;  // false while a full sync replaces the dataset, and after one has failed
     bool has_synced = false;  // with the primary of the last replicate_from()
     bool is_link_up = false;
-    std::int64_t link_down_us = 0;   // when the link went down, by the steady clock
-    bool is_voter = false;           // `consistency-voters`
-    bool is_migrating_keys = false;  // a MIGRATE has yet to delete keys, even if writes are paused
-    bool bypasses_voters = false;    // its primary has voters, but this replica has `consistency-voters 0`
+    std::int64_t link_down_us = 0;    // when the link went down, by the steady clock
+    bool is_voter = false;            // `consistency-voters`
+    bool is_migrating_keys = false;   // a MIGRATE has yet to delete keys, even if writes are paused
+    bool is_migrating_slots = false;  // the ledger of atomic slot migrations has a record
+    bool bypasses_voters = false;     // its primary has voters, but this replica has `consistency-voters 0`
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };

@@ -29,7 +29,9 @@ bool is_unowned(const Nodes& nodes, unsigned slot) {
 bool KeyRetention::may_replicate_from(const Node& owner) const {
     if (in_one_shard(owner, cx_.nodes.self())) return true;
     // Keys of an import may arrive at any moment.
-    return cx_.settings.allow_replica_migration && cx_.host.data().is_empty && cx_.nodes.arriving().empty();
+    const DataState data = cx_.host.data();
+    return cx_.settings.allow_replica_migration && data.is_empty && !data.is_migrating_slots &&
+           cx_.nodes.arriving().empty();
 }
 
 bool KeyRetention::on_last_slot_lost(const Node& owner) {
@@ -40,7 +42,7 @@ bool KeyRetention::on_last_slot_lost(const Node& owner) {
     owner_ = owner.id;
     leader_ = leader.id;
     const bool keeps_role = leader.is_self && !cx_.host.data().is_empty && find_successor(cx_.nodes) == nullptr;
-    if (keeps_role && cx_.settings.allow_replica_migration)
+    if (keeps_role && cx_.settings.allow_replica_migration && !cx_.host.data().is_migrating_slots)
         log_warning(
             "Node {} of another shard has taken the last slot of this node. This node stays a primary until its "
             "remaining keys are migrated or deleted",

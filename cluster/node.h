@@ -85,6 +85,12 @@ struct Node {
     int failures = 0;           // failed connections since the last PONG
     bool is_by_name = false;    // the outbound link goes to `host_name`
 
+    void note_link_failure(std::int64_t now) {
+        constexpr std::int64_t kFirstRetryUs = 100'000;
+        constexpr int kDoublings = 4;
+        retry_us = now + (kFirstRetryUs << std::min(failures++, kDoublings));
+        if (ping_sent_us == 0) ping_sent_us = now;
+    }
     [[nodiscard]] bool is_voting_primary() const { return !is_replica && slot_count > 0; }
     [[nodiscard]] bool is_up() const { return !is_pfail && !is_fail; }
     [[nodiscard]] bool has_failover_candidate() const {

@@ -84,6 +84,10 @@ void SlotMigration::forget(unsigned slot) {
     interrupted_.clear(slot);
 }
 
+void SlotMigration::ignore_stale_claims(const SlotSet& slots, const std::string& source, std::int64_t now) {
+    slots.each([&](unsigned slot) { imported_[slot] = {source, now}; });
+}
+
 void SlotMigration::reset() {
     cx_.nodes.end_moves();
     imported_.clear();

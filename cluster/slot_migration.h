@@ -46,6 +46,8 @@ class SlotMigration {
     bool apply(const SetSlot& command, std::int64_t now);
     // ADDSLOTS and DELSLOTS
     void forget(unsigned slot);
+    // An atomic migration has brought these slots from `source`.
+    void ignore_stale_claims(const SlotSet& slots, const std::string& source, std::int64_t now);
     // This node leaves its shard.
     void reset();
 

@@ -39,6 +39,19 @@ class SlotSet {
         return left;
     }
 
+    [[nodiscard]] SlotSet with(const SlotSet& others) const {
+        SlotSet both;
+        for (std::size_t i = 0; i < words_.size(); ++i) both.words_[i] = words_[i] | others.words_[i];
+        return both;
+    }
+    [[nodiscard]] SlotSet within(const SlotSet& others) const { return without(without(others)); }
+    [[nodiscard]] bool intersects(const SlotSet& others) const { return without(others) != *this; }
+    [[nodiscard]] SlotFilter filter() const {
+        SlotFilter filter;
+        each([&filter](unsigned slot) { filter.set(slot); });
+        return filter;
+    }
+
     // kBytes of them.
     void read(const char* from) { std::memcpy(words_.data(), from, kBytes); }
     void write(char* to) const { std::memcpy(to, words_.data(), kBytes); }

@@ -194,7 +194,7 @@ void ThisNode::update_state() {
 
 void ThisNode::update_served_slots() {
     const Node& self = nodes_.self();
-    served_ = is_up_ && !self.is_replica ? self.slots : SlotSet{};
+    served_ = is_up_ && !self.is_replica ? self.slots.without(handover_.fenced()) : SlotSet{};
     for (const auto& [slot, node] : nodes_.leaving()) served_.clear(slot);
     for (const auto& [slot, node] : nodes_.arriving()) served_.clear(slot);
 }

@@ -9,6 +9,7 @@
 //                                           ├─ VoteGranter       this primary as a voter
 //                                           ├─ ManualFailover    CLUSTER FAILOVER
 //                                           ├─ SlotMigration     CLUSTER SETSLOT
+//                                           ├─ SlotHandover      owners change by atomic slot migration
 //                                           ├─ KeyRetention      whether keys may be discarded
 //                                           `─ ShardCopy         whether this replica has data, and its age
 //
@@ -29,6 +30,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/atomic/slot_handover.h"
 #include "cluster/election.h"
 #include "cluster/failure_detector.h"
 #include "cluster/heartbeats.h"
@@ -133,6 +135,8 @@ class ThisNode final : private Bus {
     void add_slots(const SlotSet& slots);
     void release_slots(const SlotSet& slots);
     [[nodiscard]] SlotMigration& migration() { return migration_; }
+    [[nodiscard]] SlotHandover& handover() { return handover_; }
+    void update_served_slots();
     // The command has passed SlotMigration::check().
     void set_slot(const SetSlot& command);
     // False: this node already has the greatest config epoch.
@@ -162,7 +166,6 @@ class ThisNode final : private Bus {
     void config_changed() override;
     void check_invariants() const;
     void update_state();
-    void update_served_slots();
     [[nodiscard]] std::string find_down_reason(std::int64_t now);
 
     // this_node_links.cpp
@@ -175,7 +178,6 @@ class ThisNode final : private Bus {
     [[nodiscard]] bool needs_meet(const Node& node, std::int64_t now) const;
     void remove_node(Node& node);
     void close_link(Node& node);
-    static void note_link_failure(Node& node, std::int64_t now);
     [[nodiscard]] Message new_message(Kind kind) const override;
     void add_gossip(Message& message, const Node* to);
     [[nodiscard]] GossipEntry gossip_entry(const Node& node) const;
@@ -255,6 +257,7 @@ class ThisNode final : private Bus {
     VoteGranter vote_granter_{context_, unclaimed_};
     SlotMigration migration_{context_};
     KeyRetention retention_{context_};
+    SlotHandover handover_{context_, unclaimed_, retention_, migration_};
     VoterLeadership voter_leadership_{context_};
 
     bool is_up_ = false;

@@ -132,13 +132,7 @@ void ThisNode::on_lost(LinkId id) {
         return;
     }
     node->link = 0;
-    note_link_failure(*node, clock_.steady_us());
-}
-
-void ThisNode::note_link_failure(Node& node, std::int64_t now) {
-    constexpr int kDoublings = 4;
-    node.retry_us = now + (kTickUs << std::min(node.failures++, kDoublings));
-    if (node.ping_sent_us == 0) node.ping_sent_us = now;
+    node->note_link_failure(clock_.steady_us());
 }
 
 // ---- Heartbeats

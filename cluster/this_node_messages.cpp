@@ -65,7 +65,7 @@ bool ThisNode::handle_packet(LinkId id, Bytes packet) {
             log_notice("Marking node {} as NOADDR: another node replies at {}:{}", node.text(), node.at.ip,
                        node.at.bus_port);
         close_link(node);
-        note_link_failure(node, now);
+        node.note_link_failure(now);
         return false;
     }
     Node* const sender = nodes_.find(message.sender);

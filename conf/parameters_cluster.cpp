@@ -111,12 +111,13 @@ void add_announcement(Rows& rows) {
 void add_slots(Rows& rows) {
     rows.push_back(any_of("cluster-slot-stats-enabled", clu<&Cluster::slot_stats>, kSlotStats,
                           ParameterFlag::multi_word,
-                          "Metrics that CLUSTER SLOT-STATS collects besides the key count. yes means cpu and net.")
-                       .ignoring("mem", "Memory is not counted per slot."));
+                          "Metrics that CLUSTER SLOT-STATS collects besides the key count. yes means all. mem is estimated from a sample."));
+    rows.push_back(yes_no("cluster-slot-import-evicts", clu<&Cluster::slot_import_evicts>, {},
+                           "Whether an atomic slot migration may exceed maxmemory on its target, which then evicts its own keys."));
     rows.push_back(integer("cluster-slot-migration-log-max-len", clu<&Cluster::slot_migration_log_entries>,
-                           {0, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));
+                           {0, kMaxLong}, {}, "Number of atomic slot migrations that CLUSTER GETSLOTMIGRATIONS keeps."));
     rows.push_back(memory("slot-migration-max-failover-repl-bytes", clu<&Cluster::slot_migration_failover_bytes>,
-                          {-1, kMaxLong}, ParameterFlag::ignored, "keel has no atomic slot migration; use MIGRATE."));
+                          {-1, kMaxLong}, {}, "The source of an atomic slot migration pauses its slots once at most this much is unsent. -1: any amount."));
 }
 
 }  // namespace

@@ -72,7 +72,7 @@ void add_newer(Rows& rows) {
     constexpr Bytes kArrays = "keel has no array type.";
     constexpr Bytes kBackups = "keel has no BACKUP command.";
     constexpr Bytes kHashes = "Hashes share no templates of field names.";
-    constexpr Bytes kSlots = "keel has no atomic slot migration; use MIGRATE.";
+    constexpr Bytes kSlots = "keel uses Valkey's settings for atomic slot migration.";
     rows.push_back(integer("aof-load-corrupt-tail-max-size", theirs<&Foreign::aof_load_corrupt_tail_max_bytes>,
                            {0, kMaxLong}, ParameterFlag::ignored,
                            "A corrupt AOF is never repaired at startup; use keel-check-aof."));

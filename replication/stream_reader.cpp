@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -96,7 +97,7 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
     if (equal_nocase(name, "ping")) {
         const Bytes text = request.count == 2 ? words_[request.first + 1] : Bytes{};
         if (text.starts_with(kRecord)) records_.emplace_back(text.substr(kRecord.size()));
-        return true;
+        return !text.starts_with(rdb::kSlotMigrationPrefix);  // that is part of the dataset
     }
     if (!equal_nocase(name, "replconf")) return false;
     if (request.count < 2 || !equal_nocase(words_[request.first + 1], "getack")) return true;

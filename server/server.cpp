@@ -95,7 +95,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       evictor(keyspace, removals, settings.memory, clock, random,
               [this, untold = UntoldChanges{effects}]() mutable {
                   const std::uint64_t buffers = append_log.memory_bytes() + replicator.memory_bytes() +
-                                                clients.oversized().bytes() + keyspace.views.extra_bytes();
+                                                clients.oversized().bytes() + keyspace.views.extra_bytes() +
+                                                (cluster ? cluster->transfers().buffer_bytes() : 0);
                   return memory_against_limit(*scripting, buffers, untold.bytes()) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
@@ -156,6 +157,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                   .users = users,
                   .executor = dispatcher,
                   .stream = stream,
+                  .ledger = slot_ledger,
                   .has_renames = !facts.renames.empty()},
       replication_deps{.config = config,
                        .settings = settings,
@@ -251,6 +253,12 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .stream = stream,
                    .migrations = migrations,
                    .replicator = replicator,
+                   .evictor = evictor,
+                   .registry = registry,
+                   .source = source,
+                   .append_log = append_log,
+                   .quorum = voter_quorum,
+                   .ledger = slot_ledger,
                    .cluster = cluster},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
       shutdown(*this),
@@ -269,6 +277,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         replicator.forget(session);
     });
     after_command.set_events(&key_events);
+    after_command.set_keyspace(&keyspace);
     after_command.set_blocking(&blocking);
     after_command.set_watches(&watches);
     after_command.set_tracking(&tracking);

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/atomic/ledger.h"
 #include "conf/config.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
@@ -125,6 +126,7 @@ struct Server {
     Effects effects;
     RemovalEffects removals;
     Keyspace keyspace;
+    cluster::MigrationLedger slot_ledger;  // part of the dataset
     Evictor evictor;
     MemoryLimit memory_limit;
     Compaction compaction;

@@ -37,7 +37,10 @@ void schedule_settle_tasks(Server& server) {
     if (SentinelNode* const node = server.sentinel.get())
         scheduler.add_settle([node] { node->work(); }, [node](std::int64_t) { return node->next_tick_us(); });
     if (ClusterNode* const node = server.cluster.get())
-        scheduler.add_settle([node] { node->work(); }, [node](std::int64_t) { return node->next_tick_us(); });
+        scheduler.add_settle([node] { node->work(); },
+                             [node](std::int64_t now_us) {
+                                 return std::min(node->next_tick_us(), node->transfers().next_work_us(now_us));
+                             });
     scheduler.add_settle([&server] { server.migrations.settle(); },
                          [&server](std::int64_t) { return server.migrations.next_look_us(); });
     scheduler.add_settle(

@@ -36,6 +36,7 @@ struct Cluster {
     std::uint64_t blacklist_ttl_s = 60;
     std::int64_t manual_failover_timeout_ms = 5000;
     std::uint8_t slot_stats = 0;  // SlotStatsFlag bits
+    bool slot_import_evicts = false;
     std::uint64_t slot_migration_log_entries = 1000;
     std::int64_t slot_migration_failover_bytes = 0;  // pause when this much is still to send; -1: any amount
 };

@@ -71,7 +71,7 @@ bool has_type(const Entry& entry, const std::optional<Bytes>& name) {
 // Keeps what is asked for. Entries stay where they are when others are removed, so those that are due can go at once.
 void filter(Database& db, std::vector<Entry*>& entries, const ScanOptions& options) {
     std::erase_if(entries, [&](Entry* entry) {
-        if (!options.matches(entry->key()) || !has_type(*entry, options.type)) return true;
+        if (!options.matches(entry->key()) || !has_type(*entry, options.type) || db.is_hidden(entry->key())) return true;
         if (!db.due(*entry)) return false;
         db.expire(entry);
         return true;
@@ -129,12 +129,13 @@ class KeyMatcher final : public PointInTimeScan::Visitor {
 };
 
 // The first step copies the pattern.
-Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, SlicedOutput& out) {
+Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, const SlotFilter* hidden, SlicedOutput& out) {
     KeyMatcher matcher{pattern, horizon, out};
     SlotFilter slots;
     const std::optional<std::uint16_t> slot = only_slot(pattern);
     if (slot) slots.set(*slot);
-    PointInTimeScan scan{db, matcher, slot ? &slots : nullptr};
+    if (hidden != nullptr) slots = slot ? slots & ~*hidden : ~*hidden;
+    PointInTimeScan scan{db, matcher, slot || hidden != nullptr ? &slots : nullptr};
     while (scan.step()) co_await kEndOfStep;
 }
 
@@ -142,7 +143,7 @@ Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, SlicedOutput& o
 Status keys(Context& cx) {
     const Bytes pattern = cx.args.next<Bytes>();
     if (glob_is_literal(pattern)) {
-        const bool there = cx.db().peek(Key{pattern}) != nullptr;
+        const bool there = cx.db().peek(Key{pattern}) != nullptr && !cx.db().is_hidden(pattern);
         cx.reply().array(there ? 1 : 0);
         if (there) cx.reply().bulk(pattern);
         return {};
@@ -151,14 +152,14 @@ Status keys(Context& cx) {
     if ((slot ? cx.db().slot_size(*slot) : cx.db().size()) >= kLongReplyElements && may_slice(cx)) {
         const UnixMs horizon = cx.keyspace.due_keys == DueKeys::show ? kNoDeadline : cx.now();
         return cx.slicer->reply(cx, ReplyKind::array, nullptr,
-                                [&](SlicedOutput& out) { return keys_in_steps(cx.db(), pattern, horizon, out); });
+                                [&](SlicedOutput& out) { return keys_in_steps(cx.db(), pattern, horizon, cx.keyspace.hidden_slots(), out); });
     }
     const bool all = pattern == "*";
     std::size_t found = 0;
     DeferredLength length = cx.reply().deferred_array();
     const auto show = [&](const Entry& entry) {
         const Bytes key = entry.key();
-        if (!all && !glob_match(pattern, key)) return;
+        if ((!all && !glob_match(pattern, key)) || cx.db().is_hidden(key)) return;
         cx.reply().bulk(key);
         ++found;
     };
@@ -177,12 +178,13 @@ const Entry* random_live(const Database& db, Random& random) {
     constexpr int kTries = 100;
     for (int i = 0; i < kTries; ++i) {
         const Entry* entry = db.random(random);
-        if (entry == nullptr || !db.due(*entry)) return entry;
+        if (entry == nullptr || (!db.due(*entry) && !db.is_hidden(entry->key()))) return entry;
     }
+    if (db.visible_size() == 0) return nullptr;
     const Entry* found = nullptr;
     std::uint64_t cursor = 0;
     do {
-        cursor = db.scan(cursor, [&found](const Entry& entry) { found = &entry; });
+        cursor = db.scan(cursor, [&](const Entry& entry) { found = db.is_hidden(entry.key()) ? found : &entry; });
     } while (found == nullptr && cursor != 0);
     return found;
 }

@@ -33,7 +33,7 @@ namespace keel {
 class Keyspace;
 class Database;
 template <typename Traits>
-class DeadlineIndex;  // deadlines.h
+class KeyDeadlines;
 
 // A key as it is looked up: the bytes and their hash, computed once.
 struct Key {
@@ -63,6 +63,9 @@ class Database {
     [[nodiscard]] int index() const { return index_; }
     // Keys held, those due but not yet removed included (as DBSIZE counts them).
     [[nodiscard]] std::size_t size() const { return table_.size(); }
+    // Without the hidden ones (Keyspace::hide_slots).
+    [[nodiscard]] std::size_t visible_size() const;
+    [[nodiscard]] bool is_hidden(Bytes key) const;
     [[nodiscard]] std::size_t deadline_count() const;
     // Keys of which some member has a deadline.
     [[nodiscard]] std::size_t member_deadline_count() const;
@@ -175,7 +178,7 @@ class Database {
     std::uint64_t scan_slot(std::uint16_t slot, std::uint64_t cursor, F&& visit) const;
 
     [[nodiscard]] const KeyTable& table() const { return table_; }
-    [[nodiscard]] const DeadlineIndex<EntryTraits>& deadlines() const { return *deadlines_; }
+    [[nodiscard]] const KeyDeadlines<EntryTraits>& deadlines() const { return *deadlines_; }
     [[nodiscard]] std::size_t overhead_bytes() const;
     // What the deadline index takes for one entry, on average.
     [[nodiscard]] std::size_t deadline_bytes_each() const;
@@ -201,8 +204,8 @@ class Database {
     int index_;
     ReadViews* views_ = nullptr;  // null while there are no readers
     KeyTable table_;
-    std::unique_ptr<DeadlineIndex<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
-    std::unique_ptr<DeadlineIndex<MemberDeadlineTraits>> member_deadlines_;
+    std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
+    std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines_;
     Sum deadline_sum_ = 0;  // of all entries in deadlines_
 };
 

@@ -62,7 +62,7 @@ bool Evictor::evict_one() {
             candidates_.pop_back();
             Database& db = keyspace_.db(best.db);
             const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
-            if (entry == nullptr || (volatile_only() && !entry->has_deadline())) continue;
+            if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || db.is_hidden(entry->key())) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
             evict(db, entry);
             return true;
@@ -136,6 +136,7 @@ std::size_t Evictor::look_at_segments() {
         const std::size_t before = candidates_.size();
         bool empty = true;  // as many are beside a child, when a table does not shrink
         db.table().each_of(segment_++, [&](Entry* entry) {
+            if (db.is_hidden(entry->key())) return;
             empty = false;
             if (volatile_only() && !entry->has_deadline()) return;
             candidates_.push_back(

@@ -26,6 +26,7 @@
 // Not here: who calls it when, and which commands wait meanwhile (server/memory/limit.h).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -53,6 +54,8 @@ class Evictor {
           used_(std::move(used)) {}
 
     [[nodiscard]] bool over_limit() const { return settings_.max_bytes != 0 && used_() > settings_.max_bytes; }
+    // Bytes up to maxmemory, which must be set.
+    [[nodiscard]] std::uint64_t free_bytes() const { return settings_.max_bytes - std::min(settings_.max_bytes, used_()); }
     // Evicts until used memory is within the limit, for about `budget_us` at most.
     Room make_room(std::int64_t budget_us);
     // Memory is above the limit, but will be within it once the background thread has freed what it was given.

@@ -6,7 +6,7 @@
 
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/encodings/used_memory.h"
-#include "datatypes/keyspace/deadlines.h"
+#include "datatypes/keyspace/key_deadlines.h"
 
 namespace keel {
 
@@ -48,8 +48,8 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 Database::Database(Keyspace& home, int index)
     : home_(home),
       index_(index),
-      deadlines_(std::make_unique<DeadlineIndex<EntryTraits>>()),
-      member_deadlines_(std::make_unique<DeadlineIndex<MemberDeadlineTraits>>()) {}
+      deadlines_(std::make_unique<KeyDeadlines<EntryTraits>>()),
+      member_deadlines_(std::make_unique<KeyDeadlines<MemberDeadlineTraits>>()) {}
 
 Database::~Database() { clear(false); }
 
@@ -60,7 +60,22 @@ const Entry* Database::one_with_member_deadline() const {
     return member_deadlines_->size() == 0 ? nullptr : member_deadlines_->front();
 }
 
-const Entry* Database::next_due() { return deadlines_->front(); }
+const Entry* Database::next_due() {
+    Entry* entry = deadlines_->front();
+    for (; entry != nullptr && is_hidden(entry->key()); entry = deadlines_->front()) {
+        deadlines_->hold(entry);
+        home_.expiry_tree_.invalidate(index_);
+    }
+    return entry;
+}
+
+std::size_t Database::visible_size() const {
+    const SlotFilter* const hidden = home_.hidden_slots();
+    std::size_t keys = size();
+    for (std::uint16_t slot = 0; hidden != nullptr && keys != 0 && slot < kSlotCount; ++slot)
+        keys -= (*hidden)[slot] ? slot_size(slot) : 0;
+    return keys;
+}
 
 std::size_t Database::overhead_bytes() const {
     return table_.memory_bytes() + deadlines_->memory_bytes() + member_deadlines_->memory_bytes();
@@ -238,6 +253,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 
 void Database::clear(bool lazily) {
     if (table_.size() == 0 && views_ == nullptr) return;
+    if (table_.size() != 0) ++home_.flushes_;
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
     home_.expiry_tree_.invalidate(index_);
@@ -256,15 +272,15 @@ void Database::clear(bool lazily) {
     // The job owns the old table and index; std::function wants a copyable job, hence the shared owner.
     struct Doomed {
         KeyTable table;
-        std::unique_ptr<DeadlineIndex<EntryTraits>> deadlines;
-        std::unique_ptr<DeadlineIndex<MemberDeadlineTraits>> member_deadlines;
+        std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines;
+        std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines;
     };
     auto doomed =
         std::make_shared<Doomed>(Doomed{std::move(table_), std::move(deadlines_), std::move(member_deadlines_)});
     table_ = KeyTable{};
     table_.pause_resize(paused);
-    deadlines_ = std::make_unique<DeadlineIndex<EntryTraits>>();
-    member_deadlines_ = std::make_unique<DeadlineIndex<MemberDeadlineTraits>>();
+    deadlines_ = std::make_unique<KeyDeadlines<EntryTraits>>();
+    member_deadlines_ = std::make_unique<KeyDeadlines<MemberDeadlineTraits>>();
     const auto free_all = [doomed] {
         doomed->deadlines.reset();
         doomed->member_deadlines.reset();
@@ -284,7 +300,7 @@ void Database::clear(bool lazily) {
 }
 
 void Database::expire(const Entry* entry) {
-    if (home_.due_keys == DueKeys::remove) remove_due_entry(Key{entry->key()}, entry);
+    if (home_.due_keys == DueKeys::remove && !is_hidden(entry->key())) remove_due_entry(Key{entry->key()}, entry);
 }
 
 void Database::remove_due_entry(const Key& key, const Entry* entry) {
@@ -304,6 +320,13 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
     while (removed < most) {
         Entry* entry = deadlines_->front();
         if (entry == nullptr || !entry->due(now)) break;
+        if (is_hidden(entry->key())) [[unlikely]] {
+            deadlines_->hold(entry);
+            home_.expiry_tree_.invalidate(index_);
+            ++removed;
+            continue;
+        }
+        ++home_.counters.expired_actively;
         announce_expired(*entry, now);
         erase(entry, home_.lazy_expire);
         home_.listener_.on_removed();
@@ -374,8 +397,16 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
         if (!earliest || *earliest > now) break;
         bool gone = false;
         Entry* const entry = member_deadlines_->front();
+        if (is_hidden(entry->key())) [[unlikely]] {
+            member_deadlines_->hold(entry);
+            home_.expiry_tree_.invalidate(index_);
+            ++removed;
+            continue;
+        }
         if (views_ != nullptr && !prepare_expiry(Key{entry->key()}, *entry)) break;
-        removed += remove_due_members(entry, now, most - removed, gone);
+        const std::size_t members = remove_due_members(entry, now, most - removed, gone);
+        home_.counters.expired_members_actively += members;
+        removed += members;
     }
     return removed;
 }
@@ -407,10 +438,7 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
     bool left = false;
     const auto remove_batch = [&](Database& from, std::size_t most) {
         const std::size_t keys = from.remove_due(now, most);
-        const std::size_t members = from.remove_due_members(now, most - keys);
-        counters.expired_actively += keys;
-        counters.expired_members_actively += members;
-        return keys + members;
+        return keys + from.remove_due_members(now, most - keys);
     };
     for (std::size_t in_batch = 0;;) {
         const auto [time, index] = find_earliest_expiry();
@@ -442,6 +470,16 @@ void Keyspace::swap(int a, int b) {
 
 void Keyspace::clear(bool lazily) {
     for (const auto& db : databases_) db->clear(lazily);
+}
+
+void Keyspace::hide_slots(const SlotFilter& slots) {
+    const bool reveals = hidden_slots_ != nullptr && (*hidden_slots_ & ~slots).any();
+    hidden_slots_ = slots.any() ? std::make_unique<SlotFilter>(slots) : nullptr;
+    for (int i = 0; reveals && i < count(); ++i) {
+        db(i).deadlines_->release_held();
+        db(i).member_deadlines_->release_held();
+        expiry_tree_.invalidate(i);
+    }
 }
 
 void Keyspace::pause_resize(bool on) {

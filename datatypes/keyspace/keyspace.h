@@ -85,6 +85,14 @@ class Keyspace {
     void clear(bool lazily);
     // Exchanges two databases: each then goes by the other's number. Ends the life of references to them.
     void swap(int a, int b);
+    // Cluster mode. The keys of these slots are copies that a slot migration owns: they neither expire nor are evicted,
+    // and commands that list or count keys skip them.
+    void hide_slots(const SlotFilter& slots);
+    // Null if there are none.
+    [[nodiscard]] const SlotFilter* hidden_slots() const { return hidden_slots_.get(); }
+    [[nodiscard]] bool is_hidden(Bytes key) const { return hidden_slots_ != nullptr && (*hidden_slots_)[slot_of(key)]; }
+    // How often a database that had keys was emptied.
+    [[nodiscard]] std::uint64_t flushes() const { return flushes_; }
     void pause_resize(bool on);
     // A forked child shares this memory, and each page of it that is written to is copied first, which takes longer
     // than most commands: tables are not rearranged, and what is only read keeps its age (as in Redis).
@@ -117,6 +125,9 @@ class Keyspace {
     bool touch_on_write_only_ = false;
     bool reads_may_touch_ = true;  // neither of the two above
 
+    std::unique_ptr<SlotFilter> hidden_slots_;
+    std::uint64_t flushes_ = 0;
+
     LazyFree& lazy_free_;
     KeyspaceListener& listener_;
     UnixMs now_ms_;
@@ -129,6 +140,8 @@ class Keyspace {
 inline bool Database::due(const Entry& entry) const {
     return entry.due(home_.now()) && home_.due_keys != DueKeys::show;
 }
+
+inline bool Database::is_hidden(Bytes key) const { return home_.is_hidden(key); }
 
 inline const Entry* Database::peek(const Key& key) const {
     Entry* entry = table_.find(key.text, key.hash);

@@ -5,6 +5,7 @@
 
 #include "persistence/aof/rewrite.h"
 #include "persistence/rdb/dump.h"
+#include "persistence/rdb/format.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -25,6 +26,9 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         out.write(text);
     };
     for (const std::string& code : stream.plan().libraries) write({"FUNCTION", "LOAD", code});
+    for (const auto& [name, record] : stream.plan().facts) {
+        if (name == rdb::kSlotMigrationField) write({"PING", std::string{rdb::kSlotMigrationPrefix} + record});
+    }
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
         if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});

@@ -12,6 +12,11 @@
 
 namespace keel::rdb {
 
+// An auxiliary field for each record of the slot migration ledger (cluster/atomic/ledger.h).
+inline constexpr Bytes kSlotMigrationField = "keel-slot-migration";
+// In an AOF or a replication stream, such a record is the argument of a PING, behind this prefix.
+inline constexpr Bytes kSlotMigrationPrefix = "keel1-slot-migration ";
+
 // A snapshot begins with one of these names, and digits behind it: the version.
 inline constexpr Bytes kRedisMagic = "REDIS";
 inline constexpr Bytes kValkeyMagic = "VALKEY";

@@ -182,7 +182,7 @@ Status SnapshotLoader::read_aux() {
         return {};
     }
     has_place_ = has_place_ || name == "repl-id";
-    if (facts_.size() < kMostFacts) facts_.emplace_back(std::move(name), std::string{value});
+    if (facts_.size() < kMostFacts || name == kSlotMigrationField) facts_.emplace_back(std::move(name), std::string{value});
     return {};
 }
 
@@ -194,12 +194,15 @@ Status SnapshotLoader::read_library() {
 
 // Slots that were on their way to the server that wrote this: a name, then ranges of slots.
 Status SnapshotLoader::read_slot_import() {
-    KEEL_TRY(in_.string());
+    KEEL_TRY(const Bytes name, in_.string());
+    std::string record = fmt::format("{} importing - other ", name);
     KEEL_TRY(const std::uint64_t ranges, in_.count(2));
     for (std::uint64_t i = 0; i < ranges; ++i) {
-        KEEL_TRY(in_.length());
-        KEEL_TRY(in_.length());
+        KEEL_TRY(const std::uint64_t first, in_.length());
+        KEEL_TRY(const std::uint64_t last, in_.length());
+        record += fmt::format("{}{}-{}", i == 0 ? "" : ",", first, last);
     }
+    facts_.emplace_back(kSlotMigrationField, std::move(record));
     return {};
 }
 

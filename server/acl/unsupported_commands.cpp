@@ -18,12 +18,7 @@ constexpr Bytes kArrayCommands[] = {"arcount", "ardel",    "ardelrange",  "arget
 constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb", "vgetattr", "vinfo", "vismember",
                                         "vlinks", "vrandmember", "vrange", "vrem", "vsetattr", "vsim"};
 
-constexpr Bytes kUnsupportedClusterCommands[] = {"trimslots",
-                                                 "cluster|cancelslotmigrations",
-                                                 "cluster|getslotmigrations",
-                                                 "cluster|migrateslots",
-                                                 "cluster|migration",
-                                                 "cluster|syncslots"};
+constexpr Bytes kUnsupportedClusterCommands[] = {"trimslots"};
 
 constexpr Bytes kModuleCommandPrefixes[] = {"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"};
 

@@ -207,6 +207,7 @@ Status ClusterCommands::leave_voter_group() {
 
 void ClusterCommands::flush_replicated_data() {
     deps_.keyspace.clear(true);
+    deps_.ledger.clear();
     deps_.effects.flushed(-1);
     deps_.effects.replicate_as(0, {"FLUSHALL"});
 }
@@ -313,6 +314,14 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .complexity = "O(1)",
          .summary = "Gives this node the highest config epoch in the cluster, without an election.",
          .tips = kVaryingOutput},
+        {.name = "cancelslotmigrations",
+         .run = method<&C::cancelslotmigrations>,
+         .arity = exactly(2),
+         .flags = kOrder,
+         .group = Group::cluster,
+         .since = "8.0.0",
+         .complexity = "O(N) where N is the number of running migrations",
+         .summary = "Cancels the atomic slot migrations from this node."},
         {.name = "count-failure-reports",
          .run = method<&C::count_failure_reports>,
          .arity = exactly(3),
@@ -396,6 +405,15 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .summary = "Returns up to count key names from a hash slot.",
          .syntax = "slot:integer count:integer",
          .tips = kVaryingOutput},
+        {.name = "getslotmigrations",
+         .run = method<&C::getslotmigrations>,
+         .arity = exactly(2),
+         .flags = kOrder,
+         .group = Group::cluster,
+         .since = "8.0.0",
+         .complexity = "O(N) where N is the number of running and recent migrations",
+         .summary = "Returns the running and recent atomic slot migrations of this node.",
+         .tips = kVaryingOutput},
         {.name = "info",
          .run = method<&C::info>,
          .arity = exactly(2),
@@ -432,6 +450,27 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .complexity = "O(1)",
          .summary = "Starts a handshake with another node, so that both join one cluster.",
          .syntax = "ip port:integer [cluster-bus-port:integer]"},
+        {.name = "migrateslots",
+         .run = method<&C::migrateslots>,
+         .arity = at_least(4),
+         .flags = kOrder,
+         .group = Group::cluster,
+         .since = "8.0.0",
+         .complexity = "O(N) where N is the number of slots; the keys move in the background",
+         .summary = "Starts atomic migrations of hash slots from this node to other nodes.",
+         .syntax = "SLOTSRANGE (start-slot:integer end-slot:integer) [(start-slot:integer end-slot:integer) ...] NODE "
+                   "node-id"},
+        {.name = "migration",
+         .run = method<&C::migration>,
+         .arity = at_least(4),
+         .flags = kOrder,
+         .group = Group::cluster,
+         .since = "8.4.0",
+         .complexity = "O(N) where N is the number of slots or migrations",
+         .summary = "Starts, cancels or shows atomic migrations of hash slots to this node.",
+         .syntax = "(IMPORT (start-slot:integer end-slot:integer) [(start-slot:integer end-slot:integer) ...]|CANCEL "
+                   "(ID task-id|ALL)|STATUS (ID task-id|ALL))",
+         .tips = kVaryingOutput},
         {.name = "myid",
          .run = method<&C::myid>,
          .arity = exactly(2),
@@ -554,6 +593,16 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .tips = kVaryingOutput,
          .deprecated_since = "7.0.0",
          .replaced_by = "`CLUSTER SHARDS`"},
+        {.name = "syncslots",
+         .run = method<&C::syncslots>,
+         .arity = at_least(3),
+         .flags = kOrder,
+         .group = Group::cluster,
+         .since = "8.0.0",
+         .complexity = "O(N) where N is the number of slots",
+         .summary = "Carries the messages of an atomic slot migration between two nodes.",
+         .syntax = "message [argument [argument ...]]",
+         .internal = true},
         help_row(Group::cluster),
     };
     static constexpr CommandSpec kRows[] = {

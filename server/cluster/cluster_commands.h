@@ -4,6 +4,7 @@
 #pragma once
 
 #include "datatypes/command/context.h"
+#include "server/cluster/migration_commands.h"
 
 namespace keel {
 
@@ -42,6 +43,13 @@ class ClusterCommands {
     Status flushslots(Context& cx);
     Status setslot(Context& cx);
 
+    // ---- Atomic slot migration
+    Status migrateslots(Context& cx) { return migration_.migrateslots(cx); }
+    Status getslotmigrations(Context& cx) { return migration_.getslotmigrations(cx); }
+    Status cancelslotmigrations(Context& cx) { return migration_.cancelslotmigrations(cx); }
+    Status migration(Context& cx) { return migration_.migration(cx); }
+    Status syncslots(Context& cx) { return migration_.syncslots(cx); }
+
     // ---- Members
     Status meet(Context& cx);
     Status forget(Context& cx);
@@ -62,6 +70,7 @@ class ClusterCommands {
     Status change_slots(Context& cx, bool adds, bool ranges);
 
     const ClusterDependencies& deps_;
+    MigrationCommands migration_{deps_};
 };
 
 }  // namespace keel

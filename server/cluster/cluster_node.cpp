@@ -41,7 +41,8 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       file_(deps.config.machine(), deps.poller, deps.clock, [this] { return rules_.file_text(); }),
       router_(deps, rules_),
       foreign_(deps, rules_),
-      orders_(deps, rules_) {
+      orders_(deps, rules_),
+      transfers_(deps, rules_) {
     deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); });
     deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
@@ -91,6 +92,7 @@ Status ClusterNode::begin() {
             settings().config_file, keys);
     has_begun_ = true;
     rules_.begin();
+    transfers_.begin();
     return {};
 }
 
@@ -136,6 +138,7 @@ void ClusterNode::work() {
         foreign_.tick(now);
     }
     orders_.settle();
+    transfers_.work();
     deps_.waiters.check(WaitReason::state_file);
     if (!std::exchange(has_changed_, false)) [[likely]]
         return;
@@ -227,6 +230,7 @@ cluster::DataState ClusterNode::data() const {
             .link_down_us = link.down_since_us(),
             .is_voter = replicator.node().voters().active(),
             .is_migrating_keys = deps_.migrations.is_transferring(),
+            .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = replicator.node().voters().is_outside_primary_group()};
 }
 

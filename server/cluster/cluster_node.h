@@ -5,6 +5,7 @@
 //     cluster::ThisNode ─ Host ─> ClusterNode ─┬─ BusLinks     other nodes
 //          ^                                   ├─ NodesConf    nodes.conf
 //          `─ tick(), packets ─────────────────├─ Replicator   the data, and the role
+//                                              ├─ SlotTransfers  atomic slot migrations
 //                                              ├─ PubSub       messages that others publish
 //                                              `─ ForeignKeys  keys of slots that belong to another node
 //
@@ -21,6 +22,7 @@
 #include "server/cluster/nodes_conf.h"
 #include "server/cluster/slot_orders.h"
 #include "server/cluster/slot_router.h"
+#include "server/cluster/slot_transfers.h"
 #include "server/cluster/slot_use.h"
 
 namespace keel {
@@ -62,6 +64,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] const BusLinks& links() const { return links_; }
     [[nodiscard]] NodesConf& file() { return file_; }
     [[nodiscard]] SlotOrders& orders() { return orders_; }
+    [[nodiscard]] SlotTransfers& transfers() { return transfers_; }
     [[nodiscard]] const ForeignKeys& foreign_keys() const { return foreign_; }
     [[nodiscard]] SlotUse& use() { return use_; }
     [[nodiscard]] const SlotUse& use() const { return use_; }
@@ -107,6 +110,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     SlotRouter router_;
     ForeignKeys foreign_;
     SlotOrders orders_;
+    SlotTransfers transfers_;
     SlotUse use_;
     enum class Origin : std::uint8_t { saved, no_file, empty_file } origin_ = Origin::saved;
     bool has_begun_ = false;

@@ -10,23 +10,31 @@
 
 namespace keel {
 
+class AppendLog;
 class Blocking;
 class ClusterNode;
 class CommandStream;
 class Config;
+class ConfiguredSource;
 class Dialer;
 class Effects;
+class Evictor;
 class Executor;
 class Keyspace;
 class Loading;
+class MigrationQuorum;
 class Migrations;
 class Pause;
 class Poller;
 class PubSub;
 class Random;
+class Registry;
 class Replicator;
 class Sessions;
 class Waiters;
+namespace cluster {
+class MigrationLedger;
+}
 namespace script {
 struct Scripting;
 }
@@ -52,6 +60,12 @@ struct ClusterDependencies {
     CommandStream& stream;
     const Migrations& migrations;
     Replicator& replicator;
+    const Evictor& evictor;
+    const Registry& registry;
+    ConfiguredSource& source;
+    AppendLog& append_log;
+    MigrationQuorum& quorum;
+    cluster::MigrationLedger& ledger;
     const std::unique_ptr<ClusterNode>& cluster;
 };
 

@@ -35,9 +35,11 @@ void ForeignKeys::tick(std::int64_t now_us) {
     const cluster::SlotSet reported = std::exchange(slots_, {});
     count_ = 0;
     if (nodes.self().is_replica) return;  // it may not know what its primary is importing
+    const SlotFilter* const hidden = deps_.keyspace.hidden_slots();
     for (int i = 0; i < deps_.keyspace.count(); ++i) {
         const Database& db = deps_.keyspace.db(i);
         for (unsigned slot = 0; slot < kSlotCount && db.size() > 0; ++slot) {
+            if (hidden != nullptr && (*hidden)[slot]) continue;
             const std::size_t keys =
                 cluster::is_unowned(nodes, slot) ? db.slot_size(static_cast<std::uint16_t>(slot)) : 0;
             count_ += keys;

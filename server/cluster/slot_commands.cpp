@@ -11,6 +11,7 @@
 #include "server/cluster/cluster_commands.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/dependencies.h"
+#include "server/cluster/slot_keys.h"
 #include "server/core/loading.h"
 
 namespace keel {
@@ -29,12 +30,6 @@ Result<unsigned> read_slot(Bytes word) {
     const auto number = parse_integer(word);
     if (!number || *number < 0 || *number >= kSlotCount) return errors::kInvalidSlot;
     return static_cast<unsigned>(*number);
-}
-
-std::size_t count_keys(const Keyspace& keyspace, unsigned slot) {
-    std::size_t keys = 0;
-    for (int i = 0; i < keyspace.count(); ++i) keys += keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot));
-    return keys;
 }
 
 }  // namespace
@@ -78,6 +73,9 @@ Status ClusterCommands::flushslot(Context& cx) {
     const bool waits = cx.args.accept("SYNC");
     if (!waits) static_cast<void>(cx.args.accept("ASYNC"));
     if (cx.args.more()) return errors::kSyntax;
+    cluster::SlotSet flushed;
+    flushed.set(slot);
+    deps_.cluster->transfers().migrations().on_flush(flushed);
     for (int i = 0; i < cx.keyspace.count(); ++i) {
         Database& db = cx.keyspace.db(i);
         std::vector<std::string> names;
@@ -100,7 +98,8 @@ Status ClusterCommands::flushslot(Context& cx) {
 
 namespace {
 
-constexpr Bytes kMetrics[] = {"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"};
+constexpr std::size_t kMemorySamples = 16;  // keys per slot and database
+constexpr Bytes kMetrics[] = {"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out", "memory-bytes"};
 
 struct SlotFigures {
     unsigned slot;
@@ -109,7 +108,8 @@ struct SlotFigures {
 
 // Indexes into kMetrics.
 std::vector<std::size_t> enabled_metrics(std::uint8_t flags) {
-    constexpr std::uint8_t kRequiredFlag[std::size(kMetrics)] = {0, kSlotStatsCpu, kSlotStatsNet, kSlotStatsNet};
+    constexpr std::uint8_t kRequiredFlag[std::size(kMetrics)] = {0, kSlotStatsCpu, kSlotStatsNet, kSlotStatsNet,
+                                                                 kSlotStatsMemory};
     std::vector<std::size_t> metrics;
     for (std::size_t i = 0; i < std::size(kMetrics); ++i) {
         if ((flags & kRequiredFlag[i]) == kRequiredFlag[i]) metrics.push_back(i);
@@ -142,7 +142,10 @@ Status ClusterCommands::slot_stats(Context& cx) {
         if (nodes.owner(slot) != &nodes.leader()) return;
         constexpr std::uint64_t kNsInUs = 1000;
         const SlotUse::Figures use = cluster->use().of(slot);
-        slots.push_back({slot, {count_keys(cx.keyspace, slot), use.cpu_ns / kNsInUs, use.bytes_in, use.bytes_out}});
+        const bool wants_memory = (deps_.settings.cluster.slot_stats & kSlotStatsMemory) != 0;
+        slots.push_back({slot,
+                         {count_keys(cx.keyspace, slot), use.cpu_ns / kNsInUs, use.bytes_in, use.bytes_out,
+                          wants_memory ? estimate_slot_memory(cx.keyspace, slot, kMemorySamples) : 0}});
     };
     if (cx.args.accept("SLOTSRANGE")) {
         if (cx.args.left() != 2) return errors::kSyntax;
@@ -255,6 +258,9 @@ Status ClusterCommands::setslot(Context& cx) {
         KEEL_TRY(timeout_ms, parse_timeout_ms(cx.args.next<Bytes>()));
     }
     if (deps_.loading.active()) return {};  // the AOF of an older replica may contain it
+    if (order.action != Action::stable && cluster->transfers().migrations().migrating().test(order.slot))
+        return Error{
+            fmt::format("ERR Slot {} is being migrated atomically. See CLUSTER GETSLOTMIGRATIONS", order.slot)};
     if (Status valid = cluster->rules().migration().check(order); !valid) {
         if (!cx.caller->is_obeyed) return valid;
         // The cluster bus can be ahead of the replication stream, or behind it.

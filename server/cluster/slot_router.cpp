@@ -13,6 +13,7 @@
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
+#include "server/cluster/cluster_node.h"
 #include "server/cluster/dependencies.h"
 #include "server/observers/blocking.h"
 #include "server/observers/pubsub.h"
@@ -24,6 +25,7 @@ namespace keel {
 
 namespace {
 
+constexpr ErrorText kFenced{"CLUSTERDOWN The outcome of this slot's migration is not known yet"};
 constexpr ErrorText kScriptDown{"ERR Script attempted to execute a command while the cluster is down"};
 constexpr ErrorText kScriptDownReadOnly{
     "ERR Script attempted to execute a write command while the cluster is down and readonly"};
@@ -87,6 +89,7 @@ bool SlotRouter::is_redirect(Bytes error) {
 
 // ASKING counts for the next command, or for the whole transaction that it begins.
 Status SlotRouter::look(Session& session, const Call& call) {
+    if (session.import_slots != nullptr) return check_import(session, call);
     const bool is_asking = session.asking == Asking::next_request;
     const bool goes_on = session.in_transaction() ? !is_command(call, "exec") && !is_command(call, "discard")
                                                   : is_command(call, "multi");
@@ -94,7 +97,29 @@ Status SlotRouter::look(Session& session, const Call& call) {
         session.asking = Asking::no;
     else if (!goes_on)
         session.asking = Asking::current_request;
+    if (is_paused(session, call)) return kHandover;
     return route(session, call, keys_of(session, call), is_asking);
+}
+
+// A script may access keys that it has not declared.
+bool SlotRouter::is_paused(Session& session, const Call& call) {
+    const SlotTransfers& transfers = deps_.cluster->transfers();
+    if (!transfers.has_paused_slots()) [[likely]]
+        return false;
+    const bool is_script = call.command->spec().group == Group::scripting && call.command->parent() == nullptr;
+    if (is_script || is_command(call, "exec")) return true;
+    const int slot = keys_of(session, call).slot;
+    return slot != -1 && transfers.migrations().paused().test(static_cast<unsigned>(slot));
+}
+
+// The source of an atomic migration may write to its slots, and do nothing else.
+Status SlotRouter::check_import(Session& session, const Call& call) {
+    if (call.command->name() == "cluster|syncslots" || is_command(call, "select")) return {};
+    const Keys keys = keys_of(session, call);
+    const bool is_ours =
+        keys.slot != -1 && keys.is_one_slot && (*session.import_slots)[static_cast<std::size_t>(keys.slot)];
+    if (!is_ours) return Error{fmt::format("ERR '{}' does not belong to this slot migration", call.command->name())};
+    return deps_.cluster->transfers().check_memory(1);
 }
 
 Status SlotRouter::check_again(Session& session, const Call& call) {
@@ -164,6 +189,8 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
         if (!may_read) return errors::kClusterDown;
         if (writes) return errors::kClusterDownReadOnly;
     }
+
+    if (owner == &nodes.leader() && rules_.handover().fenced().test(slot)) return kFenced;
 
     const bool reads_here = self.is_replica && (session.reads_replica || is_pubsub) && !writes && self.primary == owner;
     const bool may_move = !self.is_replica || session.reads_replica;

@@ -7,6 +7,7 @@
 //                               another node's ──────────────────> MOVED  (READONLY: a replica answers reads of its primary's)
 //                               leaving, and no key is here ─────> ASK    (some are: TRYAGAIN)
 //                               arriving, and ASKING came before ─> runs
+//                               being handed over ───────────────> waits (atomic migration)
 //                               nobody's, or the cluster is down ─> CLUSTERDOWN
 //
 // Invariants:
@@ -31,7 +32,10 @@ struct Transaction;
 
 class SlotRouter {
   public:
-    SlotRouter(const ClusterDependencies& deps, const cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
+    SlotRouter(const ClusterDependencies& deps, cluster::ThisNode& rules) : deps_(deps), rules_(rules) {}
+
+    // Not a reply: the request must wait.
+    static constexpr ErrorText kHandover{"TRYAGAIN The slot is being handed over to another node"};
 
     // An error: another node answers, or none.
     [[nodiscard]] Status check(Session& session, const Call& call) {
@@ -43,6 +47,8 @@ class SlotRouter {
     }
     // For a blocked command that is about to run again: its keys may have moved meanwhile.
     [[nodiscard]] Status check_again(Session& session, const Call& call);
+    // Whether the request must wait for the handover of a slot.
+    [[nodiscard]] bool is_paused(Session& session, const Call& call);
     // Whether it is one of the errors that tell a cluster client where to go, or to wait.
     [[nodiscard]] static bool is_redirect(Bytes error);
     // A command of a script that `client` runs. `slot`: what the script touched before, -1: nothing yet.
@@ -71,13 +77,14 @@ class SlotRouter {
     [[nodiscard]] static bool session_is_special(const Session& session);
     [[nodiscard]] static bool has_more_keys(const Call& call);
     [[nodiscard]] Status look(Session& session, const Call& call);
+    [[nodiscard]] Status check_import(Session& session, const Call& call);
     [[nodiscard]] Status route(Session& session, const Call& call, const Keys& keys, bool is_asking);
     [[nodiscard]] Keys keys_of(Session& session, const Call& call);
     void add_keys(const Call& call, int db, Keys& keys);
     [[nodiscard]] Error moved(const char* word, unsigned slot, const cluster::Node& to, const Session& session) const;
 
     const ClusterDependencies& deps_;
-    const cluster::ThisNode& rules_;
+    cluster::ThisNode& rules_;
     KeyList found_;
     std::string first_key_;
 };

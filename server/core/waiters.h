@@ -43,7 +43,8 @@ enum class WaitReason : std::uint8_t {
     read_view,         // a write that has not started, for a snapshot or a sliced command
     sliced_reply,      // KEYS, HGETALL and the like, which run in slices
     session_read,      // a request that has not started, for AFTER or MAXAGE
-    slot_order,        // CLUSTER SETSLOT, for the replicas
+    slot_order,        // CLUSTER SETSLOT and CLUSTER SYNCSLOTS, for the replicas
+    slot_handover,     // a request that has not started, for the end of an atomic migration of its slot
     state_file,        // a command that has taken effect, for nodes.conf or sentinel.conf
     shutdown,          // SHUTDOWN, for the replicas
 };

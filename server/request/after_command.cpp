@@ -2,6 +2,7 @@
 #include "server/request/after_command.h"
 
 #include "conf/settings/notifications.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
 #include "server/observers/blocking.h"
@@ -61,7 +62,8 @@ void AfterCommand::tell_events(std::uint32_t wanted) {
         std::span<const Bytes> members;
         if (next < named.size() && named[next].change == i) members = named[next++].names;
         const Change& change = changes[i];
-        if ((wanted & change.event.kind) != 0) events_->on_key_event(change.db, change.key, change.event, members);
+        const bool is_hidden = keyspace_ != nullptr && keyspace_->is_hidden(change.key);
+        if ((wanted & change.event.kind) != 0 && !is_hidden) events_->on_key_event(change.db, change.key, change.event, members);
     }
 }
 

@@ -16,6 +16,7 @@ class CommandStream;
 struct Call;
 class KeyEventSink;
 class RecentWrites;
+class Keyspace;
 class Replicator;
 class Snapshots;
 class Tracking;
@@ -32,6 +33,8 @@ class AfterCommand {
     void set_stream(CommandStream* stream) { stream_ = stream; }
     void set_recent_writes(RecentWrites* writes) { recent_writes_ = writes; }
     void set_events(KeyEventSink* sink) { events_ = sink; }
+    // Its hidden keys cause no keyspace notifications.
+    void set_keyspace(const Keyspace* keyspace) { keyspace_ = keyspace; }
     void set_blocking(Blocking* blocking) { blocking_ = blocking; }
     void set_watches(Watches* watches) { watches_ = watches; }
     void set_tracking(Tracking* tracking) { tracking_ = tracking; }
@@ -53,6 +56,7 @@ class AfterCommand {
     CommandStream* stream_ = nullptr;
     RecentWrites* recent_writes_ = nullptr;
     KeyEventSink* events_ = nullptr;
+    const Keyspace* keyspace_ = nullptr;
     Blocking* blocking_ = nullptr;
     Watches* watches_ = nullptr;
     Tracking* tracking_ = nullptr;

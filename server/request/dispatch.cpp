@@ -182,7 +182,9 @@ Dispatcher::Verdict Dispatcher::check_slot(Session& session, Call& call) {
     Status routed = server_.cluster->router().check(session, call);
     if (routed) [[likely]]
         return Verdict::pass;
-    return refuse(std::move(routed).error());
+    if (!routed.error().is(SlotRouter::kHandover)) return refuse(std::move(routed).error());
+    server_.waiters.defer(session, WaitReason::slot_handover);
+    return Verdict::park;
 }
 
 Status Dispatcher::permit(Session& session, const Call& call, acl::Where where) {
@@ -359,7 +361,7 @@ Dispatcher::Verdict Dispatcher::gate_busy(Session&, Call& call) {
 // Every request passes these four one after the other: as one function they save their registers once.
 [[gnu::always_inline]] inline void Dispatcher::set_request(Context& cx, Session& session, const Call& call) {
     const Command& command = *call.command;
-    cx.args = Args{call.words, command.parent() != nullptr ? std::size_t{2} : std::size_t{1}, replaying_};
+    cx.args = Args{call.words, command.parent() != nullptr ? std::size_t{2} : std::size_t{1}, replaying_ || session.is_obeyed};
     cx.command = &command;
     cx.caller = &session;
     cx.out = &session.reply;
@@ -375,7 +377,7 @@ Dispatcher::Verdict Dispatcher::gate_busy(Session&, Call& call) {
 // because a log has still to say what becomes of a key; on a replica, because its primary says so. The source of an import
 // goes on with keys that are due, and other clients' reads leave them to it.
 DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command) const {
-    if (replaying_) return DueKeys::show;
+    if (replaying_ || session.is_obeyed) return DueKeys::show;
     if (server_.pause.active() || server_.loading.active() || server_.role.is_replica) return DueKeys::hide;
     if (session.import_source) return DueKeys::show;
     return command.is(Flag::write) ? DueKeys::remove : DueKeys::hide;
@@ -431,7 +433,7 @@ template <Dispatcher::Time time>
         cx.list = nullptr;
         server_.stream.begin();
     }
-    const bool stands_still = replaying_ || server_.pause.active() || server_.loading.active() ||
+    const bool stands_still = replaying_ || session.is_obeyed || server_.pause.active() || server_.loading.active() ||
                               server_.role.is_replica || server_.settings.process.import_mode;
     server_.keyspace.due_keys = stands_still ? due_keys_for(session, command) : DueKeys::remove;
     const Call* const outer = std::exchange(running_, &call);
@@ -545,6 +547,8 @@ void Dispatcher::execute_again(Session& session, Call& call) {
     if (server_.migrations.has_locks() && server_.migrations.conflicts(session, call)) [[unlikely]]
         return server_.blocking.postpone(session);
     if (server_.keyspace.views.databases != 0 && server_.write_gate.must_wait(session, call)) [[unlikely]]
+        return server_.blocking.postpone(session);
+    if (server_.cluster && server_.cluster->router().is_paused(session, call)) [[unlikely]]
         return server_.blocking.postpone(session);
     resume_reply(session);
     begin_laps();

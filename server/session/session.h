@@ -124,6 +124,7 @@ class Session : public Caller {
     std::uint64_t paced_until = 0;  // output up to here is sent in small slices; see output_end()
     bool is_slicing = false;            // Parked::blocked by its own sliced command, and so not gone when its input ends
     std::size_t transport_bytes = 0;    // what its TLS holds
+    const SlotFilter* import_slots = nullptr;  // it is the source of an atomic migration of these slots
     InvalidationBacklog invalidations;
     ConsistencyState consistency;
     std::string name;

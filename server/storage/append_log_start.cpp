@@ -16,6 +16,7 @@
 #include <limits>
 #include <utility>
 
+#include "cluster/atomic/ledger.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
@@ -213,6 +214,7 @@ Status AppendLog::reload_files() {
 // All data goes, and what the files hold comes; the log goes on behind it, or stays off.
 void AppendLog::load_anew(bool goes_on) {
     deps_.keyspace.clear(false);
+    deps_.replay.ledger.clear();
     static_cast<void>(deps_.scripting.libraries.flush());
     const auto load = [this, goes_on]() -> Status {
         const aof::Manifest manifest = parts_->log.manifest();

@@ -30,12 +30,18 @@ std::uint64_t gone(const Effects& effects) {
 }  // namespace
 
 void CommandStream::look_for_readers() {
-    const bool on = deps_.append_log.on() || deps_.role.feeds_replicas;
+    const bool on = deps_.append_log.on() || deps_.role.feeds_replicas || tap_ != nullptr;
     if (on != std::exchange(on_, on)) {
         deps_.replication.stream_switched(on);
         stream_.reselect();
     }
     deps_.effects.set_heard(on);
+}
+
+void CommandStream::set_tap(Tap tap) {
+    hand_over();
+    tap_ = std::move(tap);
+    look_for_readers();
 }
 
 void CommandStream::begin() {
@@ -72,6 +78,8 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
         stream_.begin();
         stream_.command(what.db, words_);
         stream_.end();
+        if (tap_) [[unlikely]]
+            tap_(what.db, words_);
     };
     // Keys that went by themselves, outside of any command, each stand for themselves.
     for (const Rewrite& what : effects.ahead()) tell(what);
@@ -81,6 +89,8 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     if (!effects.rewrites().empty() || call == nullptr || effects.dirty() == gone(effects)) return;
     said_ = true;
     add(*call, db);
+    if (tap_) [[unlikely]]
+        tap_(db, deps_.has_renames ? std::span<const Bytes>{words_} : call->words);
 }
 
 // In the client's words.

@@ -16,6 +16,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <vector>
 
 #include "persistence/effect_stream.h"
@@ -50,6 +52,9 @@ class CommandStream {
 
     // ---- Readers
 
+    // Also shows each write to `tap` as it happens, for a slot migration. Empty: no longer. Only between commands.
+    using Tap = std::function<void(int db, std::span<const Bytes> words)>;
+    void set_tap(Tap tap);
     // Gives them all that was done so far.
     void hand_over() {
         if (!stream_.bytes().empty()) hand_over_all();
@@ -78,6 +83,7 @@ class CommandStream {
 
     const StorageDependencies& deps_;
     EffectStream stream_;
+    Tap tap_;
     std::uint64_t handed_over_ = 0;
     bool on_ = false;
     int depth_ = 0;

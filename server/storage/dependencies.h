@@ -31,6 +31,9 @@ class Waiters;
 namespace acl {
 class Users;
 }
+namespace cluster {
+class MigrationLedger;
+}
 namespace script {
 struct Scripting;
 }
@@ -45,6 +48,7 @@ struct ReplayDependencies {
     acl::Users& users;
     Executor& executor;
     CommandStream& stream;
+    cluster::MigrationLedger& ledger;
     bool has_renames;
 };
 

@@ -19,6 +19,7 @@
 #include "server/core/executor.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/ledger_replay.h"
 #include "server/storage/slot_deletion.h"
 
 namespace keel {
@@ -41,7 +42,7 @@ bool belongs(const Command& command) {
 
 bool is_named(const Call& call, Bytes name) { return call.command != nullptr && call.command->name() == name; }
 
-// Control commands that change no data, but can occur in an AOF or a replication stream. Valkey writes
+// Control commands that change no keys, but can occur in an AOF or a replication stream. Valkey writes
 // CLUSTER SYNCSLOTS before and after the keys of an atomic slot migration.
 bool is_ignored(const Call& call) {
     if (is_named(call, "ping") || is_named(call, "replconf")) return true;
@@ -146,7 +147,10 @@ Status CommandApplier::check(const Call& call) {
 
 Status CommandApplier::take(Call& call) {
     if (Status checked = check(call); !checked) [[unlikely]] {
-        if (is_ignored(call)) return {};
+        if (is_ignored(call)) {
+            replay_ledger_command(replay_.ledger, call.words);
+            return {};
+        }
         if (!is_translated(call)) return checked;
     } else if (is_transactional(*call.command, "multi")) {
         queueing_ = true;

@@ -25,7 +25,9 @@
 #include "server/script/scripting.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
+#include "persistence/rdb/format.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/ledger_replay.h"
 #include "server/storage/replication_hooks.h"
 #include "server/storage/snapshot_task.h"
 
@@ -78,6 +80,8 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
     } else if (const std::string text = deps_.replication.divergence_text(); !text.empty()) {
         content.facts.emplace_back("keel-history", text);
     }
+    for (const auto& [name, record] : deps_.replay.ledger.records())
+        content.facts.emplace_back(rdb::kSlotMigrationField, record.text());
     for (const auto& [name, library] : deps_.scripting.libraries.all()) content.libraries.push_back(library->code);
     return content;
 }
@@ -140,6 +144,7 @@ void Snapshots::note_loaded(const rdb::SnapshotLoader& loader) {
     figures_.keys_loaded = loaded.loaded;
     figures_.keys_expired = loaded.expired;
     deps_.replication.note_loaded(loader.facts());
+    load_ledger(deps_.replay.ledger, loader.facts());
     log_notice("Done loading RDB, keys loaded: {}, keys expired: {}, empty keys skipped: {}.", loaded.loaded,
                loaded.expired, loaded.empty);
     for (const auto& [module, bytes] : loader.skipped()) {
@@ -202,6 +207,7 @@ Status Snapshots::begin_loading(const std::string& received) {
     const std::uint64_t bytes = source.size();
     const auto& settings = deps_.settings.snapshot;
     deps_.keyspace.clear(true);
+    deps_.replay.ledger.clear();
     static_cast<void>(deps_.scripting.libraries.flush());
     replacing_libraries_ = false;
     // Keys that are due stay until the primary removes them.

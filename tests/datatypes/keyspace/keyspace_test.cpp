@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "datatypes/encodings/small_heap.h"
-#include "datatypes/keyspace/deadlines.h"
+#include "datatypes/keyspace/key_deadlines.h"
 #include "protocol/base/random.h"
 #include "tests/support/keys_with_slots.h"
 

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Writes the keys of a snapshot as commands, for the target of a slot migration. The target has none of these keys.
+//
+//     strings                        MSET for the keys of one slot; SET PXAT if there is a TTL
+//     lists, sets, hashes, zsets     RPUSH, SADD, HSET and ZADD of a few elements each, so that no key stalls the target
+//     packed encodings, streams      RESTORE
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <string>
+
+#include "persistence/rdb/snapshot_stream.h"
+
+namespace keel::rdb {
+
+// `emit` gets whole commands, some 64 KB at a time. The plan must have SnapshotContent::as_payloads.
+Status write_commands(SnapshotStream& stream, absl::FunctionRef<Status(std::string chunk)> emit);
+
+}  // namespace keel::rdb

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/cluster/slot_sender.h"
+
+#include <fmt/format.h>
+
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <utility>
+
+#include "conf/settings/clients.h"
+#include "conf/settings/cluster.h"
+#include "persistence/configured_source.h"
+#include "persistence/rdb/command_writer.h"
+#include "protocol/base/number.h"
+#include "protocol/resp/request_writer.h"
+#include "server/cluster/dependencies.h"
+#include "server/cluster/slot_keys.h"
+#include "server/net/outgoing_link.h"
+#include "server/storage/snapshot_task.h"
+
+namespace keel {
+
+class SlotSender::ChunkQueue {
+  public:
+    // Blocks while the queue is full.
+    Status push(std::string chunk) {
+        constexpr std::size_t kMaxChunks = 32;
+        std::unique_lock lock{mutex_};
+        has_room_.wait(lock, [this] { return is_closed_ || chunks_.size() < kMaxChunks; });
+        if (is_closed_) return Error{"the migration has ended"};
+        chunks_.push_back(std::move(chunk));
+        return {};
+    }
+    // Empty if there is none.
+    std::string pop() {
+        constexpr std::size_t kRefillChunks = 16;
+        const std::scoped_lock lock{mutex_};
+        if (chunks_.empty()) return {};
+        std::string chunk = std::move(chunks_.front());
+        chunks_.pop_front();
+        if (chunks_.size() == kRefillChunks) has_room_.notify_one();
+        return chunk;
+    }
+    void close(std::string error = {}) {
+        const std::scoped_lock lock{mutex_};
+        is_closed_ = true;
+        error_ = std::move(error);
+        has_room_.notify_one();
+    }
+    std::string error() {
+        const std::scoped_lock lock{mutex_};
+        return error_;
+    }
+
+  private:
+    std::mutex mutex_;
+    std::condition_variable has_room_;
+    std::deque<std::string> chunks_;
+    bool is_closed_ = false;
+    std::string error_;
+};
+
+SlotSender::SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& slots, bool to_keel)
+    : deps_(deps), slots_(slots), queue_(std::make_shared<ChunkQueue>()) {
+    slots.each([this](unsigned slot) { progress_.keys_total += count_keys(deps_.keyspace, slot); });
+    SnapshotTask task = snapshot_task(deps.settings.process, ChildWork::snapshot);
+    task.sink = [queue = queue_](int, rdb::SnapshotStream& stream) {
+        Status written = rdb::write_commands(stream, [&](std::string chunk) -> Status {
+            KEEL_TRY(queue->push(std::move(chunk)));
+            return stream.note_progress();
+        });
+        if (!written) queue->close(std::string{written.error().text()});
+        return written;
+    };
+    const Result<int> started = deps.source.forkless().start(
+        {.keyspace = deps.keyspace,
+         .settings = deps.settings,
+         .form = to_keel ? Snapshot::CompatibleWith::oldest : Snapshot::CompatibleWith::valkey9,
+         .slots = slots.filter(),
+         .as_payloads = true},
+        task);
+    if (started)
+        task_ = *started;
+    else
+        status_ = Error{fmt::format("Failed to start snapshot: {}", started.error().text())};
+}
+
+SlotSender::~SlotSender() {
+    if (task_ == 0) return;
+    queue_->close();
+    deps_.source.stop(task_);
+    static_cast<void>(deps_.source.wait(task_));
+}
+
+void SlotSender::add_write(unsigned slot, int db, std::span<const Bytes> words) {
+    if (!slots_.test(slot)) return;
+    if (std::exchange(db_, db) != db) append_request(backlog_, {"SELECT", integer_text(db)});
+    append_request(backlog_, words);
+}
+
+Status SlotSender::work(OutgoingLink& link) {
+    if (!status_) return status_;
+    if (queue_ != nullptr) {
+        KEEL_TRY(send_snapshot(link));
+    }
+    progress_.backlog_bytes = backlog_.size() + link.unsent();
+    const std::uint64_t limit = deps_.settings.clients.replica_output.hard_bytes;
+    if (limit != 0 && backlog_.size() + (queue_ == nullptr ? link.unsent() : 0) > limit)
+        return Error{"The writes to the migrating slots exceed `client-output-buffer-limit replica`"};
+    if (queue_ != nullptr) return {};
+    const std::int64_t max_unsent = deps_.settings.cluster.slot_migration_failover_bytes;
+    has_caught_up_ = max_unsent < 0 || std::cmp_less_equal(link.unsent(), max_unsent);
+    flush(link);
+    return {};
+}
+
+Status SlotSender::send_snapshot(OutgoingLink& link) {
+    constexpr std::size_t kMaxUnsentBytes = std::size_t{128} * 1024;
+    if (task_ != 0) {
+        progress_.keys_sent = deps_.source.figures().keys_written;
+        if (const auto end = deps_.source.poll(task_)) {
+            task_ = 0;
+            const std::string error = queue_->error();
+            if (end->outcome != SnapshotSource::Outcome::good) {
+                queue_->close();
+                return Error{
+                    fmt::format("Failed to perform snapshot: {}",
+                                error.empty() ? "the target accepts no data (`snapshot-stall-timeout`)" : error)};
+            }
+            progress_.keys_sent = progress_.keys_total;
+        }
+    }
+    for (std::size_t sent = 0; sent < kMaxUnsentBytes && link.unsent() < kMaxUnsentBytes;) {
+        std::string chunk = queue_->pop();
+        if (chunk.empty()) {
+            if (task_ == 0) queue_.reset();
+            break;
+        }
+        sent += chunk.size();
+        progress_.bytes_sent += chunk.size();
+        link.send(std::move(chunk));
+    }
+    return {};
+}
+
+void SlotSender::flush(OutgoingLink& link) {
+    progress_.bytes_sent += backlog_.size();
+    link.send(std::exchange(backlog_, {}));
+}
+
+}  // namespace keel

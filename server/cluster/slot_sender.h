@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Sends the data of an atomic slot migration over one link: a forkless snapshot as commands, then the writes since its moment.
+//
+//     snapshot thread ─ chunks ─> queue ─┐
+//     add_write() ─> backlog ────────────┴─ work(): first the snapshot, then the backlog ─> link
+//
+// Invariant: the link gets whole commands, so the caller can send messages of its own at any time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "cluster/slot_set.h"
+#include "protocol/base/result.h"
+
+namespace keel {
+
+struct ClusterDependencies;
+class OutgoingLink;
+
+class SlotSender {
+  public:
+    struct Progress {
+        std::uint64_t keys_total = 0;
+        std::uint64_t keys_sent = 0;
+        std::uint64_t bytes_sent = 0;
+        std::uint64_t backlog_bytes = 0;
+    };
+
+    // No other snapshot is running. The moment is now.
+    SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& slots, bool to_keel);
+    // Stops the snapshot, and waits for its thread.
+    ~SlotSender();
+    SlotSender(const SlotSender&) = delete;
+    SlotSender& operator=(const SlotSender&) = delete;
+
+    void add_write(unsigned slot, int db, std::span<const Bytes> words);
+    // An error ends the migration.
+    [[nodiscard]] Status work(OutgoingLink& link);
+    // Only after the snapshot.
+    void flush(OutgoingLink& link);
+
+    [[nodiscard]] const cluster::SlotSet& slots() const { return slots_; }
+    [[nodiscard]] bool has_caught_up() const { return has_caught_up_; }
+    [[nodiscard]] const Progress& progress() const { return progress_; }
+
+  private:
+    class ChunkQueue;
+    [[nodiscard]] Status send_snapshot(OutgoingLink& link);
+
+    const ClusterDependencies& deps_;
+    const cluster::SlotSet slots_;
+    std::shared_ptr<ChunkQueue> queue_;  // null after the snapshot
+    int task_ = 0;                       // 0: it has ended
+    Status status_;
+    std::string backlog_;
+    int db_ = -1;  // that the backlog has selected
+    bool has_caught_up_ = false;
+    Progress progress_;
+};
+
+}  // namespace keel
