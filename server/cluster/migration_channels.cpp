@@ -131,6 +131,8 @@ bool MigrationChannels::check_import(ChannelId id, Inbound& channel, Session& se
 }
 
 void MigrationChannels::on_message(Session& session, Bytes message) {
+    // Valkey 9.1 starts its stream without SELECT if the first write is in database 0, whichever one its snapshot ended in.
+    if (message == "SNAPSHOT-EOF") session.db_index = 0;
     for (auto& [id, channel] : inbound_) {
         if (channel.session != session.id) continue;
         if (check_import(id, channel, session)) migrations_.on_message(id, message);

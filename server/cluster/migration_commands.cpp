@@ -155,7 +155,8 @@ Status MigrationCommands::cancelslotmigrations(Context& cx) {
     KEEL_TRY(SlotTransfers* const all, transfers());
     const auto is_export = [](const auto& job) { return job->is_running() && job->summary().is_export; };
     if (std::ranges::none_of(all->migrations().jobs(), is_export)) return Error{"ERR No migrations ongoing"};
-    all->migrations().cancel([](const MigrationJob::Summary& job) { return job.is_export; });
+    if (all->migrations().cancel([](const MigrationJob::Summary& job) { return job.is_export; }) == 0)
+        return Error{"ERR Too late to cancel: the target may already own the slots. See CLUSTER GETSLOTMIGRATIONS"};
     cx.reply().ok();
     return {};
 }

@@ -190,7 +190,8 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
         if (writes) return errors::kClusterDownReadOnly;
     }
 
-    if (owner == &nodes.leader() && rules_.handover().fenced().test(slot)) return kFenced;
+    if (owner == &nodes.leader() && rules_.handover().fenced().test(slot))
+        return self.is_replica ? moved("MOVED", slot, *owner, session) : Error{kFenced};
 
     const bool reads_here = self.is_replica && (session.reads_replica || is_pubsub) && !writes && self.primary == owner;
     const bool may_move = !self.is_replica || session.reads_replica;

@@ -147,6 +147,7 @@ Status SlotSender::send_snapshot(OutgoingLink& link) {
 void SlotSender::flush(OutgoingLink& link) {
     progress_.bytes_sent += backlog_.size();
     link.send(std::exchange(backlog_, {}));
+    db_ = -1;  // SNAPSHOT-EOF may come next, which selects database 0 on a keel target
 }
 
 }  // namespace keel

@@ -3,6 +3,7 @@
 // INFO memory.
 #include "conf/settings/memory.h"
 #include "datatypes/encodings/small_heap.h"
+#include "server/cluster/cluster_node.h"
 #include "server/info/memory_report.h"
 #include "server/info/sections.h"
 #include "server/script/scripting.h"
@@ -67,16 +68,16 @@ void write_scripts(const script::Scripting& scripting, InfoText& out) {
     out.size("used_memory_scripts", sources + codes);
 }
 
-void write_buffers(const MemoryReport& report, InfoText& out) {
+void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, InfoText& out) {
     out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views);
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
     out.field("mem_replica_full_sync_buffer", report.stored_stream);
     out.field("mem_cluster_links", report.cluster_links);
-    out.field("mem_cluster_slot_export", 0);
+    out.field("mem_cluster_slot_export", export_bytes);
     out.field("mem_cluster_slot_import", 0);
     // Buffers of atomic slot migration, which keel does not have.
-    out.field("mem_cluster_slot_migration_output_buffer", 0);
+    out.field("mem_cluster_slot_migration_output_buffer", export_bytes);
     out.field("mem_cluster_slot_migration_input_buffer", 0);
     out.field("mem_cluster_slot_migration_input_buffer_peak", 0);
     out.field("mem_aof_buffer", report.log);
@@ -103,7 +104,7 @@ void memory(const Server& server, InfoText& out) {
     out.size("maxmemory", server.settings.memory.max_bytes);
     out.field("maxmemory_policy", policy_name(server.config));
     write_ratios(report, out);
-    write_buffers(report, out);
+    write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);
     write_referenced_output(server.clients, out);

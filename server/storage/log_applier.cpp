@@ -45,8 +45,7 @@ bool is_named(const Call& call, Bytes name) { return call.command != nullptr && 
 // Control commands that change no keys, but can occur in an AOF or a replication stream. Valkey writes
 // CLUSTER SYNCSLOTS before and after the keys of an atomic slot migration.
 bool is_ignored(const Call& call) {
-    if (is_named(call, "ping") || is_named(call, "replconf")) return true;
-    return is_named(call, "cluster") && call.words.size() > 1 && equal_nocase(call.words[1], "syncslots");
+    return is_named(call, "ping") || is_named(call, "replconf") || is_named(call, "cluster|syncslots");
 }
 
 // CLUSTER FAILOVER FORCE REPLICAID node-id, which a primary sends to all its replicas at SHUTDOWN FAILOVER.

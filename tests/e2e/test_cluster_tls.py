@@ -11,6 +11,7 @@ from clusters import CONFIG, binary, cluster_info, fill, form, missing, order, p
 from faults import hurt
 from keel import keel_only, plain_only, tls_client, wait_for
 from ports import free_node_port
+from slot_migrations import migrate, put_keys, stored
 
 pytestmark = [keel_only, plain_only]
 
@@ -88,3 +89,10 @@ def test_the_bus_requires_a_certificate_even_if_clients_need_none(start, authori
         with connect(node.port, anonymous, client.session) as resumed:
             assert resumed.session_reused
             assert not bus_answers_ping(node, anonymous, client.session)
+
+
+def test_slots_migrate_atomically(start, authority):
+    source, target = form([start_secure(start, authority, "keel") for _ in range(2)])
+    put_keys(source, 5000, "v" * 1000)
+    migrate(source, target)
+    assert (stored(source), stored(target)) == (0, 5000)

@@ -96,9 +96,9 @@ def test_config_set_warns_for_exactly_the_ignored_settings(start):
 def test_ignored_values_warn(start):
     server = start({"shutdown-on-sigint": "now safe"})
     with server.client() as c:
-        assert c("CONFIG", "SET", "cluster-slot-stats-enabled", "cpu MEM") == "OK"
+        assert c("CONFIG", "SET", "shutdown-on-sigterm", "save SAFE") == "OK"
     assert re.findall(r" # The value '(\w+)' of '([\w-]+)' is ignored", server.log()) == [
-        ("safe", "shutdown-on-sigint"), ("mem", "cluster-slot-stats-enabled")]
+        ("safe", "shutdown-on-sigint"), ("safe", "shutdown-on-sigterm")]
 
 
 def test_modules_and_their_settings_warn_and_survive_config_rewrite(start):

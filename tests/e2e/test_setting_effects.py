@@ -87,10 +87,10 @@ def test_slowlog_entry_limits(c):
 
 @plain_only
 def test_cluster_slot_stats_enabled_selects_the_metrics(start):
-    cpu, net = [b"cpu-usec"], [b"network-bytes-in", b"network-bytes-out"]
+    cpu, net, memory = [b"cpu-usec"], [b"network-bytes-in", b"network-bytes-out"], [b"memory-bytes"]
     with start_node(start, config={"cluster-slot-stats-enabled": "cpu net"}).client() as c:
         c("CLUSTER", "ADDSLOTS", 0)
-        for value, metrics in {"no": [], "cpu": cpu, "net": net, "cpu net": cpu + net, "yes": cpu + net}.items():
+        for value, metrics in {"no": [], "cpu": cpu, "net": net, "mem": memory, "cpu net": cpu + net, "yes": cpu + net + memory}.items():
             c("CONFIG", "SET", "cluster-slot-stats-enabled", value)
             assert config_get(c, "cluster-slot-stats-enabled") == value
             assert c("CLUSTER", "SLOT-STATS", "SLOTSRANGE", 0, 0)[0][1][::2] == [b"key-count"] + metrics
