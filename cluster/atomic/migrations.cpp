@@ -157,7 +157,8 @@ bool AtomicMigrations::answer(Question& question) {
     if (SlotImport* const job = find_import(request.name)) {
         text = job->resolve(request.outcome);
     } else if (request.outcome != SyncRequest::Outcome::commit) {
-        text = "OK";
+        if (!question.barrier) question.barrier.emplace();
+        if (question.barrier->poll(cx_)) text = "OK";  // a successor would otherwise keep the record
     } else if (cx_.host.can_write() && cx_.may_take_epoch()) {
         if (!question.barrier) {
             cx_.host.append_record(
@@ -197,7 +198,8 @@ void AtomicMigrations::on_record(const MigrationRecord* previous, const Migratio
 }
 
 void AtomicMigrations::resume_jobs() {
-    for (const auto& [name, record] : cx_.ledger.records()) {
+    for (const auto& named : cx_.ledger.records()) {
+        const MigrationRecord& record = named.second;
         const auto has_name = [&](const MigrationJob* job) { return job->summary().name == record.name; };
         if (std::ranges::any_of(active_, has_name)) continue;
         std::erase_if(jobs_, [&](const auto& job) { return has_name(job.get()); });

@@ -32,8 +32,10 @@ SlotExport::SlotExport(const MigrationContext& context, const MigrationRecord& r
     : MigrationJob(
           context,
           {.name = record.name, .is_export = true, .slots = record.slots, .peer = record.peer, .kind = record.kind}),
-      state_(record.step == Step::released ? State::cleaning : State::in_doubt),
+      state_(State::in_doubt),
       paused_us_(now()) {
+    // If nodes.conf still has the slots, no key was deleted yet, or they have returned since an old snapshot was saved.
+    if (record.step == Step::released && !record.slots.intersects(cx_.self().slots)) state_ = State::cleaning;
     log_notice("Resuming slot migration {} to node {}", record.name, record.peer);
 }
 
@@ -150,9 +152,8 @@ void SlotExport::poll_cleaning() {
     cx_.handover.give(summary_.peer, summary_.slots);
     Host& node_host = cx_.handover.context().host;
     if (save_ == 0) save_ = node_host.save();
-    if (!cx_.host.can_write() || !barrier_.poll(cx_)) return;
-    has_deleted_ = has_deleted_ || cx_.host.delete_keys(summary_.slots);
-    if (!has_deleted_ || node_host.saved(save_) == Saved::not_yet) return;
+    if (!cx_.host.can_write() || node_host.saved(save_) == Saved::not_yet || !barrier_.poll(cx_)) return;
+    if (!cx_.host.delete_keys(summary_.slots)) return;
     write_record(Step::finished);
     set_outcome(Outcome::success, {});
     enter(State::notifying);

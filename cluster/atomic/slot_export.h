@@ -32,7 +32,7 @@ class SlotExport final : public MigrationJob {
 
     [[nodiscard]] bool is_active() const override { return state_ != State::ended; }
     [[nodiscard]] bool has_work() const override {
-        return state_ == State::cleaning && barrier_.has_passed() && !has_deleted_;
+        return state_ == State::cleaning && barrier_.has_passed();
     }
     void poll() override;
     void on_message(Bytes message) override;
@@ -71,7 +71,6 @@ class SlotExport final : public MigrationJob {
     State state_;
     bool has_failover_request_ = false;
     bool is_committed_ = false;  // as the target has reported
-    bool has_deleted_ = false;
     bool is_rollback_certain_ = false;
     Outcome rollback_outcome_ = Outcome::failed;
     std::string rollback_reason_;

@@ -188,7 +188,7 @@ Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
         return {};
     }
     is_done_ = is_done_ || outcome == Said::done;
-    if (owns_all && barrier_.poll(cx_)) return outcome == Said::done ? "OK" : "COMMITTED";
+    if (owns_all && barrier_.poll(cx_)) return outcome == Said::done ? "" : "COMMITTED";
     may_take_ = true;
     return {};
 }
@@ -219,7 +219,10 @@ void SlotImport::on_lost(const std::string& why) {
 }
 
 bool SlotImport::abort(Outcome outcome, const std::string& why) {
-    if (state_ >= State::committed) return false;
+    // A source that has lost its record never asks for the outcome, so the operator can discard an import in doubt.
+    const bool is_forced = state_ == State::committed && outcome == Outcome::cancelled && !may_take_ &&
+                           source_owns_slots();
+    if (state_ >= State::committed && !is_forced) return false;
     if (state_ > State::admitting) {
         discard(outcome, why);
         return true;

@@ -119,7 +119,7 @@ void MigrationChannels::start_import(ChannelId id, const cluster::SlotSet& slots
     session->asking = Asking::next_request;  // keeps it off the router's fast path
     session->reply_mode = ReplyMode::off;
     session->db_index = 0;
-    session->is_obeyed = session->deny_blocking = session->no_evict = session->is_eventual = true;
+    session->is_obeyed = session->no_evict = session->is_eventual = true;
 }
 
 bool MigrationChannels::check_import(ChannelId id, Inbound& channel, Session& session) {

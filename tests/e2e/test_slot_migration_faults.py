@@ -4,10 +4,12 @@ import signal
 
 import pytest
 
+import aof
 from clusters import Router, agreed, ask, cluster, form, id_of, order, primary_of, start_again, start_node, stop
 from faults import hurt
 from group import replication
 from keel import keel_only, plain_only, wait_for
+from resp import encode
 from slot_migrations import ENDED, SLOT, TAG, begin, hold_snapshot, jobs, migrate, put_keys, run, stored, wait_state
 
 pytestmark = [keel_only, plain_only]
@@ -152,4 +154,32 @@ def test_without_voters_a_target_that_dies_in_the_handover_is_given_up(start):
     assert "did not complete" in wait_state(source, "failed")["message"]
     assert run(source, "GET", TAG + "0") == b"v"
     start_again(target)
+    assert_settled(nodes, [source])
+
+
+def test_an_import_waits_for_a_snapshot_and_does_not_delay_shutdown(start):
+    source, target = cluster(start, 2, config={"snapshot-method": "forkless", "snapshot-buffer-limit": "4kb"})
+    put_keys(source, KEYS, "v" * 1000)
+    put_keys(target, KEYS, "v" * 100, prefix="{a}")
+    run(target, "CONFIG", "SET", "rdb-key-save-delay", 1_000_000, "save", "")
+    run(target, "BGSAVE")
+    with target.client() as writer:
+        writer.send("DEL", *["{a}%d" % i for i in range(KEYS)])  # fills the snapshot's buffer
+        begin(source, target)
+        wait_for(lambda: int(target.info("clients")["blocked_clients"]) > 0 and jobs(target), 30)
+        stop(target, signal.SIGTERM)
+    assert "during a script" not in target.log()
+    wait_state(source, "failed")
+    assert stored(source) == KEYS
+
+
+def test_an_old_record_does_not_give_away_slots_that_have_returned(start):
+    source, target = nodes = cluster(start, 2, config=AOF)
+    put_keys(source, KEYS)
+    record = "keel1-slot-migration %s released %s keel %d-%d" % ("a" * 40, id_of(target), SLOT, SLOT)
+    stop(source, signal.SIGTERM)
+    with open(aof.incremental(source), "ab") as file:
+        file.write(encode("PING", record))
+    start_again(source)
+    assert "aborted" in wait_state(source, "failed")["message"]
     assert_settled(nodes, [source])
