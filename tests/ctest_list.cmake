@@ -182,7 +182,7 @@ set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_clu
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
 set(e2e_plain test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
-              test_cluster_failover test_cluster_peers test_cluster_tools test_config test_config_sources
+              test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
@@ -207,7 +207,7 @@ set(e2e_forkless test_append_log test_consistency_command test_failover test_inh
                  test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
                  test_snapshot_files test_voters test_wait)
 # Files that need gigabytes of memory and disk, or many servers, and run only in the long form.
-set(e2e_long test_cluster_large test_snapshot_memory)
+set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)

@@ -19,3 +19,12 @@ add_executable(keel-check-aof check_aof/check_aof_main.cpp check_aof/checker.cpp
 add_executable(keel-check-rdb check_rdb/check_rdb_main.cpp ${check_rdb})
 target_link_libraries(keel-check-aof PRIVATE ${KEEL_LEFT})  # which knows the commands
 target_link_libraries(keel-check-rdb PRIVATE keel_persistence)
+
+# Creates, inspects and rebalances clusters. It mostly waits for servers, so -O1 saves build time at no cost.
+# An option of the target itself would come before the -O3 of keel_options and have no effect.
+add_library(keel_tool_options INTERFACE)
+target_compile_options(keel_tool_options INTERFACE -O1)
+file(GLOB cluster_tool CONFIGURE_DEPENDS client/*.cpp cluster_tool/*.cpp)
+add_executable(keel-cluster ${cluster_tool})
+target_link_libraries(keel-cluster PRIVATE keel_protocol keel_options keel_tool_options OpenSSL::SSL)
+keel_join_sources(keel-cluster)

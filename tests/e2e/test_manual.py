@@ -37,7 +37,7 @@ def shell(tmp_path):
     directory.mkdir()
     for name in ("keel-server", "keel-sentinel"):
         (programs / name).symlink_to(keel.BINARY)
-    for name in ("keel-check-aof", "keel-check-rdb"):
+    for name in ("keel-check-aof", "keel-check-rdb", "keel-cluster"):
         (programs / name).symlink_to(os.path.join(os.path.dirname(keel.BINARY), "tools", name))
     shell = manual.Shell(directory, programs)
     yield shell

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/cluster_tool/health.h"
+
+#include <fmt/core.h>
+
+#include <map>
+#include <set>
+
+#include "tools/cluster_tool/report.h"
+
+namespace keel::cluster_tool {
+
+namespace {
+
+Status add_node_problems(const Member& member, std::vector<std::string>& problems) {
+    if (!member.is_reachable()) return Error{member.error};
+    const auto add = [&](Bytes text) { problems.push_back(fmt::format("node {} {}", member.name(), text)); };
+    if (member.is_failed || member.is_suspected) add("answers clients, but is marked as failing on the cluster bus");
+    if (const Slots& open = member.view.self().open_slots; open.any())
+        add(fmt::format("has open slots {}", short_ranges_text(open)));
+    KEEL_TRY(const client::InfoFields cluster_info, member.peer->cluster_info());
+    if (cluster_info.text("cluster_state") != "ok") {
+        const std::string reason = cluster_info.text("cluster_state_reason");
+        add(reason.empty() ? "has cluster_state:fail" : fmt::format("has cluster_state:fail ({})", reason));
+    }
+    for (const Bytes name : {"cluster_no_failover_reason", "cluster_config_file_error"}) {
+        if (const std::string text = cluster_info.text(name); !text.empty()) add(fmt::format("has {}:{}", name, text));
+    }
+    if (const double keys = cluster_info.number("cluster_keys_in_unowned_slots"); keys > 0)
+        add(fmt::format("has {} in slots of other shards", counted(static_cast<std::size_t>(keys), "key")));
+    KEEL_TRY(const client::InfoFields info, member.peer->info());
+    if (info.text("master_link_status") == "down") add("is not in sync with its primary");
+    if (const std::string state = info.text("consistency_state");
+        member.slots.any() && !state.empty() && state != "ready")
+        add("has consistency_state:" + state);
+    return {};
+}
+
+}  // namespace
+
+std::vector<std::string> find_problems(const Cluster& cluster) {
+    std::vector<std::string> problems;
+    if (const Slots unassigned = cluster.unassigned_slots(); unassigned.any())
+        problems.push_back(fmt::format("slots {} have no owner", short_ranges_text(unassigned)));
+    if (std::string disagreement = cluster.disagreement(); !disagreement.empty())
+        problems.push_back(std::move(disagreement));
+    for (const Member& member : cluster.members()) {
+        if (const Status read = add_node_problems(member, problems); !read) problems.emplace_back(read.error().text());
+    }
+    return problems;
+}
+
+std::vector<std::string> find_warnings(const Cluster& cluster) {
+    std::set<std::string> hosts;
+    std::map<std::string, std::size_t> primaries_by_host;
+    std::map<std::string, std::set<std::string>> replica_hosts;  // by the ID of the primary
+    std::size_t primaries = 0;
+    for (const Member& member : cluster.members()) {
+        if (member.is_reachable()) hosts.insert(member.address.host);
+        if (member.is_replica && member.is_reachable()) replica_hosts[member.primary].insert(member.address.host);
+        if (member.slots.none()) continue;
+        ++primaries;
+        ++primaries_by_host[member.address.host];
+    }
+    std::vector<std::string> warnings;
+    if (primaries < 3) warnings.emplace_back("fewer than three primaries have slots, so a failed one is not replaced");
+    // A cluster on one host is a test, and one without any replica is a choice.
+    for (const auto& [host, count] : primaries_by_host) {
+        if (hosts.size() > 1 && primaries >= 3 && 2 * count >= primaries)
+            warnings.push_back(fmt::format("host {} has {} of {} primaries: without it, no failover has a majority",
+                                           host, count, primaries));
+    }
+    for (const Member& member : cluster.members()) {
+        if (member.slots.none() || replica_hosts.empty()) continue;
+        const auto found = replica_hosts.find(member.id);
+        if (found == replica_hosts.end())
+            warnings.push_back(fmt::format("primary {} has no replica", member.name()));
+        else if (hosts.size() > 1 && found->second == std::set{member.address.host})
+            warnings.push_back(fmt::format("primary {} and all its replicas are on one host", member.name()));
+    }
+    return warnings;
+}
+
+}  // namespace keel::cluster_tool

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What is wrong with a cluster, in words.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/cluster_tool/cluster.h"
+
+namespace keel::cluster_tool {
+
+// Unreachable and failed nodes, slots without an owner or in a key-by-key migration, disagreements, broken replication
+// links, and voters that could not elect a primary.
+[[nodiscard]] std::vector<std::string> find_problems(const Cluster& cluster);
+
+// Layouts that work now, but would not survive the failure of one node or host.
+[[nodiscard]] std::vector<std::string> find_warnings(const Cluster& cluster);
+
+}  // namespace keel::cluster_tool

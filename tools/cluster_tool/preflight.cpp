@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/cluster_tool/preflight.h"
+
+#include <fmt/core.h>
+
+#include <map>
+
+#include "tools/cluster_tool/migration_job.h"
+#include "tools/cluster_tool/report.h"
+
+namespace keel::cluster_tool {
+
+namespace {
+
+// The sizes of slots are estimates, and an import needs buffers.
+constexpr double kMemoryMargin = 1.1;
+
+Result<std::string> running_migration(const Cluster& cluster) {
+    for (const Member& member : cluster.members()) {
+        if (!member.is_reachable() || member.is_replica) continue;
+        KEEL_TRY(const MigrationJobs jobs, read_migration_jobs(*member.peer));
+        for (const MigrationJob& job : jobs.all) {
+            if (job.is_running())
+                return fmt::format("{} is migrating slots {}", member.name(), short_ranges_text(job.slots));
+        }
+    }
+    return std::string{};
+}
+
+Result<std::string> reason_not_ready(Peer& target) {
+    KEEL_TRY(const client::InfoFields cluster_info, target.cluster_info());
+    if (cluster_info.text("cluster_state") != "ok") return fmt::format("{} has cluster_state:fail", target.name());
+    KEEL_TRY(const client::InfoFields info, target.info());
+    const std::string state = info.text("consistency_state");
+    if (state.empty() || state == "ready" || state == "degraded") return std::string{};
+    return fmt::format("{} has consistency_state:{}; it needs replicas that are voters", target.name(), state);
+}
+
+}  // namespace
+
+Status check_cluster(const Cluster& cluster) {
+    for (const Member& member : cluster.members()) {
+        if (!member.is_reachable()) {
+            if (member.is_failed && member.slots.none()) continue;
+            return Error{member.error};
+        }
+        if (const Slots& open = member.view.self().open_slots; open.any())
+            return Error{fmt::format("node {} has open slots {}. Finish that migration with redis-cli --cluster fix",
+                                     member.name(), short_ranges_text(open))};
+    }
+    if (const Slots unassigned = cluster.unassigned_slots(); unassigned.any() && cluster.disagreement().empty())
+        return Error{fmt::format("slots {} have no owner", short_ranges_text(unassigned))};
+    return {};
+}
+
+Status wait_until_settled(Cluster& cluster) {
+    return cluster.wait_until("the cluster to settle", [&]() -> Result<std::string> {
+        KEEL_TRY(std::string running, running_migration(cluster));
+        if (running.empty()) {
+            KEEL_TRY(check_cluster(cluster));
+        }
+        return running;
+    });
+}
+
+Status check_migration_support(Peer& peer) {
+    KEEL_TRY(const MigrationJobs jobs, read_migration_jobs(peer));
+    if (jobs.is_supported) return {};
+    return Error{fmt::format("node {} lacks CLUSTER MIGRATESLOTS. Upgrade it, or move slots with redis-cli --cluster",
+                             peer.name())};
+}
+
+Status check_free_memory(Peer& peer, double incoming_bytes) {
+    KEEL_TRY(const client::InfoFields info, peer.info());
+    const Bytes limit_name = info.number("maxmemory") > 0 ? "maxmemory" : "total_system_memory";
+    const double limit = info.number(limit_name);
+    const double free = limit - (info.number("used_memory") - info.number("mem_not_counted_for_evict"));
+    const double needed = incoming_bytes * kMemoryMargin;
+    if (limit == 0 || needed == 0 || needed <= free) return {};
+    return Error{fmt::format("node {} does not have enough memory: it needs {}, and has {} free below its {} of {}",
+                             peer.name(), bytes_text(needed), bytes_text(free), limit_name, bytes_text(limit))};
+}
+
+Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load& load) {
+    std::map<std::string, double> incoming_bytes;
+    for (const Move& move : moves) {
+        KEEL_TRY(const Member* const source, cluster.reachable(move.source));
+        if ((move.slots & ~source->slots).any())
+            return Error{fmt::format("the plan is stale: node {} no longer owns slots {}", source->name(),
+                                     short_ranges_text(move.slots & ~source->slots))};
+        KEEL_TRY(check_migration_support(*source->peer));
+        incoming_bytes[move.target] += load.sum(Metric::memory, move.slots);
+    }
+    for (const auto& [id, bytes] : incoming_bytes) {
+        KEEL_TRY(const Member* const target, cluster.reachable(id));
+        if (target->is_replica) return Error{fmt::format("the plan is stale: node {} is a replica", target->name())};
+        KEEL_TRY(check_migration_support(*target->peer));
+        KEEL_TRY(check_free_memory(*target->peer, bytes));
+        KEEL_TRY(wait_for("the target", cluster.timeout_s(), [target] { return reason_not_ready(*target->peer); }));
+    }
+    return {};
+}
+
+}  // namespace keel::cluster_tool
