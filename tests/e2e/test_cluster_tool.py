@@ -87,7 +87,7 @@ def test_apply_evens_out_six_nodes_and_names_a_hot_key(start):
     nodes = created(start, 6, config={"cluster-slot-stats-enabled": "yes"})
     data = store(nodes, skewed_keys([3000, 1500, 800, 400, 300, 0]))
     before = slot_map(nodes[0])
-    plan = tool("plan", "--sample", 0.1, "--by", "memory", via=nodes[0])
+    plan = tool("plan", "--by", "memory", via=nodes[0])
     assert plan["balanced"] and 1 <= len(plan["moves"]) <= 5
     assert 2400 <= sum(move["keys"] for move in plan["moves"]) <= 2600
     assert slot_map(nodes[0]) == before

@@ -46,10 +46,7 @@ Status check_candidate(const Cluster& cluster, const Candidate& node, const std:
 
 // A shard with too few voters refuses to import slots.
 Status check_voter_count(Peer& primary, std::size_t shard_size) {
-    KEEL_TRY(const client::InfoFields info, primary.info());
-    if (info.text("consistency_state") != "forming") return {};
-    KEEL_TRY(const ReplyValue setting, primary.send({"CONFIG", "GET", "consistency-voters"}));
-    const std::uint64_t voters = parse_unsigned(client::field(setting, "consistency-voters").text).value_or(0);
+    KEEL_TRY(const std::size_t voters, awaited_voters(primary));
     if (shard_size >= voters) return {};
     return Error{fmt::format("node {} has consistency-voters {}: name {} after it, or use --no-rebalance",
                              primary.name(), voters, counted(voters - 1, "replica"))};

@@ -86,13 +86,15 @@ Status form(Cluster& cluster, const std::vector<Candidate>& nodes, std::size_t r
     return attach_replicas(cluster, attachments);
 }
 
-Result<std::string> first_problem(const Cluster& cluster) {
+Result<std::string> first_problem(const Cluster& cluster, std::size_t shard_size) {
     for (const Member& member : cluster.members()) {
         KEEL_TRY(cluster.reachable(member.id));
         KEEL_TRY(const client::InfoFields cluster_info, member.peer->cluster_info());
         if (cluster_info.text("cluster_state") != "ok") return member.name() + " has cluster_state:fail";
         KEEL_TRY(const client::InfoFields info, member.peer->info());
         if (info.text("master_link_status") == "down") return member.name() + " has not completed its first sync";
+        KEEL_TRY(const std::size_t voters, awaited_voters(*member.peer));
+        if (voters > 0 && voters <= shard_size) return member.name() + " has consistency_state:forming";
     }
     return std::string{};
 }
@@ -129,7 +131,8 @@ Result<Report> run_create(const client::Connector& connector, const Options& opt
     if (!was_formed) {
         KEEL_TRY(form(cluster, nodes, options.replicas));
     }
-    KEEL_TRY(cluster.wait_until("the cluster to come up", [&] { return first_problem(cluster); }));
+    KEEL_TRY(
+        cluster.wait_until("the cluster to come up", [&] { return first_problem(cluster, options.replicas + 1); }));
     return describe_layout(cluster, was_formed);
 }
 

@@ -49,7 +49,7 @@ std::string missing_link(const std::vector<Peer*>& peers, const std::vector<View
             const NodeLine* const seen = views[i].find(other.id);
             if (seen != nullptr && seen->is_connected) continue;
             const std::string cause = bus_error(*peers[i], other);
-            const std::string text = fmt::format(
+            std::string text = fmt::format(
                 "{} has no link to the cluster bus at {}{}. Check that the bus ports are open in both directions",
                 peers[i]->name(), client::Address{other.address.host, other.bus_port}.text(), cause);
             if (!cause.empty()) return text;
@@ -100,6 +100,13 @@ Status check_not_elsewhere(const Candidate& candidate, const std::vector<Candida
                                  candidate.peer->name(), known.address.text())};
     }
     return {};
+}
+
+Result<std::size_t> awaited_voters(Peer& primary) {
+    KEEL_TRY(const client::InfoFields info, primary.info());
+    if (info.text("consistency_state") != "forming") return std::size_t{0};
+    KEEL_TRY(const ReplyValue setting, primary.send({"CONFIG", "GET", "consistency-voters"}));
+    return std::size_t{parse_unsigned(client::field(setting, "consistency-voters").text).value_or(0)};
 }
 
 Status meet(const std::vector<Peer*>& peers, double timeout_s) {

@@ -26,6 +26,9 @@ struct Candidate {
 [[nodiscard]] Status check_not_elsewhere(const Candidate& candidate, const std::vector<Candidate>& all,
                                          const Cluster& cluster);
 
+// The size of the voter group that a primary is still forming; 0 if there is none, or if it refuses CONFIG GET.
+[[nodiscard]] Result<std::size_t> awaited_voters(Peer& primary);
+
 // Sends CLUSTER MEET until each pair of these nodes has a bus link in both directions.
 [[nodiscard]] Status meet(const std::vector<Peer*>& peers, double timeout_s);
 

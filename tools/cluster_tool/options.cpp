@@ -192,6 +192,13 @@ Status check_combination(Bytes action, const std::set<Bytes>& given) {
     return {};
 }
 
+// Without --by, `plan` and `apply` may choose a rate.
+bool takes_samples(const Options& options) {
+    if (options.watch) return true;
+    return options.metric ? is_rate(*options.metric)
+                          : options.action != Action::add && options.action != Action::remove;
+}
+
 Status check_operands(Bytes action, const Options& options) {
     const bool takes_addresses = options.action == Action::create || options.action == Action::add;
     const bool takes_operands = takes_addresses || options.action == Action::remove;
@@ -244,6 +251,7 @@ Result<Options> parse_options(const std::vector<std::string>& arguments) {
     options.operands.erase(options.operands.begin());
     KEEL_TRY(check_combination(*action, given));
     KEEL_TRY(check_operands(*action, options));
+    if (given.contains("--sample") && !takes_samples(options)) return Error{"--sample needs --by cpu or --by network"};
     apply_defaults(given, options);
     if (options.action != Action::demo) {
         KEEL_TRY(client::complete_connection_options(options.connection));

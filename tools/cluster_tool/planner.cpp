@@ -12,6 +12,7 @@ namespace keel::cluster_tool {
 
 namespace {
 
+constexpr double kSlack = 0.25;         // the part of the tolerance that the plan itself may use up
 constexpr double kEmptySlotBytes = 64;  // so that of two runs with the same data, the shorter one is cheaper
 constexpr double kCheaperRun = 0.8;     // a run that splits a node's range must cost at most this fraction
 
@@ -69,7 +70,7 @@ class Assignment {
         double goal = 0;
     };
 
-    [[nodiscard]] double slack() const { return input_.tolerance / 4; }
+    [[nodiscard]] double slack() const { return kSlack * input_.tolerance; }
     [[nodiscard]] double load_of(unsigned slot) const { return input_.slot_load[slot]; }
 
     [[nodiscard]] std::vector<unsigned> heavy_slots() const {
@@ -276,6 +277,18 @@ std::vector<unsigned> find_obstacles(const PlanInput& input, const Plan& plan, c
     return obstacles;
 }
 
+// Undoes the moves between two nodes that are both close to their goals already.
+void drop_minor_moves(const PlanInput& input, const std::vector<std::size_t>& before, std::vector<std::size_t>& after) {
+    const std::vector<double> loads = node_loads(input, before);
+    const std::vector<double> goals = node_loads(input, after);
+    const auto is_close = [&](std::size_t node) {
+        return std::abs(loads[node] - goals[node]) < kSlack * input.tolerance * goals[node];
+    };
+    for (unsigned slot = 0; slot < kSlots; ++slot) {
+        if (is_close(before[slot]) && is_close(after[slot])) after[slot] = before[slot];
+    }
+}
+
 std::vector<Move> moves_between(const PlanInput& input, const std::vector<std::size_t>& before,
                                 const std::vector<std::size_t>& after) {
     std::map<std::pair<std::size_t, std::size_t>, Slots> by_pair;
@@ -294,6 +307,7 @@ std::vector<Move> moves_between(const PlanInput& input, const std::vector<std::s
 Plan make_plan(const PlanInput& input) {
     const std::vector<std::size_t> before = owners_of(input);
     std::vector<std::size_t> after = Assignment{input, before}.compute();
+    drop_minor_moves(input, before, after);
 
     Plan plan;
     double weights = 0;

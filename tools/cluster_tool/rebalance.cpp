@@ -181,10 +181,10 @@ Result<Report> run_apply(const client::Connector& connector, const Options& opti
         report_verdict(cluster, proposal, options, report);
         return report;
     }
-    report.lines.push_back(
-        fmt::format("The load is still uneven after {} rounds: it changes between samples. Use a "
-                    "longer --sample, or --watch.",
-                    kMaxRounds));
+    const Bytes cause = is_rate(proposal.metric)
+                            ? "It changes between samples: use a longer --sample, or --watch."
+                            : "The data is changing, or a few big keys distort the estimated sizes of slots.";
+    report.lines.push_back(fmt::format("The load is still uneven after {} rounds. {}", kMaxRounds, cause));
     report.json.boolean("balanced", false).objects("obstacles", {});
     report.status = ExitStatus::needs_attention;
     return report;

@@ -28,6 +28,7 @@ class Removal {
         KEEL_TRY(cluster_.refresh());
         KEEL_TRY(identify_nodes());
         KEEL_TRY(check());
+        KEEL_TRY(reattach_replicas(dead_));
         KEEL_TRY(forget(dead_));
         if (options_.accept_data_loss) {
             KEEL_TRY(assign_lost_slots());
@@ -156,7 +157,6 @@ class Removal {
 
     Status forget(const Ids& ids) {
         if (ids.empty()) return {};
-        KEEL_TRY(reattach_replicas(ids));
         for (const std::string& id : ids) cluster_.exclude(id);
         return cluster_.wait_until("the nodes to forget it", [&]() -> Result<std::string> {
             std::string pending;

@@ -18,11 +18,11 @@ namespace keel::cluster_tool {
 
 class Throttle {
   public:
-    static constexpr double kMinBatchBytes = 1 << 20;
+    static constexpr double kMinBatchBytes = 4 << 20;
     static constexpr double kFirstBatchBytes = 16 << 20;
     static constexpr double kMaxBatchBytes = 256 << 20;
     static constexpr double kMinPauseSeconds = 0.25;
-    static constexpr double kMaxPauseSeconds = 8;
+    static constexpr double kMaxPauseSeconds = 4;
 
     explicit Throttle(double max_rise_ms) : max_rise_ms_(max_rise_ms) {}
 

@@ -38,6 +38,7 @@ TEST_CASE("keel-cluster options: an option that would do nothing, or has a bad v
         {"status --tls --cert c.crt", "--cert and --key"},
         {"status --pass=secret", "after --pass"},
         {"apply --plan p --by cpu", "--by cannot be combined with --plan"},
+        {"apply --by keys --sample 5", "--sample needs --by cpu"},
         {"apply --by load", "--by needs slots"},
         {"apply --weight a:1=-1", "--weight needs"},
         {"apply --tolerance", "--tolerance needs a number"},
