@@ -145,7 +145,7 @@ def test_a_busy_cluster_is_balanced_by_cpu_time_while_clients_write(start):
     names = skewed_keys([900, 450, 250, 100, 60, 40])
     with traffic(nodes, [["INCR", name] for name in names]) as rounds:
         # A command's time includes preemption, so on a loaded machine the samples need not converge.
-        result = tool("apply", via=nodes[0], status=None)
+        result = tool("apply", "--sample", 5, via=nodes[0], status=None)
     assert result["metric"] == "cpu" and result["moves"]
     with Router(nodes) as c:
         assert set(c.many(["GET", name] for name in names)) == {b"%d" % len(rounds)}

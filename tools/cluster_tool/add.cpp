@@ -124,6 +124,9 @@ Result<Report> run_add(const client::Connector& connector, const Options& option
                 ? fmt::format("{} is a replica of {}.", member->name(), cluster.name_of(member->primary))
                 : fmt::format("{} is a primary with {}.", member->name(), counted(member->slots.count(), "slot")));
     }
+    if (moves_slots && cluster.slot_map()[primary].none())
+        report.lines.emplace_back(
+            "No move would even out the load. keel-cluster plan names the slots that prevent it.");
     report.json.texts("nodes", ids).text("primary", primary);
     report.add_messages("warnings", "Warning: ", find_warnings(cluster));
     return report;

@@ -15,7 +15,7 @@ namespace keel::cluster_tool {
 
 namespace {
 
-constexpr double kBusyRequestsPerSecond = 100;
+constexpr double kMinSampledRequests = 2000;
 constexpr double kFewKeys = 1000;
 constexpr double kFewBytes = 16 << 20;
 constexpr std::size_t kMaxNamedObstacles = 5;
@@ -67,7 +67,7 @@ Status measure(const Cluster& cluster, const Options& options, const Scope& scop
     if (options.watch && is_rate(proposal.metric)) return {};
     const Load& load = proposal.load;
     if (!options.metric) {
-        if (is_rate(proposal.metric) && !is_busy(proposal)) proposal.metric = Metric::memory;
+        if (is_rate(proposal.metric) && !is_busy(proposal, options.sample_s)) proposal.metric = Metric::memory;
         if (!is_rate(proposal.metric) && load.sum(Metric::keys) < kFewKeys && load.sum(Metric::memory) < kFewBytes)
             proposal.metric = Metric::slots;
     }
@@ -115,10 +115,10 @@ Result<Load> measure_slots(const Cluster& cluster, double seconds) {
     return load;
 }
 
-bool is_busy(const Proposal& proposal) {
+bool is_busy(const Proposal& proposal, double sample_s) {
     return std::any_of(proposal.input.nodes.begin(), proposal.input.nodes.end(), [&](const PlanNode& node) {
         const auto found = proposal.load.nodes.find(node.id);
-        return found != proposal.load.nodes.end() && found->second.requests_per_s >= kBusyRequestsPerSecond;
+        return found != proposal.load.nodes.end() && found->second.requests_per_s * sample_s >= kMinSampledRequests;
     });
 }
 

@@ -38,8 +38,8 @@ struct Proposal {
 // Waits until the cluster has settled, and changes nothing.
 [[nodiscard]] Result<Proposal> propose(Cluster& cluster, const Options& options, const Scope& scope = {});
 
-// Whether a primary serves enough requests for its CPU time or traffic to be more than noise.
-[[nodiscard]] bool is_busy(const Proposal& proposal);
+// Whether a primary served enough requests during the sample for its CPU time or traffic to be more than noise.
+[[nodiscard]] bool is_busy(const Proposal& proposal, double sample_s);
 
 // Each node's load before and after the moves.
 void report_nodes(const Cluster& cluster, const Proposal& proposal, Report& report);

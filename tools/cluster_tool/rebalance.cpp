@@ -72,7 +72,7 @@ class Watcher {
     Watcher(Cluster& cluster, const Options& options) : cluster_(cluster), options_(options) {}
 
     Status observe(const Proposal& proposal) {
-        if (is_rate(proposal.metric) && !is_busy(proposal)) {
+        if (is_rate(proposal.metric) && !is_busy(proposal, options_.sample_s)) {
             policy_.skip();
             print_on_change("idle", "The cluster is idle.");
             return {};

@@ -28,6 +28,7 @@ class Removal {
         KEEL_TRY(cluster_.refresh());
         KEEL_TRY(identify_nodes());
         KEEL_TRY(check());
+        const Ids orphans = orphaned_replicas();
         KEEL_TRY(reattach_replicas(dead_));
         KEEL_TRY(forget(dead_));
         if (options_.accept_data_loss) {
@@ -36,7 +37,7 @@ class Removal {
         KEEL_TRY(drain());
         KEEL_TRY(reattach_replicas(live_));
         KEEL_TRY(reset_and_forget());
-        return describe();
+        return describe(orphans);
     }
 
   private:
@@ -82,7 +83,7 @@ class Removal {
                 KEEL_TRY(check_voters(member));
             }
             if (!member.is_reachable() && member.slots.any() && !dead_.contains(member.id)) {
-                KEEL_TRY(check_orphans(member));
+                KEEL_TRY(check_last_copy(member));
             }
         }
         return {};
@@ -107,7 +108,7 @@ class Removal {
     }
 
     // The replica of an unreachable primary may have the only copy of its slots.
-    [[nodiscard]] Status check_orphans(const Member& primary) const {
+    [[nodiscard]] Status check_last_copy(const Member& primary) const {
         for (const Member& replica : cluster_.members()) {
             if (replica.primary != primary.id || !live_.contains(replica.id)) continue;
             return Error{
@@ -153,6 +154,15 @@ class Removal {
             if (stays(member) && !member.is_replica) primaries.push_back(&member);
         }
         return primaries;
+    }
+
+    [[nodiscard]] Ids orphaned_replicas() const {
+        Ids ids;
+        for (const Member& member : cluster_.members()) {
+            if (stays(member) && (live_.contains(member.primary) || dead_.contains(member.primary)))
+                ids.insert(member.id);
+        }
+        return ids;
     }
 
     Status forget(const Ids& ids) {
@@ -250,7 +260,12 @@ class Removal {
         return refusal;
     }
 
-    Report describe() {
+    Report describe(const Ids& orphans) {
+        for (const Member& member : cluster_.members()) {
+            if (!orphans.contains(member.id)) continue;
+            notes_.push_back(fmt::format("{} is now a replica of {}. Its first sync may still be running.",
+                                         member.name(), cluster_.name_of(member.primary)));
+        }
         Report report;
         moves_.write("Moved", report);
         std::vector<std::string> removed{live_.begin(), live_.end()};
