@@ -3,8 +3,8 @@
 // A running cluster, discovered from one of its nodes: the members, and each member's own view.
 //
 // The list of members and their slots come from the reference view, which is the seed node's as long as that answers. A
-// member that the tool cannot reach has an error instead of a view. It takes no part in the agreement, so that dead nodes
-// do not block a command.
+// member that the tool cannot reach has an error instead of a view. It takes no part in the agreement, so that dead
+// nodes do not block a command.
 //
 // Invariant: refresh() and the waits invalidate all references to Members. Peers stay valid.
 #pragma once

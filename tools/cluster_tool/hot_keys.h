@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Finds the keys that cause a node's or a slot's load. All of it is optional: a node that lacks HOTKEYS, refuses it, or is
-// already tracking for another client yields no keys, and that client's session is left alone.
+// Finds the keys that cause a node's or a slot's load. All of it is optional: a node that lacks HOTKEYS, refuses it, or
+// is already tracking for another client yields no keys, and that client's session is left alone.
 #pragma once
 
 #include <optional>

@@ -6,7 +6,8 @@
 //
 // Invariants:
 //   1. No slot moves unless all moves have passed the checks of preflight.h.
-//   2. The servers complete or roll back each batch on their own. The tool keeps no state, and may be killed at any time.
+//   2. The servers complete or roll back each batch on their own. The tool keeps no state, and may be killed at any
+//      time.
 //   3. A batch starts only after all nodes agree on the previous one, so that their config epochs stay ordered.
 //   4. An interruption cancels the running batch. A failed batch ends the run; it is not retried.
 #pragma once

@@ -3,8 +3,8 @@
 // The planner: which slots to move so that each primary has its share of the load. A pure function.
 //
 // A node's share is the total load times its weight, divided by the sum of the weights. The cluster is balanced if each
-// node is within the tolerance of its share. An unbalanced cluster is moved to the shares themselves, not to the edge of
-// the tolerance, so that noise does not trigger the next plan.
+// node is within the tolerance of its share. An unbalanced cluster is moved to the shares themselves, not to the edge
+// of the tolerance, so that noise does not trigger the next plan.
 //
 //   1. Heavy slots are placed one by one, heaviest first. Each stays on its node if it fits.
 //   2. The light slots even out the rest. They move in runs, which keeps the slot map short.

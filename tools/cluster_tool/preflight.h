@@ -10,8 +10,8 @@
 
 namespace keel::cluster_tool {
 
-// All nodes must be reachable, except those without slots that the cluster has marked as failed. Every slot must have an
-// owner, and none may be open in a key-by-key migration.
+// All nodes must be reachable, except those without slots that the cluster has marked as failed. Every slot must have
+// an owner, and none may be open in a key-by-key migration.
 [[nodiscard]] Status check_cluster(const Cluster& cluster);
 
 // Waits for running migrations, such as that of a killed run, and until the nodes agree. Includes check_cluster.

@@ -2,8 +2,8 @@
 //
 // A plan for a running cluster: measures the load, chooses the metric, calls the planner, and describes the result.
 //
-// Without --by, the metric is cpu if all primaries collect it and one of them is busy, and otherwise memory. A cluster that
-// is nearly empty is balanced by slots, because its few keys say nothing about the keys to come.
+// Without --by, the metric is cpu if all primaries collect it and one of them is busy, and otherwise memory. A cluster
+// that is nearly empty is balanced by slots, because its few keys say nothing about the keys to come.
 #pragma once
 
 #include <set>
@@ -60,7 +60,8 @@ class MoveList {
     double bytes_ = 0;
 };
 
-// Whether the cluster is balanced after the moves. If not, names the slots and keys that prevent it, and sets the status.
+// Whether the cluster is balanced after the moves. If not, names the slots and keys that prevent it, and sets the
+// status.
 void report_verdict(const Cluster& cluster, const Proposal& proposal, const Options& options, Report& report);
 
 }  // namespace keel::cluster_tool

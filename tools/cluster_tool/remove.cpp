@@ -5,8 +5,9 @@
 //     check -> forget dead nodes -> assign lost slots -> drain -> reattach replicas -> reset -> forget -> new IDs
 //
 // Slots move before any replica leaves, because a shard with voters needs its majority to export them. A node is reset
-// before it is forgotten: as long as the cluster lists it, a repeated command finds it and continues. The reset also takes
-// it off its voter list. The final hard reset gives it a new ID, which is not banned, so it can be added again at once.
+// before it is forgotten: as long as the cluster lists it, a repeated command finds it and continues. The reset also
+// takes it off its voter list. The final hard reset gives it a new ID, which is not banned, so it can be added again at
+// once.
 #include <fmt/core.h>
 
 #include <algorithm>

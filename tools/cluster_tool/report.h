@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The tool's output. The result of a command goes to standard output, as text or as one line of JSON. Progress and errors
-// go to standard error.
+// The tool's output. The result of a command goes to standard output, as text or as one line of JSON. Progress and
+// errors go to standard error.
 //
 // Invariant: control characters are escaped in everything that is printed, because key names and the servers' messages
 // are untrusted text.

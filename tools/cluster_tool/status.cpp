@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// `status`: the nodes and their load, hot slots and keys, running migrations, problems and warnings. It waits for nothing
-// but its sample, so it also works on a broken cluster.
+// `status`: the nodes and their load, hot slots and keys, running migrations, problems and warnings. It waits for
+// nothing but its sample, so it also works on a broken cluster.
 #include <fmt/core.h>
 
 #include <algorithm>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Paces a migration by the latency of its source and target. A move is split into batches, each of which is one atomic
-// slot migration. After a batch with high latency, the next is half as large, and follows a pause that doubles each time.
+// slot migration. After a batch with high latency, the next is half as large, and follows a pause that doubles each
+// time.
 #pragma once
 
 #include <algorithm>

@@ -3,8 +3,8 @@
 // Decides when `apply --watch` rebalances. It has no clock: time is counted in samples.
 //
 // Invariants:
-//   1. Slots move only if several consecutive samples each call for it, and so does their mean. The plan is made for the
-//      mean, so a burst moves nothing.
+//   1. Slots move only if several consecutive samples each call for it, and so does their mean. The plan is made for
+//      the mean, so a burst moves nothing.
 //   2. Each rebalancing doubles the number of samples that the next one needs, and a calm period halves it. A load that
 //      keeps shifting is therefore followed less and less often.
 #pragma once
