@@ -119,7 +119,8 @@ def test_a_full_target_a_stale_plan_or_an_unreachable_node_changes_nothing(start
     configure(last, "maxmemory", int(last.info()["used_memory"]) + 1_000_000)
     assert "node %s does not have enough memory" % at(last) in refusal("apply", via=nodes[0])
     assert "enough memory" in refusal("remove", at(nodes[0]), via=nodes[1])
-    assert "enough memory" in tool("plan", via=nodes[0], status=3)["problems"][0]
+    plan = tool("plan", via=nodes[0], status=3)
+    assert "enough memory" in plan["problems"][0] and "estimated from key counts" in plan["notes"][0]
     configure(last, "maxmemory", 0)
     assert "cluster-slot-stats-enabled" in refusal("apply", "--by", "cpu", via=nodes[0])
     order(nodes[0], "SETSLOT", 7, "MIGRATING", id_of(last))
@@ -199,7 +200,7 @@ def test_tls(start):
     assert "certificate verify failed" in refusal("plan", *client, "--cacert", other.path("ca.crt"), via=nodes[0])
     assert tool("plan", *client, "--insecure", via=nodes[0])["balanced"]
     assert "unreachable" in refusal("plan", "--tls", "--insecure", via=nodes[0])
-    assert "unreachable" in refusal("plan", via=nodes[0])
+    assert "This port speaks TLS" in refusal("plan", via=nodes[0])
     # A CA of the system vouches only for the name in the certificate.
     system = {"SSL_CERT_FILE": authority.path("ca.crt")}
     assert "mismatch" in refusal("plan", *client, via=nodes[0], environment=system)

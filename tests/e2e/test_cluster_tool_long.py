@@ -42,6 +42,7 @@ def test_dead_nodes_are_removed_and_do_not_block_other_commands(start):
     assert set(tool("remove", at(nodes[0]), names[4], via=nodes[1])["removed"]) == {names[0], names[4]}
     assert all(set(view(node)) == set(map(id_of, live)) for node in live)
     assert tool("status", "--sample", 0.1, via=new)["problems"] == []
+    wait_for(lambda: "other shards" not in str(tool("status", "--sample", 0.1, via=new)["warnings"]))
     assert missing(live, data) == []
 
 
@@ -162,7 +163,7 @@ def test_six_nodes_are_balanced_by_traffic(start):
 
 
 def test_weight_0_empties_a_node_and_a_big_key_is_named(start):
-    nodes = created(start, 3)
+    nodes = created(start, 3, config={"cluster-slot-stats-enabled": "yes"})
     data = store(nodes, skewed_keys([500, 500, 500]))
     for _ in range(2):
         assert tool("apply", "--by", "keys", "--weight", at(nodes[1]) + "=0", via=nodes[1])["balanced"]

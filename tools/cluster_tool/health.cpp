@@ -26,8 +26,6 @@ Status add_node_problems(const Member& member, std::vector<std::string>& problem
     for (const Bytes name : {"cluster_no_failover_reason", "cluster_config_file_error"}) {
         if (const std::string text = cluster_info.text(name); !text.empty()) add(fmt::format("has {}:{}", name, text));
     }
-    if (const double keys = cluster_info.number("cluster_keys_in_unowned_slots"); keys > 0)
-        add(fmt::format("has {} in slots of other shards", counted(static_cast<std::size_t>(keys), "key")));
     KEEL_TRY(const client::InfoFields info, member.peer->info());
     if (info.text("master_link_status") == "down") add("is not in sync with its primary");
     if (const std::string state = info.text("consistency_state");
@@ -48,6 +46,19 @@ std::vector<std::string> find_problems(const Cluster& cluster) {
         if (const Status read = add_node_problems(member, problems); !read) problems.emplace_back(read.error().text());
     }
     return problems;
+}
+
+std::vector<std::string> find_unowned_keys(const Cluster& cluster) {
+    std::vector<std::string> findings;
+    for (const Member& member : cluster.members()) {
+        if (!member.is_reachable()) continue;
+        const Result<client::InfoFields> info = member.peer->cluster_info();
+        const auto keys = static_cast<std::size_t>(info ? info->number("cluster_keys_in_unowned_slots") : 0);
+        if (keys > 0)
+            findings.push_back(
+                fmt::format("node {} has {} in slots of other shards", member.name(), counted(keys, "key")));
+    }
+    return findings;
 }
 
 std::vector<std::string> find_warnings(const Cluster& cluster) {

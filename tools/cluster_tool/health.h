@@ -14,6 +14,9 @@ namespace keel::cluster_tool {
 // links, and voters that could not elect a primary.
 [[nodiscard]] std::vector<std::string> find_problems(const Cluster& cluster);
 
+// Nodes with keys that clients cannot access. That is normal while a source deletes the keys that it has migrated.
+[[nodiscard]] std::vector<std::string> find_unowned_keys(const Cluster& cluster);
+
 // Layouts that work now, but would not survive the failure of one node or host.
 [[nodiscard]] std::vector<std::string> find_warnings(const Cluster& cluster);
 

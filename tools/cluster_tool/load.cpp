@@ -20,7 +20,8 @@ struct SlotCounters {
 
 // One node's counters at one time.
 struct Reading {
-    double time_s = 0;
+    double info_time_s = 0;
+    double slots_time_s = 0;
     client::InfoFields info{""};
     std::map<unsigned, SlotCounters> slots;
     bool has_bytes = true;
@@ -30,8 +31,9 @@ struct Reading {
 
 using Readings = std::map<std::string, Reading>;
 
-Status read_slot_stats(Peer& peer, Reading& reading) {
-    KEEL_TRY(const ReplyValue reply, peer.call({"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", "16383"}));
+Status read_slot_stats(Peer& peer, SlotRange range, Reading& reading) {
+    KEEL_TRY(const ReplyValue reply, peer.call({"CLUSTER", "SLOT-STATS", "SLOTSRANGE", std::to_string(range.first),
+                                                std::to_string(range.last)}));
     for (const ReplyValue& entry : reply.elements) {
         if (entry.elements.size() != 2 || entry.elements[0].integer < 0 || entry.elements[0].integer >= kSlots)
             return Error{fmt::format("node {} sent invalid CLUSTER SLOT-STATS", peer.name())};
@@ -51,23 +53,38 @@ Status read_slot_stats(Peer& peer, Reading& reading) {
     return {};
 }
 
-Readings read_members(const Cluster& cluster, std::vector<std::string>& errors) {
+// Estimating the sizes of all slots in one command would stall the node's clients.
+void read_all_slot_stats(const Member& member, Reading& reading, std::vector<std::string>& errors) {
+    constexpr unsigned kSlotsPerCall = 512;
+    reading.slots_time_s = now_s();
+    unsigned next = 0;
+    for (const unsigned slot : slots_in(member.slots)) {
+        if (slot < next) continue;
+        next = std::min(slot + kSlotsPerCall, kSlots);
+        if (const Status read = read_slot_stats(*member.peer, {slot, next - 1}, reading); !read) {
+            errors.emplace_back(read.error().text());
+            reading.has_cpu = reading.has_network = false;
+            return;
+        }
+    }
+}
+
+// The slots are read outside the period between the two INFOs, so that reading them does not count as load.
+Readings read_members(const Cluster& cluster, bool begins_sample, std::vector<std::string>& errors) {
     Readings readings;
     for (const Member& member : cluster.members()) {
         if (!member.is_reachable()) continue;
+        Reading reading;
+        if (begins_sample) read_all_slot_stats(member, reading, errors);
         Result<client::InfoFields> info = member.peer->info();
         if (!info) {
             errors.emplace_back(info.error().text());
             continue;
         }
-        Reading& reading = readings[member.id];
         reading.info = *std::move(info);
-        reading.time_s = now_s();
-        if (member.slots.none()) continue;
-        if (const Status read = read_slot_stats(*member.peer, reading); !read) {
-            errors.emplace_back(read.error().text());
-            reading.has_cpu = reading.has_network = false;
-        }
+        reading.info_time_s = now_s();
+        if (!begins_sample) read_all_slot_stats(member, reading, errors);
+        readings[member.id] = std::move(reading);
     }
     return readings;
 }
@@ -79,7 +96,7 @@ double per_second(double first, double last, double seconds) {
 
 NodeLoad node_load(const Reading& first, const Reading& last) {
     const auto rate = [&](Bytes name) {
-        return per_second(first.info.number(name), last.info.number(name), last.time_s - first.time_s);
+        return per_second(first.info.number(name), last.info.number(name), last.info_time_s - first.info_time_s);
     };
     return {.keys = count_keys(last.info),
             .used_memory = last.info.number("used_memory"),
@@ -88,7 +105,7 @@ NodeLoad node_load(const Reading& first, const Reading& last) {
 }
 
 void add_slot_loads(const Reading& first, const Reading& last, bool has_bytes, std::vector<SlotLoad>& slots) {
-    const double seconds = last.time_s - first.time_s;
+    const double seconds = last.slots_time_s - first.slots_time_s;
     const double key_bytes =
         std::max(last.info.number("used_memory_dataset") / std::max(count_keys(last.info), 1.0), 1.0);
     for (const auto& [slot, now] : last.slots) {
@@ -122,16 +139,16 @@ double Load::sum(Metric metric, const Slots& selection) const {
 
 Result<Load> measure_load(const Cluster& cluster, double seconds) {
     Load load;
-    const Readings first = read_members(cluster, load.errors);
+    const Readings first = read_members(cluster, true, load.errors);
     KEEL_TRY(sleep_for(seconds));
     std::vector<std::string> later_errors;
-    const Readings last = seconds > 0 ? read_members(cluster, later_errors) : first;
+    const Readings last = seconds > 0 ? read_members(cluster, false, later_errors) : first;
     if (load.errors.empty()) load.errors = later_errors;
-    const bool has_bytes = std::all_of(last.begin(), last.end(), [](const auto& one) { return one.second.has_bytes; });
+    load.has_bytes = std::all_of(last.begin(), last.end(), [](const auto& one) { return one.second.has_bytes; });
     for (const auto& [id, reading] : last) {
         const Reading& earlier = first.contains(id) ? first.at(id) : reading;
         load.nodes[id] = node_load(earlier, reading);
-        add_slot_loads(earlier, reading, has_bytes, load.slots);
+        add_slot_loads(earlier, reading, load.has_bytes, load.slots);
         load.has_cpu = load.has_cpu && earlier.has_cpu && reading.has_cpu;
         load.has_network = load.has_network && earlier.has_network && reading.has_network;
     }

@@ -35,6 +35,7 @@ struct Load {
     std::map<std::string, NodeLoad> nodes;  // by ID
     std::vector<SlotLoad> slots = std::vector<SlotLoad>(kSlots);
     // Whether all primaries collect these for each slot.
+    bool has_bytes = true;
     bool has_cpu = true;
     bool has_network = true;
     // The nodes that could not be measured, and primaries without CLUSTER SLOT-STATS.
@@ -42,6 +43,10 @@ struct Load {
 
     [[nodiscard]] double sum(Metric metric, const Slots& selection = ~Slots{}) const;
 };
+
+// Why sizes can be wrong without has_bytes.
+inline constexpr Bytes kRoughSizesNote =
+    "slot sizes are estimated from key counts, which misses big keys. On keel, set 'cluster-slot-stats-enabled yes'";
 
 // Reads all reachable members. With 0 seconds it reads them once, and all rates are 0.
 [[nodiscard]] Result<Load> measure_load(const Cluster& cluster, double seconds);

@@ -156,6 +156,9 @@ void report_nodes(const Cluster& cluster, const Proposal& proposal, Report& repo
     }
     report.add_table(rows);
     report.json.text("metric", metric_name(proposal.metric)).objects("nodes", objects);
+    std::vector<std::string> notes;
+    if (proposal.metric == Metric::memory && !proposal.load.has_bytes) notes.emplace_back(kRoughSizesNote);
+    report.add_messages("notes", "Note: ", notes);
 }
 
 void MoveList::add(const Cluster& cluster, const std::vector<Move>& moves, const Load& load) {

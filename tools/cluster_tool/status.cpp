@@ -153,6 +153,9 @@ Result<Report> run_status(const client::Connector& connector, const Options& opt
         notes.push_back("some load is missing: " + load->errors.front());
     else if (!load->has_cpu && !load->has_network)
         notes.emplace_back("hot slots need 'cluster-slot-stats-enabled yes' on all primaries");
+    if (!load->has_bytes) notes.emplace_back(kRoughSizesNote);
+    std::vector<std::string> warnings = find_warnings(cluster);
+    for (std::string& finding : find_unowned_keys(cluster)) warnings.push_back(std::move(finding));
 
     Report report;
     report_members(cluster, *load, report);
@@ -162,7 +165,7 @@ Result<Report> run_status(const client::Connector& connector, const Options& opt
     report_hot_keys(std::move(keys), report);
     report_migrations(cluster, report);
     report.add_messages("notes", "Note: ", notes);
-    report.add_messages("warnings", "Warning: ", find_warnings(cluster));
+    report.add_messages("warnings", "Warning: ", warnings);
     report.add_messages("problems", "Problem: ", problems);
     if (problems.empty())
         report.lines.emplace_back("All slots are served, and all nodes agree.");
