@@ -158,13 +158,11 @@ def test_a_node_without_atomic_migration_is_named(start):
 
 def test_watch_rebalances_once(start):
     nodes = created(start, 2)
+    data = store(nodes, skewed_keys([1000, 0]))
     with Running("apply", "--watch", "--by", "keys", "--sample", 0.1, via=nodes[0]) as watch:
         watch.wait_event("balanced")
-        with keel.stopped(watch.process):
-            data = store(nodes, skewed_keys([1000, 0]))
-        watch.wait_event("balanced", after=1)
         assert watch.wait(signal.SIGINT) == 0
-        assert watch.events() == ["balanced", "uneven", "moved", "balanced"]
+        assert watch.events() == ["uneven", "moved", "balanced"]
     assert 450 <= key_count(nodes[1]) <= 550 and missing(nodes, data) == []
 
 

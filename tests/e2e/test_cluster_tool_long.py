@@ -174,6 +174,19 @@ def test_weight_0_empties_a_node_and_a_big_key_is_named(start):
     assert (obstacle["slot"], obstacle["key"]) == (slot_of("big"), "big")
 
 
+def test_the_documented_acl_permissions_suffice(start):
+    config = {"requirepass": "secret", "masterauth": "secret", "user": "operator on >other-secret +cluster +info +ping"}
+    nodes = empty_nodes(start, 3, config=config)
+    login = ["--user", "operator", "--pass", "other-secret"]
+    tool("create", *login, "--replicas", 1, at(nodes[0]), at(nodes[1]))
+    with nodes[0].client() as c:
+        assert c("AUTH", "secret") == c("SET", "a", 1) == "OK"
+    assert tool("add", *login, at(nodes[2]), via=nodes[0])["moves"]
+    assert tool("remove", *login, at(nodes[0]), at(nodes[1]), via=nodes[0])["moves"]
+    with nodes[2].client() as c:
+        assert c("AUTH", "secret") == "OK" and c("GET", "a") == b"1"
+
+
 def test_watch_continues_after_an_error(start):
     nodes = created(start, 2)
     with Running("apply", "--watch", "--sample", 0.1, "-t", 0.4, via=nodes[0]) as watch:
