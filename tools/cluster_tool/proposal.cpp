@@ -9,6 +9,7 @@
 
 #include "protocol/base/words.h"
 #include "tools/cluster_tool/hot_keys.h"
+#include "tools/cluster_tool/outliers.h"
 #include "tools/cluster_tool/preflight.h"
 
 namespace keel::cluster_tool {
@@ -52,6 +53,22 @@ Result<std::vector<PlanNode>> plan_nodes(const Cluster& cluster, const Options& 
     return nodes;
 }
 
+Result<Load> measure_cpu(const Cluster& cluster, double seconds) {
+    KEEL_TRY(const Load first, measure_slots(cluster, seconds / 2));
+    KEEL_TRY(Load load, measure_slots(cluster, seconds / 2));
+    const auto cpu_times = [](const Load& half) {
+        std::vector<double> times(kSlots);
+        for (unsigned slot = 0; slot < kSlots; ++slot) times[slot] = half.slots[slot].cpu_us_per_s;
+        return times;
+    };
+    const std::vector<double> means = mean_without_spikes(cpu_times(first), cpu_times(load));
+    for (unsigned slot = 0; slot < kSlots; ++slot) load.slots[slot].cpu_us_per_s = means[slot];
+    // Without errors, both halves have all reachable members.
+    for (auto& [id, node] : load.nodes)
+        node.requests_per_s = (node.requests_per_s + first.nodes.at(id).requests_per_s) / 2;
+    return load;
+}
+
 // Sets the metric and the load.
 Status measure(const Cluster& cluster, const Options& options, const Scope& scope, Proposal& proposal) {
     proposal.metric = options.metric.value_or(Metric::memory);
@@ -61,7 +78,8 @@ Status measure(const Cluster& cluster, const Options& options, const Scope& scop
         if (!(proposal.metric == Metric::cpu ? proposal.load.has_cpu : proposal.load.has_network))
             return Error{fmt::format("--by {} needs 'cluster-slot-stats-enabled yes' on all primaries",
                                      metric_name(proposal.metric))};
-        KEEL_TRY(proposal.load, measure_slots(cluster, options.sample_s));
+        const auto measure_rate = proposal.metric == Metric::cpu ? measure_cpu : measure_slots;
+        KEEL_TRY(proposal.load, measure_rate(cluster, options.sample_s));
     }
     // If --watch changed the metric with the traffic, it would move slots back and forth every day.
     if (options.watch && is_rate(proposal.metric)) return {};
