@@ -22,7 +22,15 @@ SlotImport::SlotImport(const MigrationContext& context, const MigrationRecord& r
     : MigrationJob(context, {.name = record.name, .slots = record.slots, .peer = record.peer, .kind = record.kind}),
       state_(State::committed) {
     log_notice("Resuming slot migration {} from node {}", record.name, record.peer);
-    if (record.step == Step::importing) discard(Outcome::failed, "A restart or a failover occurred during slot import");
+    if (record.step != Step::importing) return;
+    if (const SlotSet owned = record.slots.within(cx_.self().slots); !owned.empty()) {
+        log_warning(
+            "This node owns the slots {}, but its data is from before the end of their migration. Keys of these slots "
+            "may be "
+            "missing or incomplete; restore them from a replica or a backup",
+            ranges_text(owned));
+    }
+    discard(Outcome::failed, "A restart or a failover occurred during slot import");
 }
 
 void SlotImport::request(const Node& source) {
@@ -220,8 +228,8 @@ void SlotImport::on_lost(const std::string& why) {
 
 bool SlotImport::abort(Outcome outcome, const std::string& why) {
     // A source that has lost its record never asks for the outcome, so the operator can discard an import in doubt.
-    const bool is_forced = state_ == State::committed && outcome == Outcome::cancelled && !may_take_ &&
-                           source_owns_slots();
+    const bool is_forced =
+        state_ == State::committed && outcome == Outcome::cancelled && !may_take_ && source_owns_slots();
     if (state_ >= State::committed && !is_forced) return false;
     if (state_ > State::admitting) {
         discard(outcome, why);

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "cluster/atomic/ledger.h"
 #include "cluster/key_retention.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
@@ -35,11 +36,12 @@ void ForeignKeys::tick(std::int64_t now_us) {
     const cluster::SlotSet reported = std::exchange(slots_, {});
     count_ = 0;
     if (nodes.self().is_replica) return;  // it may not know what its primary is importing
-    const SlotFilter* const hidden = deps_.keyspace.hidden_slots();
+    cluster::SlotSet migrating;
+    for (const auto& [name, record] : deps_.ledger.records()) migrating = migrating.with(record.slots);
     for (int i = 0; i < deps_.keyspace.count(); ++i) {
         const Database& db = deps_.keyspace.db(i);
         for (unsigned slot = 0; slot < kSlotCount && db.size() > 0; ++slot) {
-            if (hidden != nullptr && (*hidden)[slot]) continue;
+            if (migrating.test(slot)) continue;
             const std::size_t keys =
                 cluster::is_unowned(nodes, slot) ? db.slot_size(static_cast<std::uint16_t>(slot)) : 0;
             count_ += keys;

@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -21,11 +23,16 @@
 
 namespace keel {
 
+namespace {
+constexpr std::size_t kMaxUnsentBytes = std::size_t{128} * 1024;
+}  // namespace
+
 class SlotSender::ChunkQueue {
   public:
     // Blocks while the queue is full.
     Status push(std::string chunk) {
         constexpr std::size_t kMaxChunks = 32;
+        memory_bytes_ += chunk.capacity();
         std::unique_lock lock{mutex_};
         has_room_.wait(lock, [this] { return is_closed_ || chunks_.size() < kMaxChunks; });
         if (is_closed_) return Error{"the migration has ended"};
@@ -39,6 +46,7 @@ class SlotSender::ChunkQueue {
         if (chunks_.empty()) return {};
         std::string chunk = std::move(chunks_.front());
         chunks_.pop_front();
+        memory_bytes_ -= chunk.capacity();
         if (chunks_.size() == kRefillChunks) has_room_.notify_one();
         return chunk;
     }
@@ -48,6 +56,7 @@ class SlotSender::ChunkQueue {
         error_ = std::move(error);
         has_room_.notify_one();
     }
+    [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
     std::string error() {
         const std::scoped_lock lock{mutex_};
         return error_;
@@ -57,6 +66,7 @@ class SlotSender::ChunkQueue {
     std::mutex mutex_;
     std::condition_variable has_room_;
     std::deque<std::string> chunks_;
+    std::atomic<std::uint64_t> memory_bytes_ = 0;
     bool is_closed_ = false;
     std::string error_;
 };
@@ -94,9 +104,26 @@ SlotSender::~SlotSender() {
 }
 
 void SlotSender::add_write(unsigned slot, int db, std::span<const Bytes> words) {
+    constexpr std::size_t kChunkBytes = std::size_t{16} * 1024;
+    constexpr std::size_t kSelectBytes = 32;
     if (!slots_.test(slot)) return;
-    if (std::exchange(db_, db) != db) append_request(backlog_, {"SELECT", integer_text(db)});
-    append_request(backlog_, words);
+    const std::size_t needed = request_bytes(words) + kSelectBytes;
+    if (backlog_.empty() || backlog_.back().capacity() - backlog_.back().size() < needed) {
+        backlog_.emplace_back().reserve(std::max(needed, kChunkBytes));
+        backlog_capacity_ += backlog_.back().capacity();
+        db_ = -1;  // SNAPSHOT-EOF may come between two chunks, and selects database 0 on a keel target
+    }
+    std::string& chunk = backlog_.back();
+    const std::size_t before = chunk.size();
+    if (std::exchange(db_, db) != db) append_request(chunk, {"SELECT", integer_text(db)});
+    append_request(chunk, words);
+    backlog_bytes_ += chunk.size() - before;
+}
+
+// The allocator rounds sizes up by at most a quarter.
+std::uint64_t SlotSender::memory_bytes() const {
+    const std::uint64_t bytes = backlog_capacity_ + unsent_bytes_ + (queue_ != nullptr ? queue_->memory_bytes() : 0);
+    return bytes + bytes / 4;
 }
 
 Status SlotSender::work(OutgoingLink& link) {
@@ -104,19 +131,21 @@ Status SlotSender::work(OutgoingLink& link) {
     if (queue_ != nullptr) {
         KEEL_TRY(send_snapshot(link));
     }
-    progress_.backlog_bytes = backlog_.size() + link.unsent();
     const std::uint64_t limit = deps_.settings.clients.replica_output.hard_bytes;
-    if (limit != 0 && backlog_.size() + (queue_ == nullptr ? link.unsent() : 0) > limit)
+    if (limit != 0 && backlog_bytes_ > limit)
         return Error{"The writes to the migrating slots exceed `client-output-buffer-limit replica`"};
-    if (queue_ != nullptr) return {};
-    const std::int64_t max_unsent = deps_.settings.cluster.slot_migration_failover_bytes;
-    has_caught_up_ = max_unsent < 0 || std::cmp_less_equal(link.unsent(), max_unsent);
-    flush(link);
+    if (queue_ == nullptr) {
+        const std::uint64_t was_unsent = link.unsent();
+        while (!backlog_.empty() && link.unsent() < kMaxUnsentBytes) send_backlog_chunk(link);
+        const std::int64_t max_unsent = deps_.settings.cluster.slot_migration_failover_bytes;
+        has_caught_up_ = max_unsent < 0 || std::cmp_less_equal(was_unsent + backlog_bytes_, max_unsent);
+    }
+    unsent_bytes_ = link.unsent();
+    progress_.backlog_bytes = backlog_bytes_ + unsent_bytes_;
     return {};
 }
 
 Status SlotSender::send_snapshot(OutgoingLink& link) {
-    constexpr std::size_t kMaxUnsentBytes = std::size_t{128} * 1024;
     if (task_ != 0) {
         progress_.keys_sent = deps_.source.figures().keys_written;
         if (const auto end = deps_.source.poll(task_)) {
@@ -144,10 +173,17 @@ Status SlotSender::send_snapshot(OutgoingLink& link) {
     return {};
 }
 
+void SlotSender::send_backlog_chunk(OutgoingLink& link) {
+    std::string& chunk = backlog_.front();
+    backlog_bytes_ -= chunk.size();
+    backlog_capacity_ -= chunk.capacity();
+    progress_.bytes_sent += chunk.size();
+    link.send(std::move(chunk));
+    backlog_.pop_front();
+}
+
 void SlotSender::flush(OutgoingLink& link) {
-    progress_.bytes_sent += backlog_.size();
-    link.send(std::exchange(backlog_, {}));
-    db_ = -1;  // SNAPSHOT-EOF may come next, which selects database 0 on a keel target
+    while (!backlog_.empty()) send_backlog_chunk(link);
 }
 
 }  // namespace keel

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <span>
 #include <string>
@@ -45,19 +46,24 @@ class SlotSender {
 
     [[nodiscard]] const cluster::SlotSet& slots() const { return slots_; }
     [[nodiscard]] bool has_caught_up() const { return has_caught_up_; }
+    [[nodiscard]] std::uint64_t memory_bytes() const;
     [[nodiscard]] const Progress& progress() const { return progress_; }
 
   private:
     class ChunkQueue;
     [[nodiscard]] Status send_snapshot(OutgoingLink& link);
+    void send_backlog_chunk(OutgoingLink& link);
 
     const ClusterDependencies& deps_;
     const cluster::SlotSet slots_;
     std::shared_ptr<ChunkQueue> queue_;  // null after the snapshot
     int task_ = 0;                       // 0: it has ended
     Status status_;
-    std::string backlog_;
-    int db_ = -1;  // that the backlog has selected
+    std::deque<std::string> backlog_;  // each chunk begins with SELECT
+    std::uint64_t backlog_bytes_ = 0;
+    std::uint64_t backlog_capacity_ = 0;
+    std::uint64_t unsent_bytes_ = 0;  // of the link, at the last work()
+    int db_ = -1;                     // that the last chunk has selected
     bool has_caught_up_ = false;
     Progress progress_;
 };

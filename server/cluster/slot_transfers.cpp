@@ -151,7 +151,7 @@ SlotSender::Progress SlotTransfers::progress(const std::string& name) const {
 
 std::uint64_t SlotTransfers::buffer_bytes() const {
     std::uint64_t bytes = 0;
-    for (const auto& [id, transfer] : transfers_) bytes += transfer.sender->progress().backlog_bytes;
+    for (const auto& [id, transfer] : transfers_) bytes += transfer.sender->memory_bytes();
     return bytes;
 }
 
@@ -161,11 +161,13 @@ Status SlotTransfers::check_memory(std::uint64_t bytes) const {
     if (deps_.settings.memory.max_bytes == 0) return {};
     const bool may_evict = deps_.evictor.may_evict();
     const std::uint64_t free = deps_.evictor.free_bytes();
-    if (bytes <= free || (may_evict && deps_.settings.cluster.slot_import_evicts)) return {};
+    const bool evicts = may_evict && deps_.settings.cluster.slot_import_evicts;
+    // Imported keys cannot be evicted. A larger import could evict all other keys, and then still fail.
+    if (bytes <= free || (evicts && bytes <= deps_.settings.memory.max_bytes / 2)) return {};
     return Error{
         fmt::format("OOM The target has {} bytes free below maxmemory{}. Raise maxmemory or move fewer slots{}", free,
                     bytes > 1 ? fmt::format(", and the slots need about {}", bytes) : "",
-                    may_evict ? ", or set cluster-slot-import-evicts" : "")};
+                    may_evict && !evicts ? ", or set cluster-slot-import-evicts" : "")};
 }
 
 bool SlotTransfers::delete_keys(const SlotSet& slots) {

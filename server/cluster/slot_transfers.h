@@ -45,7 +45,7 @@ class SlotTransfers final : public cluster::MigrationHost {
     [[nodiscard]] bool has_paused_slots() const { return has_paused_slots_; }
     // Of a running or recent export.
     [[nodiscard]] SlotSender::Progress progress(const std::string& name) const;
-    // Writes that wait to be sent. They do not count against maxmemory.
+    // Of what waits to be sent. It does not count against maxmemory.
     [[nodiscard]] std::uint64_t buffer_bytes() const;
 
     // ---- cluster::MigrationHost

@@ -42,6 +42,12 @@ constexpr ErrorText kOtherChild{
     "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a "
     "BGSAVE whenever possible."};
 
+bool is_importing(const cluster::MigrationLedger& ledger) {
+    const auto& records = ledger.records();
+    return std::any_of(records.begin(), records.end(),
+                       [](const auto& named) { return named.second.step == cluster::MigrationRecord::Step::importing; });
+}
+
 // What the writer of the file needed for its data; 0: it does not say.
 std::uint64_t memory_told(const rdb::SnapshotLoader& loader) {
     for (const auto& [name, value] : loader.facts()) {
@@ -289,6 +295,7 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
 
 Status Snapshots::save_now() {
     ++figures_.saves;
+    has_partial_import_ = is_importing(deps_.replay.ledger);
     deps_.stream.hand_over();  // the file says where in the stream it is
     saves_to_ = path();
     logged_at_fork_ = deps_.append_log.has_all();
@@ -327,6 +334,7 @@ void Snapshots::on_saved() {
 
 Status Snapshots::start_child() {
     scheduled_ = false;
+    has_partial_import_ = is_importing(deps_.replay.ledger);
     ++figures_.saves;
     deps_.stream.hand_over();
     dirty_at_fork_ = deps_.stats.dirty;
@@ -420,6 +428,9 @@ void Snapshots::cron() {
     guard_.cron();
     if (!deps_.role.has_data) return;
     if (deps_.append_log.child_running() || deps_.source.running()) return;  // one at a time
+    // A restart from that snapshot would serve the imported slots with a part of their keys.
+    if (has_partial_import_ && !is_importing(deps_.replay.ledger) && !deps_.append_log.on() && !deps_.settings.snapshot.save.empty())
+        scheduled_ = true;
     if (may_retry() && (scheduled_ || save_point_reached())) static_cast<void>(start_child());
 }
 

@@ -113,6 +113,7 @@ class Snapshots final : private rdb::LibrarySink {
     Figures figures_;
     std::unique_ptr<GradualLoad> load_;
     bool scheduled_ = false;
+    bool has_partial_import_ = false;  // the last snapshot was taken during an atomic slot migration to this shard
     bool flushed_ = false;
     bool replacing_libraries_ = false;
     std::uint64_t dirty_at_fork_ = 0;

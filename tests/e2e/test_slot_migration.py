@@ -143,7 +143,7 @@ def test_an_interrupted_migration_leaves_nothing_on_the_target(start, how, state
 def test_a_target_without_enough_memory_refuses_before_it_evicts(start):
     source, target = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru"})
     put_keys(source, 4000, "v" * 1000)
-    put_keys(target, 4000, "v" * 1000, prefix="{a}")
+    put_keys(target, 10_000, "v" * 1000, prefix="{a}")
     run(target, "CONFIG", "SET", "maxmemory", int(target.info("memory")["used_memory"]) + 2_000_000)
     begin(source, target)
     assert "the slots need about" in wait_state(source, "failed")["message"]
@@ -151,6 +151,31 @@ def test_a_target_without_enough_memory_refuses_before_it_evicts(start):
     run(target, "CONFIG", "SET", "cluster-slot-import-evicts", "yes")
     migrate(source, target)
     assert int(target.info("stats")["evicted_keys"]) > 0
+
+
+def test_an_import_that_can_never_fit_evicts_nothing(start):
+    source, target = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru", "cluster-slot-import-evicts": "yes"})
+    put_keys(source, 2000, "v" * 10_000)
+    put_keys(target, 2000, "v" * 1000, prefix="{a}")
+    run(target, "CONFIG", "SET", "maxmemory", int(target.info("memory")["used_memory"]) + 2_000_000)
+    begin(source, target)
+    assert "the slots need about" in wait_state(source, "failed")["message"]
+    assert run(target, "DBSIZE") == 2000
+
+
+def test_buffered_writes_evict_no_keys_on_the_source(start):
+    source, target = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru"})
+    put_keys(source, 5000, "v" * 1000)
+    run(source, "CONFIG", "SET", "maxmemory", int(source.info("memory")["used_memory"]) + 6_000_000)
+    hold_snapshot(source)
+    begin(source, target)
+    wait_state(source, "snapshotting")
+    with source.client() as c:
+        for _ in range(45):
+            c.pipeline([["SET", TAG + "0", "w" * 10_000]] * 100)
+    hold_snapshot(source, False)
+    wait_state(source, "success")
+    assert (int(source.info("stats")["evicted_keys"]), run(target, "DBSIZE")) == (0, 5000)
 
 
 def test_keys_that_the_target_already_has_are_not_overwritten(start):

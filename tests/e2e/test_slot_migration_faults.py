@@ -55,6 +55,22 @@ def test_a_target_that_restarts_deletes_the_partial_copy(start, files):
     assert_settled(nodes, [source])
 
 
+def test_a_snapshot_of_a_partial_import_is_replaced_at_once(start):
+    source, target = nodes = cluster(start, 2, config={"save": "3600 1"})
+    put_keys(source, KEYS, "v" * 1000)
+    hold_snapshot(source)
+    begin(source, target)
+    wait_for(lambda: stored(target) > 0, 30)
+    assert run(target, "SAVE") == "OK"
+    hold_snapshot(source, False)
+    wait_state(source, "success")
+    target.wait_log("Background saving terminated with success", 20)
+    stop(target)
+    start_again(target)
+    agreed(nodes)
+    assert stored(target) == KEYS
+
+
 def test_a_source_that_dies_during_the_snapshot_keeps_its_slots(start):
     source, target = nodes = cluster(start, 2, config=AOF)
     put_keys(source, KEYS, "v" * 1000)
