@@ -35,7 +35,9 @@ SlotExport::SlotExport(const MigrationContext& context, const MigrationRecord& r
       state_(State::in_doubt),
       paused_us_(now()) {
     // If nodes.conf still has the slots, no key was deleted yet, or they have returned since an old snapshot was saved.
-    if (record.step == Step::released && !record.slots.intersects(cx_.self().slots)) state_ = State::cleaning;
+    // An unknown target means that the snapshot was restored into another cluster.
+    const bool is_current = !record.slots.intersects(cx_.self().slots) && cx_.node.nodes().find(record.peer) != nullptr;
+    if (record.step == Step::released && is_current) state_ = State::cleaning;
     log_notice("Resuming slot migration {} to node {}", record.name, record.peer);
 }
 

@@ -39,6 +39,9 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     [[nodiscard]] std::size_t size() const noexcept { return Index::size() + (held_ != nullptr ? held_->size() : 0); }
     [[nodiscard]] bool empty() const noexcept { return size() == 0; }
 
+    // The index must not be empty.
+    [[nodiscard]] Item* any() { return Index::empty() ? *held_->begin() : Index::front(); }
+
     void hold(Item* item) {
         Index::erase(item);
         if (held_ == nullptr) held_ = std::make_unique<std::unordered_set<Item*>>();

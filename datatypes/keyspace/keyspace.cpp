@@ -57,7 +57,7 @@ std::size_t Database::deadline_count() const { return deadlines_->size(); }
 
 std::size_t Database::member_deadline_count() const { return member_deadlines_->size(); }
 const Entry* Database::one_with_member_deadline() const {
-    return member_deadlines_->size() == 0 ? nullptr : member_deadlines_->front();
+    return member_deadlines_->size() == 0 ? nullptr : member_deadlines_->any();
 }
 
 const Entry* Database::next_due() {

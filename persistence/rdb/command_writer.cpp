@@ -21,7 +21,7 @@ namespace {
 // Collects the arguments of a variadic command, and whole commands into chunks.
 class CommandBatch {
   public:
-    explicit CommandBatch(absl::FunctionRef<Status(std::string)> emit) : emit_(emit) {}
+    explicit CommandBatch(CommandSink& sink) : sink_(sink) {}
 
     // `key` may be null. Both must stay valid until the next begin() or flush().
     void begin(Bytes command, const Bytes* key) {
@@ -30,6 +30,9 @@ class CommandBatch {
         key_ = key;
     }
     [[nodiscard]] bool continues(Bytes command) const { return command_ == command; }
+    void expect_argument(std::size_t bytes) {
+        if (bytes > kChunkBytes) sink_.expect_argument(bytes);
+    }
     void add(Bytes argument) {
         append_bulk(arguments_, argument);
         ++count_;
@@ -72,12 +75,12 @@ class CommandBatch {
     }
     void emit_from(std::size_t bytes) {
         if (chunk_.size() < bytes) return;
-        if (status_) status_ = emit_(std::move(chunk_));
+        if (status_) status_ = sink_.write(std::move(chunk_));
         chunk_ = {};
         chunk_.reserve(kChunkBytes + kChunkBytes / 4);
     }
 
-    absl::FunctionRef<Status(std::string)> emit_;
+    CommandSink& sink_;
     Status status_;
     Bytes command_;
     const Bytes* key_ = nullptr;
@@ -109,6 +112,7 @@ class ElementSaver final : public Saver {
     // The number of elements, and then the container of a list node or the TTL of a field.
     void length(std::uint64_t value) override { last_length_ = value; }
     void string(Bytes text) override {
+        out_.expect_argument(text.size());
         switch (tag_) {
             case RdbTag::string: return add_string(text);
             case RdbTag::list_quicklist2: return add_list_node(text);
@@ -119,6 +123,7 @@ class ElementSaver final : public Saver {
     }
     void integer_string(std::int64_t integer) override { string(integer_text(integer)); }
     void squeezed_string(Bytes lzf, std::size_t bytes) override {
+        out_.expect_argument(bytes);
         std::string text(bytes, '\0');
         KEEL_CHECK(lzf_unfold(lzf, text.data(), bytes, bytes));
         string(text);
@@ -180,10 +185,32 @@ class ElementSaver final : public Saver {
     bool has_field_ = false;
 };
 
+// Only a stream can be large.
+std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue save_value, CommandBatch& out) {
+    struct GrowingPayload final : ByteSink {
+        explicit GrowingPayload(CommandBatch& batch) : out(batch) {}
+        Status write(Bytes more) override {
+            out.expect_argument(bytes.size() + more.size());
+            bytes += more;
+            return {};
+        }
+        CommandBatch& out;
+        std::string bytes;
+    };
+    constexpr Writer::Options kOptions{.squeeze = false, .checksum = true};
+    GrowingPayload large{out};
+    const bool is_stream = type_of(header.tag) == Type::stream;
+    Writer writer = is_stream ? Writer{kOptions, large} : Writer{kOptions};
+    write_payload(writer, header.tag, header.version, save_value);
+    if (!is_stream) return std::string{writer.bytes()};
+    writer.flush();
+    return std::move(large.bytes);
+}
+
 }  // namespace
 
-Status write_commands(SnapshotStream& stream, absl::FunctionRef<Status(std::string chunk)> emit) {
-    CommandBatch out{emit};
+Status write_commands(SnapshotStream& stream, CommandSink& sink) {
+    CommandBatch out{sink};
     int db = -1;
     std::uint16_t slot = 0;
     std::string name;
@@ -200,9 +227,8 @@ Status write_commands(SnapshotStream& stream, absl::FunctionRef<Status(std::stri
             if (previous != slot || !out.continues(command)) out.begin(command, nullptr);
             save_value(saver);
         } else if (command.empty()) {
-            Writer payload{{.squeeze = false, .checksum = true}};
-            write_payload(payload, header.tag, header.version, save_value);
-            out.write({"RESTORE", own_name, integer_text(has_ttl ? header.deadline : 0), payload.bytes(), "ABSTTL"});
+            const std::string payload = payload_of(header, save_value, out);
+            out.write({"RESTORE", own_name, integer_text(has_ttl ? header.deadline : 0), payload, "ABSTTL"});
         } else {
             out.begin(command, &own_name);
             save_value(saver);

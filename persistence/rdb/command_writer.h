@@ -7,15 +7,25 @@
 //     packed encodings, streams      RESTORE
 #pragma once
 
-#include <absl/functional/function_ref.h>
-
+#include <cstddef>
 #include <string>
 
 #include "persistence/rdb/snapshot_stream.h"
 
 namespace keel::rdb {
 
-// `emit` gets whole commands, some 64 KB at a time. The plan must have SnapshotContent::as_payloads.
-Status write_commands(SnapshotStream& stream, absl::FunctionRef<Status(std::string chunk)> emit);
+class CommandSink {
+  public:
+    // Whole commands, some 64 KB at a time.
+    virtual Status write(std::string chunk) = 0;
+    // An argument of this size is about to be copied, several times.
+    virtual void expect_argument(std::size_t bytes) = 0;
+
+  protected:
+    ~CommandSink() = default;
+};
+
+// The plan must have SnapshotContent::as_payloads.
+Status write_commands(SnapshotStream& stream, CommandSink& sink);
 
 }  // namespace keel::rdb

@@ -35,7 +35,11 @@ void write_status(Reply& out, Bytes text) {
 
 std::string message_of(const ReplyValue& reply) {
     constexpr std::size_t kMaxBytes = 512;
-    if (reply.is_error()) return "-" + reply.text.substr(0, kMaxBytes);
+    if (reply.is_error()) {
+        const bool needs_login =
+            reply.text.starts_with("NOAUTH") || reply.text.find("unauthenticated") != std::string::npos;
+        return "-" + reply.text.substr(0, kMaxBytes) + (needs_login ? " (set masterauth on this node)" : "");
+    }
     return (reply.elements.size() >= 3 ? reply.elements[2].text : reply.text).substr(0, kMaxBytes);
 }
 

@@ -49,6 +49,7 @@ bool writes_to_other_database(const Call& call, int db) {
 
 Error script_error(const Error& routed, const Call& call) {
     const Bytes name = call.command->name();
+    if (routed.is(kFenced)) return kFenced;
     if (routed.is(errors::kClusterDown)) return kScriptDown;
     if (routed.is(errors::kClusterDownReadOnly)) return kScriptDownReadOnly;
     if (routed.is(errors::kClusterDownSlot)) return kScriptUnboundSlot;
@@ -214,6 +215,8 @@ Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
     Keys keys;
     add_keys(call, deps_.scripting.runner.selected_db(), keys);
     if (keys.slot == -1) return {};
+    if (client.import_slots != nullptr)
+        return (*client.import_slots)[static_cast<std::size_t>(keys.slot)] ? Status{} : Status{kScriptForeignKey};
     if (const Status routed = route(client, call, keys, client.asking != Asking::no); !routed)
         return script_error(routed.error(), call);
     if (slot != -1 && slot != keys.slot) return kScriptCrossSlot;

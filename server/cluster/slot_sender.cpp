@@ -75,11 +75,20 @@ SlotSender::SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& 
     : deps_(deps), slots_(slots), queue_(std::make_shared<ChunkQueue>()) {
     slots.each([this](unsigned slot) { progress_.keys_total += count_keys(deps_.keyspace, slot); });
     SnapshotTask task = snapshot_task(deps.settings.process, ChildWork::snapshot);
-    task.sink = [queue = queue_](int, rdb::SnapshotStream& stream) {
-        Status written = rdb::write_commands(stream, [&](std::string chunk) -> Status {
-            KEEL_TRY(queue->push(std::move(chunk)));
-            return stream.note_progress();
-        });
+    task.sink = [queue = queue_, largest = largest_bytes_](int, rdb::SnapshotStream& stream) {
+        struct Sink final : rdb::CommandSink {
+            Sink(ChunkQueue& to, rdb::SnapshotStream& from, std::atomic<std::size_t>& peak)
+                : queue(to), stream(from), largest(peak) {}
+            Status write(std::string chunk) override {
+                KEEL_TRY(queue.push(std::move(chunk)));
+                return stream.note_progress();
+            }
+            void expect_argument(std::size_t bytes) override { largest = std::max(largest.load(), bytes); }
+            ChunkQueue& queue;
+            rdb::SnapshotStream& stream;
+            std::atomic<std::size_t>& largest;
+        } sink{*queue, stream, *largest};
+        Status written = rdb::write_commands(stream, sink);
         if (!written) queue->close(std::string{written.error().text()});
         return written;
     };
@@ -108,6 +117,7 @@ void SlotSender::add_write(unsigned slot, int db, std::span<const Bytes> words) 
     constexpr std::size_t kSelectBytes = 32;
     if (!slots_.test(slot)) return;
     const std::size_t needed = request_bytes(words) + kSelectBytes;
+    largest_write_bytes_ = std::max(largest_write_bytes_, needed);
     if (backlog_.empty() || backlog_.back().capacity() - backlog_.back().size() < needed) {
         backlog_.emplace_back().reserve(std::max(needed, kChunkBytes));
         backlog_capacity_ += backlog_.back().capacity();
@@ -120,10 +130,12 @@ void SlotSender::add_write(unsigned slot, int db, std::span<const Bytes> words) 
     backlog_bytes_ += chunk.size() - before;
 }
 
-// The allocator rounds sizes up by at most a quarter.
+// An upper bound: too low a value would evict keys. The allocator rounds sizes up by at most a quarter, and the buffers of
+// the encoder and of the link keep the capacity that their largest argument needed.
 std::uint64_t SlotSender::memory_bytes() const {
     const std::uint64_t bytes = backlog_capacity_ + unsent_bytes_ + (queue_ != nullptr ? queue_->memory_bytes() : 0);
-    return bytes + bytes / 4;
+    constexpr std::uint64_t kCopies = 6;
+    return bytes + bytes / 4 + kCopies * std::max(largest_bytes_->load(), largest_write_bytes_);
 }
 
 Status SlotSender::work(OutgoingLink& link) {

@@ -8,6 +8,7 @@
 // Invariant: the link gets whole commands, so the caller can send messages of its own at any time.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -58,6 +59,9 @@ class SlotSender {
     const cluster::SlotSet slots_;
     std::shared_ptr<ChunkQueue> queue_;  // null after the snapshot
     int task_ = 0;                       // 0: it has ended
+    // Of an argument in the snapshot, whose thread sets it.
+    std::shared_ptr<std::atomic<std::size_t>> largest_bytes_ = std::make_shared<std::atomic<std::size_t>>(0);
+    std::size_t largest_write_bytes_ = 0;
     Status status_;
     std::deque<std::string> backlog_;  // each chunk begins with SELECT
     std::uint64_t backlog_bytes_ = 0;

@@ -138,6 +138,7 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     Session& client = session_of(cx);
     client_ = &client;
     session_.db_index = client.db_index;
+    session_.is_obeyed = client.import_slots != nullptr;  // some stream commands are propagated as scripts
     session_.no_touch = client.no_touch;
     session_.import_source = client.import_source;
     session_.rights = client.rights;

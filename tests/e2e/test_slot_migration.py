@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Atomic slot migration between keel nodes: what moves, what clients see, and what is refused."""
+import os
 import threading
 
 import pytest
@@ -176,6 +177,36 @@ def test_buffered_writes_evict_no_keys_on_the_source(start):
     hold_snapshot(source, False)
     wait_state(source, "success")
     assert (int(source.info("stats")["evicted_keys"]), run(target, "DBSIZE")) == (0, 5000)
+
+
+@pytest.mark.parametrize("words", [["SET"], ["RPUSH"], ["XADD", "*", "field"]], ids=lambda words: words[0])
+def test_a_large_value_evicts_no_keys_on_the_source(start, words):
+    source, target = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru"})
+    put_keys(source, 2000, "v" * 1000, prefix="{b}")
+    run(source, words[0], TAG, *words[1:], os.urandom(20_000_000))
+    wait_for(lambda: int(source.info("memory")["used_memory"]) < 35_000_000)
+    run(source, "CONFIG", "SET", "maxmemory", int(source.info("memory")["used_memory"]) + 6_000_000)
+    migrate(source, target)
+    assert (int(source.info("stats")["evicted_keys"]), stored(target)) == (0, 1)
+
+
+def test_stream_commands_that_are_propagated_as_scripts_move(start):
+    source, target = cluster(start, 2)
+    put_keys(source, 3000)
+    stream = TAG + "stream"
+    with source.client() as c:
+        c.pipeline([["XADD", stream, "1-1", "f", "v"], ["XGROUP", "CREATE", stream, "group", 0],
+                    ["XREADGROUP", "GROUP", "group", "ann", "STREAMS", stream, ">"]])
+        hold_snapshot(source)
+        begin(source, target)
+        wait_state(source, "snapshotting")
+        add = ["XADD", stream, "IDMP", "producer", "message", "*", "f", "w"]
+        replies = c.pipeline([["XCFGSET", stream, "IDMP-MAXSIZE", 50], add, ["XNACK", stream, "group", "FAIL", "IDS", 1, "1-1"]])
+        assert not any(isinstance(reply, Error) for reply in replies)
+        pending = c("XPENDING", stream, "group")
+    hold_snapshot(source, False)
+    wait_state(source, "success")
+    assert (run(target, *add), run(target, "XPENDING", stream, "group")) == (replies[1], pending)
 
 
 def test_keys_that_the_target_already_has_are_not_overwritten(start):
