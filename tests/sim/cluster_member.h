@@ -40,14 +40,14 @@ struct ShardData {
     }
 };
 
-class ClusterMember final : public cluster::Host {
+class ClusterMember : public cluster::Host {
   public:
     ClusterMember(ClusterWorld& world, int number);
 
     // ---- The process
 
-    void start();
-    void crash();
+    virtual void start();
+    virtual void crash();
     void pause(std::int64_t us);
     [[nodiscard]] bool is_alive() const { return node_ != nullptr; }
     [[nodiscard]] bool is_paused() const;
@@ -114,6 +114,8 @@ class ClusterMember final : public cluster::Host {
     void on_publish(Bytes /*channel*/, Bytes /*text*/, bool /*to_shard*/) override {}
 
   private:
+    friend class AtomicMember;
+
     class ProcessClock final : public Clock {
       public:
         explicit ProcessClock(const ClusterMember& member) : member_(member) {}
@@ -126,8 +128,8 @@ class ClusterMember final : public cluster::Host {
     };
     void tick();
     void write_file();
-    void copy_data();
-    void finish_promotion();
+    virtual void copy_data();
+    virtual void finish_promotion();
 
     ClusterWorld& world_;
     ProcessClock clock_{*this};

@@ -10,6 +10,7 @@
 //   --mass 1         a third of the primaries die at once; --steps counts the rounds
 //   --single 1       one fault at a time, and the cluster recovers in between; --steps counts the faults
 //   --migration 1    key migration under faults (cluster_migration.h); --steps counts the rounds
+//   --atomic 1       atomic slot migration under faults (cluster_atomic.h); --steps counts the rounds
 //   --without RULE   clusters that lack a rule: it ends well as soon as one of them fails
 #include <algorithm>
 #include <array>
@@ -19,6 +20,7 @@
 #include <string>
 
 #include "protocol/base/log.h"
+#include "tests/sim/cluster_atomic.h"
 #include "tests/sim/cluster_migration.h"
 #include "tests/sim/cluster_world.h"
 
@@ -31,13 +33,16 @@ struct NamedRule {
     Rule rule;
     const char* failure;  // that its lack leads to; empty: any
 };
-constexpr std::array<NamedRule, 7> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
-                                           {"whole-data", Rule::whole_data, "without the data"},
-                                           {"pauses-forgiven", Rule::pauses_forgiven, "which had no trouble"},
-                                           {"target-commit", Rule::target_commit, "lost key"},
-                                           {"source-commit", Rule::source_commit, "lost update"},
-                                           {"steady-clock", Rule::steady_clock, ""},
-                                           {"greater-epoch", Rule::greater_epoch, ""}}};
+constexpr std::array<NamedRule, 10> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
+                                            {"whole-data", Rule::whole_data, "without the data"},
+                                            {"pauses-forgiven", Rule::pauses_forgiven, "which had no trouble"},
+                                            {"target-commit", Rule::target_commit, "lost key"},
+                                            {"source-commit", Rule::source_commit, "lost update"},
+                                            {"handover-acks", Rule::handover_acks, "acknowledged"},
+                                            {"replicated-ledger", Rule::replicated_ledger, "acknowledged"},
+                                            {"slot-fence", Rule::slot_fence, "two shards"},
+                                            {"steady-clock", Rule::steady_clock, ""},
+                                            {"greater-epoch", Rule::greater_epoch, ""}}};
 
 }  // namespace
 
@@ -61,6 +66,7 @@ int main(int argc, char** argv) {
         if (name == "--busy") plan.is_busy = value != 0;
         if (name == "--mass") plan.single_faults = plan.mass_failure = value != 0;
         if (name == "--migration") plan.migration = value != 0;
+        if (name == "--atomic") plan.atomic = value != 0;
         if (name == "--steps") steps = static_cast<int>(value);
         if (name == "--without") {
             const auto* const rule = std::find_if(
@@ -78,6 +84,7 @@ int main(int argc, char** argv) {
             traced = true;
         }
     }
+    if (plan.atomic) plan.nodes = keel::sim::AtomicMember::kShards * (plan.replicas + 1);
     std::setvbuf(stdout, nullptr, _IONBF, 0);  // the log goes the same way
     if (!traced) keel::log_level(keel::LogLevel::nothing);
     keel::sim::ClusterWorld::Figures sum;
@@ -86,6 +93,8 @@ int main(int argc, char** argv) {
         keel::sim::ClusterWorld world{seed, plan, traced};
         if (plan.migration)
             keel::sim::MigrationScenario{world}.run(steps);
+        else if (plan.atomic)
+            keel::sim::AtomicScenario{world}.run(steps);
         else if (plan.single_faults)
             world.run_single_faults(steps);
         else

@@ -11,6 +11,7 @@
 
 #include "cluster/message.h"
 #include "protocol/base/log.h"
+#include "tests/sim/cluster_atomic_member.h"
 
 namespace keel::sim {
 
@@ -39,7 +40,8 @@ ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tra
     trouble_us_.assign(count, std::vector<std::int64_t>(count));
     suspected_.resize(count);
     for (int i = 0; i < plan.nodes; ++i) {
-        members_.push_back(std::make_unique<ClusterMember>(*this, i));
+        members_.push_back(plan.atomic ? std::make_unique<AtomicMember>(*this, i)
+                                       : std::make_unique<ClusterMember>(*this, i));
         members_.back()->ip = new_address();
         constexpr double kMaxOff = 0.02;
         members_.back()->speed = 1 + kMaxOff * (2 * random_.unit() - 1);
@@ -95,7 +97,7 @@ void ClusterWorld::step() {
     for (const auto& one : members_) one->step();
     if (ticks_first) deliver();
     constexpr int kWrites = 2;
-    for (int i = 0; i < kWrites; ++i) {
+    for (int i = 0; i < kWrites && !plan_.atomic; ++i) {
         const auto slot = static_cast<unsigned>(random_.below(kSlotCount));
         for (const auto& one : members_) static_cast<void>(one->write(slot));
     }

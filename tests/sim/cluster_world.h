@@ -59,7 +59,10 @@ enum class Rule : std::uint8_t {
     steady_clock,
     greater_epoch,
     target_commit,
-    source_commit
+    source_commit,
+    handover_acks,
+    replicated_ledger,
+    slot_fence
 };
 
 struct ClusterPlan {
@@ -71,6 +74,7 @@ struct ClusterPlan {
     bool is_busy = false;       // processes stall often, and disks are slow
     bool mass_failure = false;  // the only single fault is (q)
     bool migration = false;     // cluster_migration.h
+    bool atomic = false;        // cluster_atomic.h
     Rule without = Rule::none;
     [[nodiscard]] bool lacks(Rule rule) const { return without == rule; }
 };
@@ -125,6 +129,7 @@ class ClusterWorld {
     keel::Cluster settings;
 
   private:
+    friend class AtomicScenario;
     friend class MigrationScenario;
 
     struct Chunk {

@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tests/sim/cluster_atomic.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/log.h"
+
+namespace keel::sim {
+
+AtomicScenario::AtomicScenario(ClusterWorld& world) : world_(world), clients_(world, hosts_) {
+    for (const auto& one : world.members())
+        hosts_.push_back(std::make_unique<AtomicHost>(world, member(one->number), queues_));
+}
+
+AtomicMember& AtomicScenario::member(int number) const { return static_cast<AtomicMember&>(world_.member(number)); }
+
+template <typename Item>
+const Item& AtomicScenario::choose(const std::vector<Item>& items) {
+    return items[world_.random().below(items.size())];
+}
+
+void AtomicScenario::run(int rounds) {
+    if (world_.error().empty()) set_up();
+    for (int i = 0; i < rounds && world_.error().empty(); ++i) run_round();
+}
+
+void AtomicScenario::set_up() {
+    // The groups of voters are fixed.
+    world_.settings.allow_replica_migration = !world_.plan().has_voters && world_.one_in(2);
+    constexpr unsigned kShare = kSlotCount / AtomicMember::kShards;
+    for (unsigned first = 0; first < kSlotCount; first += kShare) {
+        // A primary without keys would wait for a replica to take over when it restarts.
+        if (first + kShare < kSlotCount) {
+            clients_.add_slot(first + 2);
+            clients_.increment(first + 2);
+        }
+        for (const unsigned slot : {first, first + 1}) {
+            slots_.push_back(slot);
+            clients_.add_slot(slot);
+            clients_.increment(slot);
+        }
+    }
+    cluster::SlotSet rest;
+    rest.set_range(slots_.back() + 1, kSlotCount - 1);
+    member(AtomicMember::kShards - 1).node().release_slots(rest);
+    member(0).node().release_slots(rest);
+    member(0).node().add_slots(rest);
+    static_cast<void>(member(0).node().bump_epoch());
+    settle();
+}
+
+// ---- A round
+
+void AtomicScenario::run_round() {
+    const bool is_single = world_.plan().single_faults;
+    int faults = is_single ? 1 : static_cast<int>(world_.random().below(7));
+    world_.trace(fmt::format("a round with up to {} faults begins", faults));
+    clients_write_ = true;
+    involved_.clear();
+    while (involved_.empty() || world_.one_in(2)) start_migration();
+    std::int64_t until_us = world_.now_us() + kSecondUs;
+    int countdown = -1;  // steps until the next fault
+    while (world_.error().empty() && world_.now_us() < until_us) {
+        step();
+        if (world_.one_in(is_single ? 100 : 40)) start_migration();
+        const bool is_aimed = has_new_record() && world_.one_in(is_single ? 5 : 3);
+        if (countdown < 0 && (is_aimed || world_.one_in(150))) countdown = static_cast<int>(world_.up_to(5));
+        if (countdown < 0 || countdown-- > 0 || faults-- <= 0) continue;
+        inject_fault();
+        if (!is_single && world_.one_in(2)) countdown = static_cast<int>(world_.up_to(5));
+        until_us = std::max(until_us, world_.now_us() + world_.up_to(5 * world_.node_timeout_us()));
+    }
+    if (is_single && !restarts_us_.empty() && world_.one_in(2)) await_service();
+    end_faults();
+    settle();
+}
+
+void AtomicScenario::start_migration() {
+    const unsigned first = world_.one_in(3) ? slots_.back() : choose(slots_);
+    AtomicHost* const source = clients_.server_of(first);
+    AtomicHost* const target = choose(hosts_).get();
+    if (source == nullptr || target == nullptr || target == source || !target->member().runs() ||
+        target->member().self().is_replica)
+        return;
+    cluster::SlotSet slots;
+    const bool takes_all = world_.one_in(2);
+    for (const unsigned slot : slots_) {
+        if (slot == first || (source->serves(slot) && (takes_all || world_.one_in(3)))) slots.set(slot);
+    }
+    const std::string& target_id = target->member().id();
+    const bool is_import = world_.one_in(4);
+    log_role(static_cast<char>('0' + (is_import ? target : source)->member().number));
+    if (is_import) {
+        if (!target->migrations().request_import(slots)) return;
+    } else {
+        if (!source->migrations().check_start() || !source->migrations().check_export(slots, target_id)) return;
+        source->migrations().start_export(slots, target_id);
+    }
+    ++world_.figures_.orders;
+    involved_.insert(involved_.end(), {source->member().number, target->member().number});
+}
+
+void AtomicScenario::step() {
+    world_.step();
+    for (const auto& [number, due_us] : std::map{restarts_us_}) {
+        if (world_.now_us() >= due_us) restart(member(number));
+    }
+    if (heals_us_ != 0 && world_.now_us() >= heals_us_) heal();
+    for (const auto& host : hosts_) {
+        if (!host || !host->member().runs()) continue;
+        host->step();
+        for (const auto& job : host->migrations().jobs()) {
+            const cluster::MigrationJob::Summary& summary = job->summary();
+            if (summary.outcome == cluster::MigrationJob::Outcome::success && succeeded_.insert(summary.name).second)
+                world_.figures_.moves += summary.slots.count();
+        }
+    }
+    clients_.step();
+    if (clients_write_) clients_.increment(choose(slots_));
+}
+
+bool AtomicScenario::has_new_record() {
+    std::uint64_t versions = 0;
+    for (const auto& host : hosts_) {
+        if (host && host->member().is_primary()) versions += host->member().ledger().version();
+    }
+    return std::exchange(ledger_versions_, versions) != versions;
+}
+
+// ---- Faults
+
+void AtomicScenario::inject_fault() {
+    const std::vector<AtomicMember*> group = member(choose(involved_)).group();
+    const auto primary = std::ranges::find_if(group, [](auto* one) { return one->is_alive() && one->is_primary(); });
+    AtomicMember& any = *choose(group);
+    AtomicMember& victim = primary != group.end() && !world_.one_in(4) ? **primary : any;
+    if (!victim.runs()) return;
+    AtomicHost& host = *hosts_[ClusterWorld::index(victim.number)];
+    const auto trace = [&](const AtomicMember& one, const char* what) {
+        log_role(static_cast<char>('0' + one.number));
+        world_.trace(fmt::format("fault: {} {}", one.number, what));
+    };
+    switch (world_.random().below(12)) {
+        case 0:
+            trace(victim, "cancels its migrations");
+            // A cancel in doubt overrides a failed target, and the operator accepts the loss of its writes.
+            if (std::ranges::none_of(host.migrations().jobs(),
+                                     [](auto& job) { return job->state_name() == "in-doubt"; }))
+                host.migrations().cancel([](const auto&) { return true; });
+            return;
+        case 1: trace(victim, "loses its channels"); return host.break_channels();
+        case 2: trace(victim, "stalls"); return victim.pause(world_.up_to(4 * world_.node_timeout_us()));
+        case 3: trace(any, "lags"); return any.delay_replication(world_.up_to(2 * world_.node_timeout_us()));
+        case 4: trace(victim, "is partitioned"); return isolate(victim, false);
+        case 5: trace(any, "is partitioned on the bus"); return isolate(any, true);
+        case 6:
+        case 7:
+            if (!any.runs() || !any.self().is_replica) return;
+            trace(any, "runs CLUSTER FAILOVER");
+            // Without voters, FORCE discards writes by design.
+            return static_cast<void>(any.node().fail_over(world_.plan().has_voters && world_.one_in(2)
+                                                              ? cluster::FailoverKind::forced
+                                                              : cluster::FailoverKind::coordinated));
+        default: trace(victim, "is killed"); return kill(victim);
+    }
+}
+
+void AtomicScenario::kill(AtomicMember& victim) {
+    ++world_.figures_.crashes;
+    hosts_[ClusterWorld::index(victim.number)].reset();
+    victim.crash();
+    restarts_us_[victim.number] = world_.now_us() + world_.up_to(world_.one_in(2) ? kSecondUs / 2 : 20 * kSecondUs);
+    // Voters tolerate the loss of a minority's data.
+    if (!world_.one_in(3) || std::ranges::any_of(victim.group(), &AtomicMember::is_recovering)) return;
+    world_.trace(fmt::format("{} loses its data", victim.number));
+    victim.lose_data();
+}
+
+void AtomicScenario::restart(AtomicMember& victim) {
+    world_.trace(fmt::format("{} restarts", victim.number));
+    restarts_us_.erase(victim.number);
+    victim.start();
+    hosts_[ClusterWorld::index(victim.number)] = std::make_unique<AtomicHost>(world_, victim, queues_);
+}
+
+void AtomicScenario::isolate(AtomicMember& victim, bool is_bus_only) {
+    const std::size_t number = ClusterWorld::index(victim.number);
+    for (std::size_t other = 0; other < hosts_.size(); ++other)
+        world_.blocked_[number][other] = world_.blocked_[other][number] = other != number;
+    victim.has_bus_fault = is_bus_only;
+    heals_us_ = world_.now_us() + world_.up_to(5 * world_.node_timeout_us());
+}
+
+void AtomicScenario::heal() {
+    world_.trace("all partitions end");
+    heals_us_ = 0;
+    for (auto& row : world_.blocked_) std::fill(row.begin(), row.end(), false);
+    for (const auto& one : world_.members()) member(one->number).has_bus_fault = false;
+}
+
+// ---- Recovery
+
+void AtomicScenario::await_service() {
+    const std::int64_t until_us = world_.now_us() + 10 * world_.node_timeout_us();
+    restarts_us_.begin()->second = until_us + kSecondUs;
+    while (world_.error().empty()) {
+        const auto unserved =
+            std::ranges::find(slots_, nullptr, [this](unsigned slot) { return clients_.server_of(slot); });
+        if (unserved == slots_.end()) return;
+        if (world_.now_us() > until_us)
+            world_.fail(fmt::format("slot {} is not served while one node is down", *unserved));
+        step();
+    }
+}
+
+void AtomicScenario::end_faults() {
+    if (!world_.error().empty()) return;
+    heal();
+    while (!restarts_us_.empty()) restart(member(restarts_us_.begin()->first));
+    world_.end_faults();
+}
+
+// The state must last for half a second, so that no election is still under way.
+void AtomicScenario::settle() {
+    constexpr int kStepsBetweenChecks = 10;
+    const std::int64_t begun_us = world_.now_us();
+    std::int64_t unsettled_us = begun_us;
+    while (world_.error().empty()) {
+        clients_write_ = clients_write_ && world_.now_us() - begun_us < kSecondUs / 2;
+        for (int i = 0; i < kStepsBetweenChecks && world_.error().empty(); ++i) step();
+        std::string reason = clients_.find_unsettled();
+        if (reason.empty()) reason = world_.disagreement();
+        if (!reason.empty()) unsettled_us = world_.now_us();
+        if (reason.empty() && world_.now_us() - unsettled_us >= kSecondUs / 2) return clients_.acknowledge_all();
+        if (unsettled_us - begun_us > 60 * kSecondUs) world_.fail("the cluster does not settle: " + reason);
+    }
+}
+
+}  // namespace keel::sim
