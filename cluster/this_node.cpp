@@ -40,7 +40,8 @@ void ThisNode::restore(const SavedNodes& saved) {
         node.at = one.at;
         node.host_name = one.host_name;
         node.label = one.label;
-        node.epoch = one.epoch;
+        // The line of a replica has its primary's epoch, which can exceed the one that the replica is elected in.
+        node.epoch = one.is_replica && !one.is_self ? 0 : one.epoch;
         node.no_failover = one.no_failover;
         node.created_us = now;
         if (node.is_self) continue;
