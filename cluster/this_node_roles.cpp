@@ -92,7 +92,7 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
     SlotSet slots;
     known.each([&](unsigned slot) {
         const Node* const owner = nodes_.owner(slot);
-        if (owner == nullptr || owner->epoch < epoch) slots.set(slot);
+        if (owner == nullptr || owner->epoch < epoch || unclaimed_.test(slot)) slots.set(slot);
     });
     if (slots.empty() && nodes_.self().is_replica) return false;
     nodes_.self().slots.without(known).each([&](unsigned slot) { assign(slot, nullptr); });
