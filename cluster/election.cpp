@@ -71,7 +71,8 @@ bool Election::check_candidacy(std::int64_t now) {
 std::string Election::find_obstacle(std::int64_t now) const {
     const Node& primary = *cx_.nodes.self().primary;
     if (manual_.allows_election()) return {};
-    if (primary.slot_count == 0 && cx_.nodes.arriving().empty()) return "its primary has no slots";
+    const bool is_migrating = !cx_.nodes.arriving().empty() || cx_.host.data().is_migrating_slots;
+    if (primary.slot_count == 0 && !is_migrating) return "its primary has no slots";
     if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
     if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
     for (const Node* const sibling : primary.replicas) {

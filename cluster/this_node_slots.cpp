@@ -36,7 +36,9 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
     const bool has_new_primary =
         !had_slots && slots.empty() && same_shard && self.primary != &node && leader.epoch < epoch;
-    if (is_replaced || has_new_primary) {
+    // The successor may have yet to take imported slots from its ledger. An election for those would split the shard.
+    const bool awaits_import = lost > 0 && same_shard && self.is_replica && host_.data().is_migrating_slots;
+    if (is_replaced || has_new_primary || awaits_import) {
         follow_slot_owner(node);
     } else if (lost > 0) {
         if (same_shard) retention_.on_partly_replaced(node);

@@ -26,7 +26,9 @@ struct MigrationContext {
     [[nodiscard]] const Node& self() const { return node.nodes().self(); }
     [[nodiscard]] bool has_voters() const { return handover.context().host.data().is_voter; }
     // A primary that was absent may have been replaced, and must not take a new epoch.
-    [[nodiscard]] bool may_take_epoch() const { return node.is_up() && !handover.is_replaced(); }
+    [[nodiscard]] bool may_take_epoch() const {
+        return !handover.was_absent() && !node.is_silent() && !handover.is_replaced();
+    }
     // `cluster-manual-failover-timeout`
     [[nodiscard]] std::int64_t handover_timeout_us() const {
         return handover.context().settings.manual_failover_timeout_ms * 1000;
@@ -36,6 +38,8 @@ struct MigrationContext {
 // Waits until the writes up to some point would survive a failover.
 class Barrier {
   public:
+    static constexpr std::int64_t kShortPatienceUs = 500'000;
+
     // Starts at the first call that can write. Without voters it also passes after `patience_us`: a stalled replica must not
     // stop migrations.
     [[nodiscard]] bool poll(const MigrationContext& cx, std::int64_t patience_us = kShortPatienceUs);
@@ -43,7 +47,6 @@ class Barrier {
     void reset() { offset_.reset(), has_passed_ = false; }
 
   private:
-    static constexpr std::int64_t kShortPatienceUs = 500'000;
     std::optional<std::uint64_t> offset_;
     std::int64_t started_us_ = 0;
     bool has_passed_ = false;

@@ -212,6 +212,7 @@ void AtomicMigrations::resume_jobs() {
 
 void AtomicMigrations::poll() {
     if (is_idle()) return;
+    cx_.handover.watch(cx_.node.is_up(), cx_.clock.steady_us());
     const bool is_primary = !cx_.self().is_replica && cx_.handover.context().host.is_primary();
     if (is_primary) {
         resume_jobs();
@@ -231,6 +232,7 @@ void AtomicMigrations::poll() {
     update_slots();
     trim_history();
     if (active_.empty() && questions_.empty() && cx_.ledger.records().empty()) idle_version_ = cx_.ledger.version();
+    if (is_idle()) cx_.handover.stop_watching();
 }
 
 void AtomicMigrations::update_slots() {

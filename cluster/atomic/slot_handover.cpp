@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "cluster/atomic/slot_handover.h"
 
+#include <algorithm>
+
 namespace keel::cluster {
 
 Node* SlotHandover::primary_of(const std::string& peer) const {
@@ -24,18 +26,55 @@ SlotSet SlotHandover::owned_by(const std::string& peer, const SlotSet& slots) co
     return slots.without(others);
 }
 
+// A primary took these slots, and was then replaced by a replica that did not know of that.
+SlotSet SlotHandover::held_by_predecessors() const {
+    const Node& leader = cx_.nodes.leader();
+    SlotSet held;
+    for (const auto& [id, node] : cx_.nodes.all()) {
+        if (node->slot_count > 0 && node->epoch < leader.epoch && in_one_shard(*node, leader))
+            held = held.with(node->slots);
+    }
+    return held;
+}
+
 SlotSet SlotHandover::available_from(const std::string& peer, const SlotSet& slots) const {
     SlotSet unassigned = slots;
     for (const auto& [id, node] : cx_.nodes.all()) {
         if (node->slot_count > 0) unassigned = unassigned.without(node->slots);
     }
-    return unassigned.with(owned_by(peer, slots)).without(cx_.nodes.leader().slots);
+    const SlotSet inherited = slots.within(held_by_predecessors());
+    return unassigned.with(inherited).with(owned_by(peer, slots)).without(cx_.nodes.leader().slots);
 }
 
 bool SlotHandover::is_claimed(const SlotSet& slots) const {
     bool is_claimed = false;
-    slots.without(unclaimed_).each([&](unsigned slot) { is_claimed = is_claimed || cx_.nodes.owner(slot) != nullptr; });
+    slots.without(unclaimed_).without(held_by_predecessors()).each([&](unsigned slot) {
+        is_claimed = is_claimed || cx_.nodes.owner(slot) != nullptr;
+    });
     return is_claimed;
+}
+
+bool SlotHandover::reaches_majority(std::int64_t now) const {
+    const auto reached = std::ranges::count_if(cx_.nodes.all(), [&](const auto& entry) {
+        const Node& node = *entry.second;
+        const bool is_recent = node.data_received_us != 0 && now - node.data_received_us <= cx_.node_timeout_us();
+        return node.is_voting_primary() && (node.is_self || (node.is_up() && is_recent));
+    });
+    return static_cast<std::size_t>(reached) >= cx_.nodes.quorum();
+}
+
+// The cluster state alone would not do: with `cluster-require-full-coverage` it stays down until the slots are taken.
+void SlotHandover::watch(bool is_up, std::int64_t now) {
+    constexpr std::int64_t kMinStallUs = 250'000;
+    constexpr std::int64_t kUpdateUs = 2'000'000;  // for configuration updates to arrive
+    if (watched_us_ != 0 && now - watched_us_ > std::max(cx_.node_timeout_us() / 2, kMinStallUs)) stalled_us_ = now;
+    if (is_up)
+        minority_us_ = 0;
+    else if (watched_us_ == 0 || !reaches_majority(now))
+        minority_us_ = now;
+    watched_us_ = now;
+    const std::int64_t absent_us = std::max(stalled_us_, minority_us_);
+    was_absent_ = absent_us != 0 && now - absent_us < kUpdateUs;
 }
 
 void SlotHandover::take(const std::string& peer, const SlotSet& slots, std::int64_t now) {

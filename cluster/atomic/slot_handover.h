@@ -23,11 +23,17 @@ class SlotHandover {
     [[nodiscard]] Node* primary_of(const std::string& peer) const;
     // Those of `slots` that the peer's shard owns.
     [[nodiscard]] SlotSet owned_by(const std::string& peer, const SlotSet& slots) const;
-    // Those that it owns, or that have no owner.
+    // Those that it owns, that have no owner, or that a former primary of this shard still has.
     [[nodiscard]] SlotSet available_from(const std::string& peer, const SlotSet& slots) const;
-    // Whether an owner still claims any of them.
+    // Whether another shard still claims any of them.
     [[nodiscard]] bool is_claimed(const SlotSet& slots) const;
     [[nodiscard]] bool is_replaced() const { return retention_.has_successor(); }
+
+    // At least once per tick during a migration. `is_up`: the cluster state is ok here.
+    void watch(bool is_up, std::int64_t now);
+    void stop_watching() { watched_us_ = 0; }
+    // This node has recently stalled or been in a minority. Other nodes may have given it up, and it may not know that yet.
+    [[nodiscard]] bool was_absent() const { return was_absent_; }
 
     // This shard becomes the owner of the slots that are available from the peer. A primary announces that with a new epoch.
     void take(const std::string& peer, const SlotSet& slots, std::int64_t now);
@@ -42,11 +48,18 @@ class SlotHandover {
     bool set_fenced(const SlotSet& slots) { return std::exchange(fenced_, slots) != slots; }
 
   private:
+    [[nodiscard]] bool reaches_majority(std::int64_t now) const;
+    [[nodiscard]] SlotSet held_by_predecessors() const;
+
     const NodeContext& cx_;
     SlotSet& unclaimed_;
     KeyRetention& retention_;
     SlotMigration& manual_;
     SlotSet fenced_;
+    std::int64_t watched_us_ = 0;  // 0: not watching
+    std::int64_t stalled_us_ = 0;
+    std::int64_t minority_us_ = 0;
+    bool was_absent_ = false;
 };
 
 }  // namespace keel::cluster

@@ -129,12 +129,17 @@ void SlotImport::poll_transfer() {
 void SlotImport::poll_committed() {
     // Valkey serves the slots again if it sees no claim for this long after FAILOVER-GRANTED.
     constexpr std::int64_t kValkeyPauseUs = 1'500'000;
+    // The source may have given this node up in its absence, and has to ask again.
+    if (!cx_.may_take_epoch()) may_take_ = is_asked_ = false;
     const SlotSet available = cx_.handover.available_from(summary_.peer, summary_.slots);
     const bool owns_any = summary_.slots.intersects(cx_.self().slots);
     if (!available.empty()) {
         if (summary_.kind == PeerKind::other && time_in_state_us() > kValkeyPauseUs) may_take_ = false;
         const bool is_free = !cx_.handover.is_claimed(available);
-        if ((may_take_ || is_free) && cx_.may_take_epoch() && barrier_.poll(cx_)) {
+        // Silent replicas can mean that this node is partitioned. A question from the source shows that it is not.
+        const bool is_reachable = is_asked_ || is_free || summary_.kind == PeerKind::other;
+        const std::int64_t patience_us = is_reachable ? Barrier::kShortPatienceUs : cx_.host.idle_timeout_us();
+        if ((may_take_ || is_free) && cx_.may_take_epoch() && barrier_.poll(cx_, patience_us)) {
             cx_.handover.take(summary_.peer, available, now());
         } else {
             if (summary_.kind == PeerKind::other && !is_free && time_in_state_us() > cx_.host.idle_timeout_us())
@@ -158,6 +163,10 @@ void SlotImport::poll_committed() {
     const bool is_unreachable_voter = summary_.kind == PeerKind::voters && source != nullptr && !source->is_up();
     const bool is_settled = summary_.kind == PeerKind::other || (has_waited && !is_unreachable_voter);
     if ((!is_done_ && !is_settled) || !cx_.host.can_write()) return;
+    // After a restart, either the ledger or nodes.conf must show that this shard has the slots.
+    Host& node_host = cx_.handover.context().host;
+    if (save_ == 0) save_ = node_host.save();
+    if (node_host.saved(save_) == Saved::not_yet) return;
     write_record(Step::finished);
     state_ = State::ended;
 }
@@ -189,7 +198,7 @@ Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
     }
     is_done_ = is_done_ || outcome == Said::done;
     if (owns_all && barrier_.poll(cx_)) return outcome == Said::done ? "OK" : "COMMITTED";
-    may_take_ = true;
+    may_take_ = is_asked_ = true;
     return {};
 }
 

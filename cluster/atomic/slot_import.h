@@ -80,8 +80,10 @@ class SlotImport final : public MigrationJob {
     State state_;
     std::uint64_t memory_bytes_ = 0;
     std::optional<std::uint64_t> fsync_;
-    bool may_take_ = false;  // the source is known not to serve the slots
-    bool is_done_ = false;   // the source has released them
+    std::uint64_t save_ = 0;  // of nodes.conf with the slots
+    bool may_take_ = false;   // the source is known not to serve the slots
+    bool is_asked_ = false;   // by RESOLVE
+    bool is_done_ = false;    // the source has released them
     Outcome discard_outcome_ = Outcome::failed;
 };
 
