@@ -60,6 +60,7 @@ void AtomicScenario::run_round() {
     world_.trace(fmt::format("a round with up to {} faults begins", faults));
     clients_write_ = true;
     involved_.clear();
+    disturbed_.clear();
     while (involved_.empty() || world_.one_in(2)) start_migration();
     std::int64_t until_us = world_.now_us() + kSecondUs;
     int countdown = -1;  // steps until the next fault
@@ -138,6 +139,7 @@ void AtomicScenario::inject_fault() {
     AtomicMember& any = *choose(group);
     AtomicMember& victim = primary != group.end() && !world_.one_in(4) ? **primary : any;
     if (!victim.runs()) return;
+    disturbed_.insert({victim.number, any.number});
     AtomicHost& host = *hosts_[ClusterWorld::index(victim.number)];
     const auto trace = [&](const AtomicMember& one, const char* what) {
         log_role(static_cast<char>('0' + one.number));
@@ -223,6 +225,22 @@ void AtomicScenario::end_faults() {
     world_.end_faults();
 }
 
+// A replaced primary returns after its successor has migrated all slots away and left the shard. As cluster/key_retention.h
+// specifies, it keeps its outdated keys until the operator deletes them.
+void AtomicScenario::flush_stranded_primaries() {
+    for (const auto& host : hosts_) {
+        AtomicMember& one = host->member();
+        const auto is_sibling = [&](const auto& other) {
+            return other.get() != &one && other->self().shard == one.self().shard;
+        };
+        if (!disturbed_.contains(one.number) || one.self().is_replica || one.self().slot_count > 0 ||
+            !one.ledger().records().empty() || std::ranges::any_of(world_.members(), is_sibling))
+            continue;
+        while (!one.counters().empty())
+            host->write({.kind = DataChange::Kind::erase, .slot = one.counters().begin()->first});
+    }
+}
+
 // The state must last for half a second, so that no election is still under way.
 void AtomicScenario::settle() {
     constexpr int kStepsBetweenChecks = 10;
@@ -231,6 +249,7 @@ void AtomicScenario::settle() {
     while (world_.error().empty()) {
         clients_write_ = clients_write_ && world_.now_us() - begun_us < kSecondUs / 2;
         for (int i = 0; i < kStepsBetweenChecks && world_.error().empty(); ++i) step();
+        if (world_.now_us() - begun_us > 20 * kSecondUs) flush_stranded_primaries();
         std::string reason = clients_.find_unsettled();
         if (reason.empty()) reason = world_.disagreement();
         if (!reason.empty()) unsettled_us = world_.now_us();

@@ -44,6 +44,7 @@ class AtomicScenario {
     void heal();
     void await_service();
     void end_faults();
+    void flush_stranded_primaries();
     void settle();
 
     ClusterWorld& world_;
@@ -52,6 +53,7 @@ class AtomicScenario {
     AtomicClients clients_;
     std::vector<unsigned> slots_;
     std::vector<int> involved_;                // sources and targets of this round
+    std::set<int> disturbed_;                  // nodes that had a fault in this round
     std::map<int, std::int64_t> restarts_us_;  // of killed nodes
     std::int64_t heals_us_ = 0;
     std::uint64_t ledger_versions_ = 0;

@@ -62,7 +62,8 @@ void AtomicClients::check(unsigned slot) {
             if (!member.is_superseded()) world_.fail(fmt::format("{} {} (slot {})", member.number, what, slot));
         };
         const bool is_hidden = host->migrations().hidden().test(slot);
-        const bool is_foreign = !member.self().is_replica && !member.self().slots.test(slot);
+        const cluster::Node* const owner = host->member().node().nodes().owner(slot);
+        const bool is_foreign = !member.self().is_replica && (owner == nullptr || owner->shard != member.self().shard);
         if (has_voters && is_foreign && member.has_keys(slot) && !is_hidden) fail("shows a key that it does not own");
         if (!host->serves(slot)) continue;
         if (!has_acknowledged(member, slot)) fail("serves a key without its acknowledged increments");

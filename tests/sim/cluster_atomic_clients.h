@@ -8,7 +8,7 @@
 // After each step:
 //   1. A node that serves a slot has all its acknowledged increments, and does not hide the key.
 //   2. The log of some node has them: the key is never deleted on both sides.
-//   3. With voters, no two shards serve a slot, and a primary hides the keys of slots that it does not own.
+//   3. With voters, no two shards serve a slot, and a primary hides the keys of slots that its shard does not own.
 // After the faults have ended:
 //   4. One node serves each slot, no increment is applied twice, and only the nodes of its shard have the key.
 //   5. No ledger has a record, no slot is fenced or hidden, and no job is active.

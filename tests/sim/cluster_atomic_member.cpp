@@ -185,13 +185,17 @@ void AtomicMember::finish_promotion() {
         return is_promoting_ ? has_restarted_ && one->is_primary() : one->term_ > term_;
     };
     if (std::ranges::any_of(reached, is_rival)) {
-        world_.trace(fmt::format("{} steps down", number));
-        change_role();
-        is_promoting_ = self().is_replica;  // it has won the cluster's election, and tries again
-        is_deposed_ = !is_promoting_;
+        step_down();
     } else if (is_promoting_) {
         elect(reached);
     }
+}
+
+void AtomicMember::step_down() {
+    world_.trace(fmt::format("{} steps down", number));
+    change_role();
+    is_promoting_ = self().is_replica;  // it has won the cluster's election, and tries again
+    is_deposed_ = !is_promoting_;
 }
 
 void AtomicMember::elect(const std::vector<AtomicMember*>& reached) {
@@ -205,7 +209,10 @@ void AtomicMember::elect(const std::vector<AtomicMember*>& reached) {
     else
         load(newest->log_);
     log_term_ = std::ranges::max(reached, {}, &AtomicMember::term_)->term_ + 1;
-    for (AtomicMember* const one : reached) one->term_ = log_term_;
+    for (AtomicMember* const one : reached) {
+        one->term_ = log_term_;
+        if (one->is_primary()) one->step_down();
+    }
     term_offset_ = offset();
     is_promoting_ = is_recovering_ = false;
     change_role();

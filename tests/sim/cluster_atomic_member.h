@@ -83,6 +83,7 @@ class AtomicMember final : public ClusterMember {
     void finish_promotion() override;
     [[nodiscard]] bool can_sync_with(AtomicMember& primary);
     [[nodiscard]] bool poll_full_sync(const AtomicMember& primary);
+    void step_down();
     void elect(const std::vector<AtomicMember*>& reached);
     void change_role();
     [[nodiscard]] bool is_prefix_of(const Log& log) const;
