@@ -30,7 +30,7 @@ bool KeyRetention::may_replicate_from(const Node& owner) const {
     if (in_one_shard(owner, cx_.nodes.self())) return true;
     // Keys of an import may arrive at any moment.
     const DataState data = cx_.host.data();
-    return cx_.settings.allow_replica_migration && data.is_empty && !data.is_migrating_slots &&
+    return cx_.settings.allow_replica_migration && data.is_empty && !is_silent_ && !data.is_migrating_slots &&
            cx_.nodes.arriving().empty();
 }
 

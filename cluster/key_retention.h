@@ -35,6 +35,8 @@ class KeyRetention {
     [[nodiscard]] bool on_last_slot_lost(const Node& owner);
     // A node of this shard has taken some of its slots. This node follows it once the others are gone too.
     void on_partly_replaced(const Node& successor);
+    // A silent primary is empty, but its replicas may have imported other slots, and would follow it out of the shard.
+    void set_silent(bool is_silent) { is_silent_ = is_silent; }
     // The node to replicate from, once that has become safe.
     [[nodiscard]] Node* poll();
     // Whether another primary of this shard has slots and a greater config epoch.
@@ -50,6 +52,7 @@ class KeyRetention {
     std::string owner_;          // node id; empty: idle
     std::string leader_;         // the primary of this shard when it lost the slot
     std::int64_t split_us_ = 0;  // since when this node has slots although it has a successor
+    bool is_silent_ = false;
 };
 
 }  // namespace keel::cluster

@@ -64,7 +64,8 @@ void ThisNode::become_replica_of(Node& primary) {
 
 void ThisNode::take_slots(const SlotSet& slots, std::uint64_t epoch) {
     Node& self = nodes_.self();
-    become_primary();
+    // A primary that resumes without slots may have been replaced, and must not start an election among its voters.
+    if (self.is_replica || !slots.empty()) become_primary();
     slots.each([&](unsigned slot) { assign(slot, &self); });
     self.epoch = epoch;
     epochs_.observe(epoch);
@@ -114,6 +115,7 @@ void ThisNode::go_silent_if_empty(std::int64_t now) {
     const std::size_t replicas = possible_successors(nodes_).size();
     if (is_silent_ || nodes_.self().slot_count == 0 || replicas == 0 || !host_.data().is_empty) return;
     is_silent_ = true;
+    retention_.set_silent(true);
     silent_since_us_ = now;
     log_warning("This primary has started without data. Checking whether one of its {} replicas has data", replicas);
 }
@@ -148,6 +150,7 @@ void ThisNode::poll_silence(std::int64_t now) {
 
 void ThisNode::end_silence() {
     if (!std::exchange(is_silent_, false)) return;
+    retention_.set_silent(false);
     nodes_.self().has_lost_data = has_lost_history_ = false;
     for (Node* const node : nodes_.others()) {  // their PINGs are still unanswered
         if (node->inbound != 0) send_heartbeat(node->inbound, Kind::pong, node);

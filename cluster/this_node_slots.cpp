@@ -34,8 +34,7 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     complete_imports(node, slots);
     const bool same_shard = in_one_shard(node, self);
     const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
-    const bool has_new_primary =
-        !had_slots && slots.empty() && same_shard && self.primary != &node && leader.epoch < epoch;
+    const bool has_new_primary = !had_slots && same_shard && self.primary != &node && leader.epoch < epoch;
     // The successor may have yet to take imported slots from its ledger. An election for those would split the shard.
     const bool awaits_import = lost > 0 && same_shard && self.is_replica && host_.data().is_migrating_slots;
     if (is_replaced || has_new_primary || awaits_import) {
