@@ -245,7 +245,7 @@ void AtomicMigrations::update_slots() {
     }
     for (const MigrationJob* const job : active_) {
         if (job->summary().is_export && static_cast<const SlotExport*>(job)->is_handing_over())
-            paused_ = paused_.with(job->summary().slots);
+            paused_ = paused_.with(job->summary().slots.within(owned));  // the others are redirected
     }
     if (cx_.handover.set_fenced(fenced.with(paused_))) cx_.node.update_served_slots();
 }

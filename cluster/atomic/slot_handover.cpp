@@ -78,9 +78,9 @@ void SlotHandover::watch(bool is_up, std::int64_t now) {
 }
 
 void SlotHandover::take(const std::string& peer, const SlotSet& slots, std::int64_t now) {
-    const SlotSet available = available_from(peer, slots);
-    if (available.empty()) return;
     Node& leader = cx_.nodes.leader();
+    const SlotSet available = slots.without(leader.slots);
+    if (available.empty()) return;
     available.each([&](unsigned slot) { cx_.nodes.assign(slot, &leader); });
     unclaimed_ = unclaimed_.without(available);
     manual_.ignore_stale_claims(available, peer, now);

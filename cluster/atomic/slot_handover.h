@@ -35,7 +35,7 @@ class SlotHandover {
     // This node has recently stalled or been in a minority. Other nodes may have given it up, and it may not know that yet.
     [[nodiscard]] bool was_absent() const { return was_absent_; }
 
-    // This shard becomes the owner of the slots that are available from the peer. A primary announces that with a new epoch.
+    // This shard becomes the owner of the slots, whichever node has them in the table. A primary announces that with a new epoch.
     void take(const std::string& peer, const SlotSet& slots, std::int64_t now);
     // Those of the slots that this shard owns now belong to the peer.
     void give(const std::string& peer, const SlotSet& slots);

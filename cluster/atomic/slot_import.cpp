@@ -141,16 +141,20 @@ void SlotImport::poll_committed() {
         const std::int64_t patience_us = is_reachable ? Barrier::kShortPatienceUs : cx_.host.idle_timeout_us();
         if ((may_take_ || is_free) && cx_.may_take_epoch() && barrier_.poll(cx_, patience_us)) {
             cx_.handover.take(summary_.peer, available, now());
+            save_ = 0;
         } else {
             if (summary_.kind == PeerKind::other && !is_free && time_in_state_us() > cx_.host.idle_timeout_us())
                 discard(Outcome::failed, "The source node has kept the slots");
             return;
         }
     } else if (!owns_any) {
-        return discard(Outcome::failed, "The slots belong to another shard");
+        // The node table of a restarted or promoted node may still show an owner before the source.
+        if (cx_.may_take_epoch() && time_in_state_us() > cx_.handover.context().node_timeout_us())
+            discard(Outcome::failed, "The slots belong to another shard");
+        return;
     }
-    if (!barrier_.poll(cx_)) return;
     may_take_ = false;
+    if (!poll_durable()) return;
     if (is_running()) {
         if (channel_ != 0 && summary_.kind != PeerKind::other) cx_.host.reply(channel_, "COMMITTED");
         close_channel();
@@ -163,12 +167,15 @@ void SlotImport::poll_committed() {
     const bool is_unreachable_voter = summary_.kind == PeerKind::voters && source != nullptr && !source->is_up();
     const bool is_settled = summary_.kind == PeerKind::other || (has_waited && !is_unreachable_voter);
     if ((!is_done_ && !is_settled) || !cx_.host.can_write()) return;
-    // After a restart, either the ledger or nodes.conf must show that this shard has the slots.
-    Host& node_host = cx_.handover.context().host;
-    if (save_ == 0) save_ = node_host.save();
-    if (node_host.saved(save_) == Saved::not_yet) return;
     write_record(Step::finished);
     state_ = State::ended;
+}
+
+// This node owns the slots. If it restarts without its data, only nodes.conf keeps its replicas from resyncing.
+bool SlotImport::poll_durable() {
+    Host& node_host = cx_.handover.context().host;
+    if (save_ == 0) save_ = node_host.save();
+    return barrier_.poll(cx_) && node_host.saved(save_) != Saved::not_yet;
 }
 
 void SlotImport::poll_discarding() {
@@ -197,7 +204,7 @@ Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
         return {};
     }
     is_done_ = is_done_ || outcome == Said::done;
-    if (owns_all && barrier_.poll(cx_)) return outcome == Said::done ? "OK" : "COMMITTED";
+    if (owns_all && poll_durable()) return outcome == Said::done ? "OK" : "COMMITTED";
     may_take_ = is_asked_ = true;
     return {};
 }

@@ -10,9 +10,10 @@
 //
 // Invariants:
 //   1. This node claims the slots only after [committed] is replicated, and so all their keys are.
-//   2. After a restart or a promotion, it takes them only if the source asks for that or no longer claims them. The source may
-//      have given this shard up in the meantime.
+//   2. After a restart, a promotion, a stall or a partition, it takes them only if the source asks for that or no longer
+//      claims them. The source may have given this shard up in the meantime.
 //   3. Only keys of slots that this shard does not own are deleted.
+//   4. COMMITTED is sent only after nodes.conf has been written with the slots.
 #pragma once
 
 #include "cluster/atomic/job.h"
@@ -73,6 +74,7 @@ class SlotImport final : public MigrationJob {
     void poll_admission();
     void poll_transfer();
     void poll_committed();
+    [[nodiscard]] bool poll_durable();
     void poll_discarding();
     void discard(Outcome outcome, const std::string& why);
     [[nodiscard]] bool source_owns_slots() const;
