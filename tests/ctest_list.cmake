@@ -167,6 +167,17 @@ foreach(rule target-commit source-commit)
   add_cpu_test(sim.cluster.without.${rule} ${migration_sim} --seeds 20000 --without ${rule})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
+# Atomic slot migration: with voters under many faults, and with single faults. Each of its safeguards must be needed.
+set(atomic_sim $<TARGET_FILE:keel_cluster_sim> --atomic 1 --steps 4)
+math(EXPR atomic_seeds "${sim_seeds} / 20")
+add_cpu_test(sim.cluster.atomic ${atomic_sim} --voters 1 --replicas 2 --seeds ${atomic_seeds})
+add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replicas 2 --single 1 --seeds ${shard_seeds})
+add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
+list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
+foreach(rule handover-acks replicated-ledger slot-fence)
+  add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule})
+  list(APPEND sim_tests sim.cluster.without.${rule})
+endforeach()
 set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 
 # The black-box suite, one entry per file.

@@ -61,12 +61,14 @@ void AtomicScenario::run_round() {
     clients_write_ = true;
     involved_.clear();
     disturbed_.clear();
+    for (const auto& host : hosts_) host->member().lost_records = {};
     while (involved_.empty() || world_.one_in(2)) start_migration();
     std::int64_t until_us = world_.now_us() + kSecondUs;
     int countdown = -1;  // steps until the next fault
     while (world_.error().empty() && world_.now_us() < until_us) {
         step();
         if (world_.one_in(is_single ? 100 : 40)) start_migration();
+        if (!is_single && faults > 0 && world_.one_in(30)) slow_replication();
         const bool is_aimed = has_new_record() && world_.one_in(is_single ? 5 : 3);
         if (countdown < 0 && (is_aimed || world_.one_in(150))) countdown = static_cast<int>(world_.up_to(5));
         if (countdown < 0 || countdown-- > 0 || faults-- <= 0) continue;
@@ -159,15 +161,23 @@ void AtomicScenario::inject_fault() {
         case 4: trace(victim, "is partitioned"); return isolate(victim, false);
         case 5: trace(any, "is partitioned on the bus"); return isolate(any, true);
         case 6:
-        case 7:
-            if (!any.runs() || !any.self().is_replica) return;
-            trace(any, "runs CLUSTER FAILOVER");
-            // Without voters, FORCE discards writes by design.
-            return static_cast<void>(any.node().fail_over(world_.plan().has_voters && world_.one_in(2)
-                                                              ? cluster::FailoverKind::forced
-                                                              : cluster::FailoverKind::coordinated));
+        case 7: trace(any, "runs CLUSTER FAILOVER"); return fail_over(any);
         default: trace(victim, "is killed"); return kill(victim);
     }
+}
+
+// Without voters, FORCE discards writes by design.
+void AtomicScenario::fail_over(AtomicMember& replica) {
+    if (!replica.runs() || !replica.self().is_replica) return;
+    const bool is_forced = world_.plan().has_voters && world_.one_in(2);
+    if (is_forced) replica.allow_any_data(world_.settings.manual_failover_timeout_ms * 1000 + kSecondUs);
+    static_cast<void>(
+        replica.node().fail_over(is_forced ? cluster::FailoverKind::forced : cluster::FailoverKind::coordinated));
+}
+
+// Widens the window in which only the primary has a record.
+void AtomicScenario::slow_replication() {
+    for (AtomicMember* const one : member(choose(involved_)).group()) one->delay_replication(world_.up_to(kSecondUs));
 }
 
 void AtomicScenario::kill(AtomicMember& victim) {
@@ -241,6 +251,19 @@ void AtomicScenario::flush_stranded_primaries() {
     }
 }
 
+// Without voters, a replica can be promoted without the last records of its primary. It then cannot know that the keys of
+// exported slots are copies, and keeps them until the operator runs CLUSTER FLUSHSLOT.
+void AtomicScenario::flush_unrecorded_copies() {
+    for (const auto& host : hosts_) {
+        const AtomicMember& one = host->member();
+        const auto primary = std::ranges::find_if(hosts_, [&](const auto& other) {
+            return other->member().self().shard == one.self().shard && other->can_write();
+        });
+        if (primary == hosts_.end() || !(*primary)->migrations().is_idle()) continue;
+        static_cast<void>((*primary)->delete_keys(one.lost_records.without((*primary)->member().self().slots)));
+    }
+}
+
 // The state must last for half a second, so that no election is still under way.
 void AtomicScenario::settle() {
     constexpr int kStepsBetweenChecks = 10;
@@ -249,7 +272,10 @@ void AtomicScenario::settle() {
     while (world_.error().empty()) {
         clients_write_ = clients_write_ && world_.now_us() - begun_us < kSecondUs / 2;
         for (int i = 0; i < kStepsBetweenChecks && world_.error().empty(); ++i) step();
-        if (world_.now_us() - begun_us > 20 * kSecondUs) flush_stranded_primaries();
+        if (!world_.plan().has_voters && world_.now_us() - begun_us > 20 * kSecondUs) {
+            flush_stranded_primaries();
+            flush_unrecorded_copies();
+        }
         std::string reason = clients_.find_unsettled();
         if (reason.empty()) reason = world_.disagreement();
         if (!reason.empty()) unsettled_us = world_.now_us();

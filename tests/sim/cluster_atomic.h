@@ -38,6 +38,8 @@ class AtomicScenario {
     void step();
     [[nodiscard]] bool has_new_record();
     void inject_fault();
+    void fail_over(AtomicMember& replica);
+    void slow_replication();
     void kill(AtomicMember& victim);
     void isolate(AtomicMember& victim, bool is_bus_only);
     void restart(AtomicMember& victim);
@@ -45,6 +47,7 @@ class AtomicScenario {
     void await_service();
     void end_faults();
     void flush_stranded_primaries();
+    void flush_unrecorded_copies();
     void settle();
 
     ClusterWorld& world_;

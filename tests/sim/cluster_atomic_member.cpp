@@ -106,13 +106,24 @@ bool AtomicMember::can_sync_with(AtomicMember& primary) {
     return primary.primary_id_.empty() || primary.is_link_up_;
 }
 
+void AtomicMember::note_lost_records(const Log& log) {
+    if (data_shard_ != self().shard) return;
+    for (auto change = std::ranges::mismatch(log_, log).in1; change != log_.end(); ++change) {
+        if (const auto record = cluster::MigrationRecord::parse((*change)->record))
+            lost_records = lost_records.with(record->slots);
+    }
+}
+
 // True: it is complete. A voter keeps its log until then.
 bool AtomicMember::poll_full_sync(const AtomicMember& primary) {
     constexpr std::int64_t kMaxUs = 600'000;
     is_link_up_ = false;
     if (full_copy_us_ == 0) {
         is_loading_ = true;
-        if (!world_.plan().has_voters) load({});
+        if (!world_.plan().has_voters) {
+            note_lost_records(primary.log_);
+            load({});
+        }
         full_copy_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(kMaxUs));
     }
     if (world_.now_us() < full_copy_us_) return false;

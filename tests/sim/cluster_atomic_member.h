@@ -63,6 +63,9 @@ class AtomicMember final : public ClusterMember {
     [[nodiscard]] bool is_superseded() const;
     [[nodiscard]] bool is_recovering() const { return is_recovering_; }
 
+    // Slots of records that this node has discarded in a full sync, because its new primary did not have them.
+    cluster::SlotSet lost_records;
+
     // ---- cluster::Host
 
     [[nodiscard]] cluster::DataState data() const override;
@@ -83,6 +86,7 @@ class AtomicMember final : public ClusterMember {
     void finish_promotion() override;
     [[nodiscard]] bool can_sync_with(AtomicMember& primary);
     [[nodiscard]] bool poll_full_sync(const AtomicMember& primary);
+    void note_lost_records(const Log& log);
     void step_down();
     void elect(const std::vector<AtomicMember*>& reached);
     void change_role();

@@ -39,7 +39,7 @@ constexpr std::array<NamedRule, 10> kRules{{{"votes-on-disk", Rule::votes_on_dis
                                             {"target-commit", Rule::target_commit, "lost key"},
                                             {"source-commit", Rule::source_commit, "lost update"},
                                             {"handover-acks", Rule::handover_acks, "acknowledged"},
-                                            {"replicated-ledger", Rule::replicated_ledger, "acknowledged"},
+                                            {"replicated-ledger", Rule::replicated_ledger, "shows a key"},
                                             {"slot-fence", Rule::slot_fence, "two shards"},
                                             {"steady-clock", Rule::steady_clock, ""},
                                             {"greater-epoch", Rule::greater_epoch, ""}}};
