@@ -214,6 +214,7 @@ void AtomicMigrations::resume_jobs() {
 
 void AtomicMigrations::poll() {
     if (is_idle()) return;
+    cx_.handover.watch(cx_.node.is_up(), cx_.clock.steady_us());
     const bool is_primary = !cx_.self().is_replica && cx_.handover.context().host.is_primary();
     if (is_primary) {
         resume_jobs();
@@ -233,6 +234,7 @@ void AtomicMigrations::poll() {
     update_slots();
     trim_history();
     if (active_.empty() && questions_.empty() && cx_.ledger.records().empty()) idle_version_ = cx_.ledger.version();
+    if (is_idle()) cx_.handover.stop_watching();
 }
 
 void AtomicMigrations::update_slots() {
@@ -245,7 +247,7 @@ void AtomicMigrations::update_slots() {
     }
     for (const MigrationJob* const job : active_) {
         if (job->summary().is_export && static_cast<const SlotExport*>(job)->is_handing_over())
-            paused_ = paused_.with(job->summary().slots);
+            paused_ = paused_.with(job->summary().slots.within(owned));  // the others are redirected
     }
     if (cx_.handover.set_fenced(fenced.with(paused_))) cx_.node.update_served_slots();
 }

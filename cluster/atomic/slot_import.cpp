@@ -137,23 +137,32 @@ void SlotImport::poll_transfer() {
 void SlotImport::poll_committed() {
     // Valkey serves the slots again if it sees no claim for this long after FAILOVER-GRANTED.
     constexpr std::int64_t kValkeyPauseUs = 1'500'000;
+    // The source may have given this node up in its absence, and has to ask again.
+    if (!cx_.may_take_epoch()) may_take_ = is_asked_ = false;
     const SlotSet available = cx_.handover.available_from(summary_.peer, summary_.slots);
     const bool owns_any = summary_.slots.intersects(cx_.self().slots);
     if (!available.empty()) {
         if (summary_.kind == PeerKind::other && time_in_state_us() > kValkeyPauseUs) may_take_ = false;
         const bool is_free = !cx_.handover.is_claimed(available);
-        if ((may_take_ || is_free) && cx_.may_take_epoch() && barrier_.poll(cx_)) {
+        // Silent replicas can mean that this node is partitioned. A question from the source shows that it is not.
+        const bool is_reachable = is_asked_ || is_free || summary_.kind == PeerKind::other;
+        const std::int64_t patience_us = is_reachable ? Barrier::kShortPatienceUs : cx_.host.idle_timeout_us();
+        if ((may_take_ || is_free) && cx_.may_take_epoch() && barrier_.poll(cx_, patience_us)) {
             cx_.handover.take(summary_.peer, available, now());
+            save_ = 0;
         } else {
             if (summary_.kind == PeerKind::other && !is_free && time_in_state_us() > cx_.host.idle_timeout_us())
                 discard(Outcome::failed, "The source node has kept the slots");
             return;
         }
     } else if (!owns_any) {
-        return discard(Outcome::failed, "The slots belong to another shard");
+        // The node table of a restarted or promoted node may still show an owner before the source.
+        if (cx_.may_take_epoch() && time_in_state_us() > cx_.handover.context().node_timeout_us())
+            discard(Outcome::failed, "The slots belong to another shard");
+        return;
     }
-    if (!barrier_.poll(cx_)) return;
     may_take_ = false;
+    if (!poll_durable()) return;
     if (is_running()) {
         if (channel_ != 0 && summary_.kind != PeerKind::other) cx_.host.reply(channel_, "COMMITTED");
         close_channel();
@@ -168,6 +177,13 @@ void SlotImport::poll_committed() {
     if ((!is_done_ && !is_settled) || !cx_.host.can_write()) return;
     write_record(Step::finished);
     state_ = State::ended;
+}
+
+// This node owns the slots. If it restarts without its data, only nodes.conf keeps its replicas from resyncing.
+bool SlotImport::poll_durable() {
+    Host& node_host = cx_.handover.context().host;
+    if (save_ == 0) save_ = node_host.save();
+    return barrier_.poll(cx_) && node_host.saved(save_) != Saved::not_yet;
 }
 
 void SlotImport::poll_discarding() {
@@ -196,8 +212,8 @@ Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
         return {};
     }
     is_done_ = is_done_ || outcome == Said::done;
-    if (owns_all && barrier_.poll(cx_)) return outcome == Said::done ? "" : "COMMITTED";
-    may_take_ = true;
+    if (owns_all && poll_durable()) return outcome == Said::done ? "" : "COMMITTED";
+    may_take_ = is_asked_ = true;
     return {};
 }
 
