@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures clusters of three primaries and three replicas (`cluster-node-timeout 2000`), all nodes of one kind.
 
-    tools/bench cluster [--only get,set,killed,idle,many,many-busy,many-frozen] [--scale X] [--peer BINARY,BINARY...]
+    tools/bench cluster [--only get,set,killed,idle,many,many-busy,many-frozen,atomic] [--scale X] [--peer BINARY,BINARY...]
 
 get, set  microseconds of a primary's processor for a request, in pipelines of 16; redis-benchmark sends them
 killed    seconds from SIGKILL of a primary until one of its keys can be written again, of a hundred
@@ -12,6 +12,8 @@ idle         CPU time and bytes sent on the bus, per node and second, without cl
 many         seconds from SIGKILL of 10 primaries until every other node reports that all slots are served, of three tries
 many-busy    the same while two busy loops run on each core
 many-frozen  the same with SIGSTOP, which resets no connection
+
+`atomic` measures a slot migration; see migration_speed.py.
 """
 import contextlib
 import os
@@ -222,7 +224,7 @@ def measure(binary: str, kind: str, scale: float) -> Dict[str, float]:
 
 def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Figures]:
     results: Dict[str, Figures] = {}
-    for kind in only or KINDS:
+    for kind in only:
         results[kind] = {}
         for name, binary in servers.items():
             results[kind][name] = measure(binary, kind, scale)
