@@ -16,8 +16,9 @@ from . import sandbox
 from .actions import ACTIONS
 from .deployment import is_keel
 from .launcher import Launcher
+from .migration_counts import describe_migrations
 from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, TOPOLOGIES
-from .plan import Plan, make_consistency_plan, make_plan
+from .plan import Plan, make_consistency_plan, make_migration_plan, make_plan
 from .run import Run
 
 SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **CONSISTENCY_CHOICES}
@@ -49,7 +50,7 @@ def program(text: str) -> Path:
 
 def make_parser() -> argparse.ArgumentParser:
     epilog = ["options for --set:", *(f"  {name}={'|'.join(dict.fromkeys(values))}" for name, values in SETTINGS.items()),
-              "", "actions:", *(f"  {name:28}{action.summary}" for name, action in ACTIONS.items())]
+              "", "actions:", *(f"  {name:36}{action.summary}" for name, action in ACTIONS.items())]
     parser = argparse.ArgumentParser("tools/chaos", description=__doc__, epilog="\n".join(epilog),
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
@@ -61,6 +62,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--set", type=setting, action="append", default=[], metavar="OPTION=VALUE", help="override an option of the seed")
     add("--actions", type=lambda text: text.split(","), default=[], metavar="A,B", help="run these actions instead of the seed's")
     add("--consistency", action="store_true", help="use QUORUM, STRONG and session tokens, and check linearizability")
+    add("--migrations", action="store_true", help="run one atomic slot migration in each step, with a cancel, a fault or a failover")
     add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
         "replicas, or SET and WAIT through a Sentinel failover (also for redis-server)")
     add("--load", type=existing_path, metavar="FILE", help="a Python file that defines more actions")
@@ -78,6 +80,7 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result += [f"--set={name}={value}" for name, value in arguments.set]
     result += ["--actions", ",".join(arguments.actions)] if arguments.actions else []
     result += ["--consistency"] if arguments.consistency else []
+    result += ["--migrations"] if arguments.migrations else []
     result += ["--control", arguments.control] if arguments.control else []
     paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from}
     return result + [f"{name}={path}" for name, path in paths.items() if path]
@@ -87,9 +90,14 @@ def make_plans(arguments: argparse.Namespace) -> list[Plan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
     if not keel and fixed.setdefault("snapshot-method", "fork") != "fork":
         raise ValueError("forkless snapshots need keel-server")
-    if not arguments.consistency and not arguments.control:
-        if fixed.keys() & CONSISTENCY_CHOICES.keys():
-            raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")
+    is_plain = not arguments.consistency and not arguments.control
+    if is_plain and fixed.keys() & CONSISTENCY_CHOICES.keys():
+        raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")
+    if arguments.migrations:
+        if not keel or arguments.upgrade_from or arguments.control:
+            raise ValueError("--migrations needs the current keel-server on every node, and has no control")
+        return [make_migration_plan(seed, fixed, arguments.actions, arguments.steps, arguments.consistency) for seed in arguments.seeds]
+    if is_plain:
         return [make_plan(seed, fixed, arguments.actions, arguments.steps, keel, bool(arguments.upgrade_from)) for seed in arguments.seeds]
     if arguments.upgrade_from or not (keel or arguments.control == "wait"):
         raise ValueError("consistency levels need keel-server on every node")
@@ -120,7 +128,10 @@ def main() -> int:
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
     logs = (arguments.logs or Path(tempfile.mkdtemp(prefix="keel-chaos-"))).absolute()
-    failed = Launcher(per_seed_arguments(arguments), logs, arguments.keep).run(plans, arguments.parallel)
+    launcher = Launcher(per_seed_arguments(arguments), logs, arguments.keep)
+    failed = launcher.run(plans, arguments.parallel)
+    if arguments.migrations:
+        print(describe_migrations(launcher.migrations))
     print(f"{len(plans) - len(failed)} of {len(plans)} seeds passed" + (f"; failed: {','.join(map(str, failed))}" if failed else ""))
     if not arguments.logs and not any(logs.iterdir()):
         logs.rmdir()

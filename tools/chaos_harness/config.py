@@ -20,6 +20,8 @@ USERS = {
     "sentinel": "&__sentinel__:hello +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname"
                 " +client|kill +script|kill +failover",
 }
+# The source of an atomic slot migration authenticates as `masteruser`. Older releases do not know the subcommand.
+MIGRATION_RULES = "~* +cluster|syncslots +select +@write"
 # The users of --consistency. "quorum" and "strong" have that level, "app" has the run's lowest, and "plain" has none.
 CONSISTENCY_USERS = ("app", "plain", "quorum", "strong")
 PERSISTENCE = {
@@ -64,11 +66,14 @@ def server_config(options: Options, host_name: str) -> list[str]:
     lines += [f"io-threads {options.io_threads}", "enable-debug-command local", "repl-diskless-sync-delay 0"]
     if options.acl:
         lines += ["user default off", "masteruser replica", f"masterauth {PASSWORD}"]
-        lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in USERS.items() if name != "app" or not options.consistency]
+        users = USERS | ({"replica": f"{USERS['replica']} {MIGRATION_RULES}"} if options.migrations else {})
+        lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in users.items() if name != "app" or not options.consistency]
     if options.voters:
         lines += [f"consistency-voters {1 if options.single else 3}"]
     if options.consistency:
         lines += _consistency(options)
+    if options.migrations:  # repl-timeout also limits how long a migration waits for its peer
+        lines += ["repl-timeout 15", "repl-ping-replica-period 3"]
     if options.names:
         lines += [f"replica-announce-ip {host_name}"]
     if options.cluster:

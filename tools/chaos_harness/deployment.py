@@ -42,7 +42,7 @@ class Deployment(abc.ABC):
         self.shards: list[Shard] = []
         self.sentinels: list[Node] = []
         self.unplanned_failovers = 0
-        self._logs = logs
+        self.logs = logs
         self._snapshots = snapshots
         self._created = 0
 
@@ -93,7 +93,7 @@ class Deployment(abc.ABC):
 
     def new_node(self, address: str | None = None, sentinel: bool = False) -> Node:
         self._created += 1
-        node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self._logs, sentinel,
+        node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self.logs, sentinel,
                     self._snapshots)
         self.network.attach(node.name, address or self.network.new_address())
         self.nodes.append(node)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Starts a sandboxed process for each seed, several at a time, and reports the results."""
+import collections
 import dataclasses
 import os
 import shlex
@@ -10,6 +11,7 @@ import time
 from pathlib import Path
 
 from . import sandbox
+from .migration_counts import count_migrations
 from .plan import Plan
 
 SECONDS_PER_STEP = 600  # all waits inside a seed are bounded; this only catches a defect of the harness
@@ -29,6 +31,7 @@ class Launcher:
         self._arguments = arguments
         self._logs = logs
         self._keep = keep
+        self.migrations = collections.Counter[str]()
 
     def run(self, plans: list[Plan], parallel: int) -> list[int]:
         """Returns the seeds that failed."""
@@ -71,6 +74,7 @@ class Launcher:
         if failed:
             lines += [f"logs: {job.directory}", f"repeat: tools/chaos {shlex.join(self._arguments)} --seeds {plan.seed}"]
         print("\n".join(f"    {line}" for line in (lines if failed else lines[-1:])), flush=True)
+        self.migrations += count_migrations(job.directory)
         if not failed and not self._keep:
             shutil.rmtree(job.directory)
 

@@ -45,6 +45,7 @@ class Options:
     lease_reads: bool = False
     elections: bool = False  # the voters replace a primary and answer SENTINEL commands
     control: str | None = None
+    migrations: bool = False  # the nodes are configured for atomic slot migrations
 
     @property
     def consistency(self) -> bool:

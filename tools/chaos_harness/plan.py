@@ -3,7 +3,7 @@
 import dataclasses
 import random
 
-from .actions import ACTIONS
+from .actions import ACTIONS, migration
 from .actions.registry import Action
 from .options import Options, choose_consistency_options, choose_options
 
@@ -43,6 +43,18 @@ def make_consistency_plan(seed: int, fixed: dict[str, str], names: list[str], st
     return _plan(seed, options, names or _draw_actions(seed, options, steps, keel=True) + [last])
 
 
+def make_migration_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, consistency: bool) -> Plan:
+    """Each step is one migration. An action is repeated only after all others have run."""
+    fixed = {"topology": "cluster-voters" if consistency or seed % 2 == 0 else "cluster"} | fixed
+    options = choose_consistency_options(seed, fixed, None) if consistency else choose_options(seed, fixed)
+    if not options.cluster:
+        raise ValueError("--migrations needs a cluster")
+    options = dataclasses.replace(options, migrations=True)
+    candidates = [name for name in migration.NAMES if ACTIONS[name].applies(options)]
+    random.Random(f"{seed}/migrations").shuffle(candidates)
+    return _plan(seed, options, names or [candidates[step % len(candidates)] for step in range(steps)])
+
+
 def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[str]:
     candidates = [action for action in ACTIONS.values() if action.weight and action.applies(options) and (keel or not action.keel_only)]
     # Each action draws its own rank, so that a new action leaves most plans unchanged.
@@ -60,5 +72,5 @@ def _plan(seed: int, options: Options, names: list[str]) -> Plan:
         if name not in ACTIONS:
             raise ValueError(f"there is no action {name}")
         if not ACTIONS[name].applies(options):
-            raise ValueError(f"{name} does not apply to seed {seed} ({options}); see --set")
+            raise ValueError(f"{name} does not apply to seed {seed} ({options}); see --set and --migrations")
     return Plan(seed, options, [ACTIONS[name] for name in names])

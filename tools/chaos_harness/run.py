@@ -17,6 +17,8 @@ from .consistency.suite import ConsistencySuite
 from .deployment import Deployment
 from .ioredis_client import IoredisClient
 from .ledger import Ledger, Promise
+from .migration import jobs_of
+from .migration_counts import count_migrations, describe_migrations
 from .node import Node
 from .options import Options
 from .plan import Plan
@@ -55,7 +57,8 @@ class Run:
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
         self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory)
         self._ledger = Ledger()
-        clients = [new_redis_py_client(self._deployment) for _ in range(1 if plan.options.consistency else 2)]
+        client_count = 1 if plan.options.consistency else 4 if plan.options.migrations else 2
+        clients = [new_redis_py_client(self._deployment) for _ in range(client_count)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
         confirm = plan.options.voters and not plan.options.levels  # with a level, the reply is the confirmation
         writers = [LedgerWriter(number, client, self._ledger, plan.seed, confirm) for number, client in enumerate(clients)]
@@ -89,6 +92,8 @@ class Run:
                 self._consistency.save_history(self._directory / "history.log")
         summary = f"{self._ledger.acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step"
         summary += f"; {self._snapshots.summary()}"
+        if self._plan.options.migrations:
+            summary += f"; {describe_migrations(count_migrations(self._directory))}"
         print(f"{summary}; {self._consistency.summary()}" if self._consistency else summary, flush=True)
         return True
 
@@ -149,6 +154,8 @@ class Run:
             node.resume()
             (state / "INFO").write_text(f"address:{node.address}\n{node.call('INFO')}")
             (state / "CLUSTER").write_text(node.call("CLUSTER", "INFO") + node.call("CLUSTER", "NODES"))
+            if self._plan.options.migrations:
+                (state / "MIGRATIONS").write_text("".join(f"{job}\n" for job in jobs_of(node)))
 
     def _note(self, text: str) -> None:
         print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self._started:5.1f} s  {text}", flush=True)

@@ -17,6 +17,7 @@ class Check(enum.Enum):
     PROCESS = "no server exits or hangs unexpectedly"
     COMMAND = "operator commands take effect"
     CLIENTS = "clients make progress and get only expected errors"
+    MIGRATIONS = "each migration ends with one owner of its slots and keys"
     LINEARIZABLE = "the history of each key is linearizable"
     SESSIONS = "reads with AFTER or MAXAGE see what they must"
 
