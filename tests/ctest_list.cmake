@@ -377,6 +377,8 @@ endif()
 if(long)
   add_chaos(chaos.long test_seeds.py::test_long chaos ${core_slots} 7200)
   add_chaos(chaos.consistency.long test_seeds.py::test_consistency_long chaos ${core_slots} 7200)
+  add_chaos(chaos.migrations test_seeds.py::test_migrations chaos ${core_slots} 7200)
+  add_chaos(chaos.migrations.checks test_migration_checks.py chaos 1 1200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)
 endif()
 

@@ -4,7 +4,9 @@ import os
 import signal
 
 from chaos_harness import checks, violation
+from chaos_harness.actions.migration import checked_migration
 from chaos_harness.actions.registry import action
+from chaos_harness.cluster import slot_of
 from chaos_harness.workload import TAGS
 
 
@@ -77,3 +79,57 @@ def lose_session_writes(step):
     """Delete the lists of the session clients (--consistency)."""
     step.any_shard().primary.call("DEL", *(f"{{{tag}}}:session" for tag in TAGS))
     step.workload.await_progress(1000)
+
+
+def migrate_and_then(step, damage):
+    """Calls damage(migration) between the end of a migration and its checks (--migrations)."""
+    with checked_migration(step) as (migration, _):
+        migration.start()
+        migration.await_end()
+        damage(migration)
+
+
+@action(lossless=True, weight=0)
+def lose_migrated_write(step):
+    """Delete the migrated keys that clients wrote."""
+    def damage(migration):
+        step.workload.await_progress(30)
+        target = migration.target.primary
+        for key in target.call("KEYS", f"{{{migration.tags[0]}}}:key:*"):
+            target.call("DEL", key)
+    migrate_and_then(step, damage)
+
+
+@action(lossless=True, weight=0)
+def repeat_migrated_write(step):
+    """Apply increments to a migrated counter that no client sent."""
+    migrate_and_then(step, lambda migration: migration.target.primary.call("INCRBY", f"{{{migration.tags[0]}}}:counter", 100))
+
+
+@action(lossless=True, weight=0)
+def lose_migrated_ttl(step):
+    """Remove the TTL of a migrated key."""
+    migrate_and_then(step, lambda migration: migration.target.primary.call("PERSIST", f"{{{migration.tags[0]}}}:filler:2"))
+
+
+@action(lossless=True, weight=0)
+def leave_copy(step):
+    """Put a key of a migrated slot on the source."""
+    def damage(migration):
+        source, slot = migration.source.primary, slot_of(migration.tags[0])
+        source.call("CLUSTER", "SETSLOT", slot, "IMPORTING", step.cluster.ids[migration.target.primary])
+        source.pipeline([("ASKING",), ("SET", f"{{{migration.tags[0]}}}:copy", 1)])
+        source.call("CLUSTER", "SETSLOT", slot, "STABLE")
+        verify = migration.verify
+        migration.verify = lambda lossless: (expect_timeout(), verify(lossless))
+    migrate_and_then(step, damage)
+
+
+@action(lossless=True, weight=0)
+def stall_migration(step):
+    """Hold the snapshot of a migration."""
+    with checked_migration(step) as (migration, timer):
+        migration.source.primary.call("CONFIG", "SET", "slice-delay", 600_000_000)
+        migration.start()
+        timer.restore_speed = lambda: None
+        step.cluster.settle = expect_timeout

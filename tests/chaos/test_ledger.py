@@ -2,12 +2,14 @@
 """Which histories the ledger accepts and rejects, and what seeds select. These tests start no server."""
 import pytest
 
-from chaos_harness.actions import ACTIONS
+from chaos_harness.actions import ACTIONS, migration
+from chaos_harness.config import server_config
 from chaos_harness.ledger import Contents, Kind, Ledger, Promise, Write
 from chaos_harness.options import TOPOLOGIES, choose_options
-from chaos_harness.plan import make_plan
+from chaos_harness.plan import make_migration_plan, make_plan
 from chaos_harness.run import promise_after
 from chaos_harness.violation import Violation
+from test_seeds import MIGRATION_SEEDS, MIGRATION_STEPS
 
 
 def write(kind, write_id="a", acknowledged=True, **more):
@@ -103,3 +105,21 @@ def test_a_hundred_seeds_select_every_topology_and_action():
     assert {plan.options.topology for plan in plans} == set(TOPOLOGIES)
     unselected = {name for name, action in ACTIONS.items() if action.weight} - {action.name for plan in plans for action in plan.actions}
     assert unselected == {"kill_group", "partition_replica_from_primary"}, "these need --consistency"
+
+
+def test_the_long_migration_run_has_a_hundred_migrations_and_every_action():
+    plans = [make_migration_plan(seed, {}, [], MIGRATION_STEPS, consistency=False) for seed in MIGRATION_SEEDS]
+    assert sum(len(plan.actions) for plan in plans) >= 100
+    for topology in "cluster", "cluster-voters":
+        selected = [plan for plan in plans if plan.options.topology == topology]
+        assert {action.name for plan in selected for action in plan.actions} == \
+            {name for name in migration.NAMES if ACTIONS[name].applies(selected[0].options)}
+
+
+def test_only_migration_runs_use_the_migration_commands():
+    """Older releases lack them."""
+    for seed in range(1, 101):
+        for upgrade in False, True:
+            plan = make_plan(seed, {}, [], steps=3, keel=True, upgrade=upgrade)
+            assert not {action.name for action in plan.actions} & set(migration.NAMES)
+            assert "syncslots" not in " ".join(server_config(plan.options, "host"))

@@ -10,6 +10,7 @@ from keel import ROOT, npm_package
 LAST_RELEASE = "5ec477f"
 SHORT_SEEDS = "1,2,3,4,10"  # one per topology
 SHORT_CONSISTENCY_SEEDS = "1,22,73"  # kill_group without and with Sentinel; resharding with lease reads
+MIGRATION_SEEDS, MIGRATION_STEPS = range(1, 9), 15
 
 
 @pytest.fixture
@@ -34,6 +35,10 @@ def test_consistency_short(passes):
 
 def test_consistency_long(passes):
     passes("--consistency", "--seeds", "1-100")
+
+
+def test_migrations(passes):
+    passes("--migrations", "--steps", MIGRATION_STEPS, "--seeds", ",".join(map(str, MIGRATION_SEEDS)), "--parallel", 2)
 
 
 def test_upgrade(passes):

@@ -50,6 +50,9 @@ class AtomicMigration:
         self._starts_on_target = rng.random() < 0.5
         self._redirections = {node: _redirections(node) for node in cluster.servers}
 
+    def shard(self, role: str) -> Shard:
+        return {"source": self.source, "target": self.target}[role]
+
     def fill(self) -> None:
         """The clients write too few keys for a snapshot of several steps."""
         for tag in self.tags:

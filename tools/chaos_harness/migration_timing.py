@@ -46,27 +46,28 @@ class MigrationTimer:
     def run_to_random_moment(self) -> None:
         """Starts the migration. On return, the nodes of both shards are stopped."""
         self.start_slowly()
-        self.hold()
         choice = self._rng.random()
-        self._source.resume()
-        self.restore_speed()
         if choice < 0.25:
-            self._source.pause()
-            self._take_turn("source")
-            self._take_turn("target")
+            self._states = {"source": self._migration.state_on(self._source), "target": self._migration.state_on(self._target)}
+            self._hold()
         else:
+            self._hold(self._source)
+            self.restore_speed()
             self._step_to(*self._rng.choice(OTHER_MOMENTS if choice < 0.4 else HANDOVER_MOMENTS))
         self._migration.hit_handover = self._states["source"] in HANDOVER_STATES
         self._note(f"the source is in the state {self._states['source']}, and the target in {self._states['target']}")
-
-    def hold(self) -> None:
-        for node in itertools.chain(*self._groups.values()):
-            node.pause()
 
     def release(self, *except_for: Node) -> None:
         for node in itertools.chain(*self._groups.values()):
             if node not in except_for:
                 node.resume()
+        if self._source.started and self._source not in except_for:
+            self.restore_speed()
+
+    def _hold(self, *except_for: Node) -> None:
+        for node in itertools.chain(*self._groups.values()):
+            if node not in except_for:
+                node.pause()
 
     def _step_to(self, role: str, state: str) -> None:
         wanted = STATES[role][STATES[role].index(state):]
@@ -90,4 +91,5 @@ class MigrationTimer:
                 state = self._migration.state_on(node)  # the reply also shows that the node has run
                 if role in self._states:
                     self._states[role] = state
+            node.check_alive(Check.PROCESS)
             node.pause()

@@ -7,6 +7,7 @@ from ..deployment import Shard
 from ..migration import AtomicMigration
 from ..migration_counts import record_migration
 from ..migration_timing import MigrationTimer
+from ..node import Node
 from ..options import Options
 from .faults import outage
 from .registry import Function, Step, action
@@ -30,7 +31,9 @@ def checked_migration(step: Step) -> Iterator[tuple[AtomicMigration, MigrationTi
     migration.fill()
     step.workload.tags = migration.tags
     step.workload.await_progress()
-    yield migration, MigrationTimer(migration, step.rng, step.note)
+    timer = MigrationTimer(migration, step.rng, step.note)
+    yield migration, timer
+    timer.restore_speed()
     migration.await_end()
     step.workload.await_progress()
     outcome = migration.verify(step.lossless and cluster.unplanned_failovers == failovers)
@@ -55,21 +58,6 @@ def migrate_slots(step: Step) -> None:
     with checked_migration(step) as (migration, timer):
         migration.must_move = True
         timer.start_slowly()
-        timer.restore_speed()
-
-
-@migration_action(lossless=True)
-def cancel_migration(step: Step) -> None:
-    """Cancel a migration on its source or its target."""
-    with checked_migration(step) as (migration, timer):
-        timer.run_to_random_moment()
-        node = step.rng.choice([migration.source, migration.target]).primary
-        node.resume()
-        if node is migration.source.primary and step.rng.random() < 0.5:
-            migration.cancel_exports()
-        else:
-            migration.cancel_by_name(node)
-        timer.release()
 
 
 @migration_action(lossless=True)
@@ -85,10 +73,22 @@ def partition_migration(step: Step) -> None:
         step.cluster.network.heal()
 
 
+def _cancel(step: Step, role: str) -> None:
+    with checked_migration(step) as (migration, timer):
+        timer.run_to_random_moment()
+        node = migration.shard(role).primary
+        node.resume()
+        if role == "source" and step.rng.random() < 0.5:
+            migration.cancel_exports()
+        else:
+            migration.cancel_by_name(node)
+        timer.release()
+
+
 def _fail(step: Step, role: str, fault: str) -> None:
     with checked_migration(step) as (migration, timer):
         timer.run_to_random_moment()
-        shard = migration.source if role == "source" else migration.target
+        shard = migration.shard(role)
         victim = shard.primary
         with outage(step, fault, victim):
             timer.release(*([victim] if fault == "pause" else []))
@@ -103,7 +103,7 @@ def _restart(step: Step, role: str) -> None:
     options = step.cluster.options
     with checked_migration(step) as (migration, timer):
         timer.run_to_random_moment()
-        shard = migration.source if role == "source" else migration.target
+        shard = migration.shard(role)
         node = shard.primary
         # Otherwise a killed primary may return with older data, which its replicas then copy.
         may_kill = options.voters or options.persistence in ("none", "aof-always")
@@ -119,16 +119,20 @@ def _restart(step: Step, role: str) -> None:
 
 def _fail_over(step: Step, role: str) -> None:
     with checked_migration(step) as (migration, timer):
-        timer.run_to_random_moment()
-        shard = migration.source if role == "source" else migration.target
-        with peer_held(step, migration, timer, shard):
-            step.switch_over(shard)
+        def request(shard: Shard, replica: Node) -> None:
+            if migration.name:  # the request is being repeated
+                step.cluster.request_failover(shard, replica)
+                return
+            timer.run_to_random_moment()
+            with peer_held(step, migration, timer, shard):
+                step.cluster.request_failover(shard, replica)
+        step.cluster.switch_over(migration.shard(role), step.rng.choice(migration.shard(role).replicas), request)
 
 
 def _kill_unreplicated(step: Step, role: str) -> None:
     with checked_migration(step) as (migration, timer):
         timer.run_to_random_moment()
-        shard = migration.source if role == "source" else migration.target
+        shard = migration.shard(role)
         victim = shard.primary
         step.note(f"partition {victim} from its replicas")
         step.cluster.network.partition([victim.name], [node.name for node in shard.replicas])
@@ -143,6 +147,7 @@ def _register_for(role: str) -> None:
     def register(name: str, summary: str, run: Function, lossless: bool = False, needs_voters: bool = False) -> None:
         run.__name__, run.__doc__ = f"{name}_migration_{role}", summary.format(f"the {role} of a migration")
         migration_action(lossless=lossless, when=lambda options: options.voters or not needs_voters)(run)
+    register("cancel", "Send a cancel command to {}.", lambda step: _cancel(step, role), lossless=True)
     register("kill", "Kill {}, and restart it after it was replaced.", lambda step: _fail(step, role, "kill"))
     register("pause", "Stop {} with SIGSTOP, briefly or until it was replaced.", lambda step: _fail(step, role, "pause"))
     register("partition", "Separate {} from all nodes, briefly or until it was replaced.", lambda step: _fail(step, role, "partition"))
