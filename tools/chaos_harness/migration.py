@@ -25,10 +25,11 @@ def _slots_of(cluster: Cluster, shard: Shard) -> set[int]:
     return {slot for slots in view_of(shard.primary)[cluster.ids[shard.primary]].slots for slot in slots}
 
 
-def _redirections(node: Node) -> int:
-    """The errors that only a migration key by key may cause."""
+def _redirections(cluster: Cluster, node: Node) -> int:
+    """The errors that only a migration key by key may cause. Reads with AFTER or MAXAGE also get TRYAGAIN from a lagging node."""
+    codes = ("ASK",) if cluster.options.consistency else ("ASK", "TRYAGAIN")
     errors = node.info("errorstats")
-    return sum(int(errors.get(f"errorstat_{code}", "count=0").partition("=")[2]) for code in ("ASK", "TRYAGAIN"))
+    return sum(int(errors.get(f"errorstat_{code}", "count=0").partition("=")[2]) for code in codes)
 
 
 class AtomicMigration:
@@ -48,7 +49,7 @@ class AtomicMigration:
         self.must_move: bool | None = None  # an action sets this if it knows the outcome
         self.hit_handover = False
         self._starts_on_target = rng.random() < 0.5
-        self._redirections = {node: _redirections(node) for node in cluster.servers}
+        self._redirections = {node: _redirections(cluster, node) for node in cluster.servers}
 
     def shard(self, role: str) -> Shard:
         return {"source": self.source, "target": self.target}[role]
@@ -119,7 +120,7 @@ class AtomicMigration:
         require(Check.MIGRATIONS, lambda: "; ".join(self._leftovers(owner)) or None)
         self._check_filler(owner.primary)
         for node, before in self._redirections.items():
-            if _redirections(node) > before:
+            if _redirections(self._cluster, node) > before:
                 raise Violation(Check.CLIENTS, f"{node} has answered ASK or TRYAGAIN during an atomic migration")
         return "completed" if has_moved else "cancelled" if any(job["state"] == "cancelled" for job in reports.values()) else "rolled back"
 
