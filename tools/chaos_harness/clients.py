@@ -17,6 +17,9 @@ Command = tuple[str | int, ...]
 # lost connection, which fails.
 logging.getLogger("redis.cluster").disabled = True
 redis.RedisCluster.__deepcopy__ = lambda client, memo: client
+# If MOVED names a node that is down, it returns the previous node's connection to that node's pool, and is then redirected forever.
+redis.ConnectionPool.owns_connection = lambda pool, connection: (
+    connection.pid == pool.pid and pool.connection_kwargs.get("host") in (None, connection.host))
 
 
 class ErrorReply(Exception):
