@@ -88,8 +88,11 @@ class AtomicMigration:
         try:
             self.source.primary.call("CLUSTER", "CANCELSLOTMIGRATIONS")
         except CommandFailed as error:
-            if "No migrations ongoing" not in str(error):
+            if "No migrations ongoing" not in str(error) and "Too late to cancel" not in str(error):
                 raise
+            self._cluster.note(str(error))
+        else:
+            self.must_move = False
 
     def await_end(self) -> None:
         """To be called after the faults have ended. The cluster then agrees on one owner for each slot."""
