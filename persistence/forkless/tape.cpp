@@ -66,7 +66,12 @@ void TapeWriter::end_tape() {
     flush();
 }
 
-void TapeWriter::put_text(TapeOp op, Bytes text) { commit(write_text(put(op, kNumberBytes + text.size()), text)); }
+void TapeWriter::put_text(TapeOp op, Bytes text) {
+    commit(write_text(put(op, kNumberBytes + text.size()), text));
+    // Until it is emitted, a chunk counts against maxmemory.
+    if (text.size() > chunk_bytes_) [[unlikely]]
+        flush();
+}
 
 void TapeWriter::length(std::uint64_t value) { commit(write_number(put(TapeOp::length, kNumberBytes), value)); }
 
