@@ -321,8 +321,11 @@ void ThisNode::handle_extensions(Node& sender, const Message& message, std::int6
     if (has_new_shard) {
         sender.shard = extensions.shard;
         Node& self = nodes_.self();
-        if (self.primary == &sender) self.shard = sender.shard;
-        for (Node* const replica : sender.replicas) replica->shard = sender.shard;
+        // An elected replica stays in its shard if its former primary has joined another one.
+        const bool stays = sender.is_replica && election_.is_promoting();
+        for (Node* const replica : sender.replicas) {
+            if (replica != &self || !stays) replica->shard = sender.shard;
+        }
     }
     sender.client_ipv4 = extensions.client_ipv4;
     sender.client_ipv6 = extensions.client_ipv6;

@@ -78,6 +78,12 @@ void ThisNode::resolve_epoch_collision(const Node& sender) {
     bool is_mine = self.id < sender.id;
     const std::uint64_t offset = host_.data().offset;
     if (sender.is_keel && in_one_shard(sender, self) && sender.offset != offset) is_mine = offset > sender.offset;
+    // With a new epoch, a replaced primary would take slots back from its successor. A restarted one may not know of that yet.
+    if (!in_one_shard(sender, self)) {
+        const bool has_restarted = was_in_cluster_ && !is_up_ && clock_.steady_us() - begun_us_ < kStartDelayUs;
+        const bool is_sender_replaced = sender.is_keel && handover_.is_replaced(sender);
+        is_mine = (is_mine || is_sender_replaced) && !has_restarted && !retention_.has_successor();
+    }
     if (!is_mine) return;
     nodes_.self().epoch = epochs_.next();
     log_notice("Config epoch collision with node {}: the new config epoch of this node is {}", sender.text(),

@@ -25,9 +25,9 @@ struct MigrationContext {
 
     [[nodiscard]] const Node& self() const { return node.nodes().self(); }
     [[nodiscard]] bool has_voters() const { return handover.context().host.data().is_voter; }
-    // A primary that was absent may have been replaced, and must not take a new epoch.
+    // A primary that was absent may have been replaced, and one whose writes are paused may be about to be.
     [[nodiscard]] bool may_take_epoch() const {
-        return !handover.was_absent() && !node.is_silent() && !handover.is_replaced();
+        return host.can_write() && !handover.was_absent() && !node.is_silent() && !handover.is_replaced();
     }
     // `cluster-manual-failover-timeout`
     [[nodiscard]] std::int64_t handover_timeout_us() const {

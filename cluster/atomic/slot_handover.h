@@ -28,6 +28,11 @@ class SlotHandover {
     // Whether another shard still claims any of them.
     [[nodiscard]] bool is_claimed(const SlotSet& slots) const;
     [[nodiscard]] bool is_replaced() const { return retention_.has_successor(); }
+    // Another primary of its shard has slots and a greater config epoch.
+    [[nodiscard]] bool is_replaced(const Node& primary) const {
+        const Node* const newest = primary_of(primary.id);
+        return newest != nullptr && newest != &primary && newest->slot_count > 0;
+    }
 
     // At least once per tick during a migration. `is_up`: the cluster state is ok here.
     void watch(bool is_up, std::int64_t now);
