@@ -76,7 +76,7 @@ void AtomicScenario::run_round() {
         if (!is_single && world_.one_in(2)) countdown = static_cast<int>(world_.up_to(5));
         until_us = std::max(until_us, world_.now_us() + world_.up_to(5 * world_.node_timeout_us()));
     }
-    if (is_single && !restarts_us_.empty() && world_.one_in(2)) await_service();
+    if (is_single && !restarts_us_.empty() && world_.one_in(2) && can_be_replaced_) await_service();
     end_faults();
     settle();
 }
@@ -182,6 +182,7 @@ void AtomicScenario::slow_replication() {
 
 void AtomicScenario::kill(AtomicMember& victim) {
     ++world_.figures_.crashes;
+    can_be_replaced_ = !victim.self().is_voting_primary() || !victim.self().replicas.empty();
     hosts_[ClusterWorld::index(victim.number)].reset();
     victim.crash();
     restarts_us_[victim.number] = world_.now_us() + world_.up_to(world_.one_in(2) ? kSecondUs / 2 : 20 * kSecondUs);

@@ -62,6 +62,7 @@ class AtomicScenario {
     std::uint64_t ledger_versions_ = 0;
     std::set<std::string> succeeded_;  // names of migrations
     bool clients_write_ = false;
+    bool can_be_replaced_ = false;  // the last killed node had a replica, or no slots
 };
 
 }  // namespace keel::sim
