@@ -31,9 +31,7 @@ class SlotExport final : public MigrationJob {
     [[nodiscard]] bool is_handing_over() const;
 
     [[nodiscard]] bool is_active() const override { return state_ != State::ended; }
-    [[nodiscard]] bool has_work() const override {
-        return state_ == State::cleaning && barrier_.has_passed();
-    }
+    [[nodiscard]] bool has_work() const override { return state_ == State::cleaning && barrier_.has_passed(); }
     void poll() override;
     void on_message(Bytes message) override;
     void on_lost(const std::string& why) override;
