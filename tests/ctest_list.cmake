@@ -174,8 +174,10 @@ add_cpu_test(sim.cluster.atomic ${atomic_sim} --voters 1 --replicas 2 --seeds ${
 add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replicas 2 --single 1 --seeds ${shard_seeds})
 add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
 list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
+set(from_handover-acks --from 37)
 foreach(rule handover-acks replicated-ledger slot-fence)
-  add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule})
+  add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}
+               ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
 set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
