@@ -265,7 +265,8 @@ SlotSet AtomicMigrations::migrating() const {
 }
 
 void AtomicMigrations::trim_history() {
-    const std::uint64_t limit = cx_.handover.context().settings.slot_migration_log_entries;
+    const keel::Cluster& settings = cx_.handover.context().settings;
+    const std::uint64_t limit = settings.slot_migration_log_entries;
     for (auto job = jobs_.end(); jobs_.size() > limit && job != jobs_.begin();) {
         if (!(*--job)->is_active()) job = jobs_.erase(job);
     }

@@ -452,7 +452,7 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .syntax = "ip port:integer [cluster-bus-port:integer]"},
         {.name = "migrateslots",
          .run = method<&C::migrateslots>,
-         .arity = at_least(4),
+         .arity = at_least(7),
          .flags = kOrder,
          .group = Group::cluster,
          .since = "8.0.0",

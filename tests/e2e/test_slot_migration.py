@@ -226,9 +226,9 @@ def test_bad_requests_change_nothing(start):
     source, target, replica = cluster(start, 2, 1)
     other, own = id_of(target), id_of(source)
     for words, error in [(["SLOTSRANGE", 5, 1, "NODE", other], "greater than"), (["SLOTSRANGE", 1, SLOTS, "NODE", other], "out of range"),
-                         (["SLOTSRANGE", 1, 5, 5, 6, "NODE", other], "overlaps"), (["SLOTSRANGE", "NODE", other], "No slot ranges"),
+                         (["SLOTSRANGE", 1, 5, 5, 6, "NODE", other], "overlaps"), (["SLOTSRANGE", "NODE", other, 1, 2], "No slot ranges"),
                          (["SLOTSRANGE", 1, 9000, "NODE", other], "not served"), (["SLOTSRANGE", 1, 2, "NODE", own], "this node"),
-                         (["SLOTSRANGE", 1, 2, "NODE", "f" * 40], "Unknown node"), (["SLOTSRANGE", 1, 2, "NODE"], "syntax"),
+                         (["SLOTSRANGE", 1, 2, "NODE", "f" * 40], "Unknown node"), (["SLOTSRANGE", 1, 2, 3, 4, "NODE"], "syntax"),
                          (["SLOTSRANGE", 1, 2, "NODE", other, "SLOTSRANGE", 2, 3, "NODE", other], "overlap")]:
         assert error in ask(source, "MIGRATESLOTS", *words)
     assert "primary nodes" in ask(replica, "MIGRATESLOTS", "SLOTSRANGE", 1, 2, "NODE", other)

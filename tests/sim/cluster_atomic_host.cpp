@@ -2,6 +2,7 @@
 #include "tests/sim/cluster_atomic_host.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
