@@ -70,6 +70,9 @@ Status AtomicMigrations::check_start() const {
 
 Status AtomicMigrations::check_export(const SlotSet& slots, Bytes target) const {
     if (!slots.without(cx_.self().slots).empty()) return Error{"ERR Slots are not served by this node."};
+    if (cx_.node.is_silent())
+        return Error{
+            "CLUSTERDOWN This primary has restarted without data, and a replica may have the keys of these slots"};
     if (const SlotSet busy = slots.within(migrating()); !busy.empty())
         return Error{fmt::format("ERR I am already migrating slot {}.", first_slot(busy))};
     if (target.size() != kIdChars) return Error{fmt::format("ERR Invalid node name: {}", target.substr(0, 128))};

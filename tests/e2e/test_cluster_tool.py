@@ -13,9 +13,12 @@ import keel
 from certificates import Authority, directives
 from cluster_tool import (STEADY, Running, created, empty_nodes, key_count, refusal, run, skewed_keys, slot_map, store, tool,
                           traffic, within_10_percent)
-from clusters import CONFIG, at, cluster_info, id_of, missing, order, slot_of, stop, view
+from clusters import (CONFIG, agreed, ask, at, cluster, cluster_info, fill, id_of, missing, order, slot_of, start_again, start_node, stop,
+                      view)
+from group import together
 from keel import keel_only, plain_only, wait_for
 from ports import free_node_port
+from slot_migrations import put_keys
 
 pytestmark = [keel_only, plain_only]
 
@@ -58,6 +61,50 @@ def test_create_add_and_remove_take_one_command_each_and_can_be_repeated(start):
 
     tool("add", "--replica-of", at(primary), at(leaving), via=replica)
     assert key_count(leaving) == key_count(primary) > 0
+
+
+def test_add_copies_functions(start):
+    *old, new = empty_nodes(start, 3)
+    tool("create", *map(at, old))
+    for node in old:
+        with node.client() as c:
+            assert c("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)") == b"lib"
+    tool("add", "--no-rebalance", at(new), via=old[0])
+    with new.client() as c:
+        assert c("FCALL", "one", 0) == 1
+
+
+def test_nothing_is_taken_from_a_shard_whose_primary_has_restarted_empty(start):
+    """One shard cannot fail over, so its primary keeps waiting for the replica."""
+    primary, replica = cluster(start, 1, 1, config={"cluster-node-timeout": 60_000})
+    other = start_node(start)
+    order(other, "MEET", "127.0.0.1", primary.port)
+    agreed([primary, replica, other])
+    data = fill([primary])
+    together(primary, replica)
+    stop(primary)
+    start_again(primary)
+    assert "restarted without data" in ask(primary, "MIGRATESLOTS", "SLOTSRANGE", 0, 100, "NODE", id_of(other))
+    assert "has keys, and its primary" in refusal("remove", at(replica), via=replica)
+    assert key_count(replica) == len(data)
+
+
+def test_a_node_that_refuses_the_login_is_not_removed_as_dead(start):
+    primary, replica = cluster(start, 1, 1)
+    name = id_of(replica)
+    configure(replica, "requirepass", "other")
+    assert "has not marked it as failed" in refusal("remove", name, via=primary)
+    assert name in view(primary)
+
+
+def test_a_full_cache_shrinks_only_if_imports_may_evict(start):
+    staying, leaving = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru"})
+    put_keys(staying, 10_000, "v" * 1000)
+    put_keys(leaving, 2000, "v" * 1000, prefix="{a}")
+    configure(staying, "maxmemory", int(staying.info("memory")["used_memory"]))
+    assert "does not have enough memory" in refusal("remove", at(leaving), via=staying)
+    configure(staying, "cluster-slot-import-evicts", "yes")
+    assert tool("remove", at(leaving), via=staying)["removed"]
 
 
 def test_create_refuses_unsuitable_nodes_before_it_changes_any(start):

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// `add`: check the nodes -> meet -> attach replicas -> move slots to the new primary.
+// `add`: check the nodes -> meet -> attach replicas -> copy functions -> move slots to the new primary.
 //
 // Slots move last, so that the new shard has its replicas and voters before it has data.
 #include <fmt/core.h>
+
+#include <algorithm>
 
 #include "tools/cluster_tool/commands.h"
 #include "tools/cluster_tool/health.h"
@@ -84,6 +86,20 @@ Status join_cluster(Cluster& cluster, const std::vector<Candidate>& nodes, const
     return attach_replicas(cluster, attachments);
 }
 
+// Migrations move only keys.
+Status copy_functions(Cluster& cluster, const std::string& primary) {
+    const auto source = std::ranges::find_if(cluster.members(), [&](const Member& member) {
+        return member.id != primary && member.is_reachable() && member.slots.any();
+    });
+    KEEL_TRY(const Member* const target, cluster.reachable(primary));
+    if (source == cluster.members().end() || target->slots.any()) return {};
+    KEEL_TRY(const client::InfoFields info, source->peer->info());
+    if (info.number("number_of_libraries") == 0) return {};
+    KEEL_TRY(const ReplyValue dump, source->peer->call({"FUNCTION", "DUMP"}));
+    KEEL_TRY(target->peer->call({"FUNCTION", "RESTORE", dump.text, "REPLACE"}));
+    return {};
+}
+
 }  // namespace
 
 Result<Report> run_add(const client::Connector& connector, const Options& options) {
@@ -106,6 +122,9 @@ Result<Report> run_add(const client::Connector& connector, const Options& option
         KEEL_TRY(check_new_primary(cluster, nodes, options));
     }
     KEEL_TRY(join_cluster(cluster, nodes, primary));
+    if (options.replica_of.empty()) {
+        KEEL_TRY(copy_functions(cluster, primary));
+    }
 
     MoveList done;
     if (moves_slots) {

@@ -33,7 +33,7 @@ Options:
   --replica-of NODE        add: add all nodes as replicas of this primary
   --no-rebalance           add: move no slots
   --accept-data-loss       remove: give up the keys of a dead shard, and assign its slots to other primaries
-  --force                  remove: remove a voter although its shard then refuses writes or consistency levels
+  --force                  remove: also a voter that its shard needs, or an unreachable node not marked as failing
   --by METRIC              plan, apply, add, remove: slots, keys, memory, cpu or network
   --tolerance PERCENT      plan, apply: how far a node may be from its share (10)
   --weight NODE=WEIGHT     plan, apply: the relative share of a primary (1); 0 empties it
@@ -165,6 +165,7 @@ Result<int> read_option(Bytes name, std::optional<Bytes> value, Options& options
         // What follows the sign could be a password.
         if (consumed == 0 && name.find('=') != Bytes::npos)
             return Error{fmt::format("put a space, not '=', after {}", name.substr(0, name.find('=')))};
+        if (consumed == 0 && name.starts_with("-a")) return Error{"put a space after -a"};
         if (consumed == 0) return Error{fmt::format("unknown option {}", name)};
         return consumed;
     }

@@ -27,9 +27,21 @@ Result<std::string> running_migration(const Cluster& cluster) {
     return std::string{};
 }
 
+Result<std::string> reason_down(Peer& peer) {
+    KEEL_TRY(const client::InfoFields cluster_info, peer.cluster_info());
+    return cluster_info.text("cluster_state") == "ok" ? "" : fmt::format("{} has cluster_state:fail", peer.name());
+}
+
+// Such a node checks each migration itself. A user who may not read the setting gets the stricter check.
+Result<bool> evicts_for_imports(Peer& peer, const client::InfoFields& info) {
+    if (info.number("maxmemory") == 0 || info.text("maxmemory_policy") == "noeviction") return false;
+    KEEL_TRY(const ReplyValue reply, peer.send({"CONFIG", "GET", "cluster-slot-import-evicts"}));
+    return reply.elements.size() == 2 && reply.elements[1].text == "yes";
+}
+
 Result<std::string> reason_not_ready(Peer& target) {
-    KEEL_TRY(const client::InfoFields cluster_info, target.cluster_info());
-    if (cluster_info.text("cluster_state") != "ok") return fmt::format("{} has cluster_state:fail", target.name());
+    KEEL_TRY(std::string down, reason_down(target));
+    if (!down.empty()) return down;
     KEEL_TRY(const client::InfoFields info, target.info());
     const std::string state = info.text("consistency_state");
     if (state.empty() || state == "ready" || state == "degraded") return std::string{};
@@ -77,6 +89,8 @@ Status check_free_memory(Peer& peer, double incoming_bytes) {
     const double free = limit - (info.number("used_memory") - info.number("mem_not_counted_for_evict"));
     const double needed = incoming_bytes * kMemoryMargin;
     if (limit == 0 || needed == 0 || needed <= free) return {};
+    KEEL_TRY(const bool evicts, evicts_for_imports(peer, info));
+    if (evicts) return {};
     return Error{fmt::format("node {} does not have enough memory: it needs {}, and has {} free below its {} of {}",
                              peer.name(), bytes_text(needed), bytes_text(free), limit_name, bytes_text(limit))};
 }
@@ -89,6 +103,8 @@ Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load&
             return Error{fmt::format("the plan is stale: node {} no longer owns slots {}", source->name(),
                                      short_ranges_text(move.slots & ~source->slots))};
         KEEL_TRY(check_migration_support(*source->peer));
+        // A primary that has just restarted may lack keys that its replica has.
+        KEEL_TRY(wait_for("the source", cluster.timeout_s(), [source] { return reason_down(*source->peer); }));
         incoming_bytes[move.target] += load.sum(Metric::memory, move.slots);
     }
     for (const auto& [id, bytes] : incoming_bytes) {

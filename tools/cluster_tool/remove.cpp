@@ -2,7 +2,7 @@
 //
 // `remove`:
 //
-//     check -> forget dead nodes -> assign lost slots -> drain -> reattach replicas -> reset -> forget -> new IDs
+//     check -> (drain) -> forget dead nodes -> assign lost slots -> drain -> reattach replicas -> reset -> forget -> new IDs
 //
 // Slots move before any replica leaves, because a shard with voters needs its majority to export them. A node is reset
 // before it is forgotten: as long as the cluster lists it, a repeated command finds it and continues. The reset also
@@ -30,6 +30,13 @@ class Removal {
         KEEL_TRY(identify_nodes());
         KEEL_TRY(check());
         const Ids orphans = orphaned_replicas();
+        // If possible, the moves come first, so that a refusal changes nothing.
+        const auto blocks_moves = [this](const Member& member) {
+            return dead_.contains(member.id) && (!member.is_failed || member.slots.any());
+        };
+        if (!options_.accept_data_loss && std::ranges::none_of(cluster_.members(), blocks_moves)) {
+            KEEL_TRY(drain());
+        }
         KEEL_TRY(reattach_replicas(dead_));
         KEEL_TRY(forget(dead_));
         if (options_.accept_data_loss) {
@@ -80,6 +87,12 @@ class Removal {
             if (dead_.contains(member.id) && member.slots.any()) {
                 KEEL_TRY(check_lost_shard(member));
             }
+            if (dead_.contains(member.id) && !member.is_failed && !member.is_suspected && !options_.force)
+                return Error{fmt::format("{}. The cluster has not marked it as failed; wait for that, or use --force",
+                                         member.error)};
+            if (live_.contains(member.id) && member.is_replica) {
+                KEEL_TRY(check_not_ahead(member));
+            }
             if (stays(member) && member.slots.any() && !options_.force) {
                 KEEL_TRY(check_voters(member));
             }
@@ -116,6 +129,18 @@ class Removal {
                 fmt::format("{}. Its replica {} may have the only copy of its keys", primary.error, replica.name())};
         }
         return {};
+    }
+
+    // So may the replica of a primary that has restarted empty.
+    [[nodiscard]] Status check_not_ahead(const Member& replica) const {
+        const Member* const primary = cluster_.find(replica.primary);
+        if (primary == nullptr || !primary->is_reachable() || primary->slots.none()) return {};
+        KEEL_TRY(const client::InfoFields own, replica.peer->info());
+        KEEL_TRY(const client::InfoFields primarys, primary->peer->info());
+        if (own.text("master_link_status") == "up" || count_keys(own) == 0 || count_keys(primarys) > 0) return {};
+        return Error{
+            fmt::format("node {} has keys, and its primary {} has none. Wait until it has taken over or resynced",
+                        replica.name(), primary->name())};
     }
 
     // A live voter leaves the list when it is reset. A dead one stays on it until a new replica replaces it.
