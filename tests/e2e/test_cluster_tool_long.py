@@ -92,7 +92,9 @@ def test_shards_with_voters(start):
 def test_the_last_majority_of_voters_is_not_removed(start):
     primary, live, dead = created(start, 3, replicas=2, config=VOTERS)
     wait_for(lambda: primary.info()["consistency_state"] == "ready")
+    name = id_of(dead)
     stop(dead)
+    wait_until_failed(primary, name)
     wait_for(lambda: primary.info()["consistency_state"] == "degraded")
     assert "1 of 2 voters online, and refuse writes" in refusal("remove", at(live), via=primary)
     assert tool("remove", at(dead), via=primary)["removed"]
