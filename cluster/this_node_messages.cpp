@@ -421,7 +421,11 @@ void ThisNode::handle_slots(Node& sender, const Message& message) {
         host_.save();
     }
     migration_.on_heartbeat(sender, message.slots);
-    if (sender.slots.without(unclaimed_) != message.slots) {
+    // In a shard without slots, no claim changes when an election overlaps with the end of its last migration.
+    const bool is_newer_voter = message.slots.empty() && nodes_.leader().slot_count == 0 &&
+                                in_one_shard(sender, nodes_.self()) && nodes_.leader().epoch < message.epoch &&
+                                host_.data().is_voter && !election_.is_promoting();
+    if (sender.slots.without(unclaimed_) != message.slots || is_newer_voter) {
         claim(sender, message.epoch, message.slots);
         // The sender may not know the new owners of its slots.
         std::set<const Node*> updated;

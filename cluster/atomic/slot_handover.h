@@ -44,7 +44,7 @@ class SlotHandover {
     void take(const std::string& peer, const SlotSet& slots, std::int64_t now);
     // Those of the slots that this shard owns now belong to the peer.
     void give(const std::string& peer, const SlotSet& slots);
-    // Takes an epoch that beats a claim which the target may have made unnoticed.
+    // Takes an epoch that beats a claim which the peer may have made unnoticed.
     void reclaim();
 
     // Slots of this shard whose requests must not run.

@@ -175,6 +175,12 @@ void SlotImport::poll_committed() {
     const bool is_unreachable_voter = summary_.kind == PeerKind::voters && source != nullptr && !source->is_up();
     const bool is_settled = summary_.kind == PeerKind::other || (has_waited && !is_unreachable_voter);
     if ((!is_done_ && !is_settled) || !cx_.host.can_write()) return;
+    // A former primary of the source's shard can return with a claim to the slots. It must not have the greater epoch.
+    const Node* const original = cx_.node.nodes().find(summary_.peer);
+    if (owns_any && original != nullptr && original != source && original->epoch >= cx_.self().epoch) {
+        if (!cx_.may_take_epoch()) return;
+        cx_.handover.reclaim();
+    }
     write_record(Step::finished);
     state_ = State::ended;
 }

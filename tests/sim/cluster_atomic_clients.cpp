@@ -63,7 +63,8 @@ void AtomicClients::check(unsigned slot) {
         };
         const bool is_hidden = host->migrations().hidden().test(slot);
         const cluster::Node* const owner = host->member().node().nodes().owner(slot);
-        const bool is_foreign = !member.self().is_replica && (owner == nullptr || owner->shard != member.self().shard);
+        // A primary whose successor has died keeps the shard's own keys, and may not know an owner for them.
+        const bool is_foreign = !member.self().is_replica && owner != nullptr && owner->shard != member.self().shard;
         if (has_voters && is_foreign && member.has_keys(slot) && !is_hidden) fail("shows a key that it does not own");
         if (!host->serves(slot)) continue;
         if (!has_acknowledged(member, slot)) fail("serves a key without its acknowledged increments");
