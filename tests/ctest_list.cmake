@@ -38,7 +38,7 @@ add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed})
 set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800 COST 500)
 # What works with keys, once more with the keys by slot, as in cluster mode (support/keys_with_slots.h).
 add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_seed}
-             "compactor*,hash*,key sizes*,keyspace*,memory limit*,snapshot*,sort*,string*,zset*")
+             "compactor*,hash*,key sizes*,keyspace*,memory limit*,prefix report*,snapshot*,sort*,string*,zset*")
 set_tests_properties(unit.slots PROPERTIES LABELS unit TIMEOUT 1800 ENVIRONMENT "KEEL_TEST_SLOTS=1")
 if(KEEL_ASAN_DIR)
   add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed})

@@ -48,6 +48,7 @@ void KeySizes::begin() {
 void KeySizes::end() {
     running_ = false;
     counts_ = std::exchange(fresh_, {});
+    big_keys_ = std::exchange(fresh_big_keys_, {});
     counted_us_ = began_us_;
 }
 
@@ -86,8 +87,10 @@ void KeySizes::count_some() {
     if (!batch_.empty()) {
         Counts& counts = fresh_[db_];
         for (const Entry* entry : batch_) {
+            const std::uint64_t size = size_of(*entry);
+            fresh_big_keys_.offer(db, *entry, size);
             if (entry->type() == Type::stream) continue;
-            ++counts[static_cast<std::size_t>(entry->type())][class_of(size_of(*entry))];
+            ++counts[static_cast<std::size_t>(entry->type())][class_of(size)];
         }
     }
     if (cursor_ == 0 && ++db_ == keyspace_.count()) end();

@@ -10,6 +10,7 @@
 //     class    0   1    2     3     4           a class goes by its smallest size
 //
 // The size of a string is its length, that of other values the number of their members. Streams are not counted.
+// The same pass finds the largest keys of all types (big_keys.h).
 //
 // Always true:
 //   1. counts() are those of one whole pass. They are exact if nothing changed since it began (age_us). Otherwise they
@@ -28,6 +29,7 @@
 #include <map>
 #include <vector>
 
+#include "datatypes/keyspace/big_keys.h"
 #include "datatypes/keyspace/keyspace.h"
 
 namespace keel {
@@ -52,6 +54,8 @@ class KeySizes {
 
     // By the number of the database; those without a key are left out.
     [[nodiscard]] const std::map<int, Counts>& counts() const { return counts_; }
+    // The largest keys of the same pass, in descending order of bytes. They may have changed or gone since.
+    [[nodiscard]] const std::vector<BigKey>& big_keys() const { return big_keys_.keys(); }
     // How long ago the pass began that they come from; below 0 if there was none.
     [[nodiscard]] std::int64_t age_us() const { return counted_us_ < 0 ? -1 : clock_.steady_us() - counted_us_; }
 
@@ -80,6 +84,8 @@ class KeySizes {
     std::vector<const Entry*> batch_;
     std::map<int, Counts> fresh_;  // by this pass
     std::map<int, Counts> counts_;
+    BigKeys fresh_big_keys_;
+    BigKeys big_keys_;
     std::int64_t counted_us_ = -1;
 };
 

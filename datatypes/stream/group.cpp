@@ -126,15 +126,18 @@ Group::Pending::const_iterator Group::acknowledge(Pending::const_iterator at) {
     return pending_.erase(at);
 }
 
-std::size_t Group::memory() const {
+std::size_t Group::memory(std::size_t max_consumers) const {
     std::size_t bytes = sizeof(Group) + tree_bytes(pending_.size(), sizeof(Pending::value_type));
     if (released_) bytes += sizeof(Released) + 2 * tree_bytes(released_count(), sizeof(ReleaseOrder::value_type));
     if (by_time_) bytes += sizeof(ByTime) + tree_bytes(by_time_->size(), sizeof(ByTime::value_type));
+    std::size_t sampled = 0;
+    std::size_t sampled_bytes = 0;
     for (const auto& [name, consumer] : consumers_) {
-        bytes += tree_bytes(1, sizeof(Consumers::value_type)) + sizeof(Consumer) + 2 * name.size() +
-                 tree_bytes(consumer->pending.size(), sizeof(StreamId));
+        sampled_bytes += tree_bytes(1, sizeof(Consumers::value_type)) + sizeof(Consumer) + 2 * name.size() +
+                         tree_bytes(consumer->pending.size(), sizeof(StreamId));
+        if (++sampled == max_consumers) return bytes + sampled_bytes * consumers_.size() / sampled;
     }
-    return bytes;
+    return bytes + sampled_bytes;
 }
 
 }  // namespace keel::stream

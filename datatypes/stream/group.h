@@ -98,7 +98,8 @@ class Group {
     // Leaves an id out of it whose entry is gone: it stays pending, but need not be met again.
     ByTime::const_iterator skip_time(ByTime::const_iterator at) { return by_time_->erase(at); }
 
-    [[nodiscard]] std::size_t memory() const;
+    // Extrapolates from at most `max_consumers` consumers.
+    [[nodiscard]] std::size_t memory(std::size_t max_consumers) const;
 
   private:
     struct Released {

@@ -196,8 +196,16 @@ std::size_t Stream::memory(std::size_t samples) const {
     bytes += held;
     if (producers != nullptr) bytes += producers->memory();
     if (groups_ == nullptr) return bytes;
-    for (const auto& [name, group] : *groups_) bytes += sizeof(Groups::value_type) + name.size() + group->memory();
-    return bytes;
+    // Groups and consumers are sampled too, so that the time is bounded.
+    constexpr std::size_t kMinGroupSamples = 16;
+    const std::size_t max_samples = samples == 0 ? SIZE_MAX : std::max(samples, kMinGroupSamples);
+    std::size_t sampled = 0;
+    std::size_t sampled_bytes = 0;
+    for (const auto& [name, group] : *groups_) {
+        sampled_bytes += sizeof(Groups::value_type) + name.size() + group->memory(max_samples);
+        if (++sampled == max_samples) return bytes + sampled_bytes * groups_->size() / sampled;
+    }
+    return bytes + sampled_bytes;
 }
 
 // ---- Groups ----

@@ -1,25 +1,22 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/memory_commands.h"
 
+#include <algorithm>
+#include <cmath>
+
 #include "datatypes/command/help.h"
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
+#include "datatypes/keyspace/key_memory.h"
+#include "server/acl/user.h"
 #include "server/info/info_text.h"
 #include "server/info/memory_doctor.h"
+#include "server/memory/prefix_report.h"
 #include "server/server.h"
 
 namespace keel {
 
 namespace {
-
-// Bytes that a key takes: its entry, its part of the table and of the deadline index, and what its value owns.
-std::size_t key_bytes(const Database& db, const Entry& entry, std::size_t samples) {
-    const ValueRef value = entry.value();
-    std::size_t bytes = entry.allocated_bytes();
-    bytes += db.table().memory_bytes() / std::max<std::size_t>(db.size(), 1);
-    if (entry.has_deadline()) bytes += db.deadline_bytes_each();
-    return bytes + type_ops(value.type).memory(value, samples);
-}
 
 // A map whose length is known at its end.
 class MapReply {
@@ -104,13 +101,40 @@ void write_allocator(const MemoryReport& report, MapReply& map) {
     map.difference("fragmentation.bytes", report.resident, report.used);
 }
 
+// Empty if the user may read all keys.
+std::function<bool(Bytes)> readable_key_filter(const acl::User& user, int db) {
+    const auto reads_all = [](const acl::Selector& one) { return one.reads_all_keys() && one.all_databases(); };
+    if (std::ranges::any_of(user.selectors(), reads_all)) return {};
+    return [&user, db](Bytes key) {
+        return std::ranges::any_of(user.selectors(), [&](const acl::Selector& one) { return one.may_read_key(key, db); });
+    };
+}
+
+void write_prefix_estimate(const PrefixEstimate& estimate, Reply& reply) {
+    const auto write_share = [&reply](Bytes name, double share) {
+        constexpr double kScale = 10'000;  // four decimal places
+        reply.bulk(name);
+        reply.number(std::round(share * kScale) / kScale);
+    };
+    reply.map(7);
+    reply.bulk("prefix");
+    reply.bulk(estimate.prefix);
+    reply.bulk("keys");
+    reply.integer(static_cast<std::int64_t>(estimate.keys));
+    write_share("keys-margin", estimate.keys_margin);
+    reply.bulk("bytes");
+    reply.integer(static_cast<std::int64_t>(estimate.bytes));
+    write_share("bytes-margin", estimate.bytes_margin);
+    write_share("no-ttl-share", estimate.no_ttl_share);
+    write_share("no-ttl-margin", estimate.no_ttl_margin);
+}
+
 }  // namespace
 
 // MEMORY USAGE key [SAMPLES count]
 Status MemoryCommands::usage(Context& cx) {
-    constexpr std::int64_t kUsualSamples = 5;
     const Key key = cx.next_key();
-    std::int64_t samples = kUsualSamples;
+    std::int64_t samples = kDefaultMemorySamples;
     while (cx.args.more()) {
         if (!cx.args.accept_with_value("SAMPLES")) return errors::kSyntax;
         samples = cx.args.next<std::int64_t>();
@@ -122,7 +146,41 @@ Status MemoryCommands::usage(Context& cx) {
         cx.reply().null();
         return {};
     }
-    cx.reply().integer(static_cast<std::int64_t>(key_bytes(cx.db(), *entry, static_cast<std::size_t>(samples))));
+    cx.reply().integer(static_cast<std::int64_t>(key_memory_bytes(cx.db(), *entry, static_cast<std::size_t>(samples))));
+    return {};
+}
+
+// MEMORY PREFIXES [SEPARATOR separator] [COUNT count]
+Status MemoryCommands::prefixes(Context& cx) {
+    constexpr std::int64_t kMaxCount = 1000;
+    PrefixQuery query{.db = cx.db().index()};
+    while (cx.args.more()) {
+        if (cx.args.accept_with_value("SEPARATOR")) {
+            query.separator = cx.args.next<Bytes>();
+            if (query.separator.empty() || query.separator.size() > kMaxPrefixBytes)
+                return Error{fmt::format("ERR SEPARATOR must have 1 to {} bytes", kMaxPrefixBytes)};
+        } else if (cx.args.accept_with_value("COUNT")) {
+            const auto count = cx.args.next<std::int64_t>();
+            KEEL_TRY(cx.args.checked());
+            if (count < 1 || count > kMaxCount)
+                return Error{fmt::format("ERR COUNT must be between 1 and {}", kMaxCount)};
+            query.count = static_cast<std::size_t>(count);
+        } else {
+            return errors::kSyntax;
+        }
+    }
+    if (const auto& user = session_of(cx).rights) query.filter = readable_key_filter(*user, query.db);
+
+    const PrefixReport report = estimate_prefixes(cx.keyspace, query, cx.random, cx.clock);
+    Reply& reply = cx.reply();
+    reply.map(3);
+    reply.bulk("exact");
+    reply.integer(report.is_exact ? 1 : 0);
+    reply.bulk("sampled-keys");
+    reply.integer(static_cast<std::int64_t>(report.sampled_keys));
+    reply.bulk("prefixes");
+    reply.array(report.prefixes.size());
+    for (const PrefixEstimate& estimate : report.prefixes) write_prefix_estimate(estimate, reply);
     return {};
 }
 
@@ -175,6 +233,16 @@ std::span<const CommandSpec> MemoryCommands::rows() {
          .complexity = "O(N) where N is the number of samples.",
          .summary = "Estimates the memory usage of a key in bytes.",
          .syntax = "key [SAMPLES count:integer]"},
+        {.name = "prefixes",
+         .run = method<&C::prefixes>,
+         .arity = at_least(2),
+         .flags = Flag::readonly,
+         .group = Group::server,
+         .since = "0.1.0",
+         .complexity = "O(1): the sample is limited to 4096 keys and about one millisecond.",
+         .summary = "Estimates the keys, bytes and share without a TTL of each key prefix.",
+         .syntax = "[SEPARATOR separator] [COUNT count:integer]",
+         .tips = kShown},
         {.name = "stats",
          .run = method<&C::stats>,
          .arity = exactly(2),

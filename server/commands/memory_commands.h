@@ -15,6 +15,7 @@ class MemoryCommands {
     static std::span<const CommandSpec> rows();
 
     Status usage(Context& cx);
+    Status prefixes(Context& cx);
     Status stats(Context& cx);
     Status doctor(Context& cx);
     Status purge(Context& cx);

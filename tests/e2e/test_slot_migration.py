@@ -91,6 +91,7 @@ def test_imported_keys_are_hidden_and_do_not_expire(start):
             for node in (target, replica):
                 assert [run(node, *words) for words in (["DBSIZE"], ["KEYS", "*"], ["RANDOMKEY"], ["SCAN", 0, "COUNT", 100_000])] == [
                     0, [], None, [b"0", []]]
+                assert run(node, "MEMORY", "PREFIXES")[2:] == [b"sampled-keys", 0, b"prefixes", []]
             assert jobs(replica)[0]["state"] == "occurring-on-primary"
             with Router([target]) as router:
                 assert router("SET", "a", 1, "PX", 1600) == "OK" and router.last is router.client(target)
