@@ -68,6 +68,10 @@ EXTENDED_NEEDS=(
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"
+    "ESLint                    | has_program eslint                     | eslint"
+    "Chromium (dashboard test) | has_program chromium                   | chromium"
+    "ChromeDriver              | has_program chromedriver               | chromium-driver"
+    "python3-selenium          | has_python selenium                    | python3-selenium"
 )
 
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.

@@ -34,7 +34,8 @@ export const showPaused = () => show("Paused", "");
 
 // `dataTime` is the Unix time of the data that remains on the page, or null if there is none.
 export function showFailure({status, text}, dataTime) {
-    const {label, tone, advice} = FAILURES[status] || {label: `HTTP error ${status}`, tone: "critical", advice: RETRYING};
+    const other = {label: `HTTP error ${status}`, tone: "critical", advice: RETRYING};
+    const {label, tone, advice} = FAILURES[status] || other;
     const sentences = [
         text && status !== 401 ? visible(text).replace(/\.?$/, ".") : "",
         advice,

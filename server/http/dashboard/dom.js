@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Builds DOM nodes. Invariant: a string only ever becomes a text node or an attribute value, and is never parsed as HTML.
+// Builds DOM nodes. Invariant: a string becomes a text node or an attribute value, and is never parsed as HTML.
 
 const MAX_NAME_LENGTH = 120;
 const MAX_TOOLTIP_LENGTH = 2000;
@@ -28,17 +28,19 @@ function shorten(text, maxLength) {
     return `${characters.slice(0, maxLength - tail - 1).join("")}…${characters.slice(-tail).join("")}`;
 }
 
-// A name that a client chose, such as a key. Right-to-left text in it does not affect its neighbors.
+// A name that a client chose, such as a key. Each run of non-ASCII characters is isolated, so that right-to-left text
+// does not change the order of a key's segments or of a command's arguments.
 export function name(text, maxLength = MAX_NAME_LENGTH) {
     const full = text === "" ? '""' : visible(text);
     const shown = shorten(full, maxLength);
-    const node = element("bdi", {class: "name", dir: "ltr"}, shown);
+    const runs = shown.split(/([^ -~]+)/).map((run, i) => i % 2 === 0 ? run : element("bdi", {}, run));
+    const node = element("span", {class: "name"}, ...runs);
     if (shown !== full) node.title = shorten(full, MAX_TOOLTIP_LENGTH);
     return node;
 }
 
 export function nodeId(id) {
-    return element("span", {class: "name", title: id}, id.slice(0, 8));
+    return element("span", {class: "name short", title: id}, id.slice(0, 8));
 }
 
 // `tone` is "good", "warning", "critical", or "" for a neutral badge.

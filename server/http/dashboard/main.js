@@ -27,6 +27,7 @@ const workload = new Workload();
 const statusPoller = new Poller("api/status", STATUS_INTERVAL_MS, onStatus, onStatusFailure);
 const tablesPoller = new Poller("api/tables", TABLES_INTERVAL_MS, onTables, onTablesFailure);
 const pauseButton = document.getElementById("pause");
+const tablesNote = document.getElementById("tables-note");
 
 let shownStatus = null;
 let isPaused = false;
@@ -70,14 +71,14 @@ function onStatusFailure(failure) {
 
 function onTables(tables) {
     document.body.classList.remove("stale-tables");
-    setChildren(document.getElementById("tables-note"));
+    setChildren(tablesNote);
     slotMap.update(tables.slots);
     workload.update(tables);
 }
 
 function onTablesFailure({status}) {
     document.body.classList.add("stale-tables");
-    setChildren(document.getElementById("tables-note"), `Update failed: ${status ? `HTTP error ${status}` : "no reply"}`);
+    setChildren(tablesNote, `Update failed: ${status ? `HTTP error ${status}` : "no reply"}`);
 }
 
 function updatePolling() {

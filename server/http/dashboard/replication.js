@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The tables of other servers in /api/status: the primary, replicas, voters, and the primaries that a Sentinel monitors.
+// The tables of other servers in /api/status: the primary, replicas, voters, and monitored primaries.
 
 import {badge, name, nodeId} from "./dom.js";
 import * as format from "./format.js";

@@ -14,6 +14,8 @@ const MIN_LABELED_SLOTS = SLOT_COUNT / 20;
 const SVG = "http://www.w3.org/2000/svg";
 
 const length = ([first, last]) => last - first + 1;
+const rangeText = ([first, last]) => first === last ? String(first) : `${first}–${last}`;
+const slotCount = row => row.ranges.reduce((sum, range) => sum + length(range), 0);
 const firstSlot = row => row.ranges.length > 0 ? row.ranges[0][0] : SLOT_COUNT;
 const colorClass = row => row.is_failing ? "series-failing" : `series-${(row.number - 1) % COLOR_COUNT + 1}`;
 
@@ -29,7 +31,7 @@ function unassignedRanges(primaries) {
 }
 
 function rangeList({ranges}) {
-    const listed = ranges.slice(0, MAX_LISTED_RANGES).map(([first, last]) => first === last ? first : `${first}–${last}`);
+    const listed = ranges.slice(0, MAX_LISTED_RANGES).map(rangeText);
     const more = ranges.length - listed.length;
     return (listed.join(", ") || "none") + (more > 0 ? ` and ${format.integer(more)} more` : "");
 }
@@ -75,7 +77,7 @@ const SLOTS = {
         {label: "State", cell: state},
         {label: "ID", class: "short", cell: row => row.isUnassigned ? "–" : nodeId(row.id)},
         {label: "Ranges", cell: rangeList},
-        {label: "Slots", class: "number", cell: row => format.integer(row.ranges.reduce((sum, r) => sum + length(r), 0))},
+        {label: "Slots", class: "number", cell: row => format.integer(slotCount(row))},
         {label: "Replicas", class: "number", cell: row => row.isUnassigned ? "–" : format.integer(row.replicas)},
     ],
 };
@@ -86,7 +88,7 @@ export class SlotMap {
         this.bar = element("div", {class: "slot-bar"});
         const scale = element("div", {class: "slot-scale note"},
             element("span", {}, "0"), element("span", {}, String(SLOT_COUNT - 1)));
-        this.figure = element("div", {role: "img", "aria-label": "Hash slots by primary, as in the table"}, this.bar, scale);
+        this.figure = element("div", {role: "img", "aria-label": "Hash slots by primary"}, this.bar, scale);
         this.table.card.firstChild.after(this.figure);
     }
 
@@ -96,9 +98,11 @@ export class SlotMap {
             this.table.update(data);
             return;
         }
-        const primaries = [...data.rows].sort((a, b) => firstSlot(a) - firstSlot(b)).map((row, i) => ({...row, number: i + 1}));
+        const sorted = [...data.rows].sort((a, b) => firstSlot(a) - firstSlot(b));
+        const primaries = sorted.map((row, i) => ({...row, number: i + 1}));
         const ranges = unassignedRanges(primaries);
         setChildren(this.bar, drawRanges(primaries), ...primaries.flatMap(rangeLabels));
-        this.table.update({...data, rows: ranges.length > 0 ? [...primaries, {isUnassigned: true, ranges}] : primaries});
+        const unassigned = ranges.length > 0 ? [{isUnassigned: true, ranges}] : [];
+        this.table.update({...data, rows: [...primaries, ...unassigned]});
     }
 }

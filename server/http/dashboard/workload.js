@@ -25,6 +25,7 @@ function size(row) {
 const quote = argument => /^$|[\s"]/.test(argument) ? `"${argument.replace(/"/g, '\\"')}"` : argument;
 const inDatabase = (text, db) => db === 0 ? name(text) : [name(text), detail(`database ${db}`)];
 const estimate = (row, text) => row.margin > 0 ? `≈ ${text}` : text;
+const margin = row => row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
 const client = row => [row.client, detail(row.client_name ? name(row.client_name, MAX_CLIENT_NAME_LENGTH) : "")];
 
 const TABLES = [
@@ -53,10 +54,10 @@ const TABLES = [
         title: "Memory by prefix",
         emptyText: "No keys found yet.",
         columns: [
-            {label: "Prefix", cell: row => row.prefix === "" ? inDatabase("(none)", row.db) : inDatabase(row.prefix, row.db)},
+            {label: "Prefix", cell: row => inDatabase(row.prefix || "(none)", row.db)},
             {label: "Keys", class: "number", cell: row => estimate(row, format.integer(row.keys))},
             {label: "Memory", class: "number", cell: row => estimate(row, format.bytes(row.bytes))},
-            {label: "Margin", class: "number", cell: row => row.margin > 0 ? `±${format.percent(row.margin)}` : "exact"},
+            {label: "Margin", class: "number", cell: margin},
             {label: "No TTL", class: "number", cell: row => format.percent(row.no_ttl_share)},
         ],
     },
