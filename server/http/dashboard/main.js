@@ -78,6 +78,7 @@ function onTables(tables) {
 
 function onTablesFailure({status}) {
     document.body.classList.add("stale-tables");
+    document.getElementById("workload").hidden = false;  // if there are no tables yet, the note still has to be visible
     setChildren(tablesNote, `Update failed: ${status ? `HTTP error ${status}` : "no reply"}`);
 }
 

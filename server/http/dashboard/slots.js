@@ -31,9 +31,10 @@ function unassignedRanges(primaries) {
 }
 
 function rangeList({ranges}) {
-    const listed = ranges.slice(0, MAX_LISTED_RANGES).map(rangeText);
+    if (ranges.length === 0) return "none";
+    const listed = ranges.slice(0, MAX_LISTED_RANGES).map(range => element("span", {class: "short"}, rangeText(range)));
     const more = ranges.length - listed.length;
-    return (listed.join(", ") || "none") + (more > 0 ? ` and ${format.integer(more)} more` : "");
+    return [...listed.flatMap(node => [", ", node]).slice(1), more > 0 ? ` and ${format.integer(more)} more` : ""];
 }
 
 function owner(row) {
