@@ -102,6 +102,15 @@ add_custom_target(keel_build_facts BYPRODUCTS ${KEEL_BUILD_FACTS}
           -P ${PROJECT_SOURCE_DIR}/tools/build_facts.cmake
   VERBATIM)
 
+set(KEEL_DASHBOARD_SOURCE ${PROJECT_BINARY_DIR}/dashboard_files.cpp)
+file(GLOB KEEL_DASHBOARD_FILES CONFIGURE_DEPENDS
+  server/http/dashboard/*.html server/http/dashboard/*.js server/http/dashboard/*.css server/http/dashboard/*.svg)
+add_custom_command(OUTPUT ${KEEL_DASHBOARD_SOURCE}
+  COMMAND ${CMAKE_COMMAND} "-DFILES=${KEEL_DASHBOARD_FILES}" -D OUT=${KEEL_DASHBOARD_SOURCE}
+          -P ${PROJECT_SOURCE_DIR}/tools/embed_files.cmake
+  DEPENDS ${KEEL_DASHBOARD_FILES} tools/embed_files.cmake
+  VERBATIM)
+
 # Compiles the sources of each folder as one file, so that headers are read once for a folder and not once for a source.
 # Folders on one line here share such a file: alone they are smaller than the headers that they include.
 set(KEEL_JOINED_FOLDERS
@@ -118,7 +127,7 @@ set(KEEL_JOINED_FOLDERS
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage"
-  "tests/server/commands tests/server/debug tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
+  "tests/server/commands tests/server/debug tests/server/http tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
   "tools/cluster_tool tools/client"
   "tools tools/check_aof tools/check_rdb")
 function(keel_join_sources target)
@@ -172,7 +181,9 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       if(KEEL_SANITIZE MATCHES "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
         target_compile_options(keel_server PRIVATE -Wno-tsan)  # fences of Asio's, which also locks
       endif()
-      target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS})
+      # Beast is slow to compile and not on the request path. Alone, it need not be recompiled when server.h changes.
+      set_source_files_properties(server/http/http_server_io.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
+      target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS} ${KEEL_DASHBOARD_SOURCE})
       add_dependencies(keel_server keel_build_facts)
     endif()
     set(KEEL_LEFT keel_${folder})

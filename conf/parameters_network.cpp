@@ -53,6 +53,9 @@ void add_listening(Rows& rows) {
     rows.push_back(integer("tcp-keepalive", net<&Network::tcp_keepalive_s>, {0, kMaxInt}, {},
                            "Idle seconds before TCP keepalive probes start, on client connections and on links between "
                            "servers. 0 disables keepalive."));
+    rows.push_back(integer("metrics-port", net<&Network::metrics_port>, kPort, {},
+                           "HTTP port for Prometheus metrics, health probes and the dashboard, on the addresses of bind. "
+                           "0 disables it."));
     rows.push_back(yes_no("protected-mode", net<&Network::protected_mode>, {},
                           "Accept only loopback and Unix socket connections while the default user has no password."));
     rows.push_back(integer("max-new-connections-per-cycle", net<&Network::new_connections_per_cycle>, {1, 1000}, {},
@@ -115,6 +118,7 @@ void add_tls(Rows& rows) {
     rows.push_back(yes_no("tls-replication", tls<&Tls::replication>, {},
                           "Use TLS for replication links, and for the links of voters and Sentinels."));
     rows.push_back(yes_no("tls-cluster", tls<&Tls::cluster>, {}, "Use TLS on the cluster bus and for MIGRATE."));
+    rows.push_back(yes_no("tls-metrics", tls<&Tls::metrics>, {}, "Use TLS on metrics-port."));
     rows.push_back(string("tls-expected-peer-name", tls<&Tls::expected_peer_name>, {},
                           "DNS names, separated by spaces, of which another server's certificate must contain one. "
                           "Checked on outgoing TLS links and incoming cluster bus links, not on the client port. If "

@@ -30,9 +30,9 @@ install(TARGETS keel-server keel-check-aof keel-check-rdb keel-cluster RUNTIME D
 install(FILES ${PROJECT_BINARY_DIR}/keel-sentinel DESTINATION ${CMAKE_INSTALL_BINDIR})  # a link to keel-server
 install(FILES man/keel-server.1 man/keel-sentinel.1 man/keel-check-aof.1 man/keel-check-rdb.1 man/keel-cluster.1
         DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(FILES copyright ${PROJECT_SOURCE_DIR}/conf/keel.conf DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES copyright prometheus/alerts.yml ${PROJECT_SOURCE_DIR}/conf/keel.conf DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR}
-        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg" PATTERN "*.py" PATTERN "*.js" PATTERN "__pycache__" EXCLUDE)
+        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg" PATTERN "*.png" PATTERN "*.py" PATTERN "*.js" PATTERN "__pycache__" EXCLUDE)
 foreach(program keel-server keel-sentinel keel-check-aof keel-check-rdb keel-cluster)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/keel.bash RENAME ${program}
           DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)

@@ -22,6 +22,7 @@
 // Not here: connections, scripts and files (host.h). The messages are those of Redis, so both kinds of Sentinel can be mixed.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -122,6 +123,8 @@ class Group {
     [[nodiscard]] std::uint64_t leader_epoch() const { return own_vote_.epoch; }
     // Reachable Sentinels, including this one.
     [[nodiscard]] std::size_t usable_sentinels() const;
+    // They reach the quorum, and the majority that authorizes a failover.
+    [[nodiscard]] bool has_quorum() const { return usable_sentinels() >= std::max(settings_.quorum, majority()); }
     [[nodiscard]] std::size_t majority() const { return (sentinels_.size() + 1) / 2 + 1; }
 
   private:

@@ -19,6 +19,7 @@
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
+#include "server/http/metrics_port.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
@@ -261,6 +262,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .ledger = slot_ledger,
                    .cluster = cluster},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
+      metrics_port(std::make_unique<MetricsPort>(*this)),
       shutdown(*this),
       loop(*this) {
     facts.started_us = clock.steady_us();

@@ -41,6 +41,7 @@
 #include "server/memory/removal_effects.h"
 #include "server/metrics/call_log.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/metrics/hot_key_sampler.h"
 #include "server/metrics/hot_keys.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
@@ -95,6 +96,7 @@ struct ProcessFacts {
 
 class ClusterNode;
 class CommandFamilies;
+class MetricsPort;
 class SentinelNode;
 namespace script {
 struct Scripting;
@@ -113,6 +115,7 @@ struct Server {
     CallLogs call_logs;
     LatencyMonitor latency;
     HotKeys hot_keys;
+    HotKeySampler hot_key_sampler;
     Pause pause;
     Role role;
     DebugSwitches debug;
@@ -173,6 +176,7 @@ struct Server {
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
     const ClusterDependencies cluster_deps;
     std::unique_ptr<ClusterNode> cluster;  // null: it is no node of a cluster
+    std::unique_ptr<MetricsPort> metrics_port;
     Shutdown shutdown;
     Loop loop;
 

@@ -26,6 +26,7 @@
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/http/metrics_port.h"
 #include "server/info/crash_state.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/net/listener.h"
@@ -102,7 +103,7 @@ Status configure_access(Server& server) {
     KEEL_TRY(acl::load_users(server.access));
     const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
     if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
-    if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
+    if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster || settings.tls.metrics) {
         if (const Status made = server.tls.configure(settings.tls); !made)
             return Error{fmt::format("Failed to configure TLS: {}", made.error().text())};
     }
@@ -149,6 +150,7 @@ int serve(Config& config, ProcessFacts facts) {
     auto pid_file = adopt_process_settings(config, server.background);
     if (!pid_file) return fail_logged(pid_file.error().text());
     server.shutdown.set_pid_file(*std::move(pid_file));
+    if (const Status opened = server.metrics_port->listen(); !opened) return fail_logged(opened.error().text());
     follow_settings(server);
     log_notice("Server initialized");
     if (!server.sentinel) {

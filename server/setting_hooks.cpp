@@ -16,6 +16,7 @@
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/cluster/cluster_node.h"
+#include "server/http/metrics_port.h"
 #include "server/net/listener.h"
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
@@ -53,12 +54,13 @@ void follow_addresses(Server& server) {
     };
     server.config.on_change({"port", "tls-port"}, hook("Unable to listen on this port. Check server logs."));
     server.config.on_change({"bind"}, hook("Failed to bind to specified addresses."));
+    server.config.on_change({"bind", "metrics-port", "tls-metrics"}, [&server] { return server.metrics_port->listen(); });
 }
 
 // The files are read as soon as TLS is wanted, and kept should the port go.
 Status read_tls(Server& server) {
     const Tls& tls = server.settings.tls;
-    if (tls.port == 0 && !tls.replication && !tls.cluster) return {};
+    if (tls.port == 0 && !tls.replication && !tls.cluster && !tls.metrics) return {};
     const Status read = server.tls.configure(server.settings.tls);
     if (read) return {};
     log_warning("Failed to configure TLS: {}", read.error().text());
@@ -86,6 +88,7 @@ void follow_tls(Server& server) {
                              "tls-session-cache-timeout",
                              "tls-auth-clients",
                              "tls-cluster",
+                             "tls-metrics",
                              "tls-replication",
                              "tls-port"},
                             [&server] { return read_tls(server); });

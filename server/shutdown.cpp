@@ -10,6 +10,7 @@
 #include "protocol/base/log.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
+#include "server/http/metrics_port.h"
 #include "server/process/pid_file.h"
 #include "server/process/process.h"
 #include "server/process/signals.h"
@@ -207,6 +208,7 @@ bool Shutdown::finish() {
     notify_supervisor(server_.settings.process, "STOPPING=1\n");
     if (!server_.settings.network.unix_socket.empty()) log_notice("Removing the unix socket file.");
     server_.listeners.reset();
+    server_.metrics_port->close();
     if (server_.cluster) server_.cluster->end();
     const bool whole = server_.append_log.close().has_value();
     server_.clients.drain(kLastWordsUs);

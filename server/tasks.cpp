@@ -8,6 +8,7 @@
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
 #include "server/cluster/cluster_node.h"
+#include "server/http/metrics_port.h"
 #include "server/process/crash_report.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
@@ -143,7 +144,15 @@ void schedule_periodic_tasks(Server& server) {
         server.clients.evict_clients();
     });
     scheduler.add_periodic([&server] { server.tracking.cron(); });
-    scheduler.add_periodic([&server] { server.tls.cron(server.settings.tls, server.keyspace.now()); });
+    scheduler.add_periodic([&server] {
+        server.tls.cron(server.settings.tls, server.keyspace.now());
+        server.metrics_port->refresh();
+    });
+    scheduler.add_periodic([&server] {
+        if (!server.hot_key_sampler.is_running()) return;
+        server.hot_key_sampler.tick(server.clock.steady_us());
+        server.call_recorder.update_thresholds();
+    });
     if (server.sentinel) return;
     scheduler.add_periodic([&server] {
         if (server.loading.active()) return;

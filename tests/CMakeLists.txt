@@ -3,7 +3,7 @@
 # Debian 12 has Catch2 2; where only version 3 is to be had, support/catch3 gives it the old header's name.
 find_package(Catch2 REQUIRED)
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS *_test.cpp support/*.cpp)
-set(tool_sources commands_page.cpp configuration_page.cpp check_aof/checker.cpp check_rdb/checker.cpp check_rdb/inventory.cpp
+set(tool_sources commands_page.cpp configuration_page.cpp metrics_page.cpp check_aof/checker.cpp check_rdb/checker.cpp check_rdb/inventory.cpp
                  client/address.cpp client/connection_options.cpp cluster_tool/layout.cpp cluster_tool/options.cpp
                  cluster_tool/plan_file.cpp cluster_tool/planner.cpp cluster_tool/slots.cpp cluster_tool/view.cpp
                  cluster_tool/watch_policy.cpp)

@@ -37,10 +37,10 @@ constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core"
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.
-constexpr std::array<std::string_view, 16> kServerLayers = {
+constexpr std::array<std::string_view, 17> kServerLayers = {
     "metrics", "process",          "net",     "session", "acl",  "core",  "memory observers", "script", "storage",
-    "replication", "sentinel cluster", "request", "clients", "info", "debug", "commands"};
-constexpr std::array<std::string_view, 4> kUsersOfServer = {"request", "info", "debug", "commands"};
+    "replication", "sentinel cluster", "request", "clients", "info", "http", "debug", "commands"};
+constexpr std::array<std::string_view, 5> kUsersOfServer = {"request", "info", "http", "debug", "commands"};
 
 // Where a file stands: whole numbers order the layers, `place` tells apart those that stand beside one another.
 struct Layer {

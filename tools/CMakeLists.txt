@@ -9,8 +9,8 @@ endforeach()
 add_library(keel_bench_slow_disk MODULE EXCLUDE_FROM_ALL bench_load/slow_disk.cpp)
 target_link_libraries(keel_bench_slow_disk PRIVATE ${CMAKE_DL_LIBS})
 
-# Generates commands.md and configuration.md in docs/reference. Built only when asked for by name.
-add_executable(keel-reference EXCLUDE_FROM_ALL reference_main.cpp commands_page.cpp configuration_page.cpp)
+# Generates commands.md, configuration.md and info.md in docs/reference. Built only when asked for by name.
+add_executable(keel-reference EXCLUDE_FROM_ALL reference_main.cpp commands_page.cpp configuration_page.cpp metrics_page.cpp)
 target_link_libraries(keel-reference PRIVATE ${KEEL_LEFT})
 
 # Checks append-only logs, and cuts a bad end off; checks snapshots, and says what is in them.

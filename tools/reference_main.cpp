@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Regenerates the reference pages that are derived from the command and parameter definitions.
+// Regenerates the reference pages that are derived from the definitions of commands, settings and metrics.
 //
 //     keel-reference docs/reference
 #include <fmt/core.h>
@@ -12,6 +12,7 @@
 
 #include "tools/commands_page.h"
 #include "tools/configuration_page.h"
+#include "tools/metrics_page.h"
 
 namespace {
 
@@ -38,5 +39,8 @@ int main(int argc, char** argv) {
         fmt::print(stderr, "{} is unreadable, or lacks the comment that starts its generated part\n", path);
         return 1;
     }
-    return write_page(path, *configuration) && write_page(directory + "/commands.md", keel::commands_page()) ? 0 : 1;
+    const bool is_written = write_page(path, *configuration) &&
+                            write_page(directory + "/commands.md", keel::commands_page()) &&
+                            write_page(directory + "/info.md", keel::metrics_page());
+    return is_written ? 0 : 1;
 }

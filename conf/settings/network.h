@@ -13,6 +13,7 @@ struct Network {
     std::vector<std::string> bind{"*", "-::*"};  // a leading '-': may fail to bind
     std::string bind_source_address;             // where outgoing links come from; empty: any
     std::int32_t port = 6379;                    // 0: no TCP
+    std::int32_t metrics_port = 0;               // 0: no HTTP
     std::int32_t tcp_backlog = 511;
     std::uint32_t socket_mark_id = 0;
     std::string unix_socket;             // path; empty: none

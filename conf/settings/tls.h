@@ -17,6 +17,7 @@ struct Tls {
     enum class AuthUser : std::uint8_t { off, common_name, uri } auth_clients_user = AuthUser::off;
     bool replication = false;
     bool cluster = false;
+    bool metrics = false;
     std::string protocols;  // such as "TLSv1.2 TLSv1.3"; empty: both
     std::string ciphers, ciphersuites;
     std::string groups;

@@ -8,6 +8,7 @@
 #include <array>
 
 #include "protocol/base/single_line.h"
+#include "protocol/base/utf8.h"
 
 namespace keel {
 
@@ -35,30 +36,11 @@ std::string time_text(const LogLine& line, LogTimestamp form) {
                        line.zone_s < 0 ? '-' : '+', zone_min / 60, zone_min % 60);
 }
 
-// How many bytes the UTF-8 character in front has; 0: there is none.
-std::size_t character_size(Bytes text) {
-    const auto byte = [&text](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-    const unsigned char first = byte(0);
-    if (first < 0x80) return 1;
-    const std::size_t size = first >= 0xC2 && first < 0xE0   ? 2
-                             : first >= 0xE0 && first < 0xF0 ? 3
-                             : first >= 0xF0 && first < 0xF5 ? 4
-                                                             : 0;
-    if (size == 0 || size > text.size()) return 0;
-    for (std::size_t i = 1; i < size; ++i) {
-        if ((byte(i) & 0xC0) != 0x80) return 0;
-    }
-    // Overlong forms, halves of UTF-16 pairs, and what lies behind the last character.
-    const bool is_bad = (first == 0xE0 && byte(1) < 0xA0) || (first == 0xED && byte(1) >= 0xA0) ||
-                        (first == 0xF0 && byte(1) < 0x90) || (first == 0xF4 && byte(1) >= 0x90);
-    return is_bad ? 0 : size;
-}
-
 // As a JSON string, which readers of logfmt understand, too.
 std::string in_quotes(Bytes text) {
     std::string out = "\"";
     while (!text.empty()) {
-        const std::size_t size = character_size(text);
+        const std::size_t size = utf8_character_size(text);
         const char c = text.front();
         if (size == 0)
             out += "\\ufffd";

@@ -12,9 +12,11 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "server/cluster/cluster_info.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/cluster_replies.h"
 #include "server/cluster/dependencies.h"
+#include "server/metrics/info_text.h"
 #include "server/replication/replicator.h"
 #include "server/session/session.h"
 
@@ -93,7 +95,9 @@ Status ClusterCommands::nodes(Context& cx) {
 
 Status ClusterCommands::info(Context& cx) {
     KEEL_TRY(ClusterNode* const cluster, node());
-    cx.reply().verbatim("txt", info_text(*cluster));
+    InfoText out;
+    report_cluster_info(*cluster, out);
+    cx.reply().verbatim("txt", out.text());
     return {};
 }
 

@@ -27,6 +27,5 @@ void reply_links(ClusterNode& node, Reply& reply);
 // CLUSTER REPLICAS: the lines of a primary's replicas.
 [[nodiscard]] std::vector<std::string> replica_lines(ClusterNode& node, const cluster::Node& primary,
                                                      const Session& session);
-[[nodiscard]] std::string info_text(ClusterNode& node);
 
 }  // namespace keel

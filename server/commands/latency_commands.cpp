@@ -15,7 +15,7 @@ namespace {
 // One command's histogram: calls that took at most so many microseconds, where that number grows. True if it was
 // called at all.
 bool reply_histogram(Reply& reply, const Command& command) {
-    const std::uint32_t* steps = command.stats.histogram.get();
+    const std::uint64_t* steps = command.stats.histogram.get();
     if (steps == nullptr || LatencyHistogram::count(steps) == 0) return false;
     const auto buckets = cumulative_us(steps);
     reply.bulk(command.name());

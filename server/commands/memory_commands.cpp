@@ -9,7 +9,7 @@
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/key_memory.h"
 #include "server/acl/user.h"
-#include "server/info/info_text.h"
+#include "server/metrics/info_text.h"
 #include "server/info/memory_doctor.h"
 #include "server/memory/prefix_report.h"
 #include "server/server.h"

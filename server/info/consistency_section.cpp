@@ -12,7 +12,7 @@ namespace keel::info {
 
 namespace {
 
-void write_level_stats(const Server& server, InfoText& out) {
+void write_level_stats(const Server& server, MetricSink& out) {
     const ConsistencyStats& stats = server.stats.consistency;
     const Command* const replconf = server.registry.find("replconf");  // acknowledgements are no requests
     std::uint64_t not_eventual = replconf == nullptr ? 0 : replconf->stats.calls;
@@ -26,8 +26,11 @@ void write_level_stats(const Server& server, InfoText& out) {
         const ConsistencyStats::Level& level = stats.levels[i];
         const std::uint64_t requests =
             i == 0 ? stats.requests - std::min(stats.requests, not_eventual) : level.requests;
-        out.field(kFields[i],
-                  fmt::format("requests={},wait_usec={},uncertain={}", requests, level.wait_us, level.uncertain));
+        out.line(kFields[i], "requests={},wait_usec={},uncertain={}", requests, level.wait_us, level.uncertain);
+        const Labels labels{{"level", level_name(static_cast<ConsistencyLevel>(i))}};
+        out.sample("keel_consistency_requests_total", labels, requests);
+        out.sample("keel_consistency_wait_seconds_total", labels, level.wait_us);
+        out.sample("keel_consistency_uncertain_total", labels, level.uncertain);
     }
     out.field("consistency_uncertain_replies", uncertain);
     out.field("consistency_sessions_lost", stats.sessions_lost);
@@ -38,18 +41,23 @@ void write_level_stats(const Server& server, InfoText& out) {
 
 }  // namespace
 
-void consistency(const Server& server, InfoText& out) {
+void consistency(const Server& server, MetricSink& out) {
     write_level_stats(server, out);
     const repl::Watermark committed = server.replicator.committed();
     out.field("consistency_quorum_offset", committed.memory);
     out.field("consistency_strong_offset", committed.disk);
     const repl::Replicas& replicas = server.replicator.node().replicas();
+    const std::uint64_t offset = server.replicator.node().history().offset();
     int number = 0;
     for (const auto& replica : replicas.all()) {
         if (!replica->is_online()) continue;
-        out.field(fmt::format("consistency_replica{}", number++),
-                  fmt::format("ip={},port={},lag_ms={}", one_line(replica->host), replica->port,
-                              replicas.lag_us(*replica) / 1000));
+        const std::string port = std::to_string(replica->port);
+        const std::int64_t lag_us = replicas.lag_us(*replica);
+        out.line(fmt::format("consistency_replica{}", number++), "ip={},port={},lag_ms={}", one_line(replica->host),
+                 port, lag_us / 1000);
+        const Labels labels{{"slave_ip", replica->host}, {"slave_port", port}};
+        out.sample("keel_replica_lag_seconds", labels, lag_us);
+        out.sample("keel_replica_lag_bytes", labels, offset - std::min(offset, replica->acked));
     }
 }
 

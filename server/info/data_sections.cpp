@@ -7,6 +7,7 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/replication.h"
 #include "replication/node.h"
+#include "server/info/info.h"
 #include "server/info/sections.h"
 #include "server/server.h"
 
@@ -14,7 +15,7 @@ namespace keel::info {
 
 namespace {
 
-void write_child(const Server& server, InfoText& out) {
+void write_child(const Server& server, MetricSink& out) {
     const SnapshotSource::Figures& task = server.source.figures();
     const SnapshotChild& save = server.snapshots.child();
     const std::int64_t told_s = (server.clock.steady_us() - task.told_us) / 1'000'000;
@@ -31,14 +32,14 @@ void write_child(const Server& server, InfoText& out) {
     out.field("snapshot_buffer_limit", server.source.forkless().buffer_limit_bytes());
 }
 
-void write_snapshots(const Server& server, InfoText& out) {
+void write_snapshots(const Server& server, MetricSink& out) {
     const auto& figures = server.snapshots.figures();
     const SnapshotChild& child = server.snapshots.child();
     const std::int64_t running_s = (server.clock.steady_us() - child.started_us()) / 1'000'000;
     out.field("rdb_changes_since_last_save", server.stats.dirty);
     out.field("rdb_bgsave_in_progress", child.running() || server.replicator.child_running() ? 1 : 0);
     out.field("rdb_last_save_time", figures.last_save_s);
-    out.field("rdb_last_bgsave_status", figures.last_ok ? "ok" : "err");
+    out.status("rdb_last_bgsave_status", figures.last_ok);
     out.field("rdb_last_bgsave_time_sec", figures.last_took_s);
     out.field("rdb_current_bgsave_time_sec", child.running() ? running_s : -1);
     out.field("rdb_saves", figures.saves);
@@ -48,17 +49,17 @@ void write_snapshots(const Server& server, InfoText& out) {
     out.field("rdb_last_load_keys_loaded", figures.keys_loaded);
 }
 
-void write_log(const Server& server, InfoText& out) {
+void write_log(const Server& server, MetricSink& out) {
     const AppendLog::Figures log = server.append_log.figures();
     out.field("aof_enabled", server.append_log.on() ? 1 : 0);
     out.field("aof_rewrite_in_progress", log.rewriting ? 1 : 0);
     out.field("aof_rewrite_scheduled", log.scheduled ? 1 : 0);
     out.field("aof_last_rewrite_time_sec", log.last_rewrite_s);
     out.field("aof_current_rewrite_time_sec", log.current_rewrite_s);
-    out.field("aof_last_bgrewrite_status", log.last_rewrite_ok ? "ok" : "err");
+    out.status("aof_last_bgrewrite_status", log.last_rewrite_ok);
     out.field("aof_rewrites", log.rewrites);
     out.field("aof_rewrites_consecutive_failures", log.failures);
-    out.field("aof_last_write_status", log.last_write_ok ? "ok" : "err");
+    out.status("aof_last_write_status", log.last_write_ok);
     out.field("aof_load_commands_failed", log.failed_commands);
     out.field("aof_last_cow_size", log.last_copied_bytes);
     out.field("module_fork_in_progress", 0);
@@ -72,7 +73,7 @@ void write_log(const Server& server, InfoText& out) {
     out.field("aof_delayed_fsync", log.delayed_syncs);
 }
 
-void write_loading(const Loading& loading, InfoText& out) {
+void write_loading(const Loading& loading, MetricSink& out) {
     if (!loading.active()) return;
     out.field("loading_start_time", loading.started_s());
     out.field("loading_total_bytes", loading.total_bytes());
@@ -84,7 +85,7 @@ void write_loading(const Loading& loading, InfoText& out) {
 
 }  // namespace
 
-void persistence(const Server& server, InfoText& out) {
+void persistence(const Server& server, MetricSink& out) {
     out.field("loading", server.loading.active() ? 1 : 0);
     out.field("async_loading", 0);
     write_child(server, out);
@@ -99,7 +100,7 @@ std::int64_t seconds_since(const Server& server, std::int64_t then_us) {
     return std::max<std::int64_t>((server.clock.steady_us() - then_us) / 1'000'000, 0);
 }
 
-void write_link(const Server& server, InfoText& out) {
+void write_link(const Server& server, MetricSink& out) {
     using State = repl::ReplicaLink::State;
     const repl::Node& node = server.replicator.node();
     const repl::ReplicaLink& link = node.link();
@@ -109,11 +110,16 @@ void write_link(const Server& server, InfoText& out) {
     const std::uint64_t total = link.snapshot_total();
     out.field("master_host", link.primary().host);
     out.field("master_port", link.primary().port);
-    out.field("master_link_status", link.up() ? "up" : "down");
-    out.field("master_last_io_seconds_ago", link.up() ? seconds_since(server, link.heard_us()) : -1);
-    out.field("master_sync_in_progress", syncs ? 1 : 0);
+    const std::string port = std::to_string(link.primary().port);
+    const Label at_host{"master_host", link.primary().host};
+    const Label at_port{"master_port", port};
+    out.sample("redis_slave_info", {at_host, at_port, {"read_only", settings.read_only ? "1" : "0"}}, 1);
+    out.status("master_link_status", link.up(), "up", "down", {at_host, at_port});
+    out.field("master_last_io_seconds_ago", link.up() ? seconds_since(server, link.heard_us()) : -1,
+              {at_host, at_port});
+    out.field("master_sync_in_progress", syncs ? 1 : 0, {at_host, at_port});
     out.field("slave_read_repl_offset", node.history().offset() + link.stored_bytes());
-    out.field("slave_repl_offset", node.history().offset());
+    out.field("slave_repl_offset", node.history().offset(), {at_host, at_port});
     if (syncs) {
         out.field("master_sync_total_bytes", total);
         out.field("master_sync_read_bytes", read);
@@ -134,7 +140,7 @@ void write_link(const Server& server, InfoText& out) {
     out.field("replica_announced", settings.announced ? 1 : 0);
 }
 
-void write_link_stats(const Server& server, InfoText& out) {
+void write_link_stats(const Server& server, MetricSink& out) {
     const LinkStats& stats = server.replicator.link_stats();
     out.field("replica_full_sync_buffer_size", server.replicator.node().link().stored_bytes());
     out.field("replica_full_sync_buffer_peak", stats.peak_stored_bytes);
@@ -158,7 +164,7 @@ Bytes state_name(const repl::Replica& replica) {
     }
 }
 
-void write_replicas(const Server& server, InfoText& out) {
+void write_replicas(const Server& server, MetricSink& out) {
     const repl::Replicas& replicas = server.replicator.node().replicas();
     out.field("connected_slaves", replicas.count());
     if (server.settings.replication.min_replicas_to_write > 0)
@@ -172,10 +178,14 @@ void write_replicas(const Server& server, InfoText& out) {
         const bool online = replica->is_online();
         // Sentinel would promote a replica that knows nothing of voters without an election.
         const bool is_hidden = server.replicator.node().voters().active() && replica->voter.empty() && !replica->knows_voters;
-        out.field(
-            is_hidden ? fmt::format("nonvoting_slave{}", hidden++) : fmt::format("slave{}", number++),
-            fmt::format("ip={},port={},state={},offset={},lag={}", one_line(replica->host), replica->port,
-                        state_name(*replica), replica->acked, online ? seconds_since(server, replica->acked_us) : 0));
+        const std::string port = std::to_string(replica->port);
+        const std::int64_t lag_s = online ? seconds_since(server, replica->acked_us) : 0;
+        out.line(is_hidden ? fmt::format("nonvoting_slave{}", hidden++) : fmt::format("slave{}", number++),
+                 "ip={},port={},state={},offset={},lag={}", one_line(replica->host), port, state_name(*replica),
+                 replica->acked, lag_s);
+        const Labels labels{{"slave_ip", replica->host}, {"slave_port", port}, {"slave_state", state_name(*replica)}};
+        out.sample("redis_connected_slave_offset_bytes", labels, replica->acked);
+        out.sample("redis_connected_slave_lag_seconds", labels, lag_s);
     }
 }
 
@@ -189,28 +199,32 @@ std::string voter_connection(const repl::Node& node, const repl::Voter& voter) {
     return fmt::format(",state=online,problem={}", repl::health_name(health));
 }
 
-void write_voters(const repl::Node& node, InfoText& out) {
+void write_voters(const repl::Node& node, MetricSink& out) {
     const repl::VoterRecord& record = node.voters().record();
     out.field("consistency_state", node.voters().state());
     out.field("consistency_epoch", record.epoch);
     out.field("consistency_voters", record.voters.all.size());
     int number = 0;
-    for (const repl::Voter& voter : record.voters.all)
-        out.field(fmt::format("consistency_voter{}", number++),
-                  fmt::format("id={},ip={},port={}{}", voter.id, one_line(voter.address.host), voter.address.port,
-                              voter_connection(node, voter)));
+    for (const repl::Voter& voter : record.voters.all) {
+        out.line(fmt::format("consistency_voter{}", number++), "id={},ip={},port={}{}", voter.id,
+                 one_line(voter.address.host), voter.address.port, voter_connection(node, voter));
+        if (node.follows()) continue;
+        const bool is_up = voter.id == record.id || node.voters().acks().find_responsive(voter) != nullptr;
+        out.sample("keel_consistency_voter_up", {{"address", fmt::format("{}:{}", voter.address.host, voter.address.port)}},
+                   is_up);
+    }
     if (node.voters().election().is_candidate())
         out.field("consistency_missing", one_line(node.voters().election().missing()));
 }
 
 }  // namespace
 
-void replication(const Server& server, InfoText& out) {
+void replication(const Server& server, MetricSink& out) {
     const repl::Node& node = server.replicator.node();
     const repl::History& history = node.history();
     const repl::History::Part* const before = history.previous();
     const repl::Backlog& backlog = node.backlog();
-    const bool is_replica = server.replicator.follows() && !server.replicator.asks_again();
+    const bool is_replica = reports_as_replica(server);
     out.field("role", is_replica ? "slave" : "master");
     if (is_replica) {
         write_link(server, out);
@@ -240,7 +254,7 @@ void replication(const Server& server, InfoText& out) {
     out.field("repl_backlog_held_for_replicas", node.replicas().held_bytes());
 }
 
-void cluster(const Server& server, InfoText& out) {
+void cluster(const Server& server, MetricSink& out) {
     out.field("cluster_enabled", server.settings.cluster.enabled ? 1 : 0);
 }
 

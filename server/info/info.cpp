@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/info/info.h"
 
+#include <sys/utsname.h>
+
 #include <algorithm>
 
+#include "conf/settings/network.h"
+#include "conf/settings/tls.h"
 #include "server/info/sections.h"
 #include "server/server.h"
 
@@ -17,7 +21,7 @@ struct Section {
     Bytes name;
     Bytes heading;
     Shown shown;
-    void (*write)(const Server&, InfoText&);
+    void (*write)(const Server&, MetricSink&);
     bool of_sentinel = false;  // it has this one
 };
 
@@ -63,6 +67,30 @@ bool shows(const Server& server, std::span<const Bytes> wanted, const Section& s
 bool info_shows(const Server& server, std::span<const Bytes> wanted, Bytes name) {
     return std::any_of(std::begin(kSections), std::end(kSections),
                        [&](const Section& section) { return section.name == name && shows(server, wanted, section); });
+}
+
+bool reports_as_replica(const Server& server) { return server.replicator.follows() && !server.replicator.asks_again(); }
+
+int client_port(const Server& server) {
+    return server.settings.network.port != 0 ? server.settings.network.port : server.settings.tls.port;
+}
+
+std::string eviction_policy_name(const Server& server) {
+    static constexpr Bytes kSetting[] = {"maxmemory-policy"};
+    return server.config.get(kSetting).front().second;
+}
+
+std::string system_name() {
+    utsname name{};
+    if (uname(&name) != 0) return "unknown";
+    return fmt::format("{} {} {}", name.sysname, name.release, name.machine);
+}
+
+void report_info(const Server& server, MetricSink& out) {
+    static constexpr Bytes kAll[] = {"all", "debug"};
+    for (const Section& section : kSections) {
+        if (section.name != "keysizes" && shows(server, kAll, section)) section.write(server, out);
+    }
 }
 
 std::string info_text(const Server& server, std::span<const Bytes> wanted) {

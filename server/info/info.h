@@ -18,12 +18,22 @@
 
 namespace keel {
 
+class MetricSink;
 struct Server;
 
 // `wanted`: names of sections, in any case; none means "default". O(clients + commands).
 [[nodiscard]] std::string info_text(const Server& server, std::span<const Bytes> wanted = {});
 
-// Whether that text has the section of this name.
+// Reports every section but `keysizes`, which would need a scan of all keys.
+void report_info(const Server& server, MetricSink& out);
+
+// Values that INFO shares with the metrics port.
+[[nodiscard]] bool reports_as_replica(const Server& server);
+[[nodiscard]] int client_port(const Server& server);
+[[nodiscard]] std::string eviction_policy_name(const Server& server);
+[[nodiscard]] std::string system_name();
+
+// Whether info_text() has the section of this name.
 [[nodiscard]] bool info_shows(const Server& server, std::span<const Bytes> wanted, Bytes name);
 
 }  // namespace keel

@@ -45,13 +45,13 @@ std::string distribution(const Classes& keys) {
 
 }  // namespace
 
-void key_sizes(const Server& server, InfoText& out) {
+void key_sizes(const Server& server, MetricSink& out) {
     const std::int64_t age_us = server.key_sizes.age_us();
     out.field("keysizes_age_seconds", age_us < 0 ? -1 : age_us / 1'000'000);
     for (const auto& [db, counts] : server.key_sizes.counts()) {
         for (const SizedType& sized : kSizedTypes) {
             const std::string keys = distribution(counts[static_cast<std::size_t>(sized.type)]);
-            if (!keys.empty()) out.field(fmt::format("db{}_distrib_{}", db, sized.field), keys);
+            if (!keys.empty()) out.line(fmt::format("db{}_distrib_{}", db, sized.field), "{}", keys);
         }
     }
 }

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "server/info/info_text.h"
+#include "server/metrics/info_text.h"
 
 namespace keel {
 

@@ -6,7 +6,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
-#include "server/info/info_text.h"
+#include "server/metrics/info_text.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
 

@@ -4,6 +4,7 @@
 #include "conf/settings/memory.h"
 #include "datatypes/encodings/small_heap.h"
 #include "server/cluster/cluster_node.h"
+#include "server/info/info.h"
 #include "server/info/memory_report.h"
 #include "server/info/sections.h"
 #include "server/script/scripting.h"
@@ -13,18 +14,12 @@ namespace keel::info {
 
 namespace {
 
-std::string policy_name(const Config& config) {
-    static constexpr Bytes kSetting[] = {"maxmemory-policy"};
-    const auto [name, value] = config.get(kSetting).front();
-    return value;
-}
-
 // May be below zero: what the kernel holds back is counted as ours by the allocator.
 std::int64_t difference(std::uint64_t a, std::uint64_t b) {
     return static_cast<std::int64_t>(a) - static_cast<std::int64_t>(b);
 }
 
-void write_usage(const MemoryReport& report, InfoText& out) {
+void write_usage(const MemoryReport& report, MetricSink& out) {
     out.size("used_memory", report.used);
     out.size("used_memory_rss", report.resident);
     out.size("used_memory_peak", report.peak);
@@ -39,7 +34,7 @@ void write_usage(const MemoryReport& report, InfoText& out) {
     out.field("allocator_muzzy", report.allocator.muzzy);
 }
 
-void write_ratios(const MemoryReport& report, InfoText& out) {
+void write_ratios(const MemoryReport& report, MetricSink& out) {
     const AllocatorFigures& allocator = report.allocator;
     out.decimal("allocator_frag_ratio", report.allocator_fragmentation(), 2);
     out.field("allocator_frag_bytes", difference(allocator.active, allocator.allocated));
@@ -51,7 +46,7 @@ void write_ratios(const MemoryReport& report, InfoText& out) {
     out.field("mem_fragmentation_bytes", difference(report.resident, report.used));
 }
 
-void write_scripts(const script::Scripting& scripting, InfoText& out) {
+void write_scripts(const script::Scripting& scripting, MetricSink& out) {
     const std::size_t eval_vm = scripting.scripts.vm_bytes();
     const std::size_t function_vm = scripting.libraries.vm_bytes();
     const std::size_t sources = scripting.scripts.source_bytes();
@@ -68,7 +63,7 @@ void write_scripts(const script::Scripting& scripting, InfoText& out) {
     out.size("used_memory_scripts", sources + codes);
 }
 
-void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, InfoText& out) {
+void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, MetricSink& out) {
     out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views);
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
@@ -83,7 +78,7 @@ void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, InfoT
     out.field("mem_aof_buffer", report.log);
 }
 
-void write_referenced_output(const ClientSet& clients, InfoText& out) {
+void write_referenced_output(const ClientSet& clients, MetricSink& out) {
     OutputBuffer::ReferencedBytes bytes;
     clients.each([&bytes](const Session& session) {
         if (session.client_class != ClientClass::replica) session.output.add_referenced_bytes(bytes);
@@ -94,7 +89,7 @@ void write_referenced_output(const ClientSet& clients, InfoText& out) {
 
 }  // namespace
 
-void memory(const Server& server, InfoText& out) {
+void memory(const Server& server, MetricSink& out) {
     const MemoryReport report = memory_report(server);
     write_usage(report, out);
     const bool is_at_peak = report.used > server.stats.peak_memory;
@@ -102,7 +97,7 @@ void memory(const Server& server, InfoText& out) {
     out.size("total_system_memory", machine_bytes());
     write_scripts(*server.scripting, out);
     out.size("maxmemory", server.settings.memory.max_bytes);
-    out.field("maxmemory_policy", policy_name(server.config));
+    out.field("maxmemory_policy", eviction_policy_name(server));
     write_ratios(report, out);
     write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, out);
     out.field("mem_clients_slaves", report.clients_replica);

@@ -2,7 +2,6 @@
 //
 // INFO server, clients, cpu, modules, tls: the process itself, and who is connected to it.
 #include <sys/resource.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -13,6 +12,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/tls.h"
 #include "server/cluster/cluster_node.h"
+#include "server/info/info.h"
 #include "server/info/sections.h"
 #include "server/net/listener.h"
 #include "server/net/tls_context.h"
@@ -23,12 +23,6 @@
 namespace keel::info {
 
 namespace {
-
-std::string system_name() {
-    utsname name{};
-    if (uname(&name) != 0) return "unknown";
-    return fmt::format("{} {} {}", name.sysname, name.release, name.machine);
-}
 
 Bytes supervisor(const Process& settings) {
     using S = Process::Supervised;
@@ -48,11 +42,11 @@ Bytes compiler() {
 #endif
 }
 
-std::string cpu_seconds(const timeval& time) { return fmt::format("{}.{:06}", time.tv_sec, time.tv_usec); }
+double cpu_seconds(const timeval& time) { return static_cast<double>(time.tv_sec * 1'000'000 + time.tv_usec) / 1e6; }
 
 }  // namespace
 
-void server(const Server& server, InfoText& out) {
+void server(const Server& server, MetricSink& out) {
     const Process& process = server.settings.process;
     const Bytes mode = server_mode(server);
     const std::int64_t now_us = server.clock.wall_us();
@@ -74,9 +68,10 @@ void server(const Server& server, InfoText& out) {
     out.field("process_id", getpid());
     out.field("process_supervised", supervisor(process));
     out.field("run_id", server.facts.run_id);
-    out.field("tcp_port", server.settings.network.port != 0 ? server.settings.network.port : server.settings.tls.port);
+    out.field("tcp_port", client_port(server));
     out.field("server_time_usec", now_us);
     out.field("uptime_in_seconds", uptime_s);
+    out.sample("redis_start_time_seconds", {}, (now_us - (server.clock.steady_us() - server.facts.started_us)) / 1'000'000);
     out.field("uptime_in_days", uptime_s / 86400);
     out.field("hz", process.hz);
     out.field("configured_hz", process.hz);
@@ -90,10 +85,10 @@ void server(const Server& server, InfoText& out) {
         out.field("shutdown_in_milliseconds", std::max<std::int64_t>(left_us / 1000, 0));
     }
     out.field("availability_zone", process.availability_zone);
-    if (!server.listeners) return;
+    if (!server.listeners || !out.wants_lines()) return;
     std::size_t number = 0;
     for (const std::string& listener : server.listeners->descriptions()) {
-        out.field(fmt::format("listener{}", number++), listener);
+        out.line(fmt::format("listener{}", number++), "{}", listener);
     }
 }
 
@@ -103,7 +98,7 @@ Bytes pause_reason(const Pause& pause) {
     return pause.active() ? "client_pause" : "none";
 }
 
-void clients(const Server& server, InfoText& out) {
+void clients(const Server& server, MetricSink& out) {
     std::size_t replicas = 0;
     std::size_t subscribed = 0;
     std::size_t held = 0;  // by CLIENT PAUSE, or until there is memory
@@ -137,31 +132,32 @@ void clients(const Server& server, InfoText& out) {
     out.field("total_blocking_keys_on_nokey", server.blocking.gone_key_count());
 }
 
-void cpu(const Server& server, InfoText& out) {
+void cpu(const Server& server, MetricSink& out) {
     rusage own{};
     rusage children{};
     rusage thread{};
     getrusage(RUSAGE_SELF, &own);
     getrusage(RUSAGE_CHILDREN, &children);
     getrusage(RUSAGE_THREAD, &thread);  // INFO runs on the thread that runs all commands
-    out.field("used_cpu_sys", cpu_seconds(own.ru_stime));
-    out.field("used_cpu_user", cpu_seconds(own.ru_utime));
-    out.field("used_cpu_sys_children", cpu_seconds(children.ru_stime));
-    out.field("used_cpu_user_children", cpu_seconds(children.ru_utime));
-    out.field("used_cpu_sys_main_thread", cpu_seconds(thread.ru_stime));
-    out.field("used_cpu_user_main_thread", cpu_seconds(thread.ru_utime));
+    out.decimal("used_cpu_sys", cpu_seconds(own.ru_stime), 6);
+    out.decimal("used_cpu_user", cpu_seconds(own.ru_utime), 6);
+    out.decimal("used_cpu_sys_children", cpu_seconds(children.ru_stime), 6);
+    out.decimal("used_cpu_user_children", cpu_seconds(children.ru_utime), 6);
+    out.decimal("used_cpu_sys_main_thread", cpu_seconds(thread.ru_stime), 6);
+    out.decimal("used_cpu_user_main_thread", cpu_seconds(thread.ru_utime), 6);
     // Without the time in which it waited for something to do.
     out.decimal("used_active_time_main_thread", static_cast<double>(server.stats.loop.turn_ns) / 1e9, 6);
 }
 
 // Certificates and when they expire. One that is not in use has no fields. "client" is the one that this server shows to
 // other servers, as their client.
-void tls(const Server& server, InfoText& out) {
+void tls(const Server& server, MetricSink& out) {
     const std::int64_t now_ms = server.clock.wall_ms();
     const auto show = [&out](Bytes whose, const std::optional<CertificateFacts>& facts) {
         if (!facts) return;
-        out.field(fmt::format("tls_{}_cert_serial", whose), facts->serial);
-        out.field(fmt::format("tls_{}_cert_expires_in_seconds", whose), facts->expires_in_s);
+        out.line(fmt::format("tls_{}_cert_serial", whose), "{}", facts->serial);
+        out.line(fmt::format("tls_{}_cert_expires_in_seconds", whose), "{}", facts->expires_in_s);
+        out.sample("keel_tls_cert_expires_in_seconds", {{"use", whose}}, facts->expires_in_s);
     };
     out.field("tls_port", server.settings.tls.port);
     show("server", server.tls.certificate(now_ms));
@@ -170,6 +166,6 @@ void tls(const Server& server, InfoText& out) {
 }
 
 // There are none to list: keel loads no modules.
-void modules(const Server&, InfoText&) {}
+void modules(const Server&, MetricSink&) {}
 
 }  // namespace keel::info

@@ -4,7 +4,7 @@
 // heading, and changes nothing.
 #pragma once
 
-#include "server/info/info_text.h"
+#include "server/metrics/info_text.h"
 
 namespace keel {
 
@@ -12,25 +12,25 @@ struct Server;
 
 namespace info {
 
-void server(const Server& server, InfoText& out);
-void clients(const Server& server, InfoText& out);
-void memory(const Server& server, InfoText& out);
-void persistence(const Server& server, InfoText& out);
-void threads(const Server& server, InfoText& out);
-void stats(const Server& server, InfoText& out);
-void replication(const Server& server, InfoText& out);
-void consistency(const Server& server, InfoText& out);
-void cpu(const Server& server, InfoText& out);
-void sentinel(const Server& server, InfoText& out);
-void modules(const Server& server, InfoText& out);
-void command_stats(const Server& server, InfoText& out);
-void error_stats(const Server& server, InfoText& out);
-void latency_stats(const Server& server, InfoText& out);
-void cluster(const Server& server, InfoText& out);
-void tls(const Server& server, InfoText& out);
-void keyspace(const Server& server, InfoText& out);
-void key_sizes(const Server& server, InfoText& out);
-void debug(const Server& server, InfoText& out);
+void server(const Server& server, MetricSink& out);
+void clients(const Server& server, MetricSink& out);
+void memory(const Server& server, MetricSink& out);
+void persistence(const Server& server, MetricSink& out);
+void threads(const Server& server, MetricSink& out);
+void stats(const Server& server, MetricSink& out);
+void replication(const Server& server, MetricSink& out);
+void consistency(const Server& server, MetricSink& out);
+void cpu(const Server& server, MetricSink& out);
+void sentinel(const Server& server, MetricSink& out);
+void modules(const Server& server, MetricSink& out);
+void command_stats(const Server& server, MetricSink& out);
+void error_stats(const Server& server, MetricSink& out);
+void latency_stats(const Server& server, MetricSink& out);
+void cluster(const Server& server, MetricSink& out);
+void tls(const Server& server, MetricSink& out);
+void keyspace(const Server& server, MetricSink& out);
+void key_sizes(const Server& server, MetricSink& out);
+void debug(const Server& server, MetricSink& out);
 
 }  // namespace info
 

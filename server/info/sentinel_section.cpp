@@ -3,13 +3,34 @@
 // INFO of a Sentinel.
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "server/info/sections.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 
 namespace keel::info {
 
-void sentinel(const Server& server, InfoText& out) {
+namespace {
+
+void sample_monitored_group(const keel::sentinel::Group& group, Bytes address, Bytes status, MetricSink& out) {
+    const Label name{"master_name", group.name()};
+    const Label at{"master_address", address};
+    const auto is_reachable = [](const auto& replica) { return replica->is_connected && !replica->is_sdown; };
+    out.sample("redis_sentinel_master_status", {name, at, {"master_status", status}}, status == "ok");
+    out.sample("redis_sentinel_master_slaves", {name, at}, group.replicas().size());
+    out.sample("redis_sentinel_master_ok_slaves", {name, at},
+               std::count_if(group.replicas().begin(), group.replicas().end(), is_reachable));
+    out.sample("redis_sentinel_master_sentinels", {name, at}, group.sentinels().size() + 1);
+    out.sample("redis_sentinel_master_ok_sentinels", {name, at}, group.usable_sentinels());
+    out.sample("redis_sentinel_master_setting_ckquorum", {name, at}, group.settings().quorum);
+    out.sample("redis_sentinel_master_config_epoch", {name, at}, group.config_epoch());
+    out.sample("redis_sentinel_master_ckquorum_status", {name}, group.has_quorum());
+}
+
+}  // namespace
+
+void sentinel(const Server& server, MetricSink& out) {
     const SentinelNode& node = *server.sentinel;
     const keel::sentinel::Sentinel& rules = node.rules();
     const std::int64_t tilted_s = (server.clock.steady_us() - rules.tilted_us()) / 1'000'000;
@@ -25,9 +46,10 @@ void sentinel(const Server& server, InfoText& out) {
     for (const auto& [name, group] : rules.groups()) {
         const char* const status = group->is_odown() ? "odown" : group->primary().is_sdown ? "sdown" : "ok";
         const repl::Address at = node.shown(group->primary().address);
-        out.field(fmt::format("master{}", number++),
-                  fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", name, status, at.host, at.port,
-                              group->replicas().size(), group->sentinels().size() + 1));
+        const std::string address = fmt::format("{}:{}", at.host, at.port);
+        out.line(fmt::format("master{}", number++), "name={},status={},address={},slaves={},sentinels={}", name, status,
+                 address, group->replicas().size(), group->sentinels().size() + 1);
+        sample_monitored_group(*group, address, status, out);
     }
 }
 

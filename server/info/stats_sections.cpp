@@ -15,7 +15,7 @@ double kilobytes(const Rate& bytes) { return bytes.per_second() / 1024; }
 
 std::uint64_t mean(std::uint64_t sum, std::uint64_t count) { return count == 0 ? 0 : sum / count; }
 
-void write_traffic(const Stats& stats, InfoText& out) {
+void write_traffic(const Stats& stats, MetricSink& out) {
     out.field("total_connections_received", stats.connections_received);
     out.field("total_commands_processed", stats.commands);
     out.field("instantaneous_ops_per_sec", std::llround(stats.commands_rate.per_second()));
@@ -30,7 +30,7 @@ void write_traffic(const Stats& stats, InfoText& out) {
     out.field("rejected_connections", stats.connections_rejected);
 }
 
-void write_keys(const Server& server, InfoText& out) {
+void write_keys(const Server& server, MetricSink& out) {
     const KeyspaceCounters& counters = server.keyspace.counters;
     const LagHistogram& lag = server.keyspace.expiry_lag;
     out.field("expired_subkeys", counters.expired_members);
@@ -53,7 +53,7 @@ void write_keys(const Server& server, InfoText& out) {
     out.field("keyspace_misses", counters.misses);
 }
 
-void write_forks(const Server& server, InfoText& out) {
+void write_forks(const Server& server, MetricSink& out) {
     const ChildProcess::Figures& forks = server.source.forked().forks();
     out.field("latest_fork_usec", forks.last_fork_us);
     out.field("total_forks", forks.forks);
@@ -65,17 +65,19 @@ void write_forks(const Server& server, InfoText& out) {
 }
 
 // Idle: defragmentation.
-void write_idle(const Server& server, InfoText& out) {
+void write_idle(const Server& server, MetricSink& out) {
     out.field("migrate_cached_sockets", server.migrations.link_count());
     out.field("slave_expires_tracked_keys", server.replicator.own_deadlines());
-    for (const Bytes name :
-         {"active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
-          "total_active_defrag_time", "current_active_defrag_time", "dump_payload_sanitizations"}) {
-        out.field(name, 0);
-    }
+    out.field("active_defrag_hits", 0);
+    out.field("active_defrag_misses", 0);
+    out.field("active_defrag_key_hits", 0);
+    out.field("active_defrag_key_misses", 0);
+    out.field("total_active_defrag_time", 0);
+    out.field("current_active_defrag_time", 0);
+    out.field("dump_payload_sanitizations", 0);
 }
 
-void write_denied(const Stats& stats, InfoText& out) {
+void write_denied(const Stats& stats, MetricSink& out) {
     out.field("acl_access_denied_auth", stats.acl_denied_auth);
     out.field("acl_access_denied_cmd", stats.acl_denied_command);
     out.field("acl_access_denied_key", stats.acl_denied_key);
@@ -84,7 +86,7 @@ void write_denied(const Stats& stats, InfoText& out) {
     out.field("acl_access_denied_tls_cert", stats.acl_denied_certificate);
 }
 
-void write_threads(const Stats& stats, InfoText& out) {
+void write_threads(const Stats& stats, MetricSink& out) {
     out.field("io_threaded_reads_processed", stats.threaded_reads);
     out.field("io_threaded_writes_processed", stats.threaded_writes);
     out.field("io_threaded_total_prefetch_batches", stats.prefetch_batches);
@@ -94,7 +96,7 @@ void write_threads(const Stats& stats, InfoText& out) {
     out.field("reply_buffer_expands", 0);
 }
 
-void write_loop(const Stats& stats, InfoText& out) {
+void write_loop(const Stats& stats, MetricSink& out) {
     const LoopTimes& loop = stats.loop;
     out.field("eventloop_cycles", loop.cycles);
     out.field("eventloop_duration_sum", loop.turn_ns / 1000);
@@ -107,7 +109,7 @@ void write_loop(const Stats& stats, InfoText& out) {
     out.field("instantaneous_eventloop_duration_usec", mean(loop.turn_ns, loop.cycles) / 1000);
 }
 
-void write_requests(const Stats& stats, InfoText& out) {
+void write_requests(const Stats& stats, MetricSink& out) {
     out.field("eventloop_cycles_with_clients_processing", stats.loop.cycles_with_input);
     out.field("total_client_processing_events", stats.parse_passes);
     out.field("avg_pipeline_length_sum", stats.pipelined_requests);
@@ -122,14 +124,14 @@ void write_requests(const Stats& stats, InfoText& out) {
 }  // namespace
 
 // I/O threads take jobs, not clients, so all clients belong to the main thread.
-void threads(const Server& server, InfoText& out) {
+void threads(const Server& server, MetricSink& out) {
     const Stats& stats = server.stats;
-    out.field("io_thread_0", fmt::format("clients={},reads={},writes={}", server.clients.count(),
-                                         stats.reads - std::min(stats.reads, stats.threaded_reads),
-                                         stats.writes - std::min(stats.writes, stats.threaded_writes)));
+    out.line("io_thread_0", "clients={},reads={},writes={}", server.clients.count(),
+             stats.reads - std::min(stats.reads, stats.threaded_reads),
+             stats.writes - std::min(stats.writes, stats.threaded_writes));
 }
 
-void stats(const Server& server, InfoText& out) {
+void stats(const Server& server, MetricSink& out) {
     const Stats& stats = server.stats;
     write_traffic(stats, out);
     write_keys(server, out);
@@ -157,19 +159,23 @@ void stats(const Server& server, InfoText& out) {
     write_requests(stats, out);
 }
 
-void keyspace(const Server& server, InfoText& out) {
+void keyspace(const Server& server, MetricSink& out) {
     for (int i = 0; i < server.keyspace.count(); ++i) {
         const Database& db = server.keyspace.db(i);
-        if (db.size() == 0) continue;
-        out.field(
-            fmt::format("db{}", i),
-            fmt::format("keys={},expires={},avg_ttl={},subexpiry={},keys_with_volatile_items={}", db.size(),
-                        db.deadline_count(), db.mean_ttl_ms(), db.member_deadline_count(), db.member_deadline_count()));
+        // Prometheus gets db0 even if it is empty, so that a sum of keys is 0 rather than absent.
+        if (db.size() == 0 && (i != 0 || out.wants_lines())) continue;
+        const std::string name = fmt::format("db{}", i);
+        out.line(name, "keys={},expires={},avg_ttl={},subexpiry={},keys_with_volatile_items={}", db.size(),
+                 db.deadline_count(), db.mean_ttl_ms(), db.member_deadline_count(), db.member_deadline_count());
+        out.sample("redis_db_keys", {{"db", name}}, db.size());
+        out.sample("redis_db_keys_expiring", {{"db", name}}, db.deadline_count());
+        out.sample("redis_db_avg_ttl_seconds", {{"db", name}}, db.mean_ttl_ms());
+        out.sample("keel_db_keys_with_field_ttls", {{"db", name}}, db.member_deadline_count());
     }
 }
 
 // What one turn of the loop cost at most, for those who look for stalls.
-void debug(const Server& server, InfoText& out) {
+void debug(const Server& server, MetricSink& out) {
     const LoopTimes& loop = server.stats.loop;
     out.field("eventloop_duration_aof_sum", 0);
     out.field("eventloop_duration_cron_sum", loop.cron_ns / 1000);

@@ -7,13 +7,13 @@
 
 namespace keel {
 
-std::uint64_t LatencyHistogram::count(const std::uint32_t* steps) noexcept {
+std::uint64_t LatencyHistogram::count(const std::uint64_t* steps) noexcept {
     std::uint64_t total = 0;
     for (std::size_t i = 0; i < kSteps; ++i) total += steps[i];
     return total;
 }
 
-std::uint64_t LatencyHistogram::quantile_ns(const std::uint32_t* steps, double q) noexcept {
+std::uint64_t LatencyHistogram::quantile_ns(const std::uint64_t* steps, double q) noexcept {
     const std::uint64_t total = count(steps);
     if (total == 0) return 0;
     const auto wanted = static_cast<std::uint64_t>(q * static_cast<double>(total - 1));

@@ -20,7 +20,7 @@
 
 namespace keel {
 
-// Command times. Used through the uint32 array that CommandStats owns.
+// Command times. Used through the array that CommandStats owns.
 struct LatencyHistogram {
     static constexpr std::size_t kSteps = 128;
 
@@ -36,9 +36,9 @@ struct LatencyHistogram {
         const std::size_t power = step / 4 + 1;
         return (1ULL << power) + ((step % 4 + 1) << (power - 2)) - 1;
     }
-    [[nodiscard]] static std::uint64_t count(const std::uint32_t* steps) noexcept;
+    [[nodiscard]] static std::uint64_t count(const std::uint64_t* steps) noexcept;
     // The time that a share `q` (0 to 1) of the calls did not exceed.
-    [[nodiscard]] static std::uint64_t quantile_ns(const std::uint32_t* steps, double q) noexcept;
+    [[nodiscard]] static std::uint64_t quantile_ns(const std::uint64_t* steps, double q) noexcept;
 };
 
 class LatencyMonitor {

@@ -72,7 +72,7 @@ Bytes advice_for(Bytes event) {
 
 }  // namespace
 
-std::vector<std::pair<std::uint64_t, std::uint64_t>> cumulative_us(const std::uint32_t* steps) {
+std::vector<std::pair<std::uint64_t, std::uint64_t>> cumulative_us(const std::uint64_t* steps) {
     std::vector<std::pair<std::uint64_t, std::uint64_t>> out;
     std::uint64_t calls = 0;
     std::size_t at = 0;

@@ -248,6 +248,13 @@ void Listeners::start(Poller& poller, const Network& limits, ConnectionSink& sin
     }
 }
 
+std::vector<int> Listeners::sockets() const {
+    std::vector<int> sockets;
+    sockets.reserve(listeners_.size());
+    for (const auto& listener : listeners_) sockets.push_back(listener->fd);
+    return sockets;
+}
+
 void Listeners::stop() {
     constexpr std::uint32_t kMostWaiting = 65536;  // no backlog is longer, though new ones may come meanwhile
     for (const auto& listener : listeners_) {

@@ -58,6 +58,8 @@ class Listeners {
     // Accepts what waits, and takes its bells off: those of sockets that another set shares would ring on. To be called
     // before a set goes.
     void stop();
+    // For an owner that accepts connections itself, instead of calling start().
+    [[nodiscard]] std::vector<int> sockets() const;
     // "127.0.0.1:6379" of the first, for the process title; empty if there is none.
     [[nodiscard]] std::string first_address() const;
     // For INFO listener0: "name=tcp,bind=127.0.0.1,port=6379", also with name=tls and name=unix.

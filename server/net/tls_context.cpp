@@ -288,6 +288,15 @@ Result<TlsContext::ContextPtr> TlsContext::make_for_bus(const Tls& settings) {
     return context;
 }
 
+// Probes have no certificate, so the handshake does not require one. The context is separate for the same reason as that of
+// the bus.
+Result<TlsContext::ContextPtr> TlsContext::make_for_metrics(const Tls& settings) {
+    KEEL_TRY(ContextPtr context, make(settings));
+    SSL_CTX_set_verify(context.get(), settings.auth_clients == Tls::AuthClients::yes ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,
+                       nullptr);
+    return context;
+}
+
 Result<TlsContext::ContextPtr> TlsContext::make_for_links(const Tls& settings) {
     ERR_clear_error();
     ContextPtr context{SSL_CTX_new(TLS_client_method())};
@@ -305,17 +314,22 @@ Status TlsContext::configure(const Tls& settings) {
     ContextPtr clients;
     ContextPtr bus;
     ContextPtr links;
+    ContextPtr metrics;
     if (settings.port != 0) {
         KEEL_TRY(clients, make(settings));
     }
     if (settings.cluster && !settings.cert_file.empty()) {
         KEEL_TRY(bus, make_for_bus(settings));
     }
+    if (settings.metrics) {
+        KEEL_TRY(metrics, make_for_metrics(settings));
+    }
     if (settings.replication || settings.cluster) {
         KEEL_TRY(links, make_for_links(settings));
     }
     const std::string& link_file = settings.client_cert_file.empty() ? settings.cert_file : settings.client_cert_file;
     KEEL_TRY(check_validity(clients ? clients.get() : bus.get(), bus_ ? bus_.get() : context_.get(), settings.cert_file));
+    KEEL_TRY(check_validity(metrics.get(), metrics_.get(), settings.cert_file));
     KEEL_TRY(check_validity(links.get(), links_.get(), link_file));
     if (SSL_CTX* const loaded = clients ? clients.get() : links.get()) warn_of_invalid_issuers(loaded);  // not shared yet
     marks_ = std::move(marks);
@@ -323,6 +337,7 @@ Status TlsContext::configure(const Tls& settings) {
     if (clients) context_ = std::move(clients);  // kept should the port go
     bus_ = std::move(bus);
     links_ = std::move(links);
+    metrics_ = std::move(metrics);
     if (!scratch_) scratch_ = std::make_unique<TlsScratch>();
     return {};
 }
@@ -344,7 +359,7 @@ std::unique_ptr<TlsChannel> TlsContext::connect(const std::string& server_name) 
 }
 
 void TlsContext::cron(const Tls& settings, std::int64_t now_ms) {
-    if ((!configured() && links_ == nullptr) || settings.auto_reload_interval_s == 0) return;
+    if ((!configured() && links_ == nullptr && metrics_ == nullptr) || settings.auto_reload_interval_s == 0) return;
     if (now_ms - looked_ms_ < std::int64_t{settings.auto_reload_interval_s} * 1000) return;
     looked_ms_ = now_ms;
     if (marks_of(settings) == marks_) return;
@@ -359,7 +374,7 @@ void TlsContext::cron(const Tls& settings, std::int64_t now_ms) {
 }
 
 std::optional<CertificateFacts> TlsContext::certificate(std::int64_t now_ms) const {
-    return own_certificate(context_.get(), now_ms);
+    return own_certificate(context_ ? context_.get() : metrics_.get(), now_ms);
 }
 
 std::optional<CertificateFacts> TlsContext::link_certificate(std::int64_t now_ms) const {

@@ -57,6 +57,9 @@ class TlsContext {
     // unless it is empty.
     [[nodiscard]] std::unique_ptr<TlsChannel> connect(const std::string& server_name);
 
+    // For `tls-metrics`. Each configure() replaces it.
+    [[nodiscard]] SSL_CTX* metrics_context() const { return metrics_.get(); }
+
     // Reads the files anew if they changed since they were last read, at most every `tls-auto-reload-interval` seconds;
     // says in the log what came of it. A failed reload is retried at the same interval.
     void cron(const Tls& settings, std::int64_t now_ms);
@@ -74,11 +77,13 @@ class TlsContext {
     using ContextPtr = std::unique_ptr<SSL_CTX, FreeContext>;
     static Result<ContextPtr> make(const Tls& settings);
     static Result<ContextPtr> make_for_bus(const Tls& settings);
+    static Result<ContextPtr> make_for_metrics(const Tls& settings);
     static Result<ContextPtr> make_for_links(const Tls& settings);
 
     ContextPtr context_;
     ContextPtr bus_;
     ContextPtr links_;
+    ContextPtr metrics_;
     std::unique_ptr<TlsScratch> scratch_;
     std::string marks_;  // what the files looked like when they were last loaded
     std::string reload_error_;  // of the last automatic reload, so that retries do not repeat the warning

@@ -31,6 +31,7 @@ void CallRecorder::update_thresholds() {
     if (latency_ms > 0)
         slow_threshold_ns_ = std::min(slow_threshold_ns_, static_cast<std::uint64_t>(latency_ms) * 1'000'000);
     if (server_.hot_keys.active() || (server_.cluster && server_.settings.cluster.slot_stats)) slow_threshold_ns_ = 0;
+    if (server_.hot_key_sampler.is_sampling()) slow_threshold_ns_ = 0;
 }
 
 // Scripts, XREAD and others have no key at a fixed position.
@@ -46,6 +47,10 @@ void CallRecorder::record(const Session& session, const Call& call, std::uint64_
     // A script's commands are part of its call.
     if (server_.hot_keys.active() && &server_.scripting->runner.client_of(session) == &session)
         server_.hot_keys.note(*call.command, call.words, took_ns, call.request_bytes + reply_bytes);
+    if (server_.hot_key_sampler.is_sampling() && !server_.scripting->runner.is_own(session)) {
+        server_.hot_key_sampler.sample(*call.command, call.words, session.db_index, took_ns);
+        if (!server_.hot_key_sampler.is_sampling()) update_thresholds();
+    }
     if (server_.cluster && server_.settings.cluster.slot_stats && !server_.scripting->runner.is_own(session)) {
         if (const std::optional<unsigned> slot = slot_of_call(call))
             server_.cluster->use().add(*slot,

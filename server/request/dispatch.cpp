@@ -391,7 +391,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     command.stats.ns += took_ns;
     if (server_.settings.latency.tracking) {
         if (!command.stats.histogram) [[unlikely]] {
-            command.stats.histogram = std::make_unique<std::uint32_t[]>(LatencyHistogram::kSteps);
+            command.stats.histogram = std::make_unique<std::uint64_t[]>(LatencyHistogram::kSteps);
         }
         ++command.stats.histogram[LatencyHistogram::step_of(took_ns)];
     }

@@ -14,7 +14,7 @@ from setting_usage import read_text, server_sources
 
 pytestmark = keel_only
 
-ADD_FIELDS = "add these fields to a table in docs/reference/info.md"
+ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate docs/reference/info.md"
 # Log messages and file signatures that look like an error reply.
 NOT_ERROR_CODES = {"AOF", "HYLL", "REDIS", "TLS", "VALKEY"}
 
@@ -36,7 +36,7 @@ def fields_of(server):
 
 @pytest.fixture(scope="module")
 def source():
-    return "".join(re.sub(r"^\s*//.*", "", text, flags=re.M) for text in server_sources().values())
+    return "".join(re.sub(r"^\s*//.*", "", text, flags=re.M) for path, text in server_sources().items() if "/catalog" not in path)
 
 
 def test_an_undocumented_field_is_detected():
@@ -74,7 +74,7 @@ def test_info_and_cluster_info_of_a_node_are_documented(start):
 
 
 def test_every_info_field_in_the_source_is_documented(source):
-    fields = set(re.findall(r'\bout\.(?:field|decimal|percent|size)\(\s*"(\w+)"', source))
+    fields = set(re.findall(r'\bout\.(?:field|status|decimal|percent|size|line)\(\s*"(\w+)"', source))
     fields |= set(re.findall(r'\b(?:line|words)\(\s*"(\w*cluster_\w+)",', source))
     assert {"shutdown_in_milliseconds", "cluster_state"} <= fields
     assert undocumented(fields) == set(), ADD_FIELDS
@@ -85,7 +85,12 @@ def test_every_documented_info_field_is_in_the_source(source):
         prefix, placeholder, _ = name.removesuffix("_human").partition("<")
         return '"%s"' % prefix in source or (bool(placeholder) and '"%s{}' % prefix in source)
     stale = {name for name in first_column("docs/reference/info.md") if not is_in_source(name)}
-    assert stale == set(), "remove these fields from docs/reference/info.md"
+    assert stale == set(), "remove these fields from server/metrics/catalog/"
+
+
+def test_every_documented_series_is_in_the_source(source):
+    series = set(re.findall(r'series\(MetricKind::\w+,\s+"(\w+)"', "".join(server_sources().values())))
+    assert "redis_up" in series and {name for name in series if '"%s"' % name not in source} == set()
 
 
 def test_the_error_reference_lists_exactly_the_codes_in_the_source(source):

@@ -24,7 +24,7 @@ std::vector<std::string> lines_of(const std::string& text) {
 }  // namespace
 
 TEST_CASE("latency report: the histogram counts calls that surely took at most so long, and ends with all") {
-    std::vector<std::uint32_t> steps(LatencyHistogram::kSteps);
+    std::vector<std::uint64_t> steps(LatencyHistogram::kSteps);
     for (const std::uint64_t ns : {500ULL, 700ULL, 3'000ULL, 1'000'000ULL, 60'000'000'000ULL}) {
         ++steps[LatencyHistogram::step_of(ns)];
     }
@@ -35,7 +35,7 @@ TEST_CASE("latency report: the histogram counts calls that surely took at most s
     CHECK(pairs[2].first >= 1024);
     CHECK(pairs[2].second == 4);
     CHECK(pairs[3].second == 5);
-    CHECK(cumulative_us(std::vector<std::uint32_t>(LatencyHistogram::kSteps).data()).empty());
+    CHECK(cumulative_us(std::vector<std::uint64_t>(LatencyHistogram::kSteps).data()).empty());
 }
 
 TEST_CASE("latency report: the graph has a column a sample, as high as it was slow, with its age below") {

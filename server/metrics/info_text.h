@@ -8,39 +8,28 @@
 //     maxclients:10000
 #pragma once
 
-#include <fmt/core.h>
-
-#include <concepts>
 #include <string>
 
 #include "protocol/base/bytes.h"
-#include "protocol/base/number.h"
 #include "protocol/base/single_line.h"
+#include "server/metrics/metric_sink.h"
 
 namespace keel {
 
-class InfoText {
+class InfoText final : public MetricSink {
   public:
+    InfoText() : MetricSink(true) {}
+
     void heading(Bytes title) {
         if (!text_.empty()) text_ += "\r\n";
-        line("# ", title);
-    }
-    void field(Bytes name, Bytes value) { line(name, ":", value); }
-    void field(Bytes name, const char* value) { line(name, ":", Bytes{value}); }
-    void field(Bytes name, std::integral auto value) { line(name, ":", fmt::format("{}", value)); }
-    // With a fixed number of digits behind the point.
-    void decimal(Bytes name, double value, int digits) { line(name, ":", fmt::format("{:.{}f}", value, digits)); }
-    void percent(Bytes name, double value) { line(name, ":", fmt::format("{:.2f}%", value)); }
-    // "<name>:<bytes>" and "<name>_human:1.50M"
-    void size(Bytes name, std::uint64_t bytes) {
-        field(name, bytes);
-        line(name, "_human:", human_bytes(bytes));
+        append("# ", title);
     }
 
     [[nodiscard]] const std::string& text() const { return text_; }
 
   private:
-    void line(const auto&... parts) {
+    void add_line(Bytes name, Bytes value) override { append(name, ":", value); }
+    void append(const auto&... parts) {
         (append_single_line(text_, parts), ...);
         text_ += "\r\n";
     }

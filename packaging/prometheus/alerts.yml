@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Prometheus alert rules for keel. KeelDown expects the scrape job to be named "keel". docs/guides/monitoring.md explains
+# the problems that the server detects itself. `and keel_ready` only excludes Redis servers, whose exporter has the same
+# metric names; it holds whatever the value. To test changes: promtool test rules alerts_test.yml
+groups:
+  - name: keel
+    rules:
+      - alert: KeelDown
+        expr: up{job="keel"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped."
+          remedy: "Check that the process runs, and the error on the Targets page of Prometheus."
+
+      # These last a few seconds in a failover or a restart.
+      - alert: KeelCriticalProblem
+        expr: keel_problem{severity="critical"} == 1
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
+          remedy: "The dashboard on the metrics port shows the details and the remedy."
+
+      - alert: KeelProblem
+        expr: keel_problem{severity="warning"} == 1
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
+          remedy: "The dashboard on the metrics port shows the details and the remedy."
+
+      - alert: KeelRestarting
+        expr: resets(redis_uptime_in_seconds[30m]) >= 3 and keel_ready
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 30 minutes."
+          remedy: "Look for a crash report in its log, and for the OOM killer in the kernel's log."
+
+      - alert: KeelRejectsConnections
+        expr: increase(redis_rejected_connections_total[5m]) > 0 and keel_ready
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused connections."
+          remedy: "Raise maxclients, or find leaked connections with CLIENT LIST. Protected mode also refuses clients."
+
+      - alert: KeelLostReplica
+        expr: redis_connected_slaves < max_over_time(redis_connected_slaves[30m]) and keel_ready unless on (job, instance) redis_slave_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has fewer replicas than in the last 30 minutes."
+          remedy: "Unless a replica was removed on purpose, restart it or check its network."
+
+      - alert: KeelRepeatedFullResyncs
+        expr: increase(redis_replica_resyncs_full[1h]) > 5 and keel_ready
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps serving full resyncs."
+          remedy: "Raise repl-backlog-size, and the replica class of client-output-buffer-limit."
+
+      - alert: KeelUncertainReplies
+        expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps replying UNCERTAIN."
+          remedy: "A majority of the voters acknowledges too slowly. Check their disks and network."
+
+      - alert: KeelSlowCommands
+        expr: rate(keel_slow_commands_duration_seconds_total[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Slow commands take more than 10 % of the time of {{ $labels.instance }}."
+          remedy: "Find them with SLOWLOG GET, or on the dashboard."
+
+      - alert: KeelSlotMigrationStuck
+        expr: keel_cluster_open_slots > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had migrating or importing slots for an hour."
+          remedy: "If no reshard is running, finish it with redis-cli --cluster fix."

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# promtool test rules alerts_test.yml. Each rule is silent at the first time, and fires for instance "a" only at the second.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a server is down for a minute
+    interval: 1m
+    input_series:
+      - {series: 'up{job="keel", instance="a"}', values: "1 0 0 0"}
+      - {series: 'up{job="keel", instance="b"}', values: "1 1 0 1"}
+    alert_rule_test:
+      - {alertname: KeelDown, eval_time: 1m}
+      - alertname: KeelDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a cannot be scraped."
+              remedy: "Check that the process runs, and the error on the Targets page of Prometheus."
+
+  - name: a critical problem outlasts a failover
+    interval: 1m
+    input_series:
+      - {series: 'keel_problem{job="keel", instance="a", problem="cluster_down", severity="critical"}', values: "1x5"}
+      - {series: 'keel_problem{job="keel", instance="b", problem="loading", severity="warning"}', values: "1x5"}
+    alert_rule_test:
+      - {alertname: KeelCriticalProblem, eval_time: 0m}
+      - alertname: KeelCriticalProblem
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, problem: cluster_down, severity: critical}
+            exp_annotations:
+              summary: "a reports cluster_down."
+              remedy: "The dashboard on the metrics port shows the details and the remedy."
+
+  - name: a warning lasts ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'keel_problem{job="keel", instance="a", problem="voters_degraded", severity="warning"}', values: "1x15"}
+    alert_rule_test:
+      - {alertname: KeelProblem, eval_time: 9m}
+      - alertname: KeelProblem
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, problem: voters_degraded, severity: warning}
+            exp_annotations:
+              summary: "a reports voters_degraded."
+              remedy: "The dashboard on the metrics port shows the details and the remedy."
+
+  - name: three restarts, but not those of a Redis server
+    interval: 1m
+    input_series:
+      - {series: 'redis_uptime_in_seconds{job="keel", instance="a"}', values: "900 5 65 5 65 5"}
+      - {series: 'keel_ready{job="keel", instance="a"}', values: "0x5"}
+      - {series: 'redis_uptime_in_seconds{job="keel", instance="redis"}', values: "900 5 65 5 65 5"}
+    alert_rule_test:
+      - {alertname: KeelRestarting, eval_time: 4m}
+      - alertname: KeelRestarting
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a has restarted 3 times in 30 minutes."
+              remedy: "Look for a crash report in its log, and for the OOM killer in the kernel's log."
+
+  - name: connections are refused
+    interval: 1m
+    input_series:
+      - {series: 'redis_rejected_connections_total{job="keel", instance="a"}', values: "7 7 7 9"}
+      - {series: 'keel_ready{job="keel", instance="a"}', values: "1x90"}
+    alert_rule_test:
+      - {alertname: KeelRejectsConnections, eval_time: 2m}
+      - alertname: KeelRejectsConnections
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a has refused connections."
+              remedy: "Raise maxclients, or find leaked connections with CLIENT LIST. Protected mode also refuses clients."
+
+  - name: a primary loses a replica, and a demoted one is ignored
+    interval: 1m
+    input_series:
+      - {series: 'redis_connected_slaves{job="keel", instance="a"}', values: "2 2 1x10"}
+      - {series: 'keel_ready{job="keel", instance="a"}', values: "1x90"}
+      - {series: 'redis_connected_slaves{job="keel", instance="b"}', values: "2 2 0x10"}
+      - {series: 'redis_slave_info{job="keel", instance="b", master_host="a"}', values: "_ _ 1x10"}
+      - {series: 'keel_ready{job="keel", instance="b"}', values: "1x90"}
+    alert_rule_test:
+      - {alertname: KeelLostReplica, eval_time: 6m}
+      - alertname: KeelLostReplica
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a has fewer replicas than in the last 30 minutes."
+              remedy: "Unless a replica was removed on purpose, restart it or check its network."
+
+  - name: full resyncs repeat
+    interval: 1m
+    input_series:
+      - {series: 'redis_replica_resyncs_full{job="keel", instance="a"}', values: "2x30 3+1x10"}
+      - {series: 'keel_ready{job="keel", instance="a"}', values: "1x90"}
+    alert_rule_test:
+      - {alertname: KeelRepeatedFullResyncs, eval_time: 32m}
+      - alertname: KeelRepeatedFullResyncs
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a keeps serving full resyncs."
+              remedy: "Raise repl-backlog-size, and the replica class of client-output-buffer-limit."
+
+  - name: UNCERTAIN replies continue, unlike in a failover
+    interval: 1m
+    input_series:
+      - {series: 'keel_consistency_uncertain_replies_total{job="keel", instance="a"}', values: "0+5x10"}
+      - {series: 'keel_consistency_uncertain_replies_total{job="keel", instance="b"}', values: "0 0 0 0 50x6"}
+    alert_rule_test:
+      - {alertname: KeelUncertainReplies, eval_time: 5m}
+      - alertname: KeelUncertainReplies
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a keeps replying UNCERTAIN."
+              remedy: "A majority of the voters acknowledges too slowly. Check their disks and network."
+
+  - name: slow commands take a fifth of the time
+    interval: 1m
+    input_series:
+      - {series: 'keel_slow_commands_duration_seconds_total{job="keel", instance="a"}', values: "0+12x20"}
+      - {series: 'keel_slow_commands_duration_seconds_total{job="keel", instance="b"}', values: "0+3x20"}
+    alert_rule_test:
+      - {alertname: KeelSlowCommands, eval_time: 9m}
+      - alertname: KeelSlowCommands
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "Slow commands take more than 10 % of the time of a."
+              remedy: "Find them with SLOWLOG GET, or on the dashboard."
+
+  - name: a slot stays open
+    interval: 1m
+    input_series:
+      - {series: 'keel_cluster_open_slots{job="keel", instance="a"}', values: "1x70"}
+      - {series: 'keel_cluster_open_slots{job="keel", instance="b"}', values: "1x30 0x40"}
+    alert_rule_test:
+      - {alertname: KeelSlotMigrationStuck, eval_time: 59m}
+      - alertname: KeelSlotMigrationStuck
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a has had migrating or importing slots for an hour."
+              remedy: "If no reshard is running, finish it with redis-cli --cluster fix."

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <algorithm>
+#include <array>
+
+#include "conf/settings/clients.h"
+#include "conf/settings/memory.h"
+#include "conf/settings/observation.h"
+#include "datatypes/encodings/used_memory.h"
+#include "replication/node.h"
+#include "server/http/dashboard_api.h"
+#include "server/http/health.h"
+#include "server/http/json_writer.h"
+#include "server/info/info.h"
+#include "server/process/version.h"
+#include "server/sentinel/sentinel_node.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+void write_identity(const Server& server, JsonWriter& json) {
+    json.member("version", Bytes{kKeelVersion});
+    json.member("mode", Bytes{server_mode(server)});
+    json.member("role", Bytes{server.sentinel ? "sentinel" : reports_as_replica(server) ? "replica" : "primary"});
+    json.member("port", client_port(server));
+    json.member("run_id", server.facts.run_id);
+    json.member("uptime_s", (server.clock.steady_us() - server.facts.started_us) / 1'000'000);
+    json.member("ready", is_ready(server));
+}
+
+void write_totals(const Server& server, JsonWriter& json) {
+    json.key("counters").object([&] {
+        const KeyspaceCounters& counters = server.keyspace.counters;
+        json.member("commands", server.stats.commands);
+        json.member("hits", counters.hits);
+        json.member("misses", counters.misses);
+        json.member("evicted", counters.evicted);
+        json.member("expired", counters.expired);
+        json.member("errors", server.stats.error_replies);
+    });
+    json.key("memory").object([&] {
+        json.member("used", used_memory());
+        json.member("rss", resident_bytes());
+        json.member("max", server.settings.memory.max_bytes);
+        json.member("policy", eviction_policy_name(server));
+    });
+    json.key("clients").object([&] {
+        const std::size_t replicas = std::min(server.replicator.node().replicas().count(), server.clients.count());
+        json.member("connected", server.clients.count() - replicas);
+        json.member("blocked", server.waiters.count());
+        json.member("max", server.settings.clients.max_clients);
+    });
+    std::uint64_t keys = 0;
+    for (int db = 0; db < server.keyspace.count(); ++db) keys += server.keyspace.db(db).size();
+    json.member("keys", keys);
+}
+
+// The histogram of all commands together: [upper bound in microseconds, calls].
+void write_latency(const Server& server, JsonWriter& json) {
+    if (!server.settings.latency.tracking) return json.null();
+    std::array<std::uint64_t, LatencyHistogram::kSteps> calls{};
+    server.registry.each([&calls](const Command& command) {
+        const std::uint64_t* const steps = command.stats.histogram.get();
+        for (std::size_t i = 0; steps != nullptr && i < calls.size(); ++i) calls[i] += steps[i];
+    });
+    json.array([&] {
+        for (std::size_t i = 0; i < calls.size(); ++i) {
+            if (calls[i] == 0) continue;
+            json.array([&] {
+                json.value(static_cast<double>(LatencyHistogram::upper_ns(i)) / 1000);
+                json.value(calls[i]);
+            });
+        }
+    });
+}
+
+void write_problems(const Server& server, JsonWriter& json) {
+    for (const Problem& problem : current_problems(server)) {
+        json.object([&] {
+            json.member("id", problem.id);
+            json.member("severity", problem.severity);
+            json.member("summary", problem.summary);
+            json.member("remedy", problem.remedy);
+        });
+    }
+}
+
+void write_primary(const Server& server, JsonWriter& json) {
+    if (!reports_as_replica(server)) return json.null();
+    const repl::ReplicaLink& link = server.replicator.node().link();
+    json.object([&] {
+        json.member("address", host_and_port(link.primary().host, link.primary().port));
+        json.member("link_up", link.up());
+    });
+}
+
+void write_replica_rows(const repl::Node& node, JsonWriter& json) {
+    const std::uint64_t offset = node.history().offset();
+    for (const auto& replica : node.replicas().all()) {
+        if (replica->state == repl::Replica::State::greeting) continue;
+        json.object([&] {
+            json.member("address", host_and_port(replica->host, replica->port));
+            json.member("state", Bytes{replica->is_online() ? "online" : "full resync"});
+            json.member("lag_bytes", offset - std::min(offset, replica->acked));
+            json.member("lag_ms", replica->is_online() ? node.replicas().lag_us(*replica) / 1000 : 0);
+        });
+    }
+}
+
+Bytes voter_state(const repl::Node& node, const repl::Voter& voter) {
+    if (voter.id == node.voters().record().id) return "self";
+    if (node.follows()) return "unknown";  // only the primary knows
+    return node.voters().acks().find_responsive(voter) != nullptr ? "online" : "away";
+}
+
+void write_voter_rows(const repl::Node& node, JsonWriter& json) {
+    if (!node.voters().active()) return;
+    for (const repl::Voter& voter : node.voters().record().voters.all) {
+        json.object([&] {
+            json.member("id", voter.id);
+            json.member("address", host_and_port(voter.address.host, voter.address.port));
+            json.member("state", voter_state(node, voter));
+        });
+    }
+}
+
+void write_monitored_rows(const SentinelNode& node, JsonWriter& json) {
+    for (const auto& entry : node.rules().groups()) {
+        const sentinel::Group& group = *entry.second;
+        const repl::Address address = node.shown(group.primary().address);
+        json.object([&] {
+            json.member("name", group.name());
+            json.member("status", Bytes{group.is_odown() ? "odown" : group.primary().is_sdown ? "sdown" : "ok"});
+            json.member("address", host_and_port(address.host, address.port));
+            json.member("replicas", group.replicas().size());
+            json.member("sentinels", group.sentinels().size() + 1);
+        });
+    }
+}
+
+}  // namespace
+
+std::string host_and_port(Bytes host, int port) {
+    return host.find(':') == Bytes::npos ? fmt::format("{}:{}", host, port) : fmt::format("[{}]:{}", host, port);
+}
+
+std::string dashboard_status(const Server& server, const acl::User& user) {
+    JsonWriter json;
+    json.object([&] {
+        json.member("time_ms", server.clock.wall_ms());
+        json.member("user", user.name());
+        json.key("server").object([&] { write_identity(server, json); });
+        write_totals(server, json);
+        write_latency(server, json.key("latency"));
+        json.key("problems").array([&] { write_problems(server, json); });
+        write_primary(server, json.key("primary"));
+        json.key("replicas").array([&] { write_replica_rows(server.replicator.node(), json); });
+        json.key("voters").array([&] { write_voter_rows(server.replicator.node(), json); });
+        json.key("monitored").array([&] {
+            if (server.sentinel) write_monitored_rows(*server.sentinel, json);
+        });
+    });
+    return json.take();
+}
+
+}  // namespace keel

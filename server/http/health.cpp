@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/http/health.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "conf/settings/clients.h"
+#include "conf/settings/memory.h"
+#include "conf/settings/replication.h"
+#include "datatypes/encodings/used_memory.h"
+#include "protocol/base/number.h"
+#include "replication/node.h"
+#include "server/cluster/cluster_node.h"
+#include "server/info/info.h"
+#include "server/script/scripting.h"
+#include "server/sentinel/sentinel_node.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+using Problems = std::vector<Problem>;
+constexpr Bytes kCritical = "critical";
+constexpr Bytes kWarning = "warning";
+constexpr std::int64_t kMaxHealthyLagUs = 10'000'000;
+
+bool is_near_limit(std::uint64_t value, std::uint64_t limit) { return limit != 0 && value >= limit - limit / 10; }
+
+void check_process(const Server& server, Problems& out) {
+    if (const std::uint32_t limit = server.settings.clients.max_clients; is_near_limit(server.clients.count(), limit))
+        out.push_back({"clients_near_limit", kWarning,
+                       fmt::format("{} of {} client connections are in use.", server.clients.count(), limit),
+                       "Raise maxclients, or find leaked connections with CLIENT LIST."});
+    if (server.scripting->runner.busy())
+        out.push_back({"script_busy", kCritical, "A script is running for so long that other commands get BUSY.",
+                       "Stop it with SCRIPT KILL or FUNCTION KILL. If it has written, wait or use SHUTDOWN NOSAVE."});
+    constexpr std::int64_t kDaySeconds = 86'400;
+    constexpr std::int64_t kRenewalDays = 14;
+    std::int64_t left_s = kRenewalDays * kDaySeconds;
+    const std::int64_t now_ms = server.clock.wall_ms();
+    for (const auto& facts :
+         {server.tls.certificate(now_ms), server.tls.link_certificate(now_ms), server.tls.authority(now_ms)}) {
+        if (facts) left_s = std::min(left_s, facts->expires_in_s);
+    }
+    if (left_s < kRenewalDays * kDaySeconds)
+        out.push_back({"certificate_expiring", left_s <= 0 ? kCritical : kWarning,
+                       left_s <= 0 ? "A TLS certificate has expired."
+                                   : fmt::format("A TLS certificate expires within {} days.", left_s / kDaySeconds + 1),
+                       "INFO tls shows which one. Renew it, and load it with CONFIG SET or tls-auto-reload-interval."});
+}
+
+void check_memory(const Server& server, Problems& out) {
+    const Memory& memory = server.settings.memory;
+    const std::uint64_t used = used_memory();
+    if (server.role.is_replica || memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes))
+        return;
+    out.push_back({"memory_near_limit", used >= memory.max_bytes ? kCritical : kWarning,
+                   fmt::format("{} of maxmemory {} are in use. At the limit, writes fail with OOM.", human_bytes(used),
+                               human_bytes(memory.max_bytes)),
+                   "Raise maxmemory or delete keys. For a cache, set a maxmemory-policy that evicts."});
+}
+
+void check_persistence(const Server& server, Problems& out) {
+    if (server.loading.active())
+        out.push_back(
+            {"loading", kWarning,
+             fmt::format("The data is being loaded ({:.0f} %). Clients get LOADING.", server.loading.percent()),
+             "Wait. If no restart or full resync was planned, see the log for the cause."});
+    const AppendLog::Figures aof = server.append_log.figures();
+    if (!aof.last_write_ok)
+        out.push_back({"aof_write_failed", kCritical, "The AOF cannot be written, so writes are refused.",
+                       "See the log for the error. Free disk space or repair the disk."});
+    if (!aof.last_rewrite_ok)
+        out.push_back({"aof_rewrite_failed", kWarning, "The last AOF rewrite failed.",
+                       "See the log for the error. Free disk space, then run BGREWRITEAOF."});
+    if (aof.failed_commands != 0)
+        out.push_back(
+            {"aof_load_incomplete", kWarning,
+             fmt::format("{} commands failed while the AOF was loaded. Data may be missing.", aof.failed_commands),
+             "The log names them. Keep a copy of the AOF before it is rewritten."});
+    if (!server.snapshots.figures().last_ok)
+        out.push_back({"snapshot_failed", kCritical, "The last snapshot failed. Writes may be refused with MISCONF.",
+                       "See the log for the error. Free disk space or fix the permissions of dir, then run BGSAVE."});
+}
+
+void check_primary_link(const repl::ReplicaLink& link, Problems& out) {
+    if (!link.up())
+        out.push_back({"primary_link_down", kCritical,
+                       fmt::format("This replica is not synchronized with its primary {}:{}. {}", link.primary().host,
+                                   link.primary().port, link.last_error()),
+                       "Unless a full resync is in progress, check the primary, the network and masterauth."});
+    if (link.failed_commands() != 0)
+        out.push_back({"replica_rejected_data", kCritical,
+                       fmt::format("{} commands from the primary failed on this replica.", link.failed_commands()),
+                       "The log names them. Fix the cause, and do not promote this replica before a full resync."});
+}
+
+void check_replicas(const Server& server, Problems& out) {
+    const repl::Replicas& replicas = server.replicator.node().replicas();
+    const auto lagging = std::count_if(replicas.all().begin(), replicas.all().end(), [&replicas](const auto& replica) {
+        return replica->is_online() && replicas.lag_us(*replica) > kMaxHealthyLagUs;
+    });
+    if (lagging != 0)
+        out.push_back({"replica_lagging", kWarning, fmt::format("Replicas more than 10 seconds behind: {}.", lagging),
+                       "Check their CPU, disk and network. A failover now could lose recent writes."});
+    const auto wanted = server.settings.replication.min_replicas_to_write;
+    if (!server.role.is_replica && std::cmp_less(replicas.count_good(), wanted))
+        out.push_back(
+            {"too_few_replicas", kCritical,
+             fmt::format("Writes are refused: {} of {} required replicas are in sync.", replicas.count_good(), wanted),
+             "Start the missing replicas, or lower min-replicas-to-write."});
+}
+
+void check_voters(const repl::VoterGroup& voters, Problems& out) {
+    const Bytes state = voters.state();
+    if (state == "ready" || state == "no-primary") return;  // the latter is primary_link_down
+    if (state == "degraded" || state == "recovering")
+        out.push_back({"voters_degraded", kWarning,
+                       fmt::format("The voters are {}: the group may not survive another failure.", state),
+                       "Bring back the missing voter. INFO replication on the primary shows which one."});
+    else if (state == "forming")
+        out.push_back({"voters_forming", kWarning, "The voter group has not formed. QUORUM and STRONG are refused.",
+                       "Start the other voters as replicas of the primary, with the same consistency-voters."});
+    else
+        out.push_back({"voters_unavailable", kCritical,
+                       fmt::format("Writes are refused: the voters' state is {}.", state),
+                       "Start a majority of the voters, and check the network between them."});
+}
+
+void check_cluster(ClusterNode& node, Problems& out) {
+    const cluster::ThisNode& rules = node.rules();
+    if (!rules.is_up())
+        out.push_back({"cluster_down", kCritical, fmt::format("The cluster is down: {}.", rules.why_down()),
+                       "Run keel-cluster check. Start the failed nodes, or assign the uncovered slots."});
+    const auto failing = std::count_if(rules.nodes().all().begin(), rules.nodes().all().end(),
+                                       [](const auto& entry) { return !entry.second->is_up(); });
+    if (failing != 0)
+        out.push_back({"cluster_nodes_failing", kWarning,
+                       fmt::format("Cluster nodes flagged PFAIL or FAIL: {}.", failing),
+                       "Find them with CLUSTER NODES. Restart them, or remove them from the cluster."});
+    if (const auto keys = node.foreign_keys().count(); keys != 0)
+        out.push_back({"cluster_unowned_keys", kWarning,
+                       fmt::format("This primary has {} keys in slots that it does not own.", keys),
+                       "The log names the slots. Finish their migration, or delete the keys with CLUSTER FLUSHSLOT."});
+    if (!node.file().last())
+        out.push_back({"cluster_config_write_failed", kCritical, "The cluster configuration file cannot be written.",
+                       "CLUSTER INFO shows the error. Free disk space or fix the permissions."});
+}
+
+void check_sentinel(const sentinel::Sentinel& rules, Problems& out) {
+    if (rules.is_tilted())
+        out.push_back({"sentinel_tilt", kWarning, "This Sentinel is in TILT mode, and starts no failover.",
+                       "Look for a clock change or a stalled process. TILT ends after 30 seconds without one."});
+    for (const auto& [name, group] : rules.groups()) {
+        if (group->primary().is_sdown)
+            out.push_back({"sentinel_primary_down", kCritical, fmt::format("The primary of {} is down.", name),
+                           "If no failover follows, the log of this Sentinel says why."});
+        if (!group->has_quorum())
+            out.push_back({"sentinel_no_quorum", kCritical,
+                           fmt::format("Too few Sentinels are reachable for a failover of {}.", name),
+                           "Start the missing Sentinels. SENTINEL CKQUORUM shows what is lacking."});
+    }
+}
+
+}  // namespace
+
+bool is_ready(const Server& server) {
+    if (server.loading.active() || server.shutdown.is_waiting()) return false;
+    if (server.sentinel) return true;
+    const repl::Node& node = server.replicator.node();
+    if (server.replicator.follows() && !node.link().up()) return false;
+    if (!node.voters().active()) return true;
+    const Bytes state = node.voters().state();
+    if (state != "degraded") return state == "ready";  // a replica outside the list of a complete group is a spare
+    // A replacement is appended to the list before its predecessor is removed. Until then the majority is larger, so a
+    // rolling restart must not continue.
+    const repl::VoterRecord& record = node.voters().record();
+    const bool is_surplus =
+        std::cmp_greater(record.voters.all.size(), server.settings.replication.consistency_voters) &&
+        record.voters.all.back().id == record.id;
+    return node.voters().is_voter() && !is_surplus;
+}
+
+std::vector<Problem> current_problems(const Server& server) {
+    Problems problems;
+    check_process(server, problems);
+    if (server.sentinel) {
+        check_sentinel(server.sentinel->rules(), problems);
+    } else {
+        const repl::Node& node = server.replicator.node();
+        check_memory(server, problems);
+        check_persistence(server, problems);
+        if (reports_as_replica(server)) check_primary_link(node.link(), problems);
+        check_replicas(server, problems);
+        if (node.voters().active()) check_voters(node.voters(), problems);
+        if (server.cluster) check_cluster(*server.cluster, problems);
+    }
+    std::stable_partition(problems.begin(), problems.end(),
+                          [](const Problem& one) { return one.severity == kCritical; });
+    return problems;
+}
+
+}  // namespace keel

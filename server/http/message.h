@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// An HTTP request and its response, as they pass between the HTTP thread and the event loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "protocol/base/bytes.h"
+
+namespace keel {
+
+enum class HttpStatus : std::uint16_t {
+    ok = 200,
+    bad_request = 400,
+    unauthorized = 401,
+    forbidden = 403,
+    not_found = 404,
+    method_not_allowed = 405,
+    header_too_large = 431,
+    unavailable = 503,
+};
+
+// A GET or HEAD request.
+struct HttpRequest {
+    std::string path;  // without the query
+    std::string host;
+    std::string authorization;
+    std::string peer;
+    bool is_from_loopback = false;
+    bool has_certificate = false;  // the client has presented one, and it was verified
+    bool is_first = false;         // on its connection
+};
+
+struct HttpResponse {
+    HttpStatus status = HttpStatus::ok;
+    std::string body{};
+    Bytes content_type = "text/plain; charset=utf-8";  // a literal
+    // If set, the HTTP thread calls it for the body. It must not refer to the server.
+    std::function<std::string()> make_body{};
+};
+
+}  // namespace keel

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The paths of the metrics port, and who may request them.
+//
+//     /healthz, /readyz            no login
+//     /metrics                     a user who may run INFO
+//     /, its files, /api/...       the same; each table of the dashboard needs a further permission
+//
+// It runs on the event loop, also during loading and during a busy script, and never modifies data.
+#pragma once
+
+#include "server/http/message.h"
+
+namespace keel {
+
+struct Server;
+
+[[nodiscard]] HttpResponse route(Server& server, const HttpRequest& request);
+
+}  // namespace keel

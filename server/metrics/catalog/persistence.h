@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The metrics of snapshots and the AOF.
+#pragma once
+
+#include "server/metrics/metric.h"
+
+namespace keel::catalog {
+
+inline constexpr Metric kPersistence[] = {
+    describe("1 while a snapshot or the AOF is being loaded"),
+    gauge("loading", "redis_loading_dump_file"),
+    describe("Unix time at which loading started; estimated remaining time. Only while loading"),
+    gauge("loading_start_time", "keel_loading_start_timestamp_seconds"),
+    gauge("loading_eta_seconds", "keel_loading_eta_seconds"),
+    describe("Progress. Only while loading"),
+    gauge("loading_total_bytes", "keel_loading_total_bytes"),
+    gauge("loading_loaded_bytes", "keel_loading_loaded_bytes"),
+    info_only("loading_loaded_perc"),
+    describe("`used_memory` of the server that wrote the snapshot. Only while loading"),
+    gauge("loading_rdb_used_mem", "keel_loading_rdb_used_memory_bytes"),
+    describe("Copy-on-write memory of the running child process, or the buffer of a forkless snapshot; its peak, "
+             "and the age of the measurement in seconds"),
+    gauge("current_cow_size", "keel_current_cow_size_bytes"),
+    gauge("current_cow_peak", "keel_current_cow_peak_bytes"),
+    gauge("current_cow_size_age", "keel_current_cow_size_age_seconds"),
+    describe("Progress of the running BGSAVE"),
+    gauge("current_save_keys_processed", "keel_current_save_processed_keys"),
+    gauge("current_save_keys_total", "keel_current_save_keys"),
+    info_only("current_fork_perc"),
+    describe("`fork` or `forkless`: the [method](../guides/snapshot-methods.md) of the running or last snapshot, "
+             "rewrite or full resync; `none` before the first"),
+    state("snapshot_last_method", "keel_snapshot_last_method"),
+    describe("The effective `snapshot-buffer-limit` in bytes: of the running forkless snapshot, or of one that "
+             "would begin now"),
+    gauge("snapshot_buffer_limit", "keel_snapshot_buffer_limit_bytes"),
+    describe("Changes that the last snapshot lacks"),
+    gauge("rdb_changes_since_last_save", "redis_rdb_changes_since_last_save"),
+    describe("1 during BGSAVE, or while a snapshot is being written for replicas"),
+    gauge("rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress"),
+    describe("Unix time of the last successful save"),
+    gauge("rdb_last_save_time", "redis_rdb_last_save_timestamp_seconds"),
+    describe("`ok` or `err`. With `err`, writes may be refused with MISCONF"),
+    gauge("rdb_last_bgsave_status", "redis_rdb_last_bgsave_status"),
+    describe("Duration of the last and of the running BGSAVE; -1 if there is none"),
+    gauge("rdb_last_bgsave_time_sec", "redis_rdb_last_bgsave_duration_sec"),
+    gauge("rdb_current_bgsave_time_sec", "redis_rdb_current_bgsave_duration_sec"),
+    describe("Saves, and failures since the last success"),
+    gauge("rdb_saves", "redis_rdb_saves_total"),
+    gauge("rdb_saves_consecutive_failures", "keel_rdb_saves_consecutive_failures"),
+    describe("Copy-on-write memory of the last BGSAVE, and of the last AOF rewrite"),
+    gauge("rdb_last_cow_size", "redis_rdb_last_cow_size_bytes"),
+    gauge("aof_last_cow_size", "redis_aof_last_cow_size_bytes"),
+    describe("Keys loaded from the last snapshot, and keys skipped because they had expired"),
+    gauge("rdb_last_load_keys_loaded", "redis_rdb_last_load_loaded_keys"),
+    gauge("rdb_last_load_keys_expired", "redis_rdb_last_load_expired_keys"),
+    describe("1 if the AOF is on"),
+    gauge("aof_enabled", "redis_aof_enabled"),
+    describe("`ok` or `err`. With `err`, writes are refused with MISCONF"),
+    gauge("aof_last_write_status", "redis_aof_last_write_status"),
+    describe("Commands that failed while the AOF was loaded. If it is not 0, [data may be "
+             "missing](../guides/persistence.md#commands-that-fail-during-loading)"),
+    gauge("aof_load_commands_failed", "keel_aof_load_commands_failed"),
+    describe("1 while a rewrite runs; 1 while it waits for another snapshot"),
+    gauge("aof_rewrite_in_progress", "redis_aof_rewrite_in_progress"),
+    gauge("aof_rewrite_scheduled", "redis_aof_rewrite_scheduled"),
+    describe("`ok` or `err`, including a rewrite that could not begin"),
+    gauge("aof_last_bgrewrite_status", "redis_aof_last_bgrewrite_status"),
+    describe("Duration of the last and of the running rewrite; -1 if there is none"),
+    gauge("aof_last_rewrite_time_sec", "redis_aof_last_rewrite_duration_sec"),
+    gauge("aof_current_rewrite_time_sec", "redis_aof_current_rewrite_duration_sec"),
+    describe("Rewrites, and failures since the last success"),
+    counter("aof_rewrites", "keel_aof_rewrites_total"),
+    gauge("aof_rewrites_consecutive_failures", "keel_aof_rewrites_consecutive_failures"),
+    describe("Size of the AOF now, and after the last rewrite or startup. Only with the AOF on"),
+    gauge("aof_current_size", "redis_aof_current_size_bytes"),
+    gauge("aof_base_size", "redis_aof_base_size_bytes"),
+    describe("Bytes not yet written; 1 during an fsync; 1 if a rewrite is scheduled. Only with the AOF on"),
+    gauge("aof_buffer_length", "redis_aof_buffer_length"),
+    gauge("aof_pending_bio_fsync", "redis_aof_pending_bio_fsync"),
+    gauge("aof_pending_rewrite", "redis_aof_pending_rewrite"),
+    describe("How often a write to the AOF had waited two seconds for a slow fsync. Only with the AOF on"),
+    gauge("aof_delayed_fsync", "redis_aof_delayed_fsync"),
+    describe("Always 0"),
+    gauge("async_loading", "redis_async_loading"),
+    gauge("module_fork_in_progress", "redis_module_fork_in_progress"),
+    gauge("module_fork_last_cow_size", "redis_module_fork_last_cow_size"),
+};
+
+}  // namespace keel::catalog

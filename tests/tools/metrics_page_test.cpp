@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/metrics_page.h"
+
+#include <catch2/catch.hpp>
+#include <fstream>
+#include <iterator>
+
+TEST_CASE("metrics reference: matches the catalog") {
+    std::ifstream file{KEEL_SOURCE_DIR "/docs/reference/info.md"};
+    const std::string page{std::istreambuf_iterator<char>{file}, {}};
+    INFO("To regenerate: cmake --build BUILD --target keel-reference && BUILD/tools/keel-reference docs/reference");
+    const bool is_current = page == keel::metrics_page();
+    CHECK(is_current);
+}
