@@ -45,6 +45,7 @@ Status VoterIo::join(const std::optional<repl::Place>& loaded) {
         file_.remove();
         return {};
     }
+    file_.drain();  // leave() may have just queued the removal of the previous group's file
     KEEL_TRY(const auto known, file_.open(deps_.settings.process.background_cpus));
     repl::VoterRecord record = known.value_or(repl::VoterRecord{});
     if (record.id.empty()) record.id = secret_hex(40);

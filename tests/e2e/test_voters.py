@@ -195,6 +195,17 @@ def test_the_group_ends_with_the_setting(start):
         assert c("SET", "k", 2) == "OK", "nobody is asked"
 
 
+def test_turning_the_setting_off_and_on_at_once_starts_a_new_group(start):
+    server = start({"consistency-voters": 1})
+    with server.client() as c:
+        for _ in range(10):
+            ready([server])
+            before = replication(server)["consistency_voter0"]
+            assert c.pipeline([["CONFIG", "SET", "consistency-voters", count] for count in (0, 1)]) == ["OK", "OK"]
+            ready([server])
+            assert replication(server)["consistency_voter0"] != before
+
+
 def test_a_voter_does_not_follow_strangers(start):
     servers = group(start)
     with servers[0].client() as c:
