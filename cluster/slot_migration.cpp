@@ -144,6 +144,15 @@ SlotSet SlotMigration::on_claims(Node& primary, const SlotSet& slots) {
     return given_up;
 }
 
+bool SlotMigration::redirect_from_replicas_of(Node& primary) {
+    SlotSet slots;
+    for (const auto& [slot, target] : cx_.nodes.leaving()) {
+        if (target->primary == &primary) slots.set(slot);
+    }
+    slots.each([&](unsigned slot) { cx_.nodes.set_leaving(slot, &primary); });
+    return !slots.empty();
+}
+
 void SlotMigration::on_heartbeat(const Node& primary, const SlotSet& slots) {
     std::erase_if(imported_,
                   [&](const auto& import) { return import.second.source == primary.id && !slots.test(import.first); });

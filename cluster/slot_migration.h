@@ -60,6 +60,8 @@ class SlotMigration {
     void on_new_owner(unsigned slot, Node& owner);
     // `primary` claims exactly `slots`. Returns the slots that it has given up and whose import this node must complete.
     [[nodiscard]] SlotSet on_claims(Node& primary, const SlotSet& slots);
+    // Migrations to a node that is now a replica of `primary` continue with `primary`. False: there are none.
+    [[nodiscard]] bool redirect_from_replicas_of(Node& primary);
     // A heartbeat of a primary that claims exactly `slots`.
     void on_heartbeat(const Node& primary, const SlotSet& slots);
 

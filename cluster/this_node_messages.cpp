@@ -289,12 +289,17 @@ void ThisNode::handle_heartbeat(Node& sender, const Link& link, const Message& m
     handle_gossip(sender, message, now);
     const std::string id = sender.id;
     handle_extensions(sender, message, now);
-    if (!was_replica || nodes_.find(id) == nullptr || sender.is_replica) return;
+    if (nodes_.find(id) == nullptr || sender.is_replica) return;
     // The failover of a shard without slots changes no claim. The extensions have shown if the sender has left its shard.
-    if (message.slots.empty()) complete_imports(sender, message.slots);
+    if (was_replica && message.slots.empty()) complete_imports(sender, message.slots);
+    // The promotion is easy to miss, or came with an epoch that was not yet the greater one, so every heartbeat counts.
+    const bool leads_without_slots = message.slots.empty() && message.is_keel && message.sends_extensions;
+    if (leads_without_slots && migration_.redirect_from_replicas_of(sender)) config_changed();
+    // Without a promotion as evidence, a node that is ahead keeps its data: it may have the only copy of imported keys.
+    const bool has_caught_up = leads_without_slots && message.offset >= copy_.offset() && !election_.is_promoting();
     const Node& leader = nodes_.leader();
-    if (was_sibling && leader.slot_count == 0 && leader.epoch < sender.epoch && in_one_shard(sender, nodes_.self()))
-        follow_slot_owner(sender);
+    const bool is_newer = leader.slot_count == 0 && leader.epoch < sender.epoch && in_one_shard(sender, nodes_.self());
+    if (is_newer && ((was_replica && was_sibling) || has_caught_up)) follow_slot_owner(sender);
 }
 
 void ThisNode::handle_gossip(Node& sender, const Message& message, std::int64_t now) {
@@ -409,6 +414,8 @@ void ThisNode::handle_role(Node& sender, const Message& message, std::int64_t no
     nodes_.make_replica(sender, primary);
     sender.shard = primary->shard;
     config_changed();
+    // A new replica may have missed this node's latest config epoch.
+    if (primary == &self && !is_silent() && is_connected(sender)) send_heartbeat(sender.link, Kind::pong, &sender);
 }
 
 void ThisNode::handle_slots(Node& sender, const Message& message) {

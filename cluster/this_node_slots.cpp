@@ -2,6 +2,9 @@
 //
 // Slot ownership. A node's claim to a slot succeeds if its config epoch is greater than that of the current owner;
 // slot_migration.h has the exceptions.
+//
+// A primary announces a new config epoch to its replicas at once. A replica that does not know it could be elected in an
+// epoch that is not greater, and lose the shard again when the primary returns.
 #include "cluster/this_node.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -62,12 +65,14 @@ void ThisNode::complete_imports(Node& source, const SlotSet& claimed) {
         has_deferred_imports_ = true;
         return;
     }
-    migration_.on_claims(source, claimed).each([&](unsigned slot) {
+    const SlotSet given_up = migration_.on_claims(source, claimed);
+    given_up.each([&](unsigned slot) {
         log_notice("Node {} no longer claims slot {}, which this node was importing from it; taking the slot",
                    source.text(), slot);
         assign(slot, &nodes_.self());
         nodes_.self().epoch = epochs_.next();
     });
+    if (!given_up.empty()) broadcast_pong(Audience::shard);
 }
 
 // Of two primaries with the same config epoch, the one with the lower id takes a new epoch, as in Redis. Between keel nodes
@@ -89,6 +94,7 @@ void ThisNode::resolve_epoch_collision(const Node& sender) {
     log_notice("Config epoch collision with node {}: the new config epoch of this node is {}", sender.text(),
                self.epoch);
     config_changed();
+    broadcast_pong(Audience::shard);
 }
 
 // ---- Commands
@@ -131,6 +137,7 @@ bool ThisNode::bump_epoch() {
     self.epoch = epochs_.next();
     log_notice("The new config epoch of this node is {}", self.epoch);
     config_changed();
+    broadcast_pong(Audience::shard);
     return true;
 }
 

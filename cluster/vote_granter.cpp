@@ -43,6 +43,7 @@ const char* VoteGranter::find_denial(Node& candidate, const Message& message) {
     const bool has_failed = candidate.primary->is_fail || candidate.primary->has_lost_data;  // possibly this node
     if (!has_failed && !message.forces_vote) return "its primary is up";
     if (correct_stale_slots(candidate, message)) return "one of its slots has an owner with a later config epoch";
+    if (epoch <= candidate.primary->epoch) return "the epoch is not later than the config epoch of its primary";
     return nullptr;
 }
 

@@ -495,3 +495,121 @@ TEST_CASE("cluster node: many MEETs at once are all accepted, and served 20 at a
     }
     for (LinkId i = 1; i <= kSenders; ++i) CHECK(pair.node.nodes().find(id_of(i)) != nullptr);
 }
+
+namespace {
+
+// This node leads a shard without slots, in config epoch 1. kThird is in that shard, with the given role.
+struct ShardWithoutSlots : Pair {
+    explicit ShardWithoutSlots(const std::string& role)
+        : Pair(kThird + " 10.0.0.3:1@2 " + role + " 0 0 0 connected\n") {
+        node.release_slots(SlotSet{node.nodes().self().slots});
+        host.state = {.offset = 10, .is_empty = false};
+        node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    }
+    void hear_third_as_primary(std::uint64_t epoch, std::uint64_t offset, const std::string& shard) {
+        Message ping = message(Kind::ping, kThird);
+        ping.slots = {};
+        ping.epoch = ping.current_epoch = epoch;
+        ping.offset = offset;
+        ping.is_keel = ping.sends_extensions = true;
+        ping.extensions.shard = shard;
+        REQUIRE(hear(1, ping));
+    }
+    const std::string own_shard = node.nodes().self().shard;
+};
+
+// This node, and kThird as a primary without slots. Both links between them are open.
+struct PairWithThird : Pair {
+    PairWithThird() : Pair(kThird + " 10.0.0.3:1@2 master - 0 0 0 connected\n") {
+        node.on_connected(link, "10.0.0.1");
+        node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+        node.on_accepted(2, "10.0.0.2", "10.0.0.1");
+        clock.advance_ms(3000);  // a node that has just restarted resolves no collision
+    }
+    void hear_third_as_replica_of(const std::string& primary) {
+        Message pong = message(Kind::pong, kThird);
+        pong.primary = primary;
+        pong.flags = wire::kReplica;
+        REQUIRE(hear(1, pong));
+    }
+    void collide_with_other() {
+        node.nodes().find(kOther)->epoch = 1;
+        Message pong = message(Kind::pong);
+        pong.epoch = 1;
+        REQUIRE(hear(2, pong));
+    }
+    [[nodiscard]] std::uint64_t epoch_sent_to_third() { return parse_message(host.sent[link].back())->epoch; }
+    const LinkId link = node.nodes().find(kThird)->link;
+};
+
+}  // namespace
+
+TEST_CASE("cluster node: a primary without slots follows a successor that was elected in its own config epoch") {
+    ShardWithoutSlots shard{"slave " + std::string(kIdChars, 'a')};
+    shard.hear_third_as_primary(1, 11, shard.own_shard);
+    CHECK(shard.host.followed.empty());
+    shard.hear_third_as_primary(3, 11, shard.own_shard);  // it has resolved the collision
+    CHECK(shard.host.followed == kThird);
+}
+
+TEST_CASE(
+    "cluster node: a primary without slots that missed the promotion follows only a successor that is not behind") {
+    ShardWithoutSlots shard{"master -"};
+    SECTION("a successor") {
+        shard.hear_third_as_primary(3, 10, shard.own_shard);
+        CHECK(shard.host.followed == kThird);
+    }
+    SECTION("a smaller offset") {
+        shard.hear_third_as_primary(3, 9, shard.own_shard);
+        CHECK(shard.host.followed.empty());
+    }
+    SECTION("another shard") {
+        shard.hear_third_as_primary(3, 10, std::string(kIdChars, 'f'));
+        CHECK(shard.host.followed.empty());
+    }
+}
+
+TEST_CASE("cluster node: a replica learns the config epoch of its primary without waiting for a heartbeat") {
+    PairWithThird pair;
+    const Node& self = pair.node.nodes().self();
+    SECTION("a collision before it became a replica") {
+        pair.collide_with_other();
+        pair.hear_third_as_replica_of(self.id);
+    }
+    SECTION("a collision afterwards") {
+        pair.hear_third_as_replica_of(self.id);
+        pair.collide_with_other();
+    }
+    SECTION("BUMPEPOCH") {
+        pair.hear_third_as_replica_of(self.id);
+        CHECK(pair.node.bump_epoch());
+    }
+    CHECK(self.epoch == 3);
+    CHECK(pair.epoch_sent_to_third() == 3);
+}
+
+TEST_CASE("cluster node: a migration continues with the primary without slots that its target now follows") {
+    const std::string successor(kIdChars, 'd');
+    Pair pair{kThird + " 10.0.0.3:1@2 master - 0 0 3 connected\n" + successor +
+              " 10.0.0.4:1@2 master - 0 0 4 connected\n"};
+    pair.node.set_slot({.action = SetSlot::Action::migrating, .slot = 7, .node = kThird});
+    pair.node.on_accepted(2, "10.0.0.3", "10.0.0.1");
+    Message demoted = pair.message(Kind::ping, kThird);
+    demoted.primary = successor;
+    REQUIRE(pair.hear(2, demoted));
+    pair.node.on_accepted(1, "10.0.0.4", "10.0.0.1");
+    Message ping = pair.message(Kind::ping, successor);
+    ping.slots = {};
+    ping.epoch = ping.current_epoch = 4;
+    ping.is_keel = ping.sends_extensions = true;
+    ping.extensions.shard = successor;
+    REQUIRE(pair.hear(1, ping));
+    CHECK(pair.node.nodes().leaves_to(7)->id == successor);
+}
+
+TEST_CASE("cluster node: a replica gets no vote in the config epoch of its primary") {
+    VotingPair pair;
+    pair.node.nodes().find(std::string(kIdChars, 'd'))->epoch = 7;
+    CHECK_FALSE(pair.votes_for('1', 7));
+    CHECK(pair.votes_for('1', 8));
+}

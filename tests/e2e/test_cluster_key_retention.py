@@ -29,6 +29,12 @@ def key_count(node):
     return sum(int(line.split(",")[0].split("=")[1]) for line in node.info("keyspace").values())
 
 
+def have_settled_epochs(nodes):
+    """All nodes know the config epochs of the primaries, and no collision is left that would change one."""
+    first, *others = ({name: line.epoch for name, line in view(node).items() if "master" in line.flags} for node in nodes)
+    return all(other == first for other in others) and len(set(first.values())) == len(first)
+
+
 def assert_keeps_and_reports(node, count):
     wait_for(lambda: cluster_info(node).get("cluster_keys_in_unowned_slots") == str(count) or key_count(node) < count)
     assert key_count(node) == count
@@ -174,6 +180,7 @@ def test_a_replica_replaces_a_target_that_imports_its_first_slot(start, voters):
     open_slot(source, target, SLOT)
     move_keys(source, target, SLOT, 4)
     together(target, *replicas)
+    wait_for(lambda: have_settled_epochs(nodes), 30)
     stop(target)
     successor = wait_for(lambda: next((one for one in replicas if replication(one)["role"] == "master"), None), 60)
     assert missing([source, *replicas], DATA) == []
