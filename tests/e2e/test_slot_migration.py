@@ -6,6 +6,7 @@ import threading
 import pytest
 
 from clusters import SLOTS, Router, agreed, ask, cluster, id_of, order, primary_of
+from group import together
 from keel import keel_only, plain_only, wait_for
 from resp import Error
 from slot_migrations import (SLOT, TAG, begin, contents, fields, hold_snapshot, jobs, migrate, put_all_types, put_keys, run, stored,
@@ -29,6 +30,7 @@ def test_all_types_move_in_all_databases_and_back(start):
         agreed(nodes)
         wait_for(lambda: run(replicas[0], "INFO", "keyspace").strip() == b"# Keyspace")
         assert run(giver, "GET", TAG + "text").code == "MOVED"
+        together(taker, replicas[1])
         for node in (taker, replicas[1]):
             with node.client() as c:
                 c("READONLY")
@@ -268,7 +270,7 @@ def test_the_target_can_start_and_cancel_with_redis_commands(start):
     wait_state(source, "failed")
     hold_snapshot(source, False)
     name = ask(target, "MIGRATION", "IMPORT", SLOT, SLOT, 1, 2)
-    wait_for(lambda: status(target, name)["state"] == status(source, name)["state"] == "completed", 30)
+    wait_for(lambda: all(status(node, name)["state"] == "completed" for node in (target, source)), 30)
     assert (status(source, name)["operation"], status(target, name)["slots"]) == ("migrate", "1-2 %d-%d" % (SLOT, SLOT))
     assert run(target, "DBSIZE") == 5000
     assert len(ask(source, "MIGRATION", "STATUS", "ALL")) == 1
