@@ -155,6 +155,7 @@ add_cpu_test(sim.cluster.large.single_faults $<TARGET_FILE:keel_cluster_sim> --s
 add_cpu_test(sim.cluster.scale $<TARGET_FILE:keel_cluster_scale> --nodes 104 --freeze 1 --max-idle-bytes 12000
              --max-recovery-ms 24000)
 list(APPEND sim_tests sim.cluster.large sim.cluster.large.single_faults sim.cluster.scale)
+set(from_votes-on-disk --from 904)
 foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
@@ -174,7 +175,7 @@ add_cpu_test(sim.cluster.atomic ${atomic_sim} --voters 1 --replicas 2 --seeds ${
 add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replicas 2 --single 1 --seeds ${shard_seeds})
 add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
 list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
-set(from_handover-acks --from 37)
+set(from_handover-acks --from 89)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}
                ${from_${rule}})
@@ -415,7 +416,7 @@ if(extended)
   set_tests_properties(dead_code PROPERTIES LABELS "check;extended" TIMEOUT 3600 COST 500)
   if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
     add_test(NAME gate COMMAND ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
-    # Alone: with replicas the count includes periodic work, which grows with the wall time.
+    # Alone: the event loop polls its timers every millisecond, which adds up to 20 instructions to a request in a slow run.
     set_tests_properties(gate PROPERTIES LABELS "bench;extended" TIMEOUT 1800 SKIP_RETURN_CODE 77 RUN_SERIAL ON
                          ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
   endif()

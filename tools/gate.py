@@ -9,6 +9,7 @@ Valgrind's callgrind counts, so that neither the machine's speed nor its load ma
 features do: the baseline names them. Where they differ, the commit before is built and measured instead.
 
 It also compares a SET of a primary that has two replicas with one of a primary that has voters: again 3 % at most.
+Periodic work is paused in every measurement.
 """
 import argparse
 import json
@@ -146,35 +147,63 @@ def measure(binary: str) -> Dict[str, int]:
     return out
 
 
+def query(port: int, *words: object) -> bytes:
+    """A simple or bulk reply, over a connection of its own."""
+    with socket.create_connection(("127.0.0.1", port), 60) as connection, connection.makefile("rb") as file:
+        connection.sendall(encode(words))
+        line = file.readline()
+        if line[:1] not in (b"+", b"$"):
+            raise SystemExit("the server answered %r" % line)
+        return file.read(int(line[1:])) if line[:1] == b"$" else line[1:].strip()
+
+
+def wait_for_replicas(server: CountedServer, voters: int) -> None:
+    deadline = time.monotonic() + 120
+    while True:
+        is_ready = voters == 0 or b"consistency_state:ready" in query(server.port, "INFO", "replication")
+        if is_ready and server.ask("SET", "key", 1) == b"+OK\r\n" and server.ask("WAIT", 2, 1000) == b":2\r\n":
+            return
+        if time.monotonic() > deadline:
+            raise SystemExit("the replicas do not come")
+        time.sleep(0.1)
+
+
 def measure_replicated(binary: str, voters: int) -> float:
-    """Instructions for a SET of a primary with two replicas, periodic work included."""
-    requests = 100_000
+    """Instructions for a SET of a primary with two replicas.
+
+    Periodic work is paused, because its amount depends on the duration of the run. The replicas pause too: their
+    periodic acknowledgements would cost the primary instructions.
+    """
+    requests = 50_000
     with tempfile.TemporaryDirectory(prefix="keel-gate-") as folder:
-        settings: Dict[str, object] = {"consistency-voters": voters, "repl-diskless-sync-delay": 0}
-        server = CountedServer(binary, folder, {**settings, "hz": 10})
-        replicas = []
+        settings: Dict[str, object] = {"consistency-voters": voters, "repl-diskless-sync-delay": 0, "hz": 10,
+                                       "enable-debug-command": "yes"}
+        server = CountedServer(binary, folder, settings)
+        replicas = {}
         try:
             for number in range(2):
                 own = os.path.join(folder, "replica%d" % number)
                 os.mkdir(own)
-                command = [binary, "--port", str(free_port()), "--bind", "127.0.0.1", "--dir", own, "--save", "",
+                port = free_port()
+                command = [binary, "--port", str(port), "--bind", "127.0.0.1", "--dir", own, "--save", "",
                            "--logfile", os.path.join(own, "log"), "--replicaof", "127.0.0.1 %d" % server.port]
                 for name, value in settings.items():
                     command += ["--" + name, str(value)]
-                replicas.append(subprocess.Popen(command))
-            # Voters confirm as soon as they are voters; without them the number is that of replicas.
-            deadline = time.monotonic() + 60
-            while server.ask("SET", "key", 1) and server.ask("WAIT", 2, 1000) != b":2\r\n":
-                if time.monotonic() > deadline:
-                    raise SystemExit("the replicas do not come")
+                replicas[port] = subprocess.Popen(command)
+            wait_for_replicas(server, voters)
+            for port in (server.port, *replicas):
+                query(port, "DEBUG", "PAUSE-CRON", 1)
             requests_made = [COMMANDS["SET"](i) for i in range(requests)]
             server.run(requests_made[:WARM_UP])
             server.count()
             server.run(requests_made)
-            return server.count() / requests
+            count = server.count()
+            if server.ask("WAIT", 2, 60_000) != b":2\r\n":
+                raise SystemExit("a replica was lost during the measurement")
+            return count / requests
         finally:
             server.stop()
-            for replica in replicas:
+            for replica in replicas.values():
                 replica.terminate()
                 replica.wait()
 
