@@ -10,11 +10,16 @@ import runpy
 import signal
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from . import sandbox
 from .actions import ACTIONS
 from .deployment import is_keel
+from .kubernetes import manifests
+from .kubernetes.plan import KubernetesPlan, make_kubernetes_plan
+from .kubernetes.run import KubernetesRun
+from .kubernetes.steps import STEPS
 from .launcher import Launcher
 from .migration_counts import describe_migrations
 from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, TOPOLOGIES
@@ -50,7 +55,8 @@ def program(text: str) -> Path:
 
 def make_parser() -> argparse.ArgumentParser:
     epilog = ["options for --set:", *(f"  {name}={'|'.join(dict.fromkeys(values))}" for name, values in SETTINGS.items()),
-              "", "actions:", *(f"  {name:36}{action.summary}" for name, action in ACTIONS.items())]
+              "", "actions:", *(f"  {name:36}{action.summary}" for name, action in ACTIONS.items()),
+              "", "actions with --kubernetes:", *(f"  {name:36}{step.__doc__}" for name, step in STEPS.items())]
     parser = argparse.ArgumentParser("tools/chaos", description=__doc__, epilog="\n".join(epilog),
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
@@ -63,6 +69,8 @@ def make_parser() -> argparse.ArgumentParser:
     add("--actions", type=lambda text: text.split(","), default=[], metavar="A,B", help="run these actions instead of the seed's")
     add("--consistency", action="store_true", help="use QUORUM, STRONG and session tokens, and check linearizability")
     add("--migrations", action="store_true", help="run one atomic slot migration in each step, with a cancel, a fault or a failover")
+    add("--kubernetes", type=existing_path, metavar="DIRECTORY", help="run the pods of packaging/kubernetes/voters or "
+        "packaging/kubernetes/cluster as a kubelet would. --steps actions follow three fixed ones")
     add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
         "replicas, or SET and WAIT through a Sentinel failover (also for redis-server)")
     add("--load", type=existing_path, metavar="FILE", help="a Python file that defines more actions")
@@ -82,12 +90,18 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result += ["--consistency"] if arguments.consistency else []
     result += ["--migrations"] if arguments.migrations else []
     result += ["--control", arguments.control] if arguments.control else []
-    paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from}
+    paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from,
+             "--kubernetes": arguments.kubernetes}
     return result + [f"{name}={path}" for name, path in paths.items() if path]
 
 
-def make_plans(arguments: argparse.Namespace) -> list[Plan]:
+def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
+    if arguments.kubernetes:
+        others = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.ioredis
+        if not keel or any(others) or fixed.keys() - {"ip"}:
+            raise ValueError("--kubernetes needs keel-server, and takes its configuration from the manifests; only ip can be set")
+        return [make_kubernetes_plan(seed, arguments.kubernetes, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
     if not keel and fixed.setdefault("snapshot-method", "fork") != "fork":
         raise ValueError("forkless snapshots need keel-server")
     is_plain = not arguments.consistency and not arguments.control
@@ -117,11 +131,14 @@ def main() -> int:
         parser.error(str(error))
     if arguments.plan:
         for plan in plans:
-            print(f"seed {plan.seed}: {plan.options}: {' '.join(action.name for action in plan.actions)}")
+            print(f"seed {plan.seed}: {plan.options}: {' '.join(plan.step_names)}")
         return 0
     if arguments.sandboxed:
-        return 0 if Run(plans[0], arguments.server, arguments.upgrade_from, arguments.ioredis, arguments.sandboxed).execute() else 1
-    missing = sandbox.missing_requirement()
+        plan = plans[0]
+        run = (KubernetesRun(plan, arguments.server, arguments.sandboxed) if isinstance(plan, KubernetesPlan) else
+               Run(plan, arguments.server, arguments.upgrade_from, arguments.ioredis, arguments.sandboxed))
+        return 0 if run.execute() else 1
+    missing = sandbox.missing_requirement() or (manifests.missing_requirement() if arguments.kubernetes else None)
     if missing:
         print(missing)
         return 77

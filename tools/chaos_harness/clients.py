@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Application clients: redis-py's cluster client, its Sentinel client, and a plain one that searches for the primary."""
 import abc
+import dataclasses
 import logging
 import random
+from collections.abc import Callable
 from typing import Any
 
 import redis  # type: ignore[import]
@@ -26,10 +28,27 @@ class ErrorReply(Exception):
     """An error from the server, with its original text."""
 
 
+@dataclasses.dataclass(frozen=True)
+class Access:
+    """What an application is configured with."""
+    discover: Callable[[], list[str]]  # the current endpoints of the Sentinels or servers, as service discovery returns them
+    credentials: dict[str, str]
+    sentinel_credentials: dict[str, str]
+    group: str
+    tls: bool = False
+    has_sentinels: bool = False
+
+
+def access_to(deployment: Deployment) -> Access:
+    options = deployment.options
+    return Access(lambda: [node.endpoint for node in deployment.sentinels or deployment.servers], config.credentials(options, "app"),
+                  config.credentials(options, "default" if options.sentinels else "app"), config.GROUP, options.tls, options.sentinels)
+
+
 class Client(abc.ABC):
-    def __init__(self, deployment: Deployment) -> None:
+    def __init__(self, access: Access) -> None:
         self.lost_replies = 0  # after each of these, the library may have repeated its request
-        self._deployment = deployment
+        self._access = access
 
     @abc.abstractmethod
     def send(self, commands: list[Command]) -> object:
@@ -43,23 +62,22 @@ class Client(abc.ABC):
         """Called after a failed request."""
 
     def _discover(self) -> list[str]:
-        """The current endpoints of the Sentinels or servers in random order, as service discovery returns them."""
-        nodes = self._deployment.sentinels or self._deployment.servers
-        return [node.endpoint for node in random.sample(nodes, len(nodes))]
+        endpoints = self._access.discover()
+        return random.sample(endpoints, len(endpoints))
 
 
 class RedisPyClient(Client):
     """Observes the library's connections, to send WAIT on the connection of the write and to count lost replies."""
 
-    def __init__(self, deployment: Deployment) -> None:
-        super().__init__(deployment)
+    def __init__(self, access: Access) -> None:
+        super().__init__(access)
         self._library: Any = None
         self._last_connection: Any = None
         self._transport: dict[str, Any] = {"socket_timeout": TIMEOUT_SECONDS, "decode_responses": True}
-        if deployment.options.tls:
+        if access.tls:
             self._transport |= {"ssl": True, "ssl_certfile": str(config.CERTIFICATE), "ssl_keyfile": str(config.KEY),
                                 "ssl_ca_certs": str(config.CERTIFICATE)}
-        self._arguments = self._transport | config.credentials(deployment.options, "app") | {"redis_connect_func": self._on_connect}
+        self._arguments = self._transport | access.credentials | {"redis_connect_func": self._on_connect}
 
     @abc.abstractmethod
     def _connect(self) -> Any:
@@ -125,13 +143,12 @@ class PlainClient(RedisPyClient):
 class SentinelClient(RedisPyClient):
     def _connect(self) -> Any:
         sentinels = [(endpoint, config.PORT) for endpoint in self._discover()]
-        options = self._deployment.options
-        arguments = self._transport | config.credentials(options, "default" if options.sentinels else "app")
-        return redis.Sentinel(sentinels, sentinel_kwargs=arguments).master_for(config.GROUP, **self._arguments)
+        arguments = self._transport | self._access.sentinel_credentials
+        return redis.Sentinel(sentinels, sentinel_kwargs=arguments).master_for(self._access.group, **self._arguments)
 
     def recover(self) -> None:
         """redis-py never learns new addresses of voters, so the application is given them, as by a service name."""
-        if self._library is not None and not self._deployment.options.sentinels:
+        if self._library is not None and not self._access.has_sentinels:
             self._library.connection_pool.sentinel_manager.sentinels = self._connect().connection_pool.sentinel_manager.sentinels
         super().recover()
 
@@ -158,6 +175,7 @@ class ClusterClient(RedisPyClient):
 
 
 def new_redis_py_client(deployment: Deployment) -> Client:
+    access = access_to(deployment)
     if deployment.options.cluster:
-        return ClusterClient(deployment)
-    return SentinelClient(deployment) if deployment.options.sentinels or deployment.options.elections else PlainClient(deployment)
+        return ClusterClient(access)
+    return SentinelClient(access) if deployment.options.sentinels or deployment.options.elections else PlainClient(access)

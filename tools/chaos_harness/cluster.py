@@ -7,7 +7,7 @@ import subprocess
 
 from . import config
 from .deployment import Deployment, Shard
-from .node import Argument, Node, parse_fields
+from .node import Argument, Node, Server, parse_fields
 from .violation import PATIENCE, Check, CommandFailed, require
 
 SLOTS = 16384
@@ -28,7 +28,7 @@ class Entry:
     slots: list[range]
 
 
-def view_of(node: Node) -> dict[str, Entry]:
+def view_of(node: Server) -> dict[str, Entry]:
     view = {}
     for line in node.call("CLUSTER", "NODES").splitlines():
         node_id, address, flags, primary_id, _, _, epoch, link, *slots = line.split()

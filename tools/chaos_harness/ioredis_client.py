@@ -5,13 +5,13 @@ import subprocess
 from pathlib import Path
 
 from . import config
-from .clients import TIMEOUT_SECONDS, Client, Command, ErrorReply
+from .clients import TIMEOUT_SECONDS, Client, Command, ErrorReply, access_to
 from .deployment import Deployment
 
 
 class IoredisClient(Client):
     def __init__(self, deployment: Deployment, library: Path) -> None:
-        super().__init__(deployment)
+        super().__init__(access_to(deployment))
         options = deployment.options
         settings = {
             "library": str(library), "mode": "cluster" if options.cluster else "sentinel" if options.sentinels else "plain",

@@ -8,9 +8,11 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 from . import sandbox
+from .kubernetes.plan import KubernetesPlan
 from .migration_counts import count_migrations
 from .plan import Plan
 
@@ -19,7 +21,7 @@ SECONDS_PER_STEP = 600  # all waits inside a seed are bounded; this only catches
 
 @dataclasses.dataclass
 class Job:
-    plan: Plan
+    plan: Plan | KubernetesPlan
     directory: Path
     process: subprocess.Popen[bytes]
     started: float
@@ -33,7 +35,7 @@ class Launcher:
         self._keep = keep
         self.migrations = collections.Counter[str]()
 
-    def run(self, plans: list[Plan], parallel: int) -> list[int]:
+    def run(self, plans: Sequence[Plan | KubernetesPlan], parallel: int) -> list[int]:
         """Returns the seeds that failed."""
         waiting, failed = list(plans), []
         running: list[Job] = []
@@ -43,7 +45,7 @@ class Launcher:
                     running.append(self._start(waiting.pop(0)))
                 time.sleep(0.5)
                 for job in list(running):
-                    if time.monotonic() - job.started > SECONDS_PER_STEP * (len(job.plan.actions) + 2):
+                    if time.monotonic() - job.started > SECONDS_PER_STEP * (len(job.plan.step_names) + 2):
                         job.process.kill()
                     cpu_before = _cpu_of_children()
                     if job.process.poll() is not None:
@@ -56,7 +58,7 @@ class Launcher:
                 job.process.wait()
         return sorted(failed)
 
-    def _start(self, plan: Plan) -> Job:
+    def _start(self, plan: Plan | KubernetesPlan) -> Job:
         directory = self._logs / f"seed-{plan.seed}"
         shutil.rmtree(directory, ignore_errors=True)
         directory.mkdir(parents=True)
@@ -70,7 +72,7 @@ class Launcher:
         plan, failed = job.plan, job.process.returncode != 0
         lines = (job.directory / "steps.log").read_text().splitlines() or ["no output"]
         print(f"seed {plan.seed} {'FAILED' if failed else 'passed'} in {time.monotonic() - job.started:.0f} s ({cpu_seconds:.1f} s of CPU):"
-              f" {plan.options}: {' '.join(action.name for action in plan.actions)}")
+              f" {plan.options}: {' '.join(plan.step_names)}")
         if failed:
             lines += [f"logs: {job.directory}", f"repeat: tools/chaos {shlex.join(self._arguments)} --seeds {plan.seed}"]
         print("\n".join(f"    {line}" for line in (lines if failed else lines[-1:])), flush=True)

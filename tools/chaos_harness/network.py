@@ -14,8 +14,15 @@ DOMAIN = "chaos.test"
 HOSTS_FILE_BYTES = 4096
 
 
+def write_hosts_file(path: Path, lines: list[str]) -> None:
+    # The file is a bind mount, so it cannot be replaced. One write of a constant size never shows a truncated file.
+    with path.open("r+b") as file:
+        os.pwrite(file.fileno(), "\n".join(["127.0.0.1 localhost", *lines]).encode().ljust(HOSTS_FILE_BYTES, b"\n"), 0)
+
+
 class Network:
-    def __init__(self, ipv6: bool) -> None:
+    def __init__(self, ipv6: bool, publishes_names: bool = True) -> None:
+        self._publishes_names = publishes_names
         self._ipv6 = ipv6
         self._numbers = itertools.count(1)
         self._devices: dict[str, str] = {}
@@ -88,7 +95,5 @@ class Network:
         sandbox.execute("ip", "-6" if self._ipv6 else "-4", *namespace, "-batch", "-", stdin="\n".join(lines) + "\n")
 
     def _write_hosts_file(self) -> None:
-        # The file is a bind mount, so it cannot be replaced. One write of a constant size never shows a truncated file.
-        lines = ["127.0.0.1 localhost"] + [f"{self._addresses[host]} {host}.{DOMAIN}" for host in self._devices]
-        with sandbox.HOSTS.open("r+b") as file:
-            os.pwrite(file.fileno(), "\n".join(lines).encode().ljust(HOSTS_FILE_BYTES, b"\n"), 0)
+        if self._publishes_names:
+            write_hosts_file(sandbox.HOSTS, [f"{self._addresses[host]} {host}.{DOMAIN}" for host in self._devices])

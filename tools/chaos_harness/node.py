@@ -7,7 +7,7 @@ import os
 import signal
 import subprocess
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 import redis  # type: ignore[import]
 
@@ -20,6 +20,14 @@ from .volume import Volume
 
 CONFIG_FILE = "node.conf"
 Argument = str | int | bytes
+
+
+class Server(Protocol):
+    """A Node, or a Kubernetes pod."""
+
+    def call(self, *arguments: Argument) -> Any: ...
+
+    def pipeline(self, commands: list[tuple[Argument, ...]]) -> list[Any]: ...
 
 
 class Node:

@@ -19,6 +19,10 @@ class Plan:
     options: Options
     actions: list[Action]
 
+    @property
+    def step_names(self) -> list[str]:
+        return [action.name for action in self.actions]
+
 
 def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, keel: bool, upgrade: bool) -> Plan:
     """`names` replaces the seed's actions. A killed primary follows them: the deployment must still survive that."""

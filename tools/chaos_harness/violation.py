@@ -20,6 +20,9 @@ class Check(enum.Enum):
     MIGRATIONS = "each migration ends with one owner of its slots and keys"
     LINEARIZABLE = "the history of each key is linearizable"
     SESSIONS = "reads with AFTER or MAXAGE see what they must"
+    HANDOVER = "a pod hands the primary role over before it stops"
+    READINESS = "a pod is ready when its shard can rely on it"
+    SECRET = "the password is on no command line, in no log and on no volume"
 
 
 class Violation(Exception):

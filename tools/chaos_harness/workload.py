@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from .clients import Client, Command, ErrorReply
 from .driver import Driver
 from .ledger import Contents, Kind, Ledger, Write
-from .node import Node
+from .node import Server
 from .violation import Check, Violation, require
 
 TAGS = [f"tag{number}" for number in range(12)]
@@ -36,7 +36,7 @@ def commands_of(write: Write) -> list[Command]:
     return commands[write.kind]
 
 
-def read_contents(node: Node, tag: str) -> Contents:
+def read_contents(node: Server, tag: str) -> Contents:
     prefix = f"{{{tag}}}:"
     counter, keys, script, queue, done, debits, credits = node.pipeline([
         ("MULTI",), ("GET", prefix + "counter"), ("KEYS", prefix + "key:*"), ("HGETALL", prefix + "script"),

@@ -1,0 +1,86 @@
+#!/bin/sh
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Functions for the start and pre-stop scripts. The password is in REDISCLI_AUTH, which redis-cli and keel-cluster read, so
+# it appears on no command line.
+
+PORT=6379
+HANDOVER_SECONDS=40  # part of terminationGracePeriodSeconds
+# The pod's stable DNS name, STATEFULSET-ORDINAL.SERVICE.NAMESPACE.svc.DOMAIN. The kubelet writes it to /etc/hosts.
+SELF=$(hostname -f)
+POD=${SELF%%.*}
+# shellcheck disable=SC2034  # used by the start scripts
+ORDINAL=${POD##*-}
+
+log() { printf '%s: %s\n' "${0##*/}" "$*" >&2; }
+
+# log_change TEXT: logs it unless it is the previous text.
+log_change() {
+    [ "$1" = "${previous_text:-}" ] || log "$1"
+    previous_text=$1
+}
+
+# pod_name ORDINAL
+pod_name() { printf '%s' "${POD%-*}-$1.${SELF#*.}"; }
+
+# call HOST COMMAND...: prints the reply, or nothing if the server is unreachable.
+call() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
+
+# has_line TEXT PATTERN
+has_line() { printf '%s\n' "$1" | grep -qxE "$2"; }
+
+# is_primary INFO STATES. A restarted voter also reports role:master until it has found the primary.
+is_primary() { has_line "$1" 'role:master' && has_line "$1" "consistency_state:($2)"; }
+
+# exec_server DIRECTIVE...: replaces the shell with the server. Standard input keeps the password off the disk.
+exec_server() {
+    if [ -z "${REDISCLI_AUTH:-}" ]; then
+        log "the password is empty: set the key 'password' of the Secret"
+        exit 1
+    fi
+    escaped_password=$(printf %s "$REDISCLI_AUTH" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g')
+    exec keel-server - <<END
+include $(dirname "$0")/keel.conf
+port $PORT
+requirepass "$escaped_password"
+masterauth "$escaped_password"
+replica-announce-ip $SELF
+$(printf '%s\n' "$@")
+END
+}
+
+# await_local SECONDS PATTERN: waits until a line of this server's INFO replication matches.
+await_local() {
+    await_until=$(($(date +%s) + $1))
+    until has_line "$(call 127.0.0.1 INFO replication)" "$2"; do
+        [ "$(date +%s)" -lt "$await_until" ] || return 1
+        sleep 0.2
+    done
+}
+
+# Prints the voters that are connected to this primary. Those with the highest ordinal are first, because a rolling update
+# has restarted them already.
+online_voters() {
+    call 127.0.0.1 INFO replication | sed -n '/state=online/s/^consistency_voter[0-9]*:.*ip=\([^,]*\),.*/\1/p' | sort -rV
+}
+
+# hand_over FUNCTION: while this server is a primary, calls FUNCTION with the name of a voter that is to take over.
+# It retries, because the DNS name of a voter that has just restarted can still have its old address.
+hand_over() {
+    deadline=$(($(date +%s) + HANDOVER_SECONDS))
+    while [ "$(date +%s)" -lt "$deadline" ]; do
+        info=$(call 127.0.0.1 INFO replication)
+        # Also if it has no majority, as when all pods stop at once: then no successor can be elected.
+        if has_line "$info" 'role:.*' && ! is_primary "$info" 'ready|degraded'; then return 0; fi
+        for voter in $(online_voters); do
+            if [ "$("$1" "$voter")" = OK ] && await_local 6 'role:slave'; then
+                # The successor needs this server's acknowledgements until the third voter has connected to it.
+                await_local 5 'consistency_state:ready'
+                break
+            fi
+        done
+        sleep 1  # after a handover, the server redirects its clients meanwhile
+    done
+    log "no voter has taken over within $HANDOVER_SECONDS seconds: the voters will elect a primary after this one has stopped"
+    return 1
+}

@@ -1,0 +1,103 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: keel
+spec:
+  serviceName: keel-pods
+  replicas: 3
+  # No pod is ready without a majority, so OrderedReady would never start the second one. Updates still go pod by pod.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: keel
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: keel
+    spec:
+      # For the handover, the wait for replicas and the last fsync.
+      terminationGracePeriodSeconds: 120
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: keel
+      containers:
+        - name: keel
+          image: keel  # built from packaging/Dockerfile; set yours with `images` in a kustomization
+          command: [sh, /etc/keel-pod/start]
+          workingDir: /var/lib/keel
+          env:
+            - name: REDISCLI_AUTH
+              valueFrom:
+                secretKeyRef:
+                  name: keel
+                  key: password
+            - name: KEEL_VOTERS  # equal to spec.replicas
+              value: "3"
+          ports:
+            - name: redis
+              containerPort: 6379
+            - name: metrics
+              containerPort: 9121
+          # /healthz also succeeds while the server loads its data.
+          startupProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # The threshold keeps the pods in the Service during a failover.
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 10
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, /etc/keel-pod/pre-stop]
+          resources:
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/keel
+            - name: files
+              mountPath: /etc/keel-pod
+              readOnly: true
+      volumes:
+        - name: files
+          configMap:
+            name: keel-files
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 8Gi

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Runs one plan inside its sandbox.
+
+The clients know only the Service and the password. Their consistency level is that of the manifests' keel.conf, so every
+acknowledged write must survive every step.
+"""
+import contextlib
+import random
+import time
+import traceback
+from pathlib import Path
+
+from .. import sandbox
+from ..clients import Access, Client, ClusterClient, SentinelClient
+from ..ledger import Ledger, Promise
+from ..violation import Check, CommandFailed, Violation
+from ..workload import LedgerWriter, Workload
+from . import checks
+from .plan import KubernetesPlan
+from .pod import PASSWORD
+from .stateful_set import StatefulSet
+from .steps import STEPS, create_pods
+
+GROUP = "keel"  # as in the manual
+
+
+class ShardWriter(LedgerWriter):
+    """Writes to one shard, and measures the longest time between two acknowledged writes."""
+
+    def __init__(self, number: int, client: Client, ledger: Ledger, seed: int, tags: list[str]) -> None:
+        super().__init__(number, client, ledger, seed, confirm=False)
+        self.seconds_after_error = 0.1
+        self._tags = tags
+        self.reset_pause()
+
+    def reset_pause(self) -> None:
+        self.longest_pause = 0.0
+        self._last_success = time.monotonic()
+
+    def attempt(self, tags: list[str]) -> bool:
+        if not super().attempt(self._tags):
+            return False
+        now = time.monotonic()
+        self.longest_pause = max(self.longest_pause, now - self._last_success)
+        self._last_success = now
+        return True
+
+
+class KubernetesRun:
+    def __init__(self, plan: KubernetesPlan, server: Path, directory: Path) -> None:
+        self._plan = plan
+        self._directory = directory
+        self._started = time.monotonic()
+        self._stage = "bootstrap"
+        self._ledger = Ledger()
+        sandbox.prepare()
+        self._stateful_set = StatefulSet(plan.options, server, directory, random.Random(f"{plan.seed}/addresses"))
+
+    def execute(self) -> bool:
+        """Prints the steps, and the result as the last line."""
+        try:
+            self._bootstrap()
+            writers = self._create_writers()
+            workload = Workload([*writers])
+            pauses = [f"{name} {self._step(number, name, workload, writers):.1f} s" for number, name in enumerate(self._plan.step_names, 1)]
+        except CommandFailed as error:
+            return self._fail(str(Violation(Check.COMMAND, str(error))))
+        except Violation as violation:
+            return self._fail(str(violation))
+        except Exception as error:
+            traceback.print_exc()
+            return self._fail(f"error in tools/chaos: {error!r}")
+        print(f"{self._ledger.acknowledged} writes were acknowledged, and none was lost; longest write pause: {', '.join(pauses)}",
+              flush=True)
+        return True
+
+    def _bootstrap(self) -> None:
+        """Even seeds kill a pod while the group or cluster is being created."""
+        stateful_set, rng = self._stateful_set, random.Random(f"{self._plan.seed}/bootstrap")
+        self._note(self._stage)
+        create_pods(stateful_set, stateful_set.pods, rng)
+        if self._plan.seed % 2 == 0:
+            time.sleep(self._plan.options.dns_delay_seconds + rng.uniform(0, 2))
+            pod = rng.choice([stateful_set.pods[0], rng.choice(stateful_set.pods)])
+            self._note(f"{pod} crashes")
+            stateful_set.destroy(pod)
+            stateful_set.create(pod)
+        checks.settle(stateful_set)
+
+    def _create_writers(self) -> list[ShardWriter]:
+        stateful_set, credentials = self._stateful_set, {"password": PASSWORD}
+        access = Access(stateful_set.endpoints, credentials, credentials, GROUP)
+        shards = stateful_set.shards if stateful_set.is_cluster else stateful_set.shards * 2
+        return [ShardWriter(number, ClusterClient(access) if stateful_set.is_cluster else SentinelClient(access), self._ledger,
+                            self._plan.seed, checks.tags_of(stateful_set, checks.find_primary(shard)))
+                for number, shard in enumerate(shards)]
+
+    def _step(self, number: int, name: str, workload: Workload, writers: list[ShardWriter]) -> float:
+        """Returns the longest write pause."""
+        self._stage = f"step {number}, {name}"
+        self._note(self._stage)
+        workload.resume()
+        workload.await_progress()
+        for writer in writers:
+            writer.reset_pause()
+        STEPS[name](self._stateful_set, random.Random(f"{self._plan.seed}/step{number}"))
+        checks.settle(self._stateful_set)
+        workload.await_progress()
+        workload.pause()
+        workload.check_errors()
+        self._ledger.verify(checks.read_data(self._stateful_set), Promise.ACKNOWLEDGED)
+        checks.check_secret(self._stateful_set)
+        return max(writer.longest_pause for writer in writers)
+
+    def _fail(self, reason: str) -> bool:
+        for pod in self._stateful_set.pods:
+            state = self._directory / pod.name
+            with contextlib.suppress(OSError):  # the server may be replacing a file
+                pod.volume.copy_to(state)
+            with contextlib.suppress(CommandFailed):
+                (state / "INFO").write_text(f"address:{pod.address}\n{pod.call('INFO')}")
+                (state / "CLUSTER").write_text(pod.call("CLUSTER", "INFO") + pod.call("CLUSTER", "NODES"))
+        print(f"in {self._stage}: {reason}", flush=True)
+        return False
+
+    def _note(self, text: str) -> None:
+        print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self._started:5.1f} s  {text}", flush=True)

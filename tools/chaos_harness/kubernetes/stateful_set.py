@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The pods of the StatefulSet, their addresses, and the two Services."""
+import concurrent.futures
+import random
+import threading
+from collections.abc import Callable
+from pathlib import Path
+
+from ..network import Network
+from ..violation import Check, require
+from . import manifests
+from .container import create_image
+from .dns import Dns
+from .options import KubernetesOptions
+from .pod import Pod
+
+SHARD_SIZE = 3
+
+
+class StatefulSet:
+    def __init__(self, options: KubernetesOptions, server: Path, logs: Path, rng: random.Random) -> None:
+        objects = manifests.build(options.directory)
+        spec = manifests.find(objects, "StatefulSet")["spec"]
+        if spec.get("podManagementPolicy") != "Parallel":
+            raise ValueError("only the podManagementPolicy Parallel is simulated")
+        if not manifests.find(objects, "Service", spec["serviceName"])["spec"].get("publishNotReadyAddresses"):
+            raise ValueError("only a headless Service with publishNotReadyAddresses is simulated")
+        image = create_image(server)
+        self.pods = [Pod(objects, ordinal, image, logs) for ordinal in range(spec["replicas"])]
+        self.shards = [self.pods[first:first + SHARD_SIZE] for first in range(0, len(self.pods), SHARD_SIZE)]
+        self.is_cluster = "cluster-enabled yes" in manifests.find(objects, "ConfigMap")["data"]["keel.conf"].splitlines()
+        self._reuses_addresses = options.reuses_addresses
+        self._rng = rng
+        self._network = Network(options.ipv6, publishes_names=False)
+        self._dns = Dns(options.dns_delay_seconds)
+        self._free_addresses: list[str] = []
+        self._network_lock = threading.Lock()
+
+    def endpoints(self) -> list[str]:
+        """The addresses behind the clients' Service."""
+        return [pod.address for pod in self.pods if pod.is_ready]
+
+    def create(self, pod: Pod) -> None:
+        """The pod never gets the address that it had before, but it may get that of another pod."""
+        with self._network_lock:
+            reusable = [address for address in self._free_addresses if address != pod.address and self._reuses_addresses]
+            address = self._rng.choice(reusable) if reusable else self._network.new_address()
+            self._free_addresses = [other for other in self._free_addresses if other != address]
+            self._network.attach(pod.name, address)
+        self._dns.publish(pod.dns_name, address)
+        self.start_container(pod, address)
+
+    def start_container(self, pod: Pod, address: str) -> None:
+        pod.start(address, self._network.command_prefix(pod.name), self._dns.hosts_file(pod.dns_name, address))
+
+    def delete(self, pod: Pod) -> bool:
+        """Returns whether the server was a primary when it got SIGTERM."""
+        was_primary = pod.terminate()
+        self._release_address(pod)
+        return was_primary
+
+    def destroy(self, pod: Pod) -> None:
+        """The pod ends without notice, as with its machine."""
+        pod.kill()
+        self._release_address(pod)
+
+    def await_ready(self, pods: list[Pod]) -> None:
+        def problem() -> str | None:
+            self.check_alive()
+            return next((f"{pod} is not ready" for pod in pods if not pod.is_ready), None)
+        require(Check.READINESS, problem)
+
+    def check_alive(self) -> None:
+        for pod in self.pods:
+            pod.check_alive()
+
+    def for_all_at_once(self, operation: Callable[[Pod], object]) -> None:
+        with concurrent.futures.ThreadPoolExecutor(len(self.pods)) as pool:
+            list(pool.map(operation, self.pods))
+
+    def _release_address(self, pod: Pod) -> None:
+        with self._network_lock:
+            self._free_addresses.append(self._network.detach(pod.name))
+        self._dns.publish(pod.dns_name, None)
