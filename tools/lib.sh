@@ -68,6 +68,8 @@ EXTENDED_NEEDS=(
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"
+    "python3-yaml (Kubernetes manifests) | has_python yaml              | python3-yaml"
+    "python3-kubernetes (API types) | has_python kubernetes.client      | python3-kubernetes"
 )
 
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.

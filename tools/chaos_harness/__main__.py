@@ -118,6 +118,12 @@ def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]
     return [make_consistency_plan(seed, fixed, arguments.actions, arguments.steps, arguments.control) for seed in arguments.seeds]
 
 
+def run_sandboxed(plan: Plan | KubernetesPlan, arguments: argparse.Namespace) -> bool:
+    if isinstance(plan, KubernetesPlan):
+        return KubernetesRun(plan, arguments.server, arguments.sandboxed).execute()
+    return Run(plan, arguments.server, arguments.upgrade_from, arguments.ioredis, arguments.sandboxed).execute()
+
+
 def main() -> int:
     parser = make_parser()
     arguments = parser.parse_args()
@@ -134,10 +140,7 @@ def main() -> int:
             print(f"seed {plan.seed}: {plan.options}: {' '.join(plan.step_names)}")
         return 0
     if arguments.sandboxed:
-        plan = plans[0]
-        run = (KubernetesRun(plan, arguments.server, arguments.sandboxed) if isinstance(plan, KubernetesPlan) else
-               Run(plan, arguments.server, arguments.upgrade_from, arguments.ioredis, arguments.sandboxed))
-        return 0 if run.execute() else 1
+        return 0 if run_sandboxed(plans[0], arguments) else 1
     missing = sandbox.missing_requirement() or (manifests.missing_requirement() if arguments.kubernetes else None)
     if missing:
         print(missing)

@@ -23,8 +23,19 @@ log_change() {
 # pod_name ORDINAL
 pod_name() { printf '%s' "${POD%-*}-$1.${SELF#*.}"; }
 
-# call HOST COMMAND...: prints the reply, or nothing if the server is unreachable.
-call() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
+# send ADDRESS COMMAND...: prints the reply, or nothing if the server is unreachable.
+send() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
+
+call_local() { send 127.0.0.1 "$@"; }
+
+# call POD_NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by now, so
+# the server must first confirm its name.
+call() {
+    address=$(getent hosts "$1" | sed -n '1s/ .*//p')
+    [ -n "$address" ] && [ "$(send "$address" CONFIG GET replica-announce-ip | tail -n 1)" = "$1" ] || return
+    shift
+    send "$address" "$@"
+}
 
 # has_line TEXT PATTERN
 has_line() { printf '%s\n' "$1" | grep -qxE "$2"; }
@@ -52,16 +63,16 @@ END
 # await_local SECONDS PATTERN: waits until a line of this server's INFO replication matches.
 await_local() {
     await_until=$(($(date +%s) + $1))
-    until has_line "$(call 127.0.0.1 INFO replication)" "$2"; do
+    until has_line "$(call_local INFO replication)" "$2"; do
         [ "$(date +%s)" -lt "$await_until" ] || return 1
         sleep 0.2
     done
 }
 
-# Prints the voters that are connected to this primary. Those with the highest ordinal are first, because a rolling update
-# has restarted them already.
-online_voters() {
-    call 127.0.0.1 INFO replication | sed -n '/state=online/s/^consistency_voter[0-9]*:.*ip=\([^,]*\),.*/\1/p' | sort -rV
+# Prints the voters that are connected to this primary and answer its probes. Those with the highest ordinal are first,
+# because a rolling update has restarted them already.
+healthy_voters() {
+    call_local INFO replication | sed -n 's/^consistency_voter[0-9]*:.*,ip=\([^,]*\),.*,state=online$/\1/p' | sort -rV
 }
 
 # hand_over FUNCTION: while this server is a primary, calls FUNCTION with the name of a voter that is to take over.
@@ -69,10 +80,10 @@ online_voters() {
 hand_over() {
     deadline=$(($(date +%s) + HANDOVER_SECONDS))
     while [ "$(date +%s)" -lt "$deadline" ]; do
-        info=$(call 127.0.0.1 INFO replication)
+        info=$(call_local INFO replication)
         # Also if it has no majority, as when all pods stop at once: then no successor can be elected.
         if has_line "$info" 'role:.*' && ! is_primary "$info" 'ready|degraded'; then return 0; fi
-        for voter in $(online_voters); do
+        for voter in $(healthy_voters); do
             if [ "$("$1" "$voter")" = OK ] && await_local 6 'role:slave'; then
                 # The successor needs this server's acknowledgements until the third voter has connected to it.
                 await_local 5 'consistency_state:ready'

@@ -26,6 +26,7 @@ def tags_of(stateful_set: StatefulSet, primary: Pod) -> list[str]:
 
 
 def accepts_writes(pod: Pod) -> bool:
+    """At the level EVENTUAL, which needs no group."""
     try:
         return bool(pod.call("SET", "probe", 1) == "OK")
     except CommandFailed:

@@ -12,6 +12,10 @@ class KubernetesOptions:
     dns_delay_seconds: int
     reuses_addresses: bool  # a pod can get the former address of another one
 
+    @property
+    def is_cluster(self) -> bool:
+        return "cluster-enabled yes" in (self.directory / "keel.conf").read_text().splitlines()
+
     def __str__(self) -> str:
         features = {"IPv6": self.ipv6, f"DNS delay {self.dns_delay_seconds} s": True, "reused addresses": self.reuses_addresses}
         return ", ".join([f"Kubernetes {self.directory.name}", *(name for name, enabled in features.items() if enabled)])

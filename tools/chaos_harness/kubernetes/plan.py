@@ -8,6 +8,7 @@ from .options import KubernetesOptions, choose_options
 from .steps import STEPS
 
 FIXED_STEPS = ["rolling_restart", "full_restart", "empty_first_pod"]
+CLUSTER_STEPS = ["add_shard"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -18,9 +19,13 @@ class KubernetesPlan:
 
 
 def make_kubernetes_plan(seed: int, directory: Path, fixed: dict[str, str], names: list[str], steps: int) -> KubernetesPlan:
+    if not (directory / "keel.conf").exists():
+        raise ValueError(f"{directory} has no keel.conf; name packaging/kubernetes/voters or packaging/kubernetes/cluster")
+    options = choose_options(seed, directory, fixed)
+    possible = [name for name in STEPS if options.is_cluster or name not in CLUSTER_STEPS]
     for name in names:
-        if name not in STEPS:
-            raise ValueError(f"there is no action {name} with --kubernetes")
-    others = [name for name in STEPS if name not in FIXED_STEPS]
+        if name not in possible:
+            raise ValueError(f"there is no action {name} for {options}")
+    others = [name for name in possible if name not in FIXED_STEPS]
     random.Random(f"{seed}/steps").shuffle(others)
-    return KubernetesPlan(seed, choose_options(seed, directory, fixed), names or FIXED_STEPS + others[:steps])
+    return KubernetesPlan(seed, options, names or FIXED_STEPS + others[:steps])

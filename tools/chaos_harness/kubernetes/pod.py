@@ -90,6 +90,13 @@ class Pod:
         while container.wait(1) is None:
             pass
 
+    def execute(self, *command: str) -> None:
+        """Like `kubectl exec`. The output goes to the log."""
+        assert self._container is not None
+        status = self._container.execute(list(command)).wait()
+        if status != 0:
+            raise CommandFailed(f"{self}: {' '.join(command)[:80]} exited with status {status}")
+
     def check_alive(self) -> None:
         """A kubelet would restart the container in these cases. No step gives it a reason to."""
         container = self._container

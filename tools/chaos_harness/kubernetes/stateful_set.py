@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The pods of the StatefulSet, their addresses, and the two Services."""
 import concurrent.futures
+import functools
 import random
 import threading
 from collections.abc import Callable
@@ -25,16 +26,24 @@ class StatefulSet:
             raise ValueError("only the podManagementPolicy Parallel is simulated")
         if not manifests.find(objects, "Service", spec["serviceName"])["spec"].get("publishNotReadyAddresses"):
             raise ValueError("only a headless Service with publishNotReadyAddresses is simulated")
-        image = create_image(server)
-        self.pods = [Pod(objects, ordinal, image, logs) for ordinal in range(spec["replicas"])]
-        self.shards = [self.pods[first:first + SHARD_SIZE] for first in range(0, len(self.pods), SHARD_SIZE)]
-        self.is_cluster = "cluster-enabled yes" in manifests.find(objects, "ConfigMap")["data"]["keel.conf"].splitlines()
+        self._new_pod = functools.partial(Pod, objects, image=create_image(server), logs=logs)
+        self.pods = [self._new_pod(ordinal) for ordinal in range(spec["replicas"])]
+        self.is_cluster = options.is_cluster
         self._reuses_addresses = options.reuses_addresses
         self._rng = rng
         self._network = Network(options.ipv6, publishes_names=False)
         self._dns = Dns(options.dns_delay_seconds)
         self._free_addresses: list[str] = []
         self._network_lock = threading.Lock()
+
+    @property
+    def shards(self) -> list[list[Pod]]:
+        return [self.pods[first:first + SHARD_SIZE] for first in range(0, len(self.pods), SHARD_SIZE)]
+
+    def add_pods(self, count: int) -> list[Pod]:
+        """Raises `replicas`. The new pods are not started yet."""
+        self.pods += [self._new_pod(len(self.pods) + number) for number in range(count)]
+        return self.pods[-count:]
 
     def endpoints(self) -> list[str]:
         """The addresses behind the clients' Service."""

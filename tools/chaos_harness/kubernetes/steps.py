@@ -4,10 +4,11 @@ import random
 import time
 from collections.abc import Callable
 
-from ..violation import Check, Violation, poll, require
+from ..config import PORT
+from ..violation import PATIENCE, Check, Violation, poll, require
 from . import checks
 from .pod import Pod
-from .stateful_set import StatefulSet
+from .stateful_set import SHARD_SIZE, StatefulSet
 
 Step = Callable[[StatefulSet, random.Random], None]
 STEPS: dict[str, Step] = {}
@@ -109,3 +110,30 @@ def full_crash(stateful_set: StatefulSet, rng: random.Random) -> None:
     for pod in stateful_set.pods:
         pod.volume.drop_unsynced_aof_bytes()
     create_pods(stateful_set, stateful_set.pods, rng)
+
+
+@step
+def lose_majority(stateful_set: StatefulSet, rng: random.Random) -> None:
+    """Destroys both replicas of the first shard with their volumes, and recovers as the manual says."""
+    survivor = checks.find_primary(stateful_set.shards[0])
+    lost = [pod for pod in stateful_set.shards[0] if pod is not survivor]
+    for pod in lost:
+        stateful_set.destroy(pod)
+        pod.volume.erase()
+    require(Check.PRIMARY, lambda: None if survivor.info()["consistency_state"] == "no-majority" else f"{survivor} has a majority")
+    create_pods(stateful_set, lost, rng)
+    time.sleep(ALONE_SECONDS)
+    survivor.call("CLIENT", "PAUSE", int(1000 * PATIENCE), "WRITE")  # STRONG writes get ERR while the setting is 0
+    survivor.call("CONFIG", "SET", "consistency-voters", 0)
+    require(Check.COMMAND, lambda: f"{survivor} still has its voter file" if any(survivor.volume.path.glob("*.voter")) else None)
+    survivor.call("CONFIG", "SET", "consistency-voters", SHARD_SIZE)
+    survivor.call("CLIENT", "UNPAUSE")
+
+
+@step
+def add_shard(stateful_set: StatefulSet, rng: random.Random) -> None:
+    """Scales a cluster up by three pods, and runs keel-cluster add."""
+    first, added = stateful_set.pods[0], stateful_set.add_pods(SHARD_SIZE)
+    create_pods(stateful_set, added, rng)
+    # The command fails until the new names resolve.
+    require(Check.COMMAND, lambda: first.execute("keel-cluster", "add", *(f"{pod.dns_name}:{PORT}" for pod in added)))

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Runs of tools/chaos --kubernetes. The controls break a copy of the manifests, and the run must then fail."""
+import shutil
+from pathlib import Path
+
+import pytest
+
+from chaos_harness.kubernetes import manifests
+from chaos_harness.violation import Check
+from keel import ROOT
+
+DIRECTORY = Path(ROOT, "packaging/kubernetes")
+
+
+@pytest.fixture(autouse=True)
+def requirement():
+    if missing := manifests.missing_requirement():
+        pytest.skip(missing)
+
+
+@pytest.mark.parametrize("name", ["voters", "cluster"])
+def test_short(chaos, name):
+    status, output = chaos("--kubernetes", DIRECTORY / name, "--seeds", 1, "--steps", 0)
+    assert status == 0, output.splitlines()[-1]
+
+
+@pytest.mark.parametrize("name, seeds, parallel", [("voters", "1-16", 4), ("cluster", "1-8", 2)])
+def test_long(chaos, name, seeds, parallel):
+    status, output = chaos("--kubernetes", DIRECTORY / name, "--seeds", seeds, "--steps", 7, "--parallel", parallel)
+    assert status == 0, output.splitlines()[-1]
+
+
+@pytest.mark.parametrize("file, old, new, action, check", [
+    ("voters/pre-stop", "hand_over request_failover", "", "evict_primary", Check.HANDOVER),
+    ("voters/start", " && others_are_empty", "", "empty_first_pod", Check.PRIMARY),
+    ("voters/statefulset.yaml", "/readyz", "/healthz", "empty_first_pod", Check.PRIMARY),
+    ("common/functions.sh", "    exec keel-server -", '    log "$REDISCLI_AUTH"; exec keel-server -', "evict_primary", Check.SECRET),
+])
+def test_control(chaos, tmp_path, file, old, new, action, check):
+    copy = shutil.copytree(DIRECTORY, tmp_path / "manifests")
+    text = (copy / file).read_text()
+    assert old in text
+    (copy / file).write_text(text.replace(old, new))
+    status, output = chaos("--kubernetes", copy / "voters", "--seeds", 1, "--actions", action, "--logs", tmp_path / "logs")
+    assert status == 1
+    assert f"in step 1, {action}: {check.value}" in output
