@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# Functions for the start and pre-stop scripts. The password is in REDISCLI_AUTH, which redis-cli and keel-cluster read, so
-# it appears on no command line.
+# Functions for the start and pre-stop scripts. The password is in REDISCLI_AUTH, which redis-cli and keel-cluster read,
+# so it appears on no command line.
 
 PORT=6379
 HANDOVER_SECONDS=40  # part of terminationGracePeriodSeconds
@@ -28,8 +28,8 @@ send() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
 
 call_local() { send 127.0.0.1 "$@"; }
 
-# call POD_NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by now, so
-# the server must first confirm its name.
+# call POD_NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by
+# now, so the server must first confirm its name.
 call() {
     address=$(getent hosts "$1" | sed -n '1s/ .*//p')
     [ -n "$address" ] && [ "$(send "$address" CONFIG GET replica-announce-ip | tail -n 1)" = "$1" ] || return
@@ -39,9 +39,6 @@ call() {
 
 # has_line TEXT PATTERN
 has_line() { printf '%s\n' "$1" | grep -qxE "$2"; }
-
-# is_primary INFO STATES. A restarted voter also reports role:master until it has found the primary.
-is_primary() { has_line "$1" 'role:master' && has_line "$1" "consistency_state:($2)"; }
 
 # exec_server DIRECTIVE...: replaces the shell with the server. Standard input keeps the password off the disk.
 exec_server() {
@@ -80,9 +77,8 @@ healthy_voters() {
 hand_over() {
     deadline=$(($(date +%s) + HANDOVER_SECONDS))
     while [ "$(date +%s)" -lt "$deadline" ]; do
-        info=$(call_local INFO replication)
-        # Also if it has no majority, as when all pods stop at once: then no successor can be elected.
-        if has_line "$info" 'role:.*' && ! is_primary "$info" 'ready|degraded'; then return 0; fi
+        # There can be no successor without replicas, as when all pods stop at once, or before the group has formed.
+        has_line "$(call_local INFO replication)" 'role:slave|connected_slaves:0|consistency_state:forming' && return
         for voter in $(healthy_voters); do
             if [ "$("$1" "$voter")" = OK ] && await_local 6 'role:slave'; then
                 # The successor needs this server's acknowledgements until the third voter has connected to it.
@@ -92,6 +88,6 @@ hand_over() {
         done
         sleep 1  # after a handover, the server redirects its clients meanwhile
     done
-    log "no voter has taken over within $HANDOVER_SECONDS seconds: the voters will elect a primary after this one has stopped"
+    log "no voter has taken over within $HANDOVER_SECONDS seconds: an election follows when this server has stopped"
     return 1
 }

@@ -1,4 +1,5 @@
-# Gives each pod its DNS name. A pod becomes ready only after it has reached the others, so the names must exist before that.
+# Gives each pod its DNS name. A pod becomes ready only after it has reached the others, so the names must exist before
+# that.
 apiVersion: v1
 kind: Service
 metadata:

@@ -18,6 +18,12 @@ def find_primary(shard: list[Pod]) -> Pod:
     return primaries[0]
 
 
+def await_primary(shard: list[Pod]) -> Pod:
+    found: list[Pod] = []
+    require(Check.PRIMARY, lambda: found.append(find_primary(shard)))
+    return found[0]
+
+
 def tags_of(stateful_set: StatefulSet, primary: Pod) -> list[str]:
     if not stateful_set.is_cluster:
         return TAGS

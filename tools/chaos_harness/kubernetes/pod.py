@@ -58,6 +58,7 @@ class Pod:
             self._root = create_root(self.name, self._image, mounts | {"/etc/hosts": (hosts_file, True)},
                                      spec["securityContext"].get("readOnlyRootFilesystem", False))
         self.address = address
+        self.is_ready = False
         self._note(f"starts the container at {address}")
         environment = {variable["name"]: self._value_of(variable) for variable in spec["env"]}
         self._container = Container(network_prefix, self._root, self.name, spec["workingDir"],

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Runs one plan inside its sandbox.
 
-The clients know only the Service and the password. Their consistency level is that of the manifests' keel.conf, so every
-acknowledged write must survive every step.
+The clients know only the password and the addresses behind the Service. Their consistency level is that of the manifests'
+keel.conf, so every acknowledged write must survive every step.
 """
 import contextlib
+import os
 import random
 import time
 import traceback
@@ -53,6 +54,7 @@ class KubernetesRun:
         self._started = time.monotonic()
         self._stage = "bootstrap"
         self._ledger = Ledger()
+        os.umask(0o022)  # the containers' user reads the files of this process
         sandbox.prepare()
         self._stateful_set = StatefulSet(plan.options, server, directory, random.Random(f"{plan.seed}/addresses"))
 
@@ -92,7 +94,7 @@ class KubernetesRun:
         access = Access(stateful_set.endpoints, credentials, credentials, GROUP)
         shards = stateful_set.shards if stateful_set.is_cluster else stateful_set.shards * 2
         return [ShardWriter(number, ClusterClient(access) if stateful_set.is_cluster else SentinelClient(access), self._ledger,
-                            self._plan.seed, checks.tags_of(stateful_set, checks.find_primary(shard)))
+                            self._plan.seed, checks.tags_of(stateful_set, checks.await_primary(shard)))
                 for number, shard in enumerate(shards)]
 
     def _step(self, number: int, name: str, workload: Workload, writers: list[ShardWriter]) -> float:

@@ -42,7 +42,7 @@ def _replace(stateful_set: StatefulSet, pod: Pod, erase: bool = False) -> None:
 
 
 def _any_primary(stateful_set: StatefulSet, rng: random.Random) -> Pod:
-    return checks.find_primary(rng.choice(stateful_set.shards))
+    return checks.await_primary(rng.choice(stateful_set.shards))
 
 
 @step
@@ -115,7 +115,7 @@ def full_crash(stateful_set: StatefulSet, rng: random.Random) -> None:
 @step
 def lose_majority(stateful_set: StatefulSet, rng: random.Random) -> None:
     """Destroys both replicas of the first shard with their volumes, and recovers as the manual says."""
-    survivor = checks.find_primary(stateful_set.shards[0])
+    survivor = checks.await_primary(stateful_set.shards[0])
     lost = [pod for pod in stateful_set.shards[0] if pod is not survivor]
     for pod in lost:
         stateful_set.destroy(pod)
