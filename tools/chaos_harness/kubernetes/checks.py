@@ -40,10 +40,12 @@ def accepts_writes(pod: Pod) -> bool:
 
 
 def check_counted(pod: Pod) -> None:
-    """The pod has just become ready, so Kubernetes may stop another one. It must be on its own voter list by now."""
+    """The pod has just become ready, so Kubernetes may stop another one. It must have replaced any predecessor by now."""
     info = pod.info()
     if not any(name.startswith("consistency_voter") and "self=1" in value for name, value in info.items()):
         raise Violation(Check.READINESS, f"{pod} is ready, but not a voter: consistency_state:{info['consistency_state']}")
+    if int(info["consistency_voters"]) != SHARD_SIZE:
+        raise Violation(Check.READINESS, f"{pod} is ready while its list has {info['consistency_voters']} voters")
 
 
 def settle(stateful_set: StatefulSet) -> None:
