@@ -38,7 +38,7 @@ add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed})
 set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800 COST 500)
 # What works with keys, once more with the keys by slot, as in cluster mode (support/keys_with_slots.h).
 add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_seed}
-             "compactor*,hash*,key sizes*,keyspace*,memory limit*,snapshot*,sort*,string*,zset*")
+             "compactor*,hash*,key sizes*,keyspace*,memory limit*,prefix report*,snapshot*,sort*,string*,zset*")
 set_tests_properties(unit.slots PROPERTIES LABELS unit TIMEOUT 1800 ENVIRONMENT "KEEL_TEST_SLOTS=1")
 if(KEEL_ASAN_DIR)
   add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed})
@@ -214,7 +214,7 @@ set(e2e_asan test_slot_migration test_addresses test_blocking test_client_comman
              test_valkey_files
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
-             test_forkless test_sliced_commands test_snapshot_model)
+             test_forkless test_sliced_commands test_snapshot_model test_metrics_port)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
@@ -222,6 +222,8 @@ set(e2e_forkless test_append_log test_consistency_command test_failover test_inh
                  test_snapshot_files test_voters test_wait)
 # Files that need gigabytes of memory and disk, or many servers, and run only in the long form.
 set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory)
+# Files that need a browser, and run only in the second stage.
+set(e2e_extended test_dashboard)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
@@ -229,6 +231,7 @@ function(add_e2e prefix server label)
        OR (prefix STREQUAL "tsan.e2e" AND name IN_LIST e2e_without_tsan)
        OR (prefix STREQUAL "asan.e2e" AND NOT name IN_LIST e2e_asan AND NOT long)
        OR (name IN_LIST e2e_long AND NOT (long AND prefix STREQUAL "e2e"))
+       OR (name IN_LIST e2e_extended AND NOT (extended AND prefix STREQUAL "e2e"))
        OR (prefix STREQUAL "forkless.e2e" AND NOT name IN_LIST e2e_forkless)
        OR (prefix STREQUAL "newest.e2e" AND NOT name IN_LIST e2e_newest))
       continue()
@@ -247,6 +250,9 @@ function(add_e2e prefix server label)
       set_tests_properties(${test} PROPERTIES PROCESSORS ${core_slots})
     elseif(prefix MATCHES "^(asan|tsan|threads)")
       set_tests_properties(${test} PROPERTIES PROCESSORS 2)
+    endif()
+    if(name IN_LIST e2e_extended)
+      set_tests_properties(${test} PROPERTIES LABELS "${label};extended" PROCESSORS ${core_slots})
     endif()
     if(name IN_LIST e2e_slow)
       set_tests_properties(${test} PROPERTIES COST 1000)
