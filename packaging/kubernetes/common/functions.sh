@@ -28,7 +28,7 @@ send() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
 
 call_local() { send 127.0.0.1 "$@"; }
 
-# call POD_NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by
+# call NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by
 # now, so the server must first confirm its name.
 call() {
     address=$(getent hosts "$1" | sed -n '1s/ .*//p')
