@@ -143,3 +143,44 @@ TEST_CASE("key sizes: a question during a pass gets another pass, which begins l
     CHECK(keys_of(sizes, 0, Type::string, 1) == 1);
     CHECK(keys_of(sizes, 0, Type::string, 20) == 0);
 }
+
+TEST_CASE("key sizes: the largest keys are those of the last complete pass") {
+    CommandRunner keel;
+    BusyClock clock;
+    fill(keel, 0, 30'000);
+    for (std::size_t i = 1; i <= 40; ++i) keel.run({"SET", "big" + std::to_string(i), std::string(i * 2000, 'x')});
+    keel.run({"XADD", "stream", "1-1", "f", std::string(500'000, 'x')});
+    keel("MOVE stream 2");
+    KeySizes sizes{keel.keyspace, clock};
+    sizes.ask(KeySizes::Wish::now);
+    CHECK(sizes.big_keys().empty());
+    finish(sizes, clock);
+
+    const std::vector<BigKey>& keys = sizes.big_keys();
+    REQUIRE(keys.size() == BigKeys::kMaxKeys);
+    CHECK(std::ranges::is_sorted(keys, std::greater{}, &BigKey::bytes));
+    CHECK(std::tie(keys[0].db, keys[0].name, keys[0].type, keys[0].size) == std::tuple{2, "stream", Type::stream, 1U});
+    CHECK(keys[0].bytes >= 500'000);
+    CHECK(keys.back().size >= 16'000);
+
+    keel("FLUSHALL");
+    sizes.ask(KeySizes::Wish::now);
+    finish(sizes, clock);
+    CHECK(sizes.big_keys().empty());
+}
+
+TEST_CASE("key sizes: a big key is listed once, with a bounded name, unless it is expired or hidden") {
+    CommandRunner keel;
+    const std::string name(BigKeys::kMaxNameBytes, 'n');
+    keel.run({"MSET", name, "v", name + "1", "v", name + "2", "v", "hidden", "v"});
+    keel("SET expired v PX 10");
+    keel.keyspace.set_now(keel.keyspace.now() + 10);
+    keel.keyspace.hide_slots(SlotFilter{}.set(slot_of("hidden")));
+
+    BigKeys big;
+    const Database& db = keel.keyspace.db(0);
+    for (int pass = 0; pass < 2; ++pass) db.table().each([&](const Entry* entry) { big.offer(db, *entry, 1); });
+    CHECK(big.keys().size() == 3);
+    CHECK(std::ranges::count(big.keys(), name, &BigKey::name) == 3);
+    CHECK(std::ranges::count(big.keys(), true, &BigKey::is_truncated) == 2);
+}
