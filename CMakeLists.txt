@@ -112,7 +112,7 @@ set(KEEL_JOINED_FOLDERS
   "persistence persistence/rdb persistence/forkless"
   "server server/replication server/storage"
   "server/debug server/info server/memory server/metrics server/observers"
-  "server/acl server/core server/process server/session"
+  "server/acl server/audit server/core server/process server/session"
   "server/net server/clients"
   "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless"
   "tests/protocol/base tests/protocol/resp"

@@ -165,6 +165,8 @@ void add_logging(Rows& rows) {
                "Omit user data, such as keys, values and client names, from the log and from crash reports."));
 }
 
+constexpr Named<bool> kAuditOnError[] = {{"continue", false}, {"refuse", true}};
+
 void add_access(Rows& rows) {
     rows.push_back(
         string("requirepass", acl<&Acl::require_pass>, ParameterFlag::sensitive, "Password of the default user."));
@@ -174,6 +176,12 @@ void add_access(Rows& rows) {
                           "Pub/Sub channel permissions of new users."));
     rows.push_back(integer("acllog-max-len", acl<&Acl::log_max_entries>, {0, kMaxLong}, {},
                            "Maximum number of entries in ACL LOG."));
+    rows.push_back(string("audit-file", acl<&Acl::audit_file>, ParameterFlag::immutable,
+                          "Path of the audit log. If unset, no audit log is written."));
+    rows.push_back(string("audit-commands", acl<&Acl::audit_commands>, ParameterFlag::immutable,
+                          "Commands in the audit log, as ACL rules. Logins and ACL denials are always logged."));
+    rows.push_back(choice("audit-on-error", acl<&Acl::audit_refuses_on_error>, kAuditOnError, ParameterFlag::immutable,
+                          "Whether audited commands run while the audit log can't be written."));
     rows.push_back(choice(
         "enable-protected-configs", acl<&Acl::protected_configs>, kProtected, ParameterFlag::immutable,
         "Allow CONFIG SET for dir and dbfilename. local allows it only on loopback and Unix socket connections."));

@@ -142,11 +142,13 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                                                                          .debug = debug,
                                                                          .reclaimer = reclaimer,
                                                                          .monitors = monitors,
+                                                                         .audit = audit,
                                                                          .host = script_host},
                                                     settings.scripting.insecure_api)),
       families(std::make_unique<CommandFamilies>(*this)),
       users(registry, settings.acl),
       access{users, facts.users, access_log, clients, settings, stats, clock},
+      audit(settings.acl, users, clients, clock),
       acceptor(clients, tls, users, settings, stats),
       source(keyspace, settings, clock),
       replay_deps{.settings = settings,
@@ -266,7 +268,10 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     facts.started_us = clock.steady_us();
     clients.set_on_open([this](Session& session) { acl::greet(users, session); });
     clients.set_on_secured([this](Session& session, const std::vector<std::string>& names) {
-        if (!names.empty()) acl::welcome(access, session, names);
+        if (names.empty()) return;
+        const bool is_user = acl::welcome(access, session, names);
+        audit.record_login(is_user ? session.user_name() : Bytes{names.front()}, session.peer_address, is_user,
+                           LoginMethod::certificate);
     });
     clients.set_on_close([this](Session& session) {
         if (session.monitor) monitors.remove(session);
@@ -274,6 +279,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         tracking.disable(session);
         pubsub.forget(session);
         waiters.on_disconnect(session);
+        audit.record_disconnect(session);
         replicator.forget(session);
     });
     after_command.set_events(&key_events);

@@ -26,6 +26,7 @@
 #include "server/acl/access.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
+#include "server/audit/audit_log.h"
 #include "server/clients/acceptor.h"
 #include "server/clients/client_set.h"
 #include "server/cluster/dependencies.h"
@@ -151,6 +152,7 @@ struct Server {
     acl::Users users;  // below the families: it has to know all commands
     acl::AccessLog access_log;
     const acl::Access access;
+    AuditLog audit;
     ClientAcceptor acceptor;
     std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes
     ConfiguredSource source;

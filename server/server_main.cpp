@@ -96,10 +96,11 @@ int serve_as_sentinel(Server& server) {
     return end(server);
 }
 
-// Loads the ACL users and the TLS files, and checks that there is an address to listen on.
+// Loads the ACL users and the TLS files. Checks the audit settings, and that there is an address to listen on.
 Status configure_access(Server& server) {
     const SettingsView& settings = server.settings;
     KEEL_TRY(acl::load_users(server.access));
+    KEEL_TRY(server.audit.configure());
     const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
     if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
     if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster) {
@@ -146,6 +147,8 @@ int serve(Config& config, ProcessFacts facts) {
     auto listeners = Listeners::open(server.poller.context(), settings.network, settings.tls.port);
     if (!listeners) return fail_logged(listeners.error().text());
     server.listeners = *std::move(listeners);
+    if (const Status opened = server.audit.open(); !opened) return fail_logged(opened.error().text());
+    server.call_recorder.update_thresholds();
     auto pid_file = adopt_process_settings(config, server.background);
     if (!pid_file) return fail_logged(pid_file.error().text());
     server.shutdown.set_pid_file(*std::move(pid_file));

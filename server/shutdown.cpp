@@ -209,6 +209,7 @@ bool Shutdown::finish() {
     server_.listeners.reset();
     if (server_.cluster) server_.cluster->end();
     const bool whole = server_.append_log.close().has_value();
+    server_.audit.record_stop();
     server_.clients.drain(kLastWordsUs);
     server_.background.drain();
     if (server_.sentinel) server_.sentinel->end();

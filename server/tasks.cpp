@@ -144,6 +144,7 @@ void schedule_periodic_tasks(Server& server) {
     });
     scheduler.add_periodic([&server] { server.tracking.cron(); });
     scheduler.add_periodic([&server] { server.tls.cron(server.settings.tls, server.keyspace.now()); });
+    scheduler.add_periodic([&server] { server.audit.update_refusal(); });
     if (server.sentinel) return;
     scheduler.add_periodic([&server] {
         if (server.loading.active()) return;

@@ -37,8 +37,8 @@ constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core"
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.
-constexpr std::array<std::string_view, 16> kServerLayers = {
-    "metrics", "process",          "net",     "session", "acl",  "core",  "memory observers", "script", "storage",
+constexpr std::array<std::string_view, 17> kServerLayers = {
+    "metrics", "process",          "net",     "session", "acl",  "audit", "core",  "memory observers", "script", "storage",
     "replication", "sentinel cluster", "request", "clients", "info", "debug", "commands"};
 constexpr std::array<std::string_view, 4> kUsersOfServer = {"request", "info", "debug", "commands"};
 

@@ -21,12 +21,12 @@ bool same_file(const struct stat& one, const struct stat& other) {
 
 }  // namespace
 
-int FollowedFile::open(const std::string& path) {
+int FollowedFile::open(const std::string& path, unsigned new_file_mode) {
     std::error_code unknown;  // of the working directory: then the name stays relative
     const std::string absolute = std::filesystem::absolute(path, unknown).string();
     const std::string& name = unknown ? path : absolute;
     if (name.size() >= sizeof(path_)) return ENAMETOOLONG;
-    const int fd = ::open(name.c_str(), kAppend | O_CREAT, 0644);
+    const int fd = ::open(name.c_str(), kAppend | O_CREAT, new_file_mode);
     if (fd < 0) return errno;
     close();
     name.copy(path_, name.size());

@@ -25,7 +25,7 @@ class FollowedFile {
   public:
     // Opens the file for appending; creates it if there is none. Returns 0 or the error number; after an error the file
     // from before stays open. Not beside other threads that use this object.
-    int open(const std::string& path);
+    int open(const std::string& path, unsigned new_file_mode = 0644);
     void close() noexcept;
     // -1 if no file is open.
     [[nodiscard]] int descriptor() const noexcept { return fd_.load(std::memory_order_relaxed); }

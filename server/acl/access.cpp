@@ -42,6 +42,7 @@ bool may_go_on_listening(const Session& session, const User& user) {
 
 // Until its connection is closed it is a stranger: what it sent before is not run with rights it no longer has.
 void end_session(const Access& access, Session& session, bool after_reply) {
+    if (session.authenticated) session.revoked_user = session.rights;
     session.rights = access.users.default_user();
     session.authenticated = false;
     access.clients.close(session, after_reply);
@@ -229,7 +230,7 @@ Error refused(const Access& access, Session& session, const Call& call, const Re
     return Error{fmt::format("NOPERM ACL failure in script: {}", error.text().substr(kNoPerm.size()))};
 }
 
-void welcome(const Access& access, Session& session, const std::vector<std::string>& names) {
+bool welcome(const Access& access, Session& session, const std::vector<std::string>& names) {
     for (const std::string& name : names) {
         auto user = access.users.find(name);
         if (user == nullptr || !user->enabled()) continue;
@@ -237,7 +238,7 @@ void welcome(const Access& access, Session& session, const std::vector<std::stri
         session.rights = std::move(user);
         session.is_eventual = false;
         session.authenticated = session.known = true;
-        return;
+        return true;
     }
     ++counter(access.stats, Denied::certificate);
     note(access, session,
@@ -246,6 +247,7 @@ void welcome(const Access& access, Session& session, const std::vector<std::stri
           .object = names.front(),
           .user = names.front(),
           .client = {}});
+    return false;
 }
 
 Error refused_login(const Access& access, const Session& session, Bytes command, Bytes user) {

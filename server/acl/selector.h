@@ -109,6 +109,8 @@ class Selector {
     // Listening to this channel, or to this pattern.
     [[nodiscard]] bool may_listen(Bytes name, bool is_pattern) const;
     [[nodiscard]] bool allows_all() const { return all_commands_ && all_keys_ && all_channels_ && all_databases_; }
+    // By Command::id(). Without those that are allowed only with a certain first argument.
+    [[nodiscard]] const Bits& allowed_commands() const { return bits_; }
     [[nodiscard]] bool all_databases() const { return all_databases_; }
     // Every key that there may be can be read.
     [[nodiscard]] bool reads_all_keys() const;

@@ -58,6 +58,7 @@ Status ConnectionCommands::select(Context& cx) {
 Status ConnectionCommands::authenticate(Context& cx, Bytes user, Bytes password) {
     Session& session = session_of(cx);
     auto rights = server_.users.authenticate(user, password);
+    server_.audit.record_login(user, session.peer_address, rights != nullptr, LoginMethod::password);
     if (rights == nullptr) return acl::refused_login(server_.access, session, cx.args.words()[0], user);
     session.rights = std::move(rights);
     session.is_eventual = false;

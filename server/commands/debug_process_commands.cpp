@@ -24,6 +24,7 @@
 #include "server/commands/debug_commands.h"
 #include "server/debug/protocol_samples.h"
 #include "server/debug/restart.h"
+#include "server/request/audit_hooks.h"
 #include "server/server.h"
 
 namespace keel {
@@ -32,6 +33,11 @@ namespace {
 
 // 0 is off, every other number on; what is no number is off, as in Redis.
 bool is_on(Bytes word) { return parse_integer(word).value_or(0) != 0; }
+
+// For subcommands that do not return to the dispatcher.
+void audit_fatal_command(Server& server, const Context& cx) {
+    server.audit.record_fatal_command(audit_origin(server, session_of(cx), cx.db().index()), *server.dispatcher.running());
+}
 
 }  // namespace
 
@@ -50,7 +56,8 @@ Status DebugCommands::sleep(Context& cx) {
 }
 
 // SEGFAULT
-Status DebugCommands::segfault(Context&) {
+Status DebugCommands::segfault(Context& cx) {
+    audit_fatal_command(server_, cx);
     auto* page = static_cast<volatile char*>(mmap(nullptr, 4096, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0));
     *page = 'x';
     return Error{"ERR the memory could be written"};
@@ -58,15 +65,20 @@ Status DebugCommands::segfault(Context&) {
 
 // ASSERT
 Status DebugCommands::fail_check(Context& cx) {
+    audit_fatal_command(server_, cx);
     KEEL_CHECK(cx.args.more());  // the table lets no word through
     return {};
 }
 
 // PANIC
-Status DebugCommands::panic(Context&) { check_failed(__FILE__, __LINE__, "DEBUG PANIC was not called"); }
+Status DebugCommands::panic(Context& cx) {
+    audit_fatal_command(server_, cx);
+    check_failed(__FILE__, __LINE__, "DEBUG PANIC was not called");
+}
 
 // OOM
-Status DebugCommands::out_of_memory(Context&) {
+Status DebugCommands::out_of_memory(Context& cx) {
+    audit_fatal_command(server_, cx);
     void* const memory = ::operator new(std::numeric_limits<std::size_t>::max() / 4);
     ::operator delete(memory);
     return Error{"ERR there was enough memory"};
@@ -78,6 +90,8 @@ Status DebugCommands::restart(Context& cx) {
     KEEL_TRY(cx.args.done());
     KEEL_TRY(server_.shutdown.request({.now = true}));
     static_cast<void>(server_.append_log.close());
+    audit_fatal_command(server_, cx);
+    server_.audit.record_stop();
     Status failed = restart_process(server_.facts, delay_ms);  // it comes back only if it could not begin
     if (server_.settings.aof.enabled) static_cast<void>(server_.append_log.start());
     return failed;
@@ -87,6 +101,7 @@ Status DebugCommands::restart(Context& cx) {
 Status DebugCommands::crash_and_recover(Context& cx) {
     const std::int64_t delay_ms = cx.args.more() ? cx.args.next<std::int64_t>() : 0;
     KEEL_TRY(cx.args.done());
+    audit_fatal_command(server_, cx);
     return restart_process(server_.facts, delay_ms);
 }
 

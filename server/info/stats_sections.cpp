@@ -155,6 +155,9 @@ void stats(const Server& server, InfoText& out) {
     write_denied(stats, out);
     write_loop(stats, out);
     write_requests(stats, out);
+    out.field("audit_lines", server.audit.written_lines());
+    out.field("audit_dropped_lines", server.audit.dropped_lines());
+    out.field("audit_last_write_status", server.audit.last_write_failed() ? "err" : "ok");
 }
 
 void keyspace(const Server& server, InfoText& out) {

@@ -31,6 +31,7 @@ void CallRecorder::update_thresholds() {
     if (latency_ms > 0)
         slow_threshold_ns_ = std::min(slow_threshold_ns_, static_cast<std::uint64_t>(latency_ms) * 1'000'000);
     if (server_.hot_keys.active() || (server_.cluster && server_.settings.cluster.slot_stats)) slow_threshold_ns_ = 0;
+    if (server_.audit.is_on()) slow_threshold_ns_ = 0;
 }
 
 // Scripts, XREAD and others have no key at a fixed position.

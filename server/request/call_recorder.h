@@ -19,7 +19,7 @@ class CallRecorder {
   public:
     explicit CallRecorder(Server& server) : server_(server) {}
 
-    // Call after a setting has changed, and when HOTKEYS starts or stops.
+    // Call after a setting has changed, when HOTKEYS starts or stops, and when the audit log is opened.
     void update_thresholds();
     [[nodiscard]] bool wants(const Call& call, std::uint64_t took_ns, std::uint64_t reply_bytes) const {
         return took_ns >= slow_threshold_ns_ || call.request_bytes >= large_request_bytes_ ||

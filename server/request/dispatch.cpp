@@ -12,6 +12,7 @@
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/request/audit_hooks.h"
 #include "server/request/consistency_prefix.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
@@ -205,6 +206,7 @@ Status Dispatcher::look_up_rights(Session& session, const Call& call, acl::Where
             return {};
         if (acl::told_by_command(*call.command, refusal)) return {};
     }
+    audit_denial(server_, session, call, refusal, where);
     return acl::refused(server_.access, session, call, refusal, where);
 }
 
@@ -345,7 +347,9 @@ void Dispatcher::wait_for_room(Session& session) {
 }
 
 [[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_consistency(Session& session, Call& call) {
+    if (server_.audit.refuses(session, call)) return refuse(kMisconfAudit);
     Result<Ran> admitted = server_.consistency.admit(session, call);
+    if (server_.audit.is_refusing()) session.is_eventual = false;  // so that the next request is checked too
     if (!admitted) return refuse(std::move(admitted).error());
     return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
 }
@@ -410,8 +414,10 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks);
     count(session, *call.command, took_ns, before.errors);
     const std::size_t replied = session.output.bytes() - before.output_bytes;
-    if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]]
+    if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]] {
         server_.call_recorder.record(session, call, took_ns, replied);
+        audit_result(server_, session, call, db, before.errors);
+    }
     if (server_.tracking.any()) [[unlikely]]
         server_.tracking.after(*call.command, call.words);
     if (server_.after_command.drain(&call, db)) [[unlikely]]
@@ -450,6 +456,7 @@ template <Dispatcher::Time time>
         server_.monitors.feed(session, without_secrets(call));
     // A command that waits is counted once it has its answer.
     if (session.parked == Parked::blocked) [[unlikely]] {
+        audit_blocking(server_, session, call);
         server_.after_command.drain();
         begin_laps();
     } else {
@@ -571,6 +578,7 @@ void Dispatcher::answer_late(Session& session, absl::FunctionRef<void(Reply&)> w
     const std::uint64_t errors_before = session.reply.errors_written();
     if (session.holds_reply) server_.consistency.resume(session);
     write(session.reply);
+    server_.audit.record_late_result(session, error_replied_since(session, errors_before));
     // A timeout says that there was no data. An error says nothing about it.
     if (session.reply.errors_written() != errors_before) session.holds_reply = false;
     if (session.holds_reply) server_.consistency.hold(session, nullptr);
@@ -641,6 +649,7 @@ Error Dispatcher::refuse_exec(Session& session, const Error& error) {
 Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (!session.is_eventual) server_.consistency.note_refusal(session, call, error);
     server_.discovery.note_refusal(session, error);
+    server_.audit.record_rejection({.client = session, .db = session.db_index}, call, error.text());
     if (call.command != nullptr && is_exec(*call.command)) {
         // A cluster client has to read where to go.
         if (server_.cluster ? SlotRouter::is_redirect(error.text()) : error.text().starts_with("REDIRECT "))

@@ -8,6 +8,7 @@
 
 namespace keel {
 
+class AuditLog;
 struct DebugSwitches;
 class Executor;
 class Loading;
@@ -35,6 +36,7 @@ struct Dependencies {
     const DebugSwitches& debug;
     Reclaimer& reclaimer;
     Monitors& monitors;
+    AuditLog& audit;
     Host& host;
 };
 

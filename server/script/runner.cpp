@@ -15,6 +15,7 @@
 #include "protocol/base/user_data.h"
 #include "server/acl/access.h"
 #include "server/acl/user.h"
+#include "server/audit/audit_log.h"
 #include "server/core/debug_switches.h"
 #include "server/core/executor.h"
 #include "server/core/loading.h"
@@ -275,6 +276,8 @@ Status Runner::check(const Call& call) {
     if (command->is(Flag::noscript) && !(deps_.debug.scripts_may_call_all && command->is(Flag::admin)))
         return kNoScriptCommand;
     KEEL_TRY(deps_.executor.permit(*client_, call, acl::Where::lua));
+    if (deps_.audit.refuses(*client_, call)) [[unlikely]]
+        return kMisconfAudit;
     if (deps_.settings.cluster_enabled && !obeys()) {
         int any = -1;
         const bool may_cross = has(flags_, ScriptFlag::undeclared) || has(flags_, ScriptFlag::allow_cross_slot_keys);
@@ -283,7 +286,12 @@ Status Runner::check(const Call& call) {
     return check_write(call);
 }
 
+AuditOrigin Runner::audit_origin(int db) const {
+    return {.client = *client_, .db = db, .via = running_ && running_->is_function ? "function" : "script"};
+}
+
 void Runner::refuse(lua_State* lua, const Call& call, const Error& error) {
+    deps_.audit.record_rejection(audit_origin(session_.db_index), call, error.text());
     deps_.stats.count_error(error.text());
     if (call.command != nullptr) ++call.command->stats.rejected;
     push_error(lua, error.text(), true);

@@ -30,6 +30,10 @@
 #include "server/session/call.h"
 #include "server/session/session.h"
 
+namespace keel {
+struct AuditOrigin;
+}
+
 namespace keel::script {
 
 class Runner {
@@ -62,6 +66,8 @@ class Runner {
     }
     // Whether it is the session that a script's commands run in.
     [[nodiscard]] bool is_own(const Session& session) const { return &session == &session_; }
+    // For a command of the running script, in this database.
+    [[nodiscard]] AuditOrigin audit_origin(int db) const;
     // The database that the running script has selected.
     [[nodiscard]] int selected_db() const { return session_.db_index; }
     // It has run so long that others are answered meanwhile.

@@ -74,6 +74,7 @@ class Session : public Caller {
     Asking asking = Asking::no;
     bool reads_replica = false;  // READONLY
     // Its requests are known to be EVENTUAL, and skip the ConsistencyGate. Clear it when the user or a level changes.
+    // The audit log clears it while it refuses commands.
     bool is_eventual = false;
     bool holds_reply = false;  // of the running or blocked request
 
@@ -127,6 +128,7 @@ class Session : public Caller {
     const SlotFilter* import_slots = nullptr;  // it is the source of an atomic migration of these slots
     InvalidationBacklog invalidations;
     ConsistencyState consistency;
+    std::shared_ptr<const acl::User> revoked_user;  // its user before an ACL change ended the session
     std::string name;
     std::string lib_name;
     std::string lib_ver;

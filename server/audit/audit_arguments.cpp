@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/audit/audit_arguments.h"
+
+#include <algorithm>
+#include <span>
+
+#include "conf/parameters.h"
+#include "server/session/secrets.h"
+
+namespace keel {
+
+namespace {
+
+constexpr Bytes kAuditRedacted = "(redacted)";
+
+void redact_all_after(std::span<Bytes> arguments, std::size_t shown) {
+    std::ranges::fill(arguments.subspan(std::min(shown, arguments.size())), kAuditRedacted);
+}
+
+// An unknown name may be a mistyped requirepass, or a password after a missing argument.
+void redact_unknown_settings(std::span<Bytes> arguments) {
+    for (std::size_t i = 0; i < arguments.size(); i += 2) {
+        if (find_parameter(arguments[i]) == nullptr) return redact_all_after(arguments, i);
+    }
+}
+
+void redact_password_rules(std::span<Bytes> arguments) {
+    const auto is_password_rule = [](Bytes rule) { return rule.substr(0, 1).find_first_of("><#!") == 0; };
+    std::ranges::replace_if(arguments, is_password_rule, kAuditRedacted);
+}
+
+}  // namespace
+
+std::vector<Bytes> audit_arguments(const Call& call, bool was_accepted) {
+    const Bytes name = call.command->name();
+    const bool names_users = name == "acl|setuser" || name == "acl|getuser" || name == "acl|deluser";
+    std::vector<Bytes> arguments =
+        names_users ? std::vector<Bytes>{call.words.begin(), call.words.end()} : without_secrets(call);
+    arguments.erase(arguments.begin(), arguments.begin() + (call.command->parent() != nullptr ? 2 : 1));
+
+    if (names_users) redact_password_rules(arguments);
+    if (name == "config|set") redact_unknown_settings(arguments);
+    if (name == "acl|dryrun") redact_all_after(arguments, 2);  // the user and the command
+    const bool takes_passwords = name == "acl|setuser" || name == "sentinel|set" || name == "sentinel|config";
+    const bool takes_any_text = name == "debug" || name.starts_with("module|");
+    if (takes_any_text || (takes_passwords && !was_accepted)) redact_all_after(arguments, 1);
+    return arguments;
+}
+
+}  // namespace keel

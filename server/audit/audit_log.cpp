@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/audit/audit_log.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+#include "conf/settings/acl.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/log.h"
+#include "server/acl/access_log.h"
+#include "server/acl/users.h"
+#include "server/audit/audit_arguments.h"
+#include "server/session/sessions.h"
+
+namespace keel {
+
+namespace {
+
+Result<acl::Bits> parse_audit_commands(const std::string& rules, const acl::Commands& commands) {
+    acl::Selector selector{commands};
+    std::istringstream words{rules};
+    for (std::string rule; words >> rule;) {
+        const bool has_sign = rule.starts_with('+') || rule.starts_with('-');
+        // ACLs also accept a first argument, as in +select|0, which names no command.
+        const bool is_command_rule = has_sign && (rule[1] == '@' || commands.find(Bytes{rule}.substr(1)) != nullptr);
+        if (!is_command_rule || !selector.apply(rule))
+            return Error{fmt::format(
+                "Invalid rule '{}' in audit-commands: use + or - with a command, a subcommand or an @category", rule)};
+    }
+    return selector.allowed_commands();
+}
+
+// Invariant 1. The text after the code can repeat an argument.
+Bytes audit_error_code(Bytes error) { return error.substr(0, error.find(' ')); }
+
+Bytes outcome_of_reply(Bytes error) { return error.empty() ? "ok" : "error"; }
+
+Bytes login_method_name(LoginMethod method) {
+    if (method == LoginMethod::password) return "password";
+    return method == LoginMethod::certificate ? "certificate" : "http";
+}
+
+// Replicas and voters send these continuously.
+bool is_replication_heartbeat(const Call& call) {
+    return call.command->name() == "replconf" && call.words.size() > 1 &&
+           (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter"));
+}
+
+// This request is a client's own, but its session is already obeyed when it ends.
+bool starts_slot_import(const Session& client, const Call& call) {
+    return client.import_slots != nullptr && call.command->name() == "cluster|syncslots" && call.words.size() > 2 &&
+           equal_nocase(call.words[2], "establish");
+}
+
+}  // namespace
+
+// ---- Lifetime
+
+Status AuditLog::configure() {
+    KEEL_TRY(selected_, parse_audit_commands(settings_.audit_commands, users_.commands()));
+    return settings_.audit_file.empty() ? Status{} : AuditFile::check_path(settings_.audit_file);
+}
+
+Status AuditLog::open() {
+    if (settings_.audit_file.empty()) return {};
+    KEEL_TRY(file_.open(settings_.audit_file));
+    is_on_ = true;
+    begin_line("start");
+    fields_.add_string("audit_commands", settings_.audit_commands);
+    write_line();
+    flush();  // so that a full disk is known before the first request
+    return {};
+}
+
+// Refusal begins when the queue is half full, which leaves space for the commands that were already admitted.
+void AuditLog::update_refusal() {
+    if (!settings_.audit_refuses_on_error) return;
+    const bool must_refuse = file_.last_write_failed() || file_.queued_bytes() > AuditFile::kMaxQueueBytes / 2;
+    if (std::exchange(is_refusing_, must_refuse) || !must_refuse) return;
+    sessions_.each([](Session& session) { session.is_eventual = session.is_eventual && session.is_obeyed; });
+}
+
+void AuditLog::flush() {
+    if (!is_on_) return;
+    file_.flush();
+    update_refusal();
+}
+
+void AuditLog::record_stop() {
+    if (!is_on_) return;
+    flush();  // makes space in the queue
+    while (!blocked_.empty()) end_blocked_line(blocked_.begin()->first, "unfinished", {});
+    begin_line("stop");
+    write_line();
+    flush();
+    if (const std::uint64_t lost = sequence_ - written_lines(); lost != 0)
+        log_warning("{} lines of this run are missing in the audit log '{}'.", lost, settings_.audit_file);
+}
+
+// ---- Events
+
+void AuditLog::record_login(Bytes user, Bytes address, bool succeeded, LoginMethod method) {
+    if (!is_on_) return;
+    begin_line("login");
+    if (succeeded || method == LoginMethod::certificate || users_.find(user) != nullptr)
+        fields_.add_string("user", user);
+    else
+        fields_.add_null("user");
+    fields_.add_string("address", address);
+    fields_.add_string("method", login_method_name(method));
+    fields_.add_outcome(succeeded ? "ok" : "denied");
+    write_line();
+}
+
+void AuditLog::record_denial(const AuditOrigin& origin, const Call& call, const acl::Refusal& refusal) {
+    if (!is_on_ || refusal.what == acl::Denied::malformed) return;
+    blocked_.erase(origin.client.id);  // it lost a permission while it was blocked
+    begin_command_line(origin, call, false);
+    fields_.add_string("reason", acl::reason_name(refusal.what));
+    if (refusal.what == acl::Denied::key || refusal.what == acl::Denied::channel)
+        fields_.add_string("object", call.words[refusal.word]);
+    fields_.add_outcome("denied");
+    write_line();
+}
+
+void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Bytes error) {
+    if (!is_on_ || error.starts_with("NOPERM ")) return;
+    if (end_blocked_line(origin.client.id, "rejected", error) || !selects(origin.client, call)) return;
+    begin_command_line(origin, call, false);
+    fields_.add_outcome("rejected", audit_error_code(error));
+    write_line();
+}
+
+void AuditLog::record_result(const AuditOrigin& origin, const Call& call, Bytes error) {
+    if (!is_on_ || record_late_result(origin.client, error) || !selects(origin.client, call)) return;
+    begin_command_line(origin, call, error.empty());
+    // A script chooses the whole text of its error.
+    const bool shows_code = call.command->spec().group != Group::scripting;
+    fields_.add_outcome(outcome_of_reply(error), shows_code ? audit_error_code(error) : Bytes{});
+    write_line();
+}
+
+void AuditLog::record_blocking(const AuditOrigin& origin, const Call& call) {
+    if (!selects(origin.client, call) || blocked_.contains(origin.client.id)) return;
+    begin_command_line(origin, call, true);
+    blocked_.emplace(origin.client.id, fields_);
+}
+
+bool AuditLog::record_late_result(const Session& session, Bytes error) {
+    return end_blocked_line(session.id, outcome_of_reply(error), error);
+}
+
+void AuditLog::record_disconnect(const Session& session) { end_blocked_line(session.id, "unfinished", {}); }
+
+void AuditLog::record_fatal_command(const AuditOrigin& origin, const Call& call) {
+    if (selects(origin.client, call)) {
+        begin_command_line(origin, call, true);
+        fields_.add_outcome("unfinished");
+        write_line();
+    }
+    flush();
+}
+
+// ---- Selection
+
+bool AuditLog::selects(const Session& client, const Call& call) const {
+    if (!is_on_ || call.command == nullptr || !selected_.test(call.command->id())) return false;
+    return client.is_obeyed ? starts_slot_import(client, call) : !is_replication_heartbeat(call);
+}
+
+// Clients can still log in and see the failure in INFO. A transaction is refused as a whole.
+bool AuditLog::needs_working_log(const Session& client, const Call& call) const {
+    const auto needs_log = [&](const Call& one) {
+        return selects(client, one) && !one.command->is(Flag::no_auth) && one.command->name() != "info";
+    };
+    const Bytes name = call.command->name();
+    if (name == "discard") return false;
+    if (needs_log(call)) return true;
+    if (name != "exec" || !client.in_transaction()) return false;
+    CommandQueue& queue = client.transaction->queue;
+    return std::ranges::any_of(queue.kept(), needs_log) ||
+           std::ranges::any_of(queue.lent(), [&](const Call* one) { return needs_log(*one); });
+}
+
+// ---- Lines
+
+void AuditLog::begin_line(Bytes event) {
+    fields_.clear();
+    fields_.add_string("event", event);
+}
+
+void AuditLog::begin_command_line(const AuditOrigin& origin, const Call& call, bool was_accepted) {
+    const Session& client = origin.client;
+    const Command& command = *call.command;
+    begin_line("command");
+    if (client.authenticated)
+        fields_.add_string("user", client.user_name());
+    else if (client.revoked_user != nullptr)
+        fields_.add_string("user", client.revoked_user->name());
+    else
+        fields_.add_null("user");
+    fields_.add_string("address", client.peer_address);
+    fields_.add_integer("client_id", static_cast<std::int64_t>(client.id));
+    fields_.add_integer("db", origin.db);
+    fields_.add_string("command", command.name());
+    if (!origin.via.empty()) fields_.add_string("via", origin.via);
+
+    // In a malformed request, a value or a password can be in any position.
+    const bool is_well_formed = command.subcommands().empty() && command.spec().arity.accepts(call.words.size());
+    keys_.clear();
+    if (is_well_formed && command.find_keys(call.words, key_positions_)) {
+        for (const KeyPosition& key : key_positions_.all()) {
+            if (keys_.size() == AuditFields::kMaxListBytes) break;  // more than the list can show
+            keys_.push_back(call.words[key.index]);
+        }
+    }
+    fields_.add_list("keys", keys_);
+    if (is_well_formed && command.is(Flag::admin)) fields_.add_list("args", audit_arguments(call, was_accepted));
+}
+
+bool AuditLog::end_blocked_line(std::uint64_t session_id, Bytes outcome, Bytes error) {
+    if (blocked_.empty()) return false;
+    auto blocked = blocked_.extract(session_id);
+    if (blocked.empty()) return false;
+    fields_ = std::move(blocked.mapped());
+    fields_.add_outcome(outcome, audit_error_code(error));
+    write_line();
+    return true;
+}
+
+void AuditLog::write_line() {
+    if (!file_.append(formatter_.format(++sequence_, clock_.wall_us(), fields_))) ++dropped_lines_;
+    update_refusal();
+}
+
+}  // namespace keel

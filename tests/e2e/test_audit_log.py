@@ -1,0 +1,334 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The audit log."""
+import datetime
+import json
+import os
+import re
+import resource
+import signal
+import stat
+import subprocess
+
+import pytest
+
+from certificates import Authority, directives
+from clusters import cluster
+from group import linked, primary, replica_of, together
+from keel import BINARY, free_port, keel_only, plain_only, tls_client, wait_for
+from resp import Client, Error
+from sentinels import start_sentinel
+from slot_migrations import migrate, put_keys
+from surroundings import LogRotation, SmallDisk
+
+pytestmark = keel_only
+FILE = "audit.log"
+AUDITED = {"audit-file": FILE, "audit-commands": '"+@admin +@dangerous -info"'}
+WRITES = {"audit-file": FILE, "audit-commands": '"+@write +@scripting +exec"'}
+MISCONF = Error("MISCONF the audit log can't be written")
+
+
+def read_lines(server, name=FILE):
+    with open(server.file(name), encoding="ascii") as file:
+        return [json.loads(line) for line in file if line.endswith("\n")]
+
+
+def shut_down(server):
+    """The lines, after a clean shutdown has flushed them."""
+    server.kill()
+    assert server.wait_exit() == 0
+    return read_lines(server)
+
+
+def select(lines, *fields, event="command"):
+    return [tuple(line.get(field) for field in fields) for line in lines if line["event"] == event]
+
+
+def is_consecutive(lines):
+    return [line["seq"] for line in lines] == list(range(1, len(lines) + 1))
+
+
+def audit_info(server):
+    return {name[len("audit_"):]: value for name, value in server.info("stats").items() if name.startswith("audit_")}
+
+
+def wait_blocked(server, count):
+    wait_for(lambda: server.info("clients")["blocked_clients"] == str(count))
+
+
+def limit_file_size(server, size):
+    """Writes beyond this size fail, as on a full disk. It also applies to the server's log."""
+    resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+
+def test_fields_of_a_line(start):
+    server = start(dict(AUDITED, **{"rename-command": "flushdb hidden-name"}), environment={"TZ": "Asia/Tokyo"})
+    began = datetime.datetime.now(datetime.timezone.utc)
+    with server.client() as c:
+        c.pipeline([["SELECT", 2], ["SET", "k", "v"], ["SORT", "k", "STORE", "to"], ["hidden-name"], ["FLUSHALL", "x", "y"], ["KEYS"]])
+        client = {"address": re.search(r"\baddr=(\S+)", c("CLIENT", "INFO").decode())[1], "client_id": c("CLIENT", "ID")}
+    wait_for(lambda: audit_info(server) == {"lines": "5", "dropped_lines": "0", "last_write_status": "ok"})
+    lines = shut_down(server)
+    assert is_consecutive(lines) and (lines[0]["event"], lines[-1]["event"]) == ("start", "stop")
+    assert began <= datetime.datetime.fromisoformat(lines[1].pop("time")) <= datetime.datetime.now(datetime.timezone.utc)
+    assert lines[1] == dict(client, seq=2, event="command", user="default", db=2, command="sort", keys=["k", "to"], outcome="error",
+                            error="WRONGTYPE")
+    assert select(lines[2:], "command", "outcome", "error") == [
+        ("flushdb", "ok", None), ("flushall", "error", "ERR"), ("keys", "rejected", "ERR")]
+    assert stat.S_IMODE(os.stat(server.file(FILE)).st_mode) == 0o600
+
+
+def test_it_is_off_by_default_and_cannot_be_changed(server, c):
+    for name, value in (("audit-file", FILE), ("audit-commands", "-@all"), ("audit-on-error", "refuse")):
+        assert "immutable" in c("CONFIG", "SET", name, value)
+    assert audit_info(server) == {"lines": "0", "dropped_lines": "0", "last_write_status": "ok"}
+
+
+def test_logins_and_denials(start):
+    server = start(dict(AUDITED, user=["ann on >right ~own:* +@all -set", "bob on >right ~* +@all"]))
+    with server.client() as c:
+        c.pipeline([["AUTH", "ann", "wrong"], ["AUTH", "swapped", "ann"], ["HELLO", 2, "AUTH", "ann", "right"], ["SET", "own:1", "v"],
+                    ["MGET", "own:1", "other"], ["PUBLISH", "news", "v"], ["GET", "own:1"], ["EVAL", "redis.call('get', 'other')", 0],
+                    ["MULTI"], ["ACL", "SETUSER", "ann", "-get"], ["GET", "own:1"], ["EXEC"], ["AUTH", "bob", "right"],
+                    ["ACL", "SETUSER", "default", "off"], ["RESET"], ["FLUSHALL"], ["AUTH", "bob", "right"], ["ACL", "DELUSER", "bob"]])
+    lines = shut_down(server)
+    assert select(lines, "user", "method", "outcome", event="login")[:4] == [
+        ("ann", "password", "denied"), (None, "password", "denied"), ("ann", "password", "ok"), ("bob", "password", "ok")]
+    assert select(lines, "user", "command", "via", "outcome", "reason", "object") == [
+        ("ann", "set", None, "denied", "command", None), ("ann", "mget", None, "denied", "key", "other"),
+        ("ann", "publish", None, "denied", "channel", "news"), ("ann", "get", "script", "denied", "key", "other"),
+        ("ann", "acl|setuser", "exec", "ok", None, None), ("ann", "get", "exec", "denied", "command", None),
+        ("bob", "acl|setuser", None, "ok", None, None), (None, "flushall", None, "rejected", None, None),
+        ("bob", "acl|deluser", None, "ok", None, None)]
+
+
+def test_logins_by_certificate(start):
+    authority, port = Authority(), free_port()
+    try:
+        for name in ("server", "ann", "stranger"):
+            authority.issue(name, "/CN=" + name)
+        config = dict(AUDITED, **directives(authority, port, tls_auth_clients_user="CN"), user="ann on ~* +@all")
+        server = start(dict(config, port=free_port()))
+        for name in ("ann", "stranger"):
+            with Client(port, tls=tls_client(authority, name)) as c:
+                assert c("FLUSHALL") == "OK"
+        lines = shut_down(server)
+    finally:
+        authority.remove()
+    assert select(lines, "user", "method", "outcome", event="login") == [("ann", "certificate", "ok"), ("stranger", "certificate", "denied")]
+    assert select(lines, "user") == [("ann",), ("default",)]
+
+
+def test_no_value_or_password_is_logged(start):
+    server = start({"audit-file": FILE, "audit-commands": "+@all"})
+    commands = [
+        "SET k SECRET", "SET SECRET", "SECRET", "ECHO SECRET", "EXPIRE k 1 SECRET", "AUTH SECRET", "AUTH SECRET default",
+        "HELLO 2 AUTH default SECRET", "CONFIG SETT requirepass SECRET", "CONFIG SET requirepas SECRET", "CONFIG SET hz requirepass SECRET",
+        "ACL SETUSER ann SECRET", "ACL SETUSER >SECRET", "ACL GETUSER ann SECRET", "ACL DRYRUN default SET k SECRET",
+        "DEBUG LOG SECRET", "MIGRATE 127.0.0.1 %d missing 0 1000 AUTH2 ann SECRET" % server.port, "RESTORE r 0 SECRET",
+        "CONFIG SET hz 20 masterauth SECRET", "ACL SETUSER ann on >SECRET #" + "5ec2e7" * 10 + "0000 ~own:* +get"]
+    with server.client() as c:
+        c("EVAL", "return redis.error_reply('SECRET SECRET')", 0, "SECRET")
+        c.pipeline(command.split() for command in commands)
+    arguments = select(shut_down(server), "args")
+    assert len(arguments) >= len(commands) and not re.search("SECRET|5ec2e7", server.text(FILE))
+    assert arguments[-2:] == [(["hz", "20", "masterauth", "(redacted)"],), (["ann", "on", "(redacted)", "(redacted)", "~own:*", "+get"],)]
+
+
+def test_binary_and_huge_key_names(start):
+    server = start(WRITES)
+    binary = bytes(range(256)) + b'\\x41"}\n{"seq":1}'
+    with server.client() as c:
+        c.pipeline([["DEL", binary, ""], ["DEL", b"\xff" * 1_000_000], ["DEL"] + [""] * 50_000])
+    (names, whole), (huge, huge_is_cut), (many, many_is_cut) = select(shut_down(server), "keys", "truncated")
+    assert [name.encode().decode("unicode_escape").encode("latin-1") for name in names] == [binary, b""] and whole is None
+    assert huge == ["\\xff" * 512] and huge_is_cut
+    assert 1000 < len(many) < 3000 and many_is_cut
+
+
+@pytest.mark.parametrize("threads", [1, 3])
+def test_transactions_scripts_and_the_consistency_prefix(start, threads):
+    server = start(dict(WRITES, **{"io-threads": threads, "io-threads-always-active": "yes"}))
+    library = "#!lua name=lib\nredis.register_function('f', function(keys) return redis.call('del', keys[1]) end)"
+    with server.client() as c:
+        c.pipeline([["MULTI"], ["SET", "never", "v"], ["DISCARD"], ["MULTI"], ["SET", "a", "v"], ["LPUSH", "a", "v"], ["GET", "a"],
+                    ["EVAL", "redis.call('select', 3) redis.call('set', 'b', 1) redis.pcall('set')", 1, "declared"], ["EXEC"],
+                    ["FUNCTION", "LOAD", library], ["FCALL", "f", 1, "c"], ["CONSISTENCY", "EVENTUAL", "SET", "d", "v"],
+                    ["CONSISTENCY", "QUORUM", "SET", "e", "v"]])
+    assert select(shut_down(server), "command", "db", "keys", "via", "outcome") == [
+        ("set", 0, ["a"], "exec", "ok"), ("lpush", 0, ["a"], "exec", "error"), ("set", 3, ["b"], "script", "ok"),
+        ("set", 3, [], "script", "rejected"), ("eval", 0, ["declared"], "exec", "ok"), ("exec", 0, [], None, "ok"),
+        ("function|load", 0, [], None, "ok"), ("del", 0, ["c"], "function", "ok"), ("fcall", 0, ["c"], None, "ok"),
+        ("set", 0, ["d"], None, "ok"), ("set", 0, ["e"], None, "rejected")]
+
+
+def test_a_blocked_command_has_one_line(start):
+    server = start({"audit-file": FILE, "audit-commands": '"+@blocking +keys"', "user": "ann on nopass ~* +@all"})
+    clients = {name: server.client() for name in ("served", "cancelled", "revoked", "closed", "shutdown")}
+    cancelled_id = clients["cancelled"]("CLIENT", "ID")
+    clients["revoked"]("AUTH", "ann", "any")
+    for name, client in clients.items():
+        client.send("BLPOP", name, 0)
+    wait_blocked(server, 5)
+    with server.client() as c:
+        c.pipeline([["BLPOP", "timeout", 0.01], ["RPUSH", "served", 1], ["CLIENT", "UNBLOCK", cancelled_id, "ERROR"],
+                    ["ACL", "SETUSER", "ann", "-blpop"], ["RPUSH", "revoked", 1], ["DEBUG", "POPULATE", 50_000], ["KEYS", "none*"]])
+    assert server.info("stats")["total_sliced_commands"] == "1"
+    clients["closed"].close()
+    wait_blocked(server, 1)
+    assert select(shut_down(server), "keys", "outcome") == [
+        (["timeout"], "ok"), (["served"], "ok"), (["cancelled"], "error"), (["revoked"], "denied"), ([], "ok"),
+        (["closed"], "unfinished"), (["shutdown"], "unfinished")]
+    for client in clients.values():
+        client.close()
+
+
+def test_replication_and_loading_are_not_logged(start):
+    config = {"audit-file": FILE, "audit-commands": '"+@write +psync +replconf"', "appendonly": "yes", "consistency-voters": 3}
+    first = primary(start, config)
+    replicas = [replica_of(start, first, config) for _ in range(2)]
+    linked(*replicas)
+    with first.client() as c:
+        wait_for(lambda: c("CONSISTENCY", "QUORUM", "GET", "a") is None)
+        c.pipeline([["SET", "a", 1], ["EVAL", "redis.call('set', 'b', 1)", 0], ["WAIT", 2, 0]])
+    together(first, *replicas)
+    with replicas[0].client() as c:
+        assert c("SET", "c", 1).code == "READONLY"
+    assert select(shut_down(replicas[0]), "command", "outcome", "error") == [("set", "rejected", "READONLY")]
+    first.restart()
+    lines = shut_down(first)
+    assert [keys for command, keys in select(lines, "command", "keys") if command == "set"] == [["a"], ["b"]]
+    assert ("psync",) in select(lines, "command") and not re.search('"ack"|"keel-voter"', first.text(FILE), re.I)
+    assert select(lines, "seq", event="start") == [(1,), (1,)]
+
+
+@plain_only
+def test_a_slot_import_logs_its_start_but_not_its_keys(start):
+    source, target = cluster(start, 2, config={"audit-file": FILE, "audit-commands": '"+@write +cluster|syncslots"'})
+    put_keys(source, 10)
+    migrate(source, target)
+    (first, arguments), *others = select(shut_down(target), "command", "args")
+    assert (first, arguments[0]) == ("cluster|syncslots", "ESTABLISH")
+    assert all(command == first for command, _ in others)
+
+
+@plain_only
+def test_sentinel(start):
+    watched = start()
+    sentinel = start_sentinel(start, "keel", ("127.0.0.1", watched.port), config=dict(AUDITED, dir=watched.dir))
+    with sentinel.client() as c:
+        c.pipeline([["SENTINEL", "SET", "group", "auth-pass", "SECRET"], ["SENTINEL", "SET", "group", "auth-pas", "SECRET"]])
+    sentinel.restart()
+    sentinel.kill()
+    sentinel.wait_exit()
+    lines = read_lines(watched)
+    assert select(lines, "command", "args", "outcome") == [("sentinel|set", ["group", "auth-pass", "(redacted)"], "ok"),
+                                                           ("sentinel|set", ["group", "(redacted)", "(redacted)"], "error")]
+    assert len(select(lines, event="stop")) == 2
+
+
+def test_commands_that_end_the_process(start):
+    server = start(AUDITED)
+    with server.client() as c:
+        c("BGSAVE")
+        wait_for(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0")
+        c.send("DEBUG", "RESTART")
+    server.wait_log("(?s)Ready to accept.*Ready to accept")
+    with server.client() as c:
+        c.send("SHUTDOWN", "NOSAVE")
+        assert server.wait_exit() == 0
+    assert [(line["seq"], line.get("command", line["event"]), line.get("outcome")) for line in read_lines(server)] == [
+        (1, "start", None), (2, "bgsave", "ok"), (3, "debug", "unfinished"), (4, "stop", None),
+        (1, "start", None), (2, "shutdown", "ok"), (3, "stop", None)]
+
+
+def test_lines_are_written_while_the_event_loop_is_busy(start):
+    server = start(AUDITED)
+    with server.client() as c:
+        c.send("EVAL", "redis.call('flushall') while true do end", 0)
+        wait_for(lambda: select(read_lines(server), "command") == [("flushall",)])
+        server.kill(signal.SIGKILL)
+        server.wait_exit()
+    with open(server.file(FILE), "a") as file:
+        file.write('{"seq":3,"ti')
+    server.restart()
+    assert json.loads(server.text(FILE).splitlines()[3])["event"] == "start"
+
+
+@pytest.mark.parametrize("tool", ["mv", "logrotate"])
+def test_rotation(start, tool):
+    server = start(AUDITED)
+    with server.client() as c:
+        c("FLUSHDB")
+        wait_for(lambda: len(read_lines(server)) == 2)
+        if tool == "mv":
+            os.rename(server.file(FILE), server.file(FILE + ".1"))
+        else:
+            LogRotation(server, FILE, "delaycompress").rotate()
+        c("FLUSHALL")
+    lines = shut_down(server)
+    assert select(lines, "command") == [("flushall",)] and is_consecutive(read_lines(server, FILE + ".1") + lines)
+    assert stat.S_IMODE(os.stat(server.file(FILE)).st_mode) == 0o600
+
+
+def test_a_full_disk_delays_lines_and_then_drops_them(start):
+    server = start(WRITES, surroundings=[SmallDisk(megabytes=20)])
+    with open(server.file("filler"), "wb") as filler:
+        filler.write(bytes(19 << 20))
+    with server.client() as c:
+        assert set(c.pipeline([["DEL"] + [b"\xff" * 512] * 4] * 2000)) == {0}
+        wait_for(lambda: audit_info(server)["last_write_status"] == "err")
+        server.wait_log("Can't write the audit log .*No space left")
+        dropped = int(audit_info(server)["dropped_lines"])
+        assert dropped > 0
+        os.remove(server.file("filler"))
+        wait_for(lambda: audit_info(server) == {"lines": str(2001 - dropped), "dropped_lines": str(dropped), "last_write_status": "ok"})
+    lines = shut_down(server)
+    assert (len(lines), lines[-1]["seq"]) == (2002 - dropped, 2002)
+
+
+def test_refusal_and_recovery(start):
+    server = start({"audit-file": FILE, "audit-on-error": "refuse", "loglevel": "nothing"})
+    with server.client() as c, server.client() as queued:
+        assert queued.pipeline([["MULTI"], ["SET", "in-multi", 1], ["FLUSHDB"]])[-1] == "QUEUED"
+        assert c("SET", "kept", 1) == "OK"
+        limit_file_size(server, server.size(FILE) + 20)
+        wait_for(lambda: c("KEYS", "*") == MISCONF)
+        assert c.pipeline([["GET", "kept"], ["FLUSHALL"], ["CONSISTENCY", "EVENTUAL", "SORT", "kept"]]) == [b"1", MISCONF, MISCONF]
+        assert c("EVAL", "return redis.call('get', 'kept')", 0) == b"1"
+        assert c("EVAL", "return redis.call('flushall')", 0).code == "MISCONF"
+        assert queued("EXEC") == Error("EXECABORT Transaction discarded because of: " + MISCONF)
+        assert audit_info(server)["last_write_status"] == "err"
+        with server.client() as new:
+            assert new.pipeline([["AUTH", "default", "any"], ["FLUSHALL"]]) == ["OK", MISCONF]
+
+        os.rename(server.file(FILE), server.file("full.log"))
+        limit_file_size(server, resource.RLIM_INFINITY)
+        wait_for(lambda: c("KEYS", "*") == [b"kept"])
+    lines = shut_down(server)
+    assert server.text("full.log").endswith("}\n") and is_consecutive(read_lines(server, "full.log") + lines)
+    assert ("flushall", "script", "rejected", "MISCONF") in select(lines, "command", "via", "outcome", "error")
+
+
+def test_shutdown_while_the_log_cannot_be_written(start):
+    server = start(dict(AUDITED, loglevel="nothing"))
+    limit_file_size(server, 1)
+    with server.client() as c:
+        assert c("FLUSHALL") == "OK"
+    assert [line["event"] for line in shut_down(server)] == ["start"]
+
+
+@pytest.mark.parametrize("text, message", [
+    ("audit-file audit.log", ""), ("audit-file missing/audit.log", "No such file"), ("audit-file .", "not a regular file"),
+    ("audit-commands +@nothing", "'+@nothing'"), ('audit-commands "+get ~key"', "'~key'"), ("audit-commands +select|0", "'+select|0'"),
+    ("audit-commands +", "'+'"), ("audit-on-error stop", "continue, refuse")])
+def test_check_config(tmp_path, text, message):
+    (tmp_path / "test.conf").write_text(text)
+    done = subprocess.run([BINARY, "test.conf", "--check-config", "--bind", "127.0.0.1"], cwd=tmp_path, capture_output=True, text=True,
+                          timeout=60)
+    assert (done.returncode != 0) == bool(message) and message in done.stderr
+    assert os.listdir(tmp_path) == ["test.conf"]
+
+
+def test_the_server_does_not_start_without_its_audit_file(start):
+    server = start({"audit-file": "missing/audit.log"}, ready=False)
+    assert server.wait_exit() == 1 and "Can't open the audit-file 'missing/audit.log'" in server.stderr()
