@@ -114,7 +114,8 @@ def test_logins_by_certificate(start):
         lines = shut_down(server)
     finally:
         authority.remove()
-    assert select(lines, "user", "method", "outcome", event="login") == [("ann", "certificate", "ok"), ("stranger", "certificate", "denied")]
+    assert select(lines, "user", "method", "outcome", event="login") == [
+        ("ann", "certificate", "ok"), ("stranger", "certificate", "denied")]
     assert select(lines, "user") == [("ann",), ("default",)]
 
 
