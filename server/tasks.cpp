@@ -153,6 +153,7 @@ void schedule_periodic_tasks(Server& server) {
         server.hot_key_sampler.tick(server.clock.steady_us());
         server.call_recorder.update_thresholds();
     });
+    scheduler.add_periodic([&server] { server.audit.update_refusal(); });
     if (server.sentinel) return;
     scheduler.add_periodic([&server] {
         if (server.loading.active()) return;

@@ -8,7 +8,7 @@
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/key_memory.h"
-#include "server/acl/user.h"
+#include "server/acl/key_visibility.h"
 #include "server/metrics/info_text.h"
 #include "server/info/memory_doctor.h"
 #include "server/memory/prefix_report.h"
@@ -101,15 +101,6 @@ void write_allocator(const MemoryReport& report, MapReply& map) {
     map.difference("fragmentation.bytes", report.resident, report.used);
 }
 
-// Empty if the user may read all keys.
-std::function<bool(Bytes)> readable_key_filter(const acl::User& user, int db) {
-    const auto reads_all = [](const acl::Selector& one) { return one.reads_all_keys() && one.all_databases(); };
-    if (std::ranges::any_of(user.selectors(), reads_all)) return {};
-    return [&user, db](Bytes key) {
-        return std::ranges::any_of(user.selectors(), [&](const acl::Selector& one) { return one.may_read_key(key, db); });
-    };
-}
-
 void write_prefix_estimate(const PrefixEstimate& estimate, Reply& reply) {
     const auto write_share = [&reply](Bytes name, double share) {
         constexpr double kScale = 10'000;  // four decimal places
@@ -169,7 +160,7 @@ Status MemoryCommands::prefixes(Context& cx) {
             return errors::kSyntax;
         }
     }
-    if (const auto& user = session_of(cx).rights) query.filter = readable_key_filter(*user, query.db);
+    if (const auto& user = session_of(cx).rights) query.filter = acl::visible_key_filter(*user, query.db);
 
     const PrefixReport report = estimate_prefixes(cx.keyspace, query, cx.random, cx.clock);
     Reply& reply = cx.reply();

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "server/acl/key_visibility.h"
 #include "server/cluster/cluster_node.h"
 #include "server/http/dashboard_api.h"
 #include "server/http/json_writer.h"
@@ -21,7 +22,7 @@ std::string shown_name(Bytes name, bool is_truncated) { return fmt::format("{}{}
 void write_slow_commands(Server& server, const acl::User& user, JsonWriter& json) {
     constexpr std::size_t kMaxArguments = 32;
     constexpr std::size_t kMaxBytes = 200;
-    const bool shows_arguments = may_see_all_keys(user);
+    const bool shows_arguments = acl::may_see_all_keys(user);
     if (!shows_arguments) json.member("note", Bytes{"Arguments are hidden, because this user may not read all keys."});
     const auto write_text = [&json](Bytes text) {
         json.value(shown_name(text.substr(0, kMaxBytes), text.size() > kMaxBytes));
@@ -51,7 +52,7 @@ void write_hot_keys(Server& server, const acl::User& user, JsonWriter& json) {
     std::size_t rows = 0;
     json.key("rows").array([&] {
         for (const HotKeySampler::HotKey& key : server.hot_key_sampler.hottest(kCandidates)) {
-            if (!may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
+            if (!acl::may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
             json.object([&] {
                 json.member("key", shown_name(key.name, key.is_truncated));
                 json.member("db", key.db);
@@ -71,7 +72,7 @@ void write_big_keys(Server& server, const acl::User& user, JsonWriter& json) {
     std::size_t rows = 0;
     json.key("rows").array([&] {
         for (const BigKey& key : server.key_sizes.big_keys()) {
-            if (!may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
+            if (!acl::may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
             json.object([&] {
                 json.member("key", shown_name(key.name, key.is_truncated));
                 json.member("db", key.db);
@@ -103,8 +104,7 @@ void write_prefixes(Server& server, const acl::User& user, JsonWriter& json) {
     }
     json.key("rows").array([&] {
         for (const int db : databases) {
-            PrefixQuery query{.db = db, .count = kMaxTableRows};
-            if (!may_see_all_keys(user)) query.filter = [&user, db](Bytes key) { return may_see_key(user, db, key); };
+            const PrefixQuery query{.db = db, .count = kMaxTableRows, .filter = acl::visible_key_filter(user, db)};
             const PrefixReport report = estimate_prefixes(server.keyspace, query, server.random, server.clock);
             for (const PrefixEstimate& row : report.prefixes) {
                 json.object([&] {

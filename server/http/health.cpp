@@ -36,6 +36,12 @@ void check_process(const Server& server, Problems& out) {
     if (server.scripting->runner.busy())
         out.push_back({"script_busy", kCritical, "A script is running for so long that other commands get BUSY.",
                        "Stop it with SCRIPT KILL or FUNCTION KILL. If it has written, wait or use SHUTDOWN NOSAVE."});
+    if (server.audit.last_write_failed())
+        out.push_back({"audit_write_failed", kCritical, "The audit log cannot be written.",
+                       "See the server log for the error. Free disk space or fix the permissions of audit-file."});
+}
+
+void check_certificates(const Server& server, Problems& out) {
     constexpr std::int64_t kDaySeconds = 86'400;
     constexpr std::int64_t kRenewalDays = 14;
     std::int64_t left_s = kRenewalDays * kDaySeconds;
@@ -131,8 +137,10 @@ void check_voters(const repl::VoterGroup& voters, Problems& out) {
 
 void check_cluster(ClusterNode& node, Problems& out) {
     const cluster::ThisNode& rules = node.rules();
+    std::string reason = rules.is_up() ? "" : std::string{rules.why_down()};
+    std::erase(reason, '`');
     if (!rules.is_up())
-        out.push_back({"cluster_down", kCritical, fmt::format("The cluster is down: {}.", rules.why_down()),
+        out.push_back({"cluster_down", kCritical, fmt::format("The cluster is down: {}.", reason),
                        "Run keel-cluster check. Start the failed nodes, or assign the uncovered slots."});
     const auto failing = std::count_if(rules.nodes().all().begin(), rules.nodes().all().end(),
                                        [](const auto& entry) { return !entry.second->is_up(); });
@@ -155,11 +163,11 @@ void check_sentinel(const sentinel::Sentinel& rules, Problems& out) {
                        "Look for a clock change or a stalled process. TILT ends after 30 seconds without one."});
     for (const auto& [name, group] : rules.groups()) {
         if (group->primary().is_sdown)
-            out.push_back({"sentinel_primary_down", kCritical, fmt::format("The primary of {} is down.", name),
+            out.push_back({"sentinel_primary_down", kCritical, fmt::format("The primary of '{}' is down.", name),
                            "If no failover follows, the log of this Sentinel says why."});
         if (!group->has_quorum())
             out.push_back({"sentinel_no_quorum", kCritical,
-                           fmt::format("Too few Sentinels are reachable for a failover of {}.", name),
+                           fmt::format("Too few Sentinels are reachable for a failover of '{}'.", name),
                            "Start the missing Sentinels. SENTINEL CKQUORUM shows what is lacking."});
     }
 }
@@ -186,6 +194,7 @@ bool is_ready(const Server& server) {
 std::vector<Problem> current_problems(const Server& server) {
     Problems problems;
     check_process(server, problems);
+    check_certificates(server, problems);
     if (server.sentinel) {
         check_sentinel(server.sentinel->rules(), problems);
     } else {

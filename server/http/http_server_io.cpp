@@ -123,7 +123,6 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
         : service_(service), socket_(std::move(socket)), timer_(service.context()) {
         request_.peer = address_text(peer);
         request_.is_from_loopback = is_loopback(peer);
-        request_.is_first = true;
     }
 
     void start();
@@ -163,6 +162,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     boost::beast::flat_buffer input_{std::size_t{2} * kMaxHeaderBytes};
     std::optional<http::request_parser<http::empty_body>> parser_;
     HttpRequest request_;
+    std::string accepted_authorization_;
     bool keep_alive_ = false;
     bool is_head_ = false;
     http::response<http::string_body> message_;
@@ -224,6 +224,7 @@ void HttpServer::Connection::handle_request(const error_code& error) {
     request_.path = text(parsed.target().substr(0, parsed.target().find('?')));
     request_.host = text(parsed[http::field::host]);
     request_.authorization = text(parsed[http::field::authorization]);
+    request_.repeats_login = request_.authorization == accepted_authorization_;
     keep_alive_ = parsed.version() >= 11 && parsed.keep_alive();
     enter(State::queued, kHandlerTimeout);
     service_.enqueue(*this);
@@ -235,7 +236,7 @@ void HttpServer::Connection::reject(HttpStatus status, std::string text) {
 }
 
 void HttpServer::Connection::respond(HttpResponse response) {
-    if (response.status != HttpStatus::unauthorized) request_.is_first = false;
+    if (response.accepts_login) accepted_authorization_ = request_.authorization;
     // Busy connections must not keep those in the listen queue waiting forever.
     keep_alive_ = keep_alive_ && !service_.is_full();
     message_ = make_message(std::move(response), keep_alive_, is_head_);

@@ -30,13 +30,14 @@ struct HttpRequest {
     std::string peer;
     bool is_from_loopback = false;
     bool has_certificate = false;  // the client has presented one, and it was verified
-    bool is_first = false;         // on its connection
+    bool repeats_login = false;    // this authorization was accepted before on the connection
 };
 
 struct HttpResponse {
     HttpStatus status = HttpStatus::ok;
     std::string body{};
     Bytes content_type = "text/plain; charset=utf-8";  // a literal
+    bool accepts_login = false;
     // If set, the HTTP thread calls it for the body. It must not refer to the server.
     std::function<std::string()> make_body{};
 };

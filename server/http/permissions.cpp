@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/http/permissions.h"
 
-#include <algorithm>
 #include <vector>
 
 #include "server/server.h"
@@ -24,18 +23,6 @@ bool may_run(const Server& server, const acl::User& user, Bytes command, int db)
     KeyList keys;
     acl::Request request{*found, arguments, keys, db};
     return user.check(request).what == acl::Denied::no;
-}
-
-bool may_see_key(const acl::User& user, int db, Bytes key, bool is_truncated) {
-    return std::any_of(user.selectors().begin(), user.selectors().end(), [&](const acl::Selector& selector) {
-        return selector.may_read_key(key, db) && (!is_truncated || selector.reads_all_keys());
-    });
-}
-
-bool may_see_all_keys(const acl::User& user) {
-    return std::any_of(user.selectors().begin(), user.selectors().end(), [](const acl::Selector& selector) {
-        return selector.reads_all_keys() && selector.all_databases();
-    });
 }
 
 }  // namespace keel

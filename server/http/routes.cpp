@@ -39,6 +39,8 @@ acl::Users::Held authenticate(Server& server, const HttpRequest& request) {
     const Bytes name = credentials->user.empty() ? Bytes{"default"} : Bytes{credentials->user};
     acl::Users::Held user = server.users.authenticate(name, credentials->password);
     if (!user) record_refusal(server, request, acl::Denied::auth, name);
+    if (!user || !request.repeats_login)
+        server.audit.record_login(name, request.peer, user != nullptr, LoginMethod::http);
     return user;
 }
 
@@ -94,7 +96,9 @@ HttpResponse route(Server& server, const HttpRequest& request) {
         record_refusal(server, request, acl::Denied::command, user->name());
         return forbidden("this user may not run INFO\n");
     }
-    return route_for_user(server, *user, request.path);
+    HttpResponse response = route_for_user(server, *user, request.path);
+    response.accepts_login = true;
+    return response;
 }
 
 }  // namespace keel

@@ -12,6 +12,8 @@ constexpr std::int64_t kSamplerWindowUs = 15'000'000;
 constexpr std::uint32_t kSampledCommandsPerTick = 200;
 constexpr std::size_t kMaxSampledKeys = 16;  // of one command
 constexpr std::size_t kMaxSampledNameBytes = 200;
+// The time is wall time. Without a limit, one call during which the thread was preempted would make its key hot.
+constexpr std::uint64_t kMaxSampledNs = 100'000;
 }  // namespace
 
 void HotKeySampler::keep_alive(std::int64_t now_us) {
@@ -36,11 +38,12 @@ void HotKeySampler::sample(const Command& command, std::span<const Bytes> argume
     keys_.clear();
     if (!command.find_keys(arguments, keys_) || keys_.empty() || has(keys_.all().front().use, Use::not_key)) return;
     const std::span<const KeyPosition> keys = keys_.all();
+    const std::uint64_t weight = std::min(took_ns, kMaxSampledNs) / keys.size();
     for (const KeyPosition& key : keys.first(std::min(keys.size(), kMaxSampledKeys))) {
         std::string tagged{reinterpret_cast<const char*>(&db), sizeof(db)};
         tagged += arguments[key.index].substr(0, kMaxSampledNameBytes + 1);
-        older_.add(tagged, took_ns / keys.size());
-        newer_.add(tagged, took_ns / keys.size());
+        older_.add(tagged, weight);
+        newer_.add(tagged, weight);
     }
 }
 

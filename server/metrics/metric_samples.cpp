@@ -67,8 +67,11 @@ void write_buckets(std::string& out, Bytes name, Bytes labels, const LatencyStep
 
 MetricSamples::MetricSamples(std::vector<double> percentiles)
     : MetricSink(false), percentiles_(std::move(percentiles)) {
-    constexpr std::size_t kUsualSamples = 512;
-    samples_.reserve(kUsualSamples);
+    // Enough for every command, so that the event loop does not copy them again.
+    constexpr std::size_t kSamples = 2560;
+    constexpr std::size_t kLabelBytesEach = 20;
+    samples_.reserve(kSamples);
+    labels_.reserve(kSamples * kLabelBytesEach);
     std::sort(percentiles_.begin(), percentiles_.end());
     percentiles_.erase(std::unique(percentiles_.begin(), percentiles_.end()), percentiles_.end());
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The HTTP side of metrics-port: settings, logins, TLS, and bad or excessive requests."""
 import contextlib
+import json
 import os
 import socket
 import ssl
@@ -120,6 +121,18 @@ def test_logins(start):
         assert b"<b>" in c("ACL", "LOG", 1)[0]
         assert c("ACL", "SETUSER", "watch", "-info") == "OK"
     assert get(server, "/metrics", basic("watch", "a:b")).status == 403
+
+
+def test_logins_are_audited_once_for_each_connection(start):
+    server = start(monitored({"audit-file": "audit.log", "user": "watch on >pw +info"}))
+
+    def request(path, password):
+        return ("GET %s HTTP/1.1\r\nAuthorization: %s\r\n\r\n" % (path, basic("watch", password)["Authorization"])).encode()
+    requests = request("/healthz", "pw") + request("/", "pw") * 3 + request("/", "wrong") + b"GET / HTTP/1.0\r\n\r\n"
+    assert exchange(server, requests).count(b"HTTP/1.1 200") == 5
+    wait_for(lambda: server.text("audit.log").count('"http"') >= 2 and server.text("audit.log").endswith("\n"))
+    logins = [line for line in map(json.loads, server.text("audit.log").splitlines()) if line.get("method") == "http"]
+    assert [(line["user"], line["outcome"] == "ok") for line in logins] == [("watch", True), ("watch", False)]
 
 
 def test_tables_show_only_what_the_acl_permits(start):

@@ -95,6 +95,12 @@ inline constexpr Metric kStats[] = {
     counter("acl_access_denied_key", "redis_acl_access_denied_key_total"),
     counter("acl_access_denied_channel", "redis_acl_access_denied_channel_total"),
     counter("acl_access_denied_db", "keel_acl_access_denied_db_total"),
+    describe("Lines written to the [audit log](../guides/security.md#audit-log), and lines dropped because its queue "
+             "was full. CONFIG RESETSTAT does not reset them"),
+    counter("audit_lines", "keel_audit_lines_total"),
+    counter("audit_dropped_lines", "keel_audit_dropped_lines_total"),
+    describe("`ok`, or `err` while the audit log cannot be written"),
+    gauge("audit_last_write_status", "keel_audit_last_write_status"),
     describe("Slow commands: their number, total duration and longest duration"),
     counter("slowlog_commands_count", "keel_slow_commands_total"),
     counter("slowlog_commands_time_ms_sum", "keel_slow_commands_duration_seconds_total", kMilli),
