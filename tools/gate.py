@@ -80,7 +80,8 @@ class CountedServer:
         self.port = port = free_port()
         settings = {"port": port, "bind": "127.0.0.1", "save": "", "dir": folder, "hash-seed": "gate", "io-uring": "no",
                     "enable-debug-command": "yes", "logfile": os.path.join(folder, "log"), "hz": 1, **(more or {})}
-        command = ["valgrind", "--tool=callgrind", "--callgrind-out-file=" + os.path.join(folder, "counts"), binary]
+        command = ["valgrind", "--tool=callgrind", "--dump-before=*nanosleep*",
+                   "--callgrind-out-file=" + os.path.join(folder, "counts"), binary]
         for name, value in settings.items():
             command += ["--" + name, str(value)]
         with open(os.path.join(folder, "valgrind"), "w", encoding="utf-8") as out:
@@ -113,16 +114,25 @@ class CountedServer:
         return self.file.readline()
 
     def count(self) -> int:
-        """Instructions since the last call."""
-        subprocess.run(["callgrind_control", "--dump", str(self.process.pid)], check=True, stdout=subprocess.DEVNULL,
-                       stderr=subprocess.DEVNULL)
+        """Instructions since the last call.
+
+        DEBUG SLEEP calls nanosleep(), before which callgrind dumps its counts. callgrind_control would let the server
+        idle for a time that depends on the machine's load.
+        """
+        self.run([("DEBUG", "SLEEP", 0)])
         names = [name for name in os.listdir(self.folder) if name.startswith("counts.")]
-        newest = max(names, key=lambda name: int(name.rsplit(".", 1)[1]))
-        with open(os.path.join(self.folder, newest), encoding="utf-8") as counts:
-            found = re.search(r"^(?:summary|totals): (\d+)", counts.read(), re.M)
-        if found is None:
-            raise SystemExit("callgrind wrote no total to %s" % newest)
-        return int(found.group(1))
+        if not names:
+            raise SystemExit("callgrind wrote no counts at DEBUG SLEEP")
+        total = 0
+        for name in names:
+            path = os.path.join(self.folder, name)
+            with open(path, encoding="utf-8") as counts:
+                found = re.search(r"^(?:summary|totals): (\d+)", counts.read(), re.M)
+            if found is None:
+                raise SystemExit("callgrind wrote no total to %s" % name)
+            total += int(found.group(1))
+            os.remove(path)
+        return total
 
     def stop(self) -> None:
         self.socket.close()
