@@ -55,6 +55,7 @@ class LedgerWriter(Driver):
         self._client = client
         self._ledger = ledger
         self._confirm = confirm
+        self.expected_error = EXPECTED_ERROR
 
     def attempt(self, tags: list[str]) -> bool:
         client = self._client
@@ -69,7 +70,7 @@ class LedgerWriter(Driver):
             return True
         except Exception as error:  # the cluster client also raises built-in exceptions while the topology changes
             self.last_error = f"{type(client).__name__}: {write.kind.value} on {{{write.tag}}}: {error!r}"
-            if isinstance(error, ErrorReply) and not EXPECTED_ERROR.search(str(error)):
+            if isinstance(error, ErrorReply) and not self.expected_error.search(str(error)):
                 raise Violation(Check.CLIENTS, self.last_error) from None
             return False
         finally:

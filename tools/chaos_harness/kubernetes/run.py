@@ -7,6 +7,7 @@ keel.conf, so every acknowledged write must survive every step.
 import contextlib
 import os
 import random
+import re
 import time
 import traceback
 from pathlib import Path
@@ -15,7 +16,7 @@ from .. import sandbox
 from ..clients import Access, Client, ClusterClient, SentinelClient
 from ..ledger import Ledger, Promise
 from ..violation import Check, CommandFailed, Violation
-from ..workload import LedgerWriter, Workload
+from ..workload import EXPECTED_ERROR, LedgerWriter, Workload
 from . import checks
 from .plan import KubernetesPlan
 from .pod import PASSWORD
@@ -23,6 +24,8 @@ from .stateful_set import StatefulSet
 from .steps import STEPS, create_pods
 
 GROUP = "keel"  # as in the manual
+# The recovery from a lost majority disables voting for a moment, and with it STRONG and the discovery commands.
+EXPECTED_ERRORS = {"lose_majority": re.compile(f"{EXPECTED_ERROR.pattern}|`consistency-voters`|`consistency-group-name`")}
 
 
 class ShardWriter(LedgerWriter):
@@ -105,6 +108,7 @@ class KubernetesRun:
         workload.await_progress()
         for writer in writers:
             writer.reset_pause()
+            writer.expected_error = EXPECTED_ERRORS.get(name, EXPECTED_ERROR)
         STEPS[name](self._stateful_set, random.Random(f"{self._plan.seed}/step{number}"))
         checks.settle(self._stateful_set)
         workload.await_progress()

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from ..config import PORT
-from ..violation import PATIENCE, Check, Violation, poll, require
+from ..violation import Check, Violation, poll, require
 from . import checks
 from .pod import Pod
 from .stateful_set import SHARD_SIZE, StatefulSet
@@ -123,11 +123,9 @@ def lose_majority(stateful_set: StatefulSet, rng: random.Random) -> None:
     require(Check.PRIMARY, lambda: None if survivor.info()["consistency_state"] == "no-majority" else f"{survivor} has a majority")
     create_pods(stateful_set, lost, rng)
     time.sleep(ALONE_SECONDS)
-    survivor.call("CLIENT", "PAUSE", int(1000 * PATIENCE), "WRITE")  # STRONG writes get ERR while the setting is 0
     survivor.call("CONFIG", "SET", "consistency-voters", 0)
     require(Check.COMMAND, lambda: f"{survivor} still has its voter file" if any(survivor.volume.path.glob("*.voter")) else None)
     survivor.call("CONFIG", "SET", "consistency-voters", SHARD_SIZE)
-    survivor.call("CLIENT", "UNPAUSE")
 
 
 @step
