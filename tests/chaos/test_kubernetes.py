@@ -24,7 +24,7 @@ def test_short(chaos, name):
     assert status == 0, output.splitlines()[-1]
 
 
-@pytest.mark.parametrize("name, seeds, parallel", [("voters", "1-16", 4), ("cluster", "1-8", 2)])
+@pytest.mark.parametrize("name, seeds, parallel", [("voters", "1-16", 4), ("cluster", "8-15", 2)])
 def test_long(chaos, name, seeds, parallel):
     status, output = chaos("--kubernetes", DIRECTORY / name, "--seeds", seeds, "--steps", 7, "--parallel", parallel)
     assert status == 0, output.splitlines()[-1]
