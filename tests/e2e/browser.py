@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Headless Chromium, driven by Selenium. It resolves no host name and uses no proxy, so it reaches only addresses.
+"""Headless Chromium, driven by Selenium. It resolves no host name and uses no proxy, and reaches only 127.0.0.1.
 
 With KEEL_TEST_SCREENSHOTS=DIRECTORY, screenshot() saves the page there in each color scheme, and at phone width.
 """
@@ -26,6 +26,7 @@ class Browser:
         if not chromium or not chromedriver:
             pytest.skip("chromium or chromedriver is not installed")
         options = webdriver.ChromeOptions()
+        options.ignore_local_proxy_environment_variables()
         options.binary_location = chromium
         for flag in FLAGS + ["--user-data-dir=%s" % profile_directory] + (["--no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(flag)
@@ -69,6 +70,12 @@ class Browser:
 
     def click(self, selector):
         self.driver.find_element("css selector", selector).click()
+
+    def hover(self, selector):
+        """Moves the pointer to the center of an element."""
+        x, y = self.run("const box = document.querySelector(arguments[0]).getBoundingClientRect();"
+                        "return [box.x + box.width / 2, box.y + box.height / 2]", selector)
+        self.driver.execute_cdp_cmd("Input.dispatchMouseEvent", {"type": "mouseMoved", "x": x, "y": y})
 
     def console(self):
         """The warnings and errors since the last call, including uncaught exceptions and CSP violations."""

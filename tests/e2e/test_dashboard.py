@@ -157,6 +157,9 @@ def test_single_server(page, start):
         assert any(re.fullmatch(r"long:x+….*", key) and len(key) <= 120 for key in keys)
         slow = next(row for row in rows(page, "slowlog") if row[0].startswith("LLEN"))
         assert "</td><script>1</script>" in slow[0] and MARKUP_CLIENT in slow[-1]
+        page.hover("#memory .plot")
+        page.wait_text("#activity-note", "Values at")
+        page.hover("h1")
         assert page.texts("#slots, #voters, #monitored, .stale-mark") == []
         check_page(page, "single")
 
@@ -183,7 +186,7 @@ def test_voter_group(page, start):
 
 
 def test_cluster(page, start):
-    nodes = clusters.cluster(with_metrics(start), 3, 1)
+    nodes = clusters.cluster(with_metrics(start), 3, 1, config={"cluster-replica-no-failover": "yes"})
     key = clusters.key_in(clusters.ranges(3)[0], MARKUP_KEY)
     with load(nodes[0].client(), [["INCR", key], ["GET", key]]):
         open_dashboard(page, nodes[0])
@@ -240,8 +243,9 @@ def test_a_restricted_user_sees_no_forbidden_name(page, start):
 
         open_dashboard(page, server, "tenant")
         assert summary(page)["User"] == "tenant"
-        page.wait_text("#big_keys", "public:page")
-        page.wait_text("#hot_keys", "public:page")
+        for table in ("hot_keys", "big_keys", "prefixes"):
+            page.wait_text("#%s tbody" % table, "public:")
+        page.wait_text("#slowlog", "Arguments are hidden")
         assert "payroll" not in everything()
 
         open_dashboard(page, server, "monitor")
@@ -324,7 +328,7 @@ def test_recovery_after_a_restart_a_stall_and_a_reset(page, start):
     page.wait_text("#connection", "Live")
 
     with load(server.client(), commands):
-        wait_for_requests(page)
+        page.wait_text("#hit-rate dd", "0%")
     call(server, "CONFIG", "RESETSTAT")
     page.wait_text("#activity-note", "Statistics were reset")
     shown = page.run("return shown")

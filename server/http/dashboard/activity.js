@@ -86,7 +86,7 @@ export class Activity {
 
     showNote() {
         const reset = this.history.lastReset;
-        let note = `Last ${MAX_AGE_S / 60} minutes, while this page is visible`;
+        let note = `Up to ${MAX_AGE_S / 60} minutes, while this page is visible`;
         if (reset) note = `${reset.reason} before ${format.clock(reset.time)}`;
         if (this.cursorTime) note = `Values at ${format.clock(this.cursorTime)}`;
         setChildren(document.getElementById("activity-note"), note);

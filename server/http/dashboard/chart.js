@@ -50,7 +50,8 @@ function plotOptions({series, formatAxis, steps = DECIMAL_STEPS}) {
         axes: [
             {
                 ...axis,
-                size: 22,
+                size: 24,
+                gap: 9,
                 space: 70,
                 grid: {show: false},
                 // A label near the right edge would be cut off.

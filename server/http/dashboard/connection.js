@@ -37,7 +37,7 @@ export function showFailure({status, text}, dataTime) {
     const other = {label: `HTTP error ${status}`, tone: "critical", advice: RETRYING};
     const {label, tone, advice} = FAILURES[status] || other;
     const sentences = [
-        text && status !== 401 ? visible(text).replace(/\.?$/, ".") : "",
+        text && status !== 401 ? format.capitalize(visible(text)).replace(/\.?$/, ".") : "",
         advice,
         dataTime ? `The data below is from ${format.timestamp(dataTime)}.` : "",
     ];

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Formats numbers with their units. The page is in English, so the formats do not depend on the browser's locale.
+// Formats numbers, times and labels. The page is in English, so the formats do not depend on the browser's locale.
 
 const INTEGER = new Intl.NumberFormat("en-US", {maximumFractionDigits: 0});
 const THREE_DIGITS = new Intl.NumberFormat("en-US", {maximumSignificantDigits: 3});
@@ -21,6 +21,7 @@ export const microseconds = value => scaled(value, 1000, [" µs", " ms", " s"]);
 export const milliseconds = value => scaled(value, 1000, [" ms", " s"]);
 export const percent = share => `${Number((share * 100).toFixed(1))}%`;
 export const count = (value, noun) => `${integer(value)} ${noun}${value === 1 ? "" : "s"}`;
+export const capitalize = text => text.charAt(0).toUpperCase() + text.slice(1);
 export const clock = unixSeconds => CLOCK.format(unixSeconds * 1000);
 
 // The time of day, with the date unless that is today.

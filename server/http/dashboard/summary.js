@@ -6,16 +6,15 @@ import {badge, element, name, setChildren} from "./dom.js";
 import * as format from "./format.js";
 
 const MAX_USER_LENGTH = 40;
-const capitalize = word => word.charAt(0).toUpperCase() + word.slice(1);
 
 function mode({server, voters}) {
-    return server.mode === "standalone" && voters.length > 0 ? "Voter group" : capitalize(server.mode);
+    return server.mode === "standalone" && voters.length > 0 ? "Voter group" : format.capitalize(server.mode);
 }
 
 export function showSummary(status) {
     const {server, problems} = status;
     const facts = [
-        ["Role", capitalize(server.role)],
+        ["Role", format.capitalize(server.role)],
         ...server.mode === "sentinel" ? [] : [["Mode", mode(status)], ["Keys", format.integer(status.keys)]],
         ["State", server.ready ? "Ready" : badge("Not ready", "warning")],
         ["Port", String(server.port)],

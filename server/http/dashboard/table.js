@@ -16,10 +16,11 @@ function bodyRow(columns, row) {
 }
 
 export class Table {
-    constructor(section, {id, title, columns, emptyText}) {
+    constructor(section, {id, title, columns, emptyText, noteFor = () => ""}) {
         this.section = document.getElementById(section);
         this.columns = columns;
         this.emptyText = emptyText;
+        this.noteFor = noteFor;
         const headers = columns.map(column =>
             element("th", {scope: "col", role: "columnheader", class: column.class || ""}, column.label));
         this.body = element("tbody", {role: "rowgroup"});
@@ -42,7 +43,8 @@ export class Table {
         this.placeholder.hidden = rows.length > 0;
         if (unavailable) setChildren(this.placeholder, badge("Not available"), visible(unavailable));
         else setChildren(this.placeholder, this.emptyText || "");
-        this.note.hidden = !note;
-        setChildren(this.note, visible(note));
+        const notes = `${this.noteFor(rows)} ${visible(note)}`.trim();
+        this.note.hidden = !notes;
+        setChildren(this.note, notes);
     }
 }

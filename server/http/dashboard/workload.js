@@ -23,7 +23,7 @@ function size(row) {
 
 // Quotes an argument whose boundaries would otherwise be unclear.
 const quote = argument => /^$|[\s"]/.test(argument) ? `"${argument.replace(/"/g, '\\"')}"` : argument;
-const inDatabase = (text, db) => db === 0 ? name(text) : [name(text), detail(`database ${db}`)];
+const inDatabase = (text, db) => db > 0 ? [name(text), detail(`database ${db}`)] : name(text);
 const estimate = (row, text) => row.margin > 0 ? `≈ ${text}` : text;
 const margin = row => row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
 const client = row => [row.client, detail(row.client_name ? name(row.client_name, MAX_CLIENT_NAME_LENGTH) : "")];
@@ -34,7 +34,7 @@ const TABLES = [
         title: "Hot keys",
         emptyText: "No data yet. Keys are sampled while this page is open.",
         columns: [
-            {label: "Key", cell: row => name(row.key)},
+            {label: "Key", cell: row => inDatabase(row.key, row.db)},
             {label: "Share of CPU time", class: "number", cell: row => shareBar(row.share)},
         ],
     },
@@ -52,6 +52,7 @@ const TABLES = [
     {
         id: "prefixes",
         title: "Memory by prefix",
+        noteFor: rows => rows.some(row => row.margin > 0) ? "Estimated from a sample, which can miss big keys." : "",
         emptyText: "No keys found yet.",
         columns: [
             {label: "Prefix", cell: row => inDatabase(row.prefix || "(none)", row.db)},
