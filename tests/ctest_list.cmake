@@ -155,6 +155,7 @@ add_cpu_test(sim.cluster.large.single_faults $<TARGET_FILE:keel_cluster_sim> --s
 add_cpu_test(sim.cluster.scale $<TARGET_FILE:keel_cluster_scale> --nodes 104 --freeze 1 --max-idle-bytes 12000
              --max-recovery-ms 24000)
 list(APPEND sim_tests sim.cluster.large sim.cluster.large.single_faults sim.cluster.scale)
+set(from_votes-on-disk --from 904)
 foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
@@ -174,7 +175,7 @@ add_cpu_test(sim.cluster.atomic ${atomic_sim} --voters 1 --replicas 2 --seeds ${
 add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replicas 2 --single 1 --seeds ${shard_seeds})
 add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
 list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
-set(from_handover-acks --from 37)
+set(from_handover-acks --from 89)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}
                ${from_${rule}})
@@ -214,7 +215,7 @@ set(e2e_asan test_slot_migration test_addresses test_blocking test_client_comman
              test_valkey_files
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
-             test_forkless test_sliced_commands test_snapshot_model)
+             test_forkless test_sliced_commands test_snapshot_model test_metrics_port)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
@@ -392,12 +393,17 @@ if(extended)
   add_chaos(chaos.short test_seeds.py::test_short "chaos;extended" ${core_slots} 1200)
   add_chaos(chaos.controls test_controls.py "chaos;extended" 1 1200)
   add_chaos(chaos.consistency.short test_seeds.py::test_consistency_short "chaos;extended" ${core_slots} 1200)
+  add_chaos(kubernetes.manifests test_manifests.py "chaos;extended" 1 600)
+  add_chaos(chaos.kubernetes.voters "test_kubernetes.py::test_short;-k;voters" "chaos;extended" 1 1200)
+  add_chaos(chaos.kubernetes.cluster "test_kubernetes.py::test_short;-k;cluster" "chaos;extended" 2 1200)
 endif()
 if(long)
   add_chaos(chaos.long test_seeds.py::test_long chaos ${core_slots} 7200)
   add_chaos(chaos.consistency.long test_seeds.py::test_consistency_long chaos ${core_slots} 7200)
   add_chaos(chaos.migrations test_seeds.py::test_migrations chaos ${core_slots} 7200)
   add_chaos(chaos.migrations.checks test_migration_checks.py chaos 1 1200)
+  add_chaos(chaos.kubernetes.long test_kubernetes.py::test_long chaos ${core_slots} 7200)
+  add_chaos(chaos.kubernetes.controls test_kubernetes.py::test_control chaos 1 1200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)
 endif()
 
@@ -421,7 +427,7 @@ if(extended)
   set_tests_properties(dead_code PROPERTIES LABELS "check;extended" TIMEOUT 3600 COST 500)
   if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
     add_test(NAME gate COMMAND ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
-    # Alone: with replicas the count includes periodic work, which grows with the wall time.
+    # Alone: the event loop polls its timers every millisecond, which adds up to 20 instructions to a request in a slow run.
     set_tests_properties(gate PROPERTIES LABELS "bench;extended" TIMEOUT 1800 SKIP_RETURN_CODE 77 RUN_SERIAL ON
                          ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
   endif()

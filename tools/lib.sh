@@ -68,11 +68,29 @@ EXTENDED_NEEDS=(
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"
+    "python3-yaml (Kubernetes manifests) | has_python yaml              | python3-yaml"
+    "python3-kubernetes (API types) | has_python kubernetes.client      | python3-kubernetes"
     "ESLint                    | has_program eslint                     | eslint"
     "Chromium (dashboard test) | has_program chromium                   | chromium"
     "ChromeDriver              | has_program chromedriver               | chromium-driver"
     "python3-selenium          | has_python selenium                    | python3-selenium"
 )
+
+# Puts prometheus and promtool on the PATH. Debian's packages are only unpacked, because installing them starts a service.
+# Debian 13 has promtool in a package of its own.
+use_prometheus() {
+    local directory=$KEEL_ROOT/build/prometheus package
+    PATH=$PATH:$directory/usr/bin
+    if has_program prometheus && has_program promtool; then return; fi
+    system_is_known || return 0
+    if can_install; then apt_update_once; fi
+    mkdir -p "$directory"
+    for package in prometheus promtool; do
+        apt_knows $package || continue
+        (cd "$directory" && apt-get download -qq $package 2>/dev/null && dpkg-deb -x ${package}_*.deb . && rm ${package}_*.deb) ||
+            note "going on without $package: it cannot be downloaded"
+    done
+}
 
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.
 newest_peers() {
