@@ -288,6 +288,21 @@ def test_polling_continues_after_a_503_and_stops_after_a_401(page, start):
     page.wait_text("#connection", "Live")
 
 
+def test_estimates_and_stale_tables_are_marked(page, start):
+    # The replies are simulated, because the margin of a real sample is random.
+    open_dashboard(page, with_metrics(start)())
+    prefixes = [dict(prefix="p:", db=0, keys=30, bytes=2048, no_ttl_share=1, margin=margin) for margin in (0.05, 2.6)]
+    page.run("const original = fetch; window.reply = () => Response.json({prefixes: {rows: arguments[0]}});"
+             "window.fetch = async (url, options) => url.href.endsWith('tables') ? reply() : original(url, options)", prefixes)
+    expected = [["p:", "≈ 30", "≈ 2 KiB", margin, "100%"] for margin in ("±5%", "Unreliable")]
+    wait_rows(page, "prefixes", lambda found: found == expected)
+    assert "Estimated from a sample" in page.text("#prefixes")
+
+    page.run("reply = () => new Response('', {status: 503})")
+    page.wait_text("#workload", "Update failed")
+    assert "Stale" in page.text("#workload") and rows(page, "prefixes") == expected
+
+
 def test_a_problem_appears_with_its_remedy(page, start):
     server = with_metrics(start)()
     open_dashboard(page, server)

@@ -2,7 +2,7 @@
 //
 // The tables of keys and commands. Each id is a member of the reply of /api/tables.
 
-import {detail, element, name} from "./dom.js";
+import {badge, detail, element, name} from "./dom.js";
 import * as format from "./format.js";
 import {Table} from "./table.js";
 
@@ -21,11 +21,15 @@ function size(row) {
     return format.count(row.size, SIZE_UNITS[row.type] || "element");
 }
 
+function margin(row) {
+    if (row.margin >= 1) return badge("Unreliable", "warning");  // too few keys of this prefix were in the sample
+    return row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
+}
+
 // Quotes an argument whose boundaries would otherwise be unclear.
 const quote = argument => /^$|[\s"]/.test(argument) ? `"${argument.replace(/"/g, '\\"')}"` : argument;
 const inDatabase = (text, db) => db > 0 ? [name(text), detail(`database ${db}`)] : name(text);
 const estimate = (row, text) => row.margin > 0 ? `≈ ${text}` : text;
-const margin = row => row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
 const client = row => [row.client, detail(row.client_name ? name(row.client_name, MAX_CLIENT_NAME_LENGTH) : "")];
 
 const TABLES = [
