@@ -157,6 +157,9 @@ def test_single_server(page, start):
         assert any(re.fullmatch(r"long:x+….*", key) and len(key) <= 120 for key in keys)
         slow = next(row for row in rows(page, "slowlog") if row[0].startswith("LLEN"))
         assert "</td><script>1</script>" in slow[0] and MARKUP_CLIENT in slow[-1]
+        page.hover("#memory .plot")
+        page.wait_text("#activity-note", "Values at")
+        page.hover("h1")
         assert page.texts("#slots, #voters, #monitored, .stale-mark") == []
         check_page(page, "single")
 
@@ -183,7 +186,7 @@ def test_voter_group(page, start):
 
 
 def test_cluster(page, start):
-    nodes = clusters.cluster(with_metrics(start), 3, 1)
+    nodes = clusters.cluster(with_metrics(start), 3, 1, config={"cluster-replica-no-failover": "yes"})
     key = clusters.key_in(clusters.ranges(3)[0], MARKUP_KEY)
     with load(nodes[0].client(), [["INCR", key], ["GET", key]]):
         open_dashboard(page, nodes[0])
@@ -240,8 +243,9 @@ def test_a_restricted_user_sees_no_forbidden_name(page, start):
 
         open_dashboard(page, server, "tenant")
         assert summary(page)["User"] == "tenant"
-        page.wait_text("#big_keys", "public:page")
-        page.wait_text("#hot_keys", "public:page")
+        for table in ("hot_keys", "big_keys", "prefixes"):
+            page.wait_text("#%s tbody" % table, "public:")
+        page.wait_text("#slowlog", "Arguments are hidden")
         assert "payroll" not in everything()
 
         open_dashboard(page, server, "monitor")
@@ -284,6 +288,21 @@ def test_polling_continues_after_a_503_and_stops_after_a_401(page, start):
     page.wait_text("#connection", "Live")
 
 
+def test_estimates_and_stale_tables_are_marked(page, start):
+    # The replies are simulated, because the margin of a real sample is random.
+    open_dashboard(page, with_metrics(start)())
+    prefixes = [dict(prefix="p:", db=0, keys=30, bytes=2048, no_ttl_share=1, margin=margin) for margin in (0.05, 2.6)]
+    page.run("const original = fetch; window.reply = () => Response.json({prefixes: {rows: arguments[0]}});"
+             "window.fetch = async (url, options) => url.href.endsWith('tables') ? reply() : original(url, options)", prefixes)
+    expected = [["p:", "≈ 30", "≈ 2 KiB", margin, "100%"] for margin in ("±5%", "Unreliable")]
+    wait_rows(page, "prefixes", lambda found: found == expected)
+    assert "Estimated from a sample" in page.text("#prefixes")
+
+    page.run("reply = () => new Response('', {status: 503})")
+    page.wait_text("#workload", "Update failed")
+    assert "Stale" in page.text("#workload") and rows(page, "prefixes") == expected
+
+
 def test_a_problem_appears_with_its_remedy(page, start):
     server = with_metrics(start)()
     open_dashboard(page, server)
@@ -324,7 +343,7 @@ def test_recovery_after_a_restart_a_stall_and_a_reset(page, start):
     page.wait_text("#connection", "Live")
 
     with load(server.client(), commands):
-        wait_for_requests(page)
+        page.wait_text("#hit-rate dd", "0%")
     call(server, "CONFIG", "RESETSTAT")
     page.wait_text("#activity-note", "Statistics were reset")
     shown = page.run("return shown")

@@ -2,7 +2,7 @@
 //
 // The tables of keys and commands. Each id is a member of the reply of /api/tables.
 
-import {detail, element, name} from "./dom.js";
+import {badge, detail, element, name} from "./dom.js";
 import * as format from "./format.js";
 import {Table} from "./table.js";
 
@@ -21,11 +21,15 @@ function size(row) {
     return format.count(row.size, SIZE_UNITS[row.type] || "element");
 }
 
+function margin(row) {
+    if (row.margin >= 1) return badge("Unreliable", "warning");  // too few keys of this prefix were in the sample
+    return row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
+}
+
 // Quotes an argument whose boundaries would otherwise be unclear.
 const quote = argument => /^$|[\s"]/.test(argument) ? `"${argument.replace(/"/g, '\\"')}"` : argument;
-const inDatabase = (text, db) => db === 0 ? name(text) : [name(text), detail(`database ${db}`)];
+const inDatabase = (text, db) => db > 0 ? [name(text), detail(`database ${db}`)] : name(text);
 const estimate = (row, text) => row.margin > 0 ? `≈ ${text}` : text;
-const margin = row => row.margin > 0 ? `±${format.percent(row.margin)}` : "exact";
 const client = row => [row.client, detail(row.client_name ? name(row.client_name, MAX_CLIENT_NAME_LENGTH) : "")];
 
 const TABLES = [
@@ -34,7 +38,7 @@ const TABLES = [
         title: "Hot keys",
         emptyText: "No data yet. Keys are sampled while this page is open.",
         columns: [
-            {label: "Key", cell: row => name(row.key)},
+            {label: "Key", cell: row => inDatabase(row.key, row.db)},
             {label: "Share of CPU time", class: "number", cell: row => shareBar(row.share)},
         ],
     },
@@ -52,6 +56,7 @@ const TABLES = [
     {
         id: "prefixes",
         title: "Memory by prefix",
+        noteFor: rows => rows.some(row => row.margin > 0) ? "Estimated from a sample, which can miss big keys." : "",
         emptyText: "No keys found yet.",
         columns: [
             {label: "Prefix", cell: row => inDatabase(row.prefix || "(none)", row.db)},
