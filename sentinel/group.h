@@ -123,8 +123,6 @@ class Group {
     [[nodiscard]] std::uint64_t leader_epoch() const { return own_vote_.epoch; }
     // Reachable Sentinels, including this one.
     [[nodiscard]] std::size_t usable_sentinels() const;
-    // They reach the quorum, and the majority that authorizes a failover.
-    [[nodiscard]] bool has_quorum() const { return usable_sentinels() >= std::max(settings_.quorum, majority()); }
     [[nodiscard]] std::size_t majority() const { return (sentinels_.size() + 1) / 2 + 1; }
 
   private:
@@ -261,5 +259,10 @@ class Group {
     std::int64_t next_futile_attempt_us_ = 0;  // without a candidate
     int failed_attempts_ = 0;                  // since ODOWN began or a Sentinel connected
 };
+
+// The reachable Sentinels make the quorum, and the majority that authorizes a failover.
+[[nodiscard]] inline bool has_quorum(const Group& group) {
+    return group.usable_sentinels() >= std::max(group.settings().quorum, group.majority());
+}
 
 }  // namespace keel::sentinel

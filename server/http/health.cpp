@@ -165,7 +165,7 @@ void check_sentinel(const sentinel::Sentinel& rules, Problems& out) {
         if (group->primary().is_sdown)
             out.push_back({"sentinel_primary_down", kCritical, fmt::format("The primary of '{}' is down.", name),
                            "If no failover follows, the log of this Sentinel says why."});
-        if (!group->has_quorum())
+        if (!has_quorum(*group))
             out.push_back({"sentinel_no_quorum", kCritical,
                            fmt::format("Too few Sentinels are reachable for a failover of '{}'.", name),
                            "Start the missing Sentinels. SENTINEL CKQUORUM shows what is lacking."});

@@ -25,7 +25,7 @@ void sample_monitored_group(const keel::sentinel::Group& group, Bytes address, B
     out.sample("redis_sentinel_master_ok_sentinels", {name, at}, group.usable_sentinels());
     out.sample("redis_sentinel_master_setting_ckquorum", {name, at}, group.settings().quorum);
     out.sample("redis_sentinel_master_config_epoch", {name, at}, group.config_epoch());
-    out.sample("redis_sentinel_master_ckquorum_status", {name}, group.has_quorum());
+    out.sample("redis_sentinel_master_ckquorum_status", {name}, has_quorum(group));
 }
 
 }  // namespace

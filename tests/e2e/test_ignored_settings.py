@@ -13,7 +13,7 @@ pytestmark = keel_only
 SETTINGS = setting_usage.definitions()
 IGNORED = {setting.name for setting in SETTINGS if setting.ignored}
 # Their purpose is to change what INFO shows.
-EFFECTIVE_THROUGH_INFO = {"latency-tracking-info-percentiles", "replica-announced"}
+EFFECTIVE_THROUGH_INFO = {"replica-announced"}
 # What these files read takes effect at startup, and later only through a hook.
 STARTUP_FILES = {"server/server_main.cpp", "server/setting_hooks.cpp", "server/process/process.cpp",
                  "server/process/start_checks.cpp", "server/process/machine_check.cpp", "server/net/tls_context.cpp"}

@@ -25,7 +25,7 @@ TEST_CASE("latency histogram: every time falls into a step that bounds it by at 
 }
 
 TEST_CASE("latency histogram: a quantile is the step that so many calls did not exceed") {
-    std::vector<std::uint32_t> steps(LatencyHistogram::kSteps);
+    std::vector<std::uint64_t> steps(LatencyHistogram::kSteps);
     for (int i = 0; i < 99; ++i) ++steps[LatencyHistogram::step_of(1000)];
     ++steps[LatencyHistogram::step_of(1'000'000)];
     CHECK(LatencyHistogram::count(steps.data()) == 100);
