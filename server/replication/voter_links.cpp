@@ -65,6 +65,8 @@ void VoterLinks::read_answers(repl::VoterGroup& group) {
                                 connection.address.host, connection.address.port, line);
                     connection.link.reset();  // the settings may be right next time
                 }
+                // Another server has this address. The next question resolves the voter's host name again.
+                if (line.starts_with("-ERR") || line.starts_with("-DENIED")) connection.link.reset();
                 answers.emplace_back(id, std::move(line));
             }
         }

@@ -13,7 +13,7 @@ import pytest
 
 from faults import Writers, hurt, lost
 from group import QUICK, linked, replication, together
-from keel import free_port, keel_only, plain_only, wait_for
+from keel import free_port, info_of, keel_only, plain_only, wait_for
 from network import Network
 from resp import Error
 
@@ -455,3 +455,15 @@ def test_a_copied_folder(start):
     with servers[0].client() as c:
         c("SET", "k", 2)
         wait_for(lambda: c("WAIT", 2, 300) == 2, 10)
+
+
+def test_a_link_that_reached_another_server_is_opened_again(start):
+    """A voter's host name may have resolved to an address that another server uses by now."""
+    first, other = start(VOTERS), start()
+    for announced in ({}, {"replica-announce-port": other.port}):
+        start(dict(VOTERS, replicaof="127.0.0.1 %d" % first.port, **announced))
+    with other.client() as c:
+        def connections():
+            return int(info_of(c, "stats")["total_connections_received"])
+        before = connections()
+        wait_for(lambda: connections() >= before + 3)
