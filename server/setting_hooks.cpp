@@ -54,7 +54,6 @@ void follow_addresses(Server& server) {
     };
     server.config.on_change({"port", "tls-port"}, hook("Unable to listen on this port. Check server logs."));
     server.config.on_change({"bind"}, hook("Failed to bind to specified addresses."));
-    server.config.on_change({"bind", "metrics-port", "tls-metrics"}, [&server] { return server.metrics_port->listen(); });
 }
 
 // The files are read as soon as TLS is wanted, and kept should the port go.
@@ -92,6 +91,16 @@ void follow_tls(Server& server) {
                              "tls-replication",
                              "tls-port"},
                             [&server] { return read_tls(server); });
+}
+
+void follow_metrics_port(Server& server) {
+    server.config.on_change({"bind", "metrics-port", "tls-metrics"}, [&server]() -> Status {
+        // Hooks run in the order of CONFIG SET's arguments, so that of the TLS settings may come later.
+        if (server.settings.tls.metrics && server.tls.metrics_context() == nullptr) {
+            KEEL_TRY(read_tls(server));
+        }
+        return server.metrics_port->listen();
+    });
 }
 
 void apply_eviction_settings(Server& server) {
@@ -212,6 +221,7 @@ void follow_settings(Server& server) {
     follow_cluster(server);
     follow_tls(server);  // before a TLS port opens
     follow_addresses(server);
+    follow_metrics_port(server);
 }
 
 }  // namespace keel

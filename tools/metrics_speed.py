@@ -19,7 +19,7 @@ import tempfile
 import time
 from typing import Any, List
 
-import redis
+import redis  # type: ignore[import]
 
 from gate import ROOT, encode, free_port
 

@@ -25,7 +25,13 @@ void redact_unknown_settings(std::span<Bytes> arguments) {
 }
 
 void redact_password_rules(std::span<Bytes> arguments) {
-    const auto is_password_rule = [](Bytes rule) { return rule.substr(0, 1).find_first_of("><#!") == 0; };
+    // After a quoting mistake, one argument has several rules.
+    const auto is_password_rule = [](Bytes rule) {
+        for (std::size_t at = rule.find_first_of("><#!"); at != Bytes::npos; at = rule.find_first_of("><#!", at + 1)) {
+            if (at == 0 || static_cast<unsigned char>(rule[at - 1]) <= ' ') return true;
+        }
+        return false;
+    };
     std::ranges::replace_if(arguments, is_password_rule, kAuditRedacted);
 }
 

@@ -61,6 +61,8 @@ bool starts_slot_import(const Session& client, const Call& call) {
 
 Status AuditLog::configure() {
     KEEL_TRY(selected_, parse_audit_commands(settings_.audit_commands, users_.commands()));
+    if (settings_.audit_file.empty() && settings_.audit_refuses_on_error)
+        log_warning("`audit-on-error refuse` has no effect without `audit-file`: no command is audited");
     return settings_.audit_file.empty() ? Status{} : AuditFile::check_path(settings_.audit_file);
 }
 
@@ -115,6 +117,18 @@ void AuditLog::record_login(Bytes user, Bytes address, bool succeeded, LoginMeth
     write_line();
 }
 
+void AuditLog::record_http_denial(Bytes user, Bytes address, Bytes command) {
+    if (!is_on_) return;
+    begin_line("command");
+    fields_.add_string("user", user);
+    fields_.add_string("address", address);
+    fields_.add_string("command", command);
+    fields_.add_string("via", "http");
+    fields_.add_string("reason", acl::reason_name(acl::Denied::command));
+    fields_.add_outcome("denied");
+    write_line();
+}
+
 void AuditLog::record_denial(const AuditOrigin& origin, const Call& call, const acl::Refusal& refusal) {
     if (!is_on_ || refusal.what == acl::Denied::malformed) return;
     blocked_.erase(origin.client.id);  // it lost a permission while it was blocked
@@ -128,7 +142,11 @@ void AuditLog::record_denial(const AuditOrigin& origin, const Call& call, const 
 
 void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Bytes error) {
     if (!is_on_ || error.starts_with("NOPERM ")) return;
-    if (end_blocked_line(origin.client.id, "rejected", error) || !selects(origin.client, call)) return;
+    if (end_blocked_line(origin.client.id, "rejected", error)) return;
+    // No other server has run what a slot import may not contain.
+    const bool is_bad_import =
+        origin.client.import_slots != nullptr && call.command != nullptr && selected_.test(call.command->id());
+    if (!is_bad_import && !selects(origin.client, call)) return;
     begin_command_line(origin, call, false);
     fields_.add_outcome("rejected", audit_error_code(error));
     write_line();
@@ -208,17 +226,20 @@ void AuditLog::begin_command_line(const AuditOrigin& origin, const Call& call, b
     fields_.add_string("command", command.name());
     if (!origin.via.empty()) fields_.add_string("via", origin.via);
 
-    // In a malformed request, a value or a password can be in any position.
-    const bool is_well_formed = command.subcommands().empty() && command.spec().arity.accepts(call.words.size());
+    // In a malformed request, a value or a password can be in any position. An unauthenticated client must not be able
+    // to write long lines.
+    const bool is_known_client = client.authenticated || client.revoked_user != nullptr;
+    const bool shows_arguments =
+        is_known_client && command.subcommands().empty() && command.spec().arity.accepts(call.words.size());
     keys_.clear();
-    if (is_well_formed && command.find_keys(call.words, key_positions_)) {
+    if (shows_arguments && command.find_keys(call.words, key_positions_)) {
         for (const KeyPosition& key : key_positions_.all()) {
             if (keys_.size() == AuditFields::kMaxListBytes) break;  // more than the list can show
             keys_.push_back(call.words[key.index]);
         }
     }
     fields_.add_list("keys", keys_);
-    if (is_well_formed && command.is(Flag::admin)) fields_.add_list("args", audit_arguments(call, was_accepted));
+    if (shows_arguments && command.is(Flag::admin)) fields_.add_list("args", audit_arguments(call, was_accepted));
 }
 
 bool AuditLog::end_blocked_line(std::uint64_t session_id, Bytes outcome, Bytes error) {

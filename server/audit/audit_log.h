@@ -65,6 +65,8 @@ class AuditLog {
 
     // A failed password login shows the name only if the user exists: it may be a password in the wrong place.
     void record_login(Bytes user, Bytes address, bool succeeded, LoginMethod method);
+    // The metrics port has refused a user who may not run `command`.
+    void record_http_denial(Bytes user, Bytes address, Bytes command);
     void record_denial(const AuditOrigin& origin, const Call& call, const acl::Refusal& refusal);
     // The command was not executed. ACL denials are skipped, since record_denial() has logged them.
     void record_rejection(const AuditOrigin& origin, const Call& call, Bytes error);

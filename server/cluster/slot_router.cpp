@@ -214,7 +214,11 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
 Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
     Keys keys;
     add_keys(call, deps_.scripting.runner.selected_db(), keys);
-    if (keys.slot == -1) return {};
+    if (keys.slot == -1) {
+        // An import may change only its slots. Its commands bypass the audit log and the other admission checks.
+        const bool changes_data = call.command->is(Flag::write) || call.command->is(Flag::may_replicate);
+        return client.import_slots != nullptr && changes_data ? Status{kScriptForeignKey} : Status{};
+    }
     if (client.import_slots != nullptr)
         return (*client.import_slots)[static_cast<std::size_t>(keys.slot)] ? Status{} : Status{kScriptForeignKey};
     if (const Status routed = route(client, call, keys, client.asking != Asking::no); !routed)

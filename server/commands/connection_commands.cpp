@@ -70,7 +70,10 @@ Status ConnectionCommands::authenticate(Context& cx, Bytes user, Bytes password)
 Status ConnectionCommands::auth(Context& cx) {
     if (cx.args.left() > 2) return errors::kSyntax;
     const bool named = cx.args.left() == 2;
-    if (!named && server_.users.default_user()->without_password()) return errors::kAuthWithoutPassword;
+    if (!named && server_.users.default_user()->without_password()) {
+        server_.audit.record_login("default", session_of(cx).peer_address, false, LoginMethod::password);
+        return errors::kAuthWithoutPassword;
+    }
     const Bytes user = named ? cx.args.next<Bytes>() : Bytes{"default"};
     KEEL_TRY(authenticate(cx, user, cx.args.next<Bytes>()));
     cx.reply().ok();

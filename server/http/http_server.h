@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// An HTTP/1.1 server for GET and HEAD on a thread of its own. That thread accepts, decrypts, parses and sends. The event
-// loop only runs the handler, for one complete request at a time.
+// An HTTP/1.1 server for GET and HEAD on a thread of its own. That thread accepts, decrypts, parses and sends. The
+// event loop only runs the handler, for one complete request at a time.
 //
 //     HTTP thread:  accept -> read -> [ queue ] -> pause                      make_body -> write -> read ...
 //                                                    `-> event loop: handler ---^

@@ -128,6 +128,8 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     void start();
     void respond(HttpResponse response);
     void close();
+    // Closing alone would not end the connection while a forked child has a copy of the descriptor.
+    void disconnect() noexcept { ::shutdown(socket_.native_handle(), SHUT_RDWR); }
 
     [[nodiscard]] const HttpRequest& request() const { return request_; }
     [[nodiscard]] std::size_t unsent_bytes() const { return state_ == State::writing ? message_.body().size() : 0; }
@@ -271,7 +273,7 @@ void HttpServer::Connection::discard_input() {
 void HttpServer::Connection::close() {
     const auto self = shared_from_this();
     state_ = State::closed;
-    ::shutdown(socket_.native_handle(), SHUT_RDWR);  // a forked child may hold a copy of the descriptor
+    disconnect();
     error_code ignored;
     socket_.close(ignored);
     timer_.cancel();
@@ -288,7 +290,7 @@ HttpServer::Service::Service(Poller& event_loop, const Options& options, Handler
 
 HttpServer::Service::~Service() {
     for (Acceptor& acceptor : acceptors_) acceptor.socket.release();
-    while (!connections_.empty()) connections_.front()->close();
+    for (const auto& connection : connections_) connection->disconnect();
 }
 
 void HttpServer::Service::run() {

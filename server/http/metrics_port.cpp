@@ -54,7 +54,7 @@ Status MetricsPort::serve() {
     http_.reset();
     tls_ = wanted_tls();
     max_clients_ = server_.settings.clients.max_clients;
-    // CONFIG SET runs the TLS hook first, so this guards against serving plain text by mistake.
+    // The TLS files are read before this runs. Should that ever change, do not serve plain text instead.
     Status status = Error{"tls-metrics is on, but no certificate is loaded"};
     if (tls_ != nullptr || !server_.settings.tls.metrics) {
         const HttpServer::Options options{listeners_->sockets(), tls_, max_connections()};

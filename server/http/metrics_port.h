@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// `metrics-port`: keeps its listening sockets and its HttpServer in line with the settings. While the port is 0, there is
-// no socket and no thread. routes.h answers the requests.
+// `metrics-port`: keeps its listening sockets and its HttpServer in line with the settings. While the port is 0, there
+// is no socket and no thread. routes.h answers the requests.
 #pragma once
 
 #include <memory>
@@ -19,7 +19,8 @@ class MetricsPort {
     explicit MetricsPort(Server& server);
     ~MetricsPort();
 
-    // At startup, and when `metrics-port`, `bind` or `tls-metrics` has changed. If the port cannot be opened, the old one stays open.
+    // At startup, and when `metrics-port`, `bind` or `tls-metrics` has changed. If the port cannot be opened, the old
+    // one stays open.
     Status listen();
     // Replaces the HttpServer if the TLS files or the descriptor limit have changed.
     void refresh();

@@ -12,7 +12,8 @@ namespace acl {
 class User;
 }
 
-// `command` is written as in an ACL rule, such as "slowlog|get", and has no keys. False if rename-command has disabled it.
+// `command` is written as in an ACL rule, such as "slowlog|get", and has no keys. False if rename-command has disabled
+// it.
 [[nodiscard]] bool may_run(const Server& server, const acl::User& user, Bytes command, int db = 0);
 
 }  // namespace keel

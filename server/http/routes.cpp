@@ -94,9 +94,10 @@ HttpResponse route(Server& server, const HttpRequest& request) {
         return {.status = HttpStatus::unauthorized, .body = "log in as an ACL user who may run INFO\n"};
     if (!is_permitted) {
         record_refusal(server, request, acl::Denied::command, user->name());
-        return forbidden("this user may not run INFO\n");
+        server.audit.record_http_denial(user->name(), request.peer, "info");
     }
-    HttpResponse response = route_for_user(server, *user, request.path);
+    HttpResponse response = is_permitted ? route_for_user(server, *user, request.path)
+                                         : forbidden("this user may not run INFO, or INFO is disabled\n");
     response.accepts_login = true;
     return response;
 }

@@ -47,8 +47,8 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## Prometheus only", "", catalog::kPrometheusOnly},
 };
 
-// Refers to a metric by its INFO field, or to a series by its Prometheus name. The lookup happens at compile time, and an
-// undeclared name does not compile.
+// Refers to a metric by its INFO field, or to a series by its Prometheus name. The lookup happens at compile time, and
+// an undeclared name does not compile.
 class MetricId {
   public:
     consteval MetricId(const char* name) {  // NOLINT(google-explicit-constructor)

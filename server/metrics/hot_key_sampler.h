@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The hot keys of the dashboard, by CPU time. Unlike HOTKEYS, it needs no command to start it, and its cost does not grow
-// with the load: it samples only the first commands after each tick of the periodic tasks, and only while a dashboard
-// polls.
+// The hot keys of the dashboard, by CPU time. Unlike HOTKEYS, it needs no command to start it, and its cost does not
+// grow with the load: it samples only the first commands after each tick of the periodic tasks, and only while a
+// dashboard polls.
 //
 // Invariants:
 //   1. The result covers the current window and the one before it, so that a key that has cooled down disappears.

@@ -49,8 +49,8 @@ void write_sum_and_count(std::string& out, Bytes name, Bytes labels, std::uint64
                    static_cast<double>(total_ns) / 1000, calls);
 }
 
-// Every command has the same buckets, so that PromQL can add them up. A step counts toward the first bucket that contains
-// all of it, as in LATENCY HISTOGRAM.
+// Every command has the same buckets, so that PromQL can add them up. A step counts toward the first bucket that
+// contains all of it, as in LATENCY HISTOGRAM.
 void write_buckets(std::string& out, Bytes name, Bytes labels, const LatencySteps& steps) {
     constexpr std::uint64_t kLastBucketUs = std::uint64_t{1} << 20;
     std::uint64_t calls = 0;
@@ -107,8 +107,8 @@ std::string MetricSamples::prometheus_text() const {
     return out;
 }
 
-// The format requires the samples of a metric to be adjacent, and Prometheus rejects duplicates. Two replicas behind one
-// NAT address would be such duplicates.
+// The format requires the samples of a metric to be adjacent, and Prometheus rejects duplicates. Two replicas behind
+// one NAT address would be such duplicates.
 void MetricSamples::write_samples(std::string& out) const {
     const auto key = [this](std::size_t i) {
         return std::tuple{samples_[i].id.position(), labels_of(samples_[i].labels)};

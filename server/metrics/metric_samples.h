@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The metrics of one scrape. The event loop only copies numbers into it; another thread can then format them, because it
-// refers to nothing in the server.
+// The metrics of one scrape. The event loop only copies numbers into it; another thread can then format them, because
+// it refers to nothing in the server.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Where the sections of INFO report their metrics. InfoText turns them into INFO's text, and MetricSamples keeps them for
-// Prometheus.
+// Where the sections of INFO report their metrics. InfoText turns them into INFO's text, and MetricSamples keeps them
+// for Prometheus.
 //
 // Most metrics are one INFO field and one Prometheus sample. Where INFO packs several numbers into a line, such as
 // `db0:keys=1,expires=0`, the section reports that line() and a labelled sample() for each number.

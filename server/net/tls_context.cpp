@@ -288,8 +288,8 @@ Result<TlsContext::ContextPtr> TlsContext::make_for_bus(const Tls& settings) {
     return context;
 }
 
-// Probes have no certificate, so the handshake does not require one. The context is separate for the same reason as that of
-// the bus.
+// Probes have no certificate, so the handshake does not require one. The context is separate for the same reason as
+// that of the bus.
 Result<TlsContext::ContextPtr> TlsContext::make_for_metrics(const Tls& settings) {
     KEEL_TRY(ContextPtr context, make(settings));
     SSL_CTX_set_verify(context.get(), settings.auth_clients == Tls::AuthClients::yes ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,

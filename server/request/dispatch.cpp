@@ -732,6 +732,8 @@ void Dispatcher::execute_while_busy(Session& session, Call& call) {
     begin_reply(session);
     if (verdict == Verdict::refuse) {
         reject(session, call, std::move(refusal_).error());
+    } else if (server_.audit.refuses(session, call)) {
+        reject(session, call, kMisconfAudit);
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) {
         queue(session, call);
     } else {

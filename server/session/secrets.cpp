@@ -39,8 +39,9 @@ void hide_migration_login(std::vector<Bytes>& words) {
 
 // SENTINEL SET primary auth-pass password, SENTINEL CONFIG SET sentinel-pass password
 void hide_behind(std::vector<Bytes>& words, Bytes option) {
-    for (std::size_t i = 3; i + 1 < words.size(); ++i) {
-        if (equal_nocase(words[i], option)) words[++i] = kRedacted;
+    // Backwards, so that a value that equals the option's name hides nothing from the search.
+    for (std::size_t i = words.size(); i > 4; --i) {
+        if (equal_nocase(words[i - 2], option)) words[i - 1] = kRedacted;
     }
 }
 

@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from certificates import Authority, directives
-from clusters import cluster
+from clusters import cluster, id_of, slot_of
 from group import linked, primary, replica_of, together
 from keel import BINARY, free_port, keel_only, plain_only, tls_client, wait_for
 from resp import Client, Error
@@ -104,18 +104,18 @@ def test_logins_and_denials(start):
 def test_logins_by_certificate(start):
     authority, port = Authority(), free_port()
     try:
-        for name in ("server", "ann", "stranger"):
+        for name in ("server", "ann", "unknown"):
             authority.issue(name, "/CN=" + name)
         config = dict(AUDITED, **directives(authority, port, tls_auth_clients_user="CN"), user="ann on ~* +@all")
         server = start(dict(config, port=free_port()))
-        for name in ("ann", "stranger"):
+        for name in ("ann", "unknown"):
             with Client(port, tls=tls_client(authority, name)) as c:
                 assert c("FLUSHALL") == "OK"
         lines = shut_down(server)
     finally:
         authority.remove()
     assert select(lines, "user", "method", "outcome", event="login") == [
-        ("ann", "certificate", "ok"), ("stranger", "certificate", "denied")]
+        ("ann", "certificate", "ok"), ("unknown", "certificate", "denied")]
     assert select(lines, "user") == [("ann",), ("default",)]
 
 
@@ -333,3 +333,43 @@ def test_check_config(tmp_path, text, message):
 def test_the_server_does_not_start_without_its_audit_file(start):
     server = start({"audit-file": "missing/audit.log"}, ready=False)
     assert server.wait_exit() == 1 and "Can't open the audit-file 'missing/audit.log'" in server.stderr()
+
+
+def test_a_busy_script_does_not_suspend_refusal(start):
+    server = start(dict(AUDITED, **{"audit-on-error": "refuse", "busy-reply-threshold": 10}))
+    with server.client() as c, server.client() as other:
+        limit_file_size(server, 1)
+        wait_for(lambda: other("KEYS", "x") == MISCONF)
+        c.send("EVAL", "while true do end", 0)
+        wait_for(lambda: other("PING") != "PONG")
+        assert other("SHUTDOWN", "NOSAVE") == MISCONF
+        assert other("SCRIPT", "KILL") == "OK"
+    limit_file_size(server, resource.RLIM_INFINITY)
+
+
+def test_unauthenticated_clients_write_short_lines(start):
+    server = start(dict(AUDITED, requirepass="secret"))
+    with server.client() as c:
+        assert c("CONFIG", "GET", *[b"\xff" * 300] * 6).code == "NOAUTH"
+    assert select(shut_down(server), "command", "args", "outcome") == [("config|get", None, "rejected")]
+
+
+def test_misplaced_passwords_are_redacted(start):
+    server = start(AUDITED)
+    with server.client() as c:
+        assert all(isinstance(reply, Error) for reply in c.pipeline([["ACL", "SETUSER", "bob on >hunter2"], ["AUTH", "hunter2"]]))
+    lines = shut_down(server)
+    assert "hunter2" not in str(lines) and select(lines, "outcome", event="login") == [("denied",)]
+
+
+@plain_only
+def test_a_slot_import_cannot_flush_the_node_unnoticed(start):
+    target, source = cluster(start, 2, config=AUDITED)
+    with target.client() as c, target.client() as link:
+        assert c("SET", "b", 1) == "OK"
+        slot = slot_of("a")
+        assert link("CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", id_of(source), "NAME", "a" * 40, "SLOTSRANGE", slot, slot) == "OK"
+        link.send("EVAL", "redis.call('flushall')", 1, "a")
+        wait_for(lambda: "cmdstat_flushall" in target.info("commandstats"))
+        assert c("GET", "b") == b"1"
+    assert ("flushall", "rejected") in select(shut_down(target), "command", "outcome")

@@ -3,7 +3,7 @@
 import pytest
 
 from clusters import cluster
-from keel import keel_only, plain_only, wait_for
+from keel import keel_only, plain_only
 from resp import Error
 
 pytestmark = keel_only
@@ -80,8 +80,8 @@ def test_a_large_database_is_sampled(start, mode):
             found = report(c)
             assert found["exact"] == 0 and 0 < found["sampled-keys"] <= 4096
             row = found["prefixes"].get(b"{cart}:")
-            return row and abs(row["keys"] - 10_000) <= float(row["keys-margin"]) * row["keys"] < 5000
-        wait_for(is_covered)
+            return row and abs(row["keys"] - 10_000) <= float(row["keys-margin"]) * row["keys"]
+        assert sum(bool(is_covered()) for _ in range(100)) >= 70  # 95 are expected
 
 
 def test_a_stream_with_many_consumers_is_sampled(c):

@@ -188,6 +188,25 @@ def test_tls(start, authority):
     assert get(server, "/metrics").status == 200
 
 
+def test_one_config_set_turns_on_https(start, authority):
+    server = start()
+    files = [word for pair in certificates.directives(authority, 0).items() if pair[0].endswith("file") for word in pair]
+    with server.client() as c:
+        assert c("CONFIG", "SET", "metrics-port", free_port(), "tls-metrics", "yes", *files) == "OK"
+    wait_for(lambda: answers_probe(server, tls_client(authority)))
+
+
+def answers_probe(server, tls):
+    with contextlib.suppress(OSError):  # a change of the TLS files closes connections once
+        return get_ok(server, "/healthz", tls=tls)
+
+
+def test_an_acl_refusal_is_audited(start):
+    server = start(monitored({"audit-file": "audit.log", "user": "app on >pw +get"}))
+    assert get(server, "/metrics", basic("app", "pw")).status == 403
+    wait_for(lambda: '"command":"info","via":"http","reason":"command","outcome":"denied"' in server.text("audit.log"))
+
+
 def test_tls_without_a_certificate_is_refused(start):
     server = start(monitored())
     if not server.tls:

@@ -29,7 +29,7 @@ send() { timeout 3 redis-cli -p "$PORT" -h "$@" 2>/dev/null | tr -d '\r'; }
 call_local() { send 127.0.0.1 "$@"; }
 
 # call NAME COMMAND...: the same for another pod. A cached DNS record can have an address that a third pod has by
-# now, so the server must first confirm its name.
+# now, so the server must first report its name.
 call() {
     address=$(getent hosts "$1" | sed -n '1s/ .*//p')
     [ -n "$address" ] && [ "$(send "$address" CONFIG GET replica-announce-ip | tail -n 1)" = "$1" ] || return
