@@ -98,17 +98,30 @@ std::string Election::find_data_obstacle(std::int64_t now) const {
 
 // ---- The delay
 
+// Whether the sibling reports a slot for the primary that no node claims here. This replica has then missed an import: a
+// full resync brings the keys, but only the bus brings the slots.
+bool Election::knows_more_slots(const Node& sibling) const {
+    bool knows_more = false;
+    sibling.reported_slots.without(cx_.nodes.leader().slots).each([&](unsigned slot) {
+        knows_more = knows_more || cx_.nodes.owner(slot) == nullptr || unclaimed_.test(slot);
+    });
+    return knows_more;
+}
+
 // The number of replicas in this shard that go first.
 std::int64_t Election::replica_rank() const {
     const Node& self = cx_.nodes.self();
     const std::uint64_t offset = copy_.offset();
     const std::vector<Node*>& replicas = self.primary->replicas;
+    const auto is_rival = [&](const Node* other) { return other != &self && !other->no_failover && other->is_up(); };
     const auto ahead = std::count_if(replicas.begin(), replicas.end(), [&](const Node* other) {
-        if (other == &self || other->no_failover || !other->is_up()) return false;
-        return other->offset > offset || (other->offset == offset && other->id < self.id);
+        return is_rival(other) && (other->offset > offset || (other->offset == offset && other->id < self.id));
     });
+    // If this replica won without some of the slots, the shard would split. It goes after all that know them.
+    const bool lacks_slots = std::ranges::any_of(
+        replicas, [&](const Node* other) { return is_rival(other) && other->offset > 0 && knows_more_slots(*other); });
     // Without data, also wait for replicas whose offsets have not arrived yet.
-    return ahead + (copy_.exists() ? 0 : 1);
+    return ahead + (lacks_slots ? std::ssize(replicas) : 0) + (copy_.exists() ? 0 : 1);
 }
 
 // The number of failed shards that go first.

@@ -7,7 +7,7 @@
 //                `─ too few votes ──────┘           delayed, requesting ─ the primary is back ─> idle
 //
 // A primary votes once per epoch, so simultaneous candidates split the vote. Three rules keep them apart:
-//   - Within a shard, replicas start in the order of their offsets.
+//   - Within a shard, replicas start in the order of their offsets. One that has missed an import goes last.
 //   - Failed shards start in the order of their primaries' ids, each at a fixed time or as soon as all shards before it
 //     have a new primary.
 //   - While several shards are failing, each uses epochs that no other shard uses.
@@ -36,8 +36,9 @@ namespace keel::cluster {
 
 class Election {
   public:
-    Election(const NodeContext& context, const ShardCopy& copy, const ManualFailover& manual, Random& random)
-        : cx_(context), copy_(copy), manual_(manual), random_(random) {}
+    Election(const NodeContext& context, const ShardCopy& copy, const ManualFailover& manual, const SlotSet& unclaimed,
+             Random& random)
+        : cx_(context), copy_(copy), manual_(manual), unclaimed_(unclaimed), random_(random) {}
 
     // Advances the election. Returns the epoch that was won once the host has become primary.
     [[nodiscard]] std::optional<std::uint64_t> poll(std::int64_t now);
@@ -63,6 +64,7 @@ class Election {
     [[nodiscard]] bool check_candidacy(std::int64_t now);
     [[nodiscard]] std::string find_obstacle(std::int64_t now) const;
     [[nodiscard]] std::string find_data_obstacle(std::int64_t now) const;
+    [[nodiscard]] bool knows_more_slots(const Node& sibling) const;
     [[nodiscard]] std::int64_t replica_rank() const;
     [[nodiscard]] std::int64_t shard_rank() const;
     void schedule(std::int64_t now);
@@ -76,6 +78,7 @@ class Election {
     const NodeContext& cx_;
     const ShardCopy& copy_;
     const ManualFailover& manual_;
+    const SlotSet& unclaimed_;
     Random& random_;
 
     State state_ = State::idle;

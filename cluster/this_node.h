@@ -253,7 +253,7 @@ class ThisNode final : private Bus {
     FailureDetector detector_{context_};
     ShardCopy copy_{context_};
     ManualFailover manual_failover_{context_};
-    Election election_{context_, copy_, manual_failover_, random_};
+    Election election_{context_, copy_, manual_failover_, unclaimed_, random_};
     VoteGranter vote_granter_{context_, unclaimed_};
     SlotMigration migration_{context_};
     KeyRetention retention_{context_};

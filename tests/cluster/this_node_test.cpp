@@ -613,3 +613,48 @@ TEST_CASE("cluster node: a replica gets no vote in the config epoch of its prima
     CHECK_FALSE(pair.votes_for('1', 7));
     CHECK(pair.votes_for('1', 8));
 }
+
+TEST_CASE("cluster node: a replica that has missed an import lets a replica that knows of it go first") {
+    const std::string source(kIdChars, 'd');
+    Pair pair{kThird + " 10.0.0.3:1@2 slave " + kOther + " 0 0 2 connected\n" + source +
+              " 10.0.0.4:1@2 master - 0 0 0 connected\n"};
+    pair.follow_other();
+    pair.host.state.offset = 10;
+    pair.host.state.has_synced = pair.host.state.is_link_up = pair.host.state.is_complete = true;
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    pair.node.on_accepted(2, "10.0.0.4", "10.0.0.1");
+    Message claim = pair.message(Kind::ping, source);
+    claim.epoch = 1;
+    claim.slots = {};
+    claim.slots.set_range(0, 7);
+    REQUIRE(pair.hear(2, claim));
+    Message sibling = pair.message(Kind::ping, kThird);
+    sibling.primary = kOther;
+    sibling.flags = wire::kReplica;
+    sibling.offset = 9;
+    bool goes_first = false;
+    SECTION("the source no longer claims the slot") {
+        sibling.slots.set(7);
+        claim.slots.clear(7);
+        REQUIRE(pair.hear(2, claim));
+    }
+    SECTION("the slot has no owner") { sibling.slots.set(8); }
+    SECTION("the other replica has missed an export") {
+        sibling.slots.set(7);
+        goes_first = true;
+    }
+    SECTION("the other replica has no data") {
+        sibling.slots.set(8);
+        sibling.offset = 0;
+        goes_first = true;
+    }
+    REQUIRE(pair.hear(1, sibling));
+    Message fail = pair.message(Kind::fail, source);
+    fail.subject = kOther;
+    REQUIRE(pair.hear(2, fail));
+    const std::uint64_t epoch = pair.node.current_epoch();
+    pair.pass(900);
+    CHECK((pair.node.current_epoch() > epoch) == goes_first);
+    pair.pass(600);
+    CHECK(pair.node.current_epoch() > epoch);
+}
