@@ -158,7 +158,7 @@ bool AtomicMigrations::answer(Question& question) {
     const SyncRequest& request = question.request;
     Bytes text;
     if (SlotImport* const job = find_import(request.name)) {
-        text = job->resolve(request.outcome);
+        text = job->resolve(request.outcome, request.epoch);
     } else if (request.outcome != SyncRequest::Outcome::commit) {
         if (!question.barrier) question.barrier.emplace();
         if (question.barrier->poll(cx_)) text = "OK";  // a successor would otherwise keep the record

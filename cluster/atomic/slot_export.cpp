@@ -183,6 +183,10 @@ void SlotExport::ask(const char* outcome) {
     asked_us_ = now();
     asked_node_ = target->id;
     std::vector<std::string> request{"RESOLVE", "SOURCE", cx_.self().id, "NAME", summary_.name, "OUTCOME", outcome};
+    // This node may have taken its epoch during the handover, when it still claimed the slots. The target must exceed it.
+    // Earlier releases reject the option, so it is sent only if needed.
+    if (summary_.outcome == Outcome::success && cx_.self().epoch >= target->epoch)
+        request.insert(request.end(), {"EPOCH", std::to_string(cx_.self().epoch)});
     append_ranges(request);
     channel_ = cx_.host.dial(*target);
     cx_.host.send(channel_, request);

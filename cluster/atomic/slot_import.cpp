@@ -177,8 +177,11 @@ void SlotImport::poll_committed() {
     if ((!is_done_ && !is_settled) || !cx_.host.can_write()) return;
     // A former primary of the source's shard can return with a claim to the slots. It must not have the greater epoch.
     const Node* const original = cx_.node.nodes().find(summary_.peer);
-    if (owns_any && original != nullptr && original != source && original->epoch >= cx_.self().epoch) {
+    const bool may_return = original != nullptr && original != source && original->epoch >= cx_.self().epoch;
+    // Nor may the source's own last claim, which stays in the tables of the nodes that do not hear from it again.
+    if (owns_any && (may_return || (source_epoch_ != 0 && source_epoch_ >= cx_.self().epoch))) {
         if (!cx_.may_take_epoch()) return;
+        cx_.handover.context().epochs.observe(source_epoch_);
         cx_.handover.reclaim();
     }
     write_record(Step::finished);
@@ -207,7 +210,7 @@ void SlotImport::poll_discarding() {
     enter(State::ended);
 }
 
-Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
+Bytes SlotImport::resolve(SyncRequest::Outcome outcome, std::uint64_t source_epoch) {
     using Said = SyncRequest::Outcome;
     if (state_ < State::granted) static_cast<void>(abort(Outcome::failed, "The source has lost its connection"));
     if (state_ != State::committed) return {};
@@ -217,6 +220,7 @@ Bytes SlotImport::resolve(SyncRequest::Outcome outcome) {
             discard(Outcome::failed, "The source node has kept the slots");
         return {};
     }
+    source_epoch_ = std::max(source_epoch_, source_epoch);
     is_done_ = is_done_ || outcome == Said::done;
     if (owns_all && poll_durable()) return outcome == Said::done ? "" : "COMMITTED";
     may_take_ = is_asked_ = true;

@@ -14,6 +14,7 @@
 //      claims them. The source may have given this shard up in the meantime.
 //   3. Only keys of slots that this shard does not own are deleted.
 //   4. COMMITTED is sent only after nodes.conf has been written with the slots.
+//   5. After RESOLVE done, [finished] is written only in a config epoch that beats every claim of the source to the slots.
 #pragma once
 
 #include "cluster/atomic/job.h"
@@ -27,6 +28,7 @@ struct SyncRequest {
     SlotSet slots;
     PeerKind kind = PeerKind::other;
     std::uint64_t memory_bytes = 0;
+    std::uint64_t epoch = 0;  // a config epoch in which the source may have claimed the slots; 0: not given
     enum class Outcome : std::uint8_t { commit, abort, done } outcome = Outcome::commit;
 };
 
@@ -45,7 +47,7 @@ class SlotImport final : public MigrationJob {
     // Whether a source is still sending, or about to.
     [[nodiscard]] bool is_receiving() const { return state_ < State::committed; }
     // The answer for the source; empty: not yet.
-    [[nodiscard]] Bytes resolve(SyncRequest::Outcome outcome);
+    [[nodiscard]] Bytes resolve(SyncRequest::Outcome outcome, std::uint64_t source_epoch = 0);
 
     [[nodiscard]] bool is_active() const override { return state_ != State::ended; }
     [[nodiscard]] bool has_work() const override { return state_ == State::discarding; }
@@ -81,6 +83,7 @@ class SlotImport final : public MigrationJob {
 
     State state_;
     std::uint64_t memory_bytes_ = 0;
+    std::uint64_t source_epoch_ = 0;  // from RESOLVE
     std::optional<std::uint64_t> fsync_;
     std::uint64_t save_ = 0;  // of nodes.conf with the slots
     bool may_take_ = false;   // the source is known not to serve the slots

@@ -69,6 +69,9 @@ Result<cluster::SyncRequest> read_sync_request(Args& args) {
         } else if (args.accept_with_value("MEMORY")) {
             request.memory_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(args.next<std::int64_t>(), 0));
             KEEL_TRY(args.checked());
+        } else if (args.accept_with_value("EPOCH")) {
+            request.epoch = static_cast<std::uint64_t>(std::max<std::int64_t>(args.next<std::int64_t>(), 0));
+            KEEL_TRY(args.checked());
         } else if (args.accept_with_value("OUTCOME")) {
             const Bytes outcome = args.next<Bytes>();
             if (outcome != "commit" && outcome != "abort" && outcome != "done") return errors::kSyntax;

@@ -5,7 +5,7 @@ import signal
 import pytest
 
 import aof
-from clusters import Router, agreed, ask, cluster, form, id_of, order, primary_of, start_again, start_node, stop
+from clusters import Router, agreed, ask, cluster, cluster_info, form, id_of, order, primary_of, start_again, start_node, stop
 from faults import hurt
 from group import replication
 from keel import keel_only, plain_only, wait_for
@@ -199,3 +199,25 @@ def test_an_old_record_does_not_give_away_slots_that_have_returned(start):
     start_again(source)
     assert "aborted" in wait_state(source, "failed")["message"]
     assert_settled(nodes, [source])
+
+
+def test_the_target_outbids_the_last_claim_of_the_source(start):
+    """The test plays a source that has taken config epoch 1000 during the handover, unnoticed by the target."""
+    source, target = cluster(start, 2)
+    job, slots = ("SOURCE", id_of(source), "NAME", "a" * 40), ("SLOTSRANGE", SLOT, SLOT)
+    with target.client() as c:
+        def exchange(message):
+            c.send("CLUSTER", "SYNCSLOTS", message)
+            while (reply := c.read()) == [b"CLUSTER", b"SYNCSLOTS", b"ACK"]:
+                pass
+            return reply
+        assert c("CLUSTER", "SYNCSLOTS", "ESTABLISH", *job, "KEEL", "keel", *slots) == "OK keel"
+        assert exchange("SNAPSHOT-EOF")[-1] == b"REQUEST-PAUSE"
+        assert exchange("PAUSED")[-1] == b"REQUEST-FAILOVER"
+        c.send("CLUSTER", "SYNCSLOTS", "FAILOVER-GRANTED")
+        wait_state(target, "failover-granted", "in-doubt", "success")
+        assert ask(target, "SYNCSLOTS", "RESOLVE", *job, "OUTCOME", "commit", *slots) == "COMMITTED"
+    assert "integer" in ask(target, "SYNCSLOTS", "RESOLVE", *job, "OUTCOME", "done", "EPOCH", "x", *slots)
+    assert int(cluster_info(target)["cluster_my_epoch"]) < 1000
+    assert ask(target, "SYNCSLOTS", "RESOLVE", *job, "OUTCOME", "done", "EPOCH", 1000, *slots) == "OK"
+    assert int(cluster_info(target)["cluster_my_epoch"]) > 1000

@@ -119,10 +119,24 @@ void AtomicScenario::step() {
             const cluster::MigrationJob::Summary& summary = job->summary();
             if (summary.outcome == cluster::MigrationJob::Outcome::success && succeeded_.insert(summary.name).second)
                 world_.figures_.moves += summary.slots.count();
+            check_epochs(host->member(), *job);
         }
     }
     clients_.step();
     if (clients_write_) clients_.increment(choose(slots_));
+}
+
+// A fault at any later time could leave the source's last claim in some node's table, so the target must have outbid it.
+void AtomicScenario::check_epochs(const AtomicMember& one, const cluster::MigrationJob& job) {
+    const cluster::MigrationJob::Summary& summary = job.summary();
+    const bool owns_slots = summary.slots.intersects(one.self().slots);
+    if (summary.is_export && job.is_active() && owns_slots) claim_epochs_[summary.name] = one.self().epoch;
+    if (summary.is_export || job.is_active()) return;
+    const auto claim = claim_epochs_.extract(summary.name);
+    const bool has_taken = owns_slots && summary.outcome == cluster::MigrationJob::Outcome::success;
+    if (claim && has_taken && disturbed_.empty() && claim.mapped() >= one.self().epoch)
+        world_.fail(fmt::format("{} ends an import in epoch {}, and the source claimed the slots in epoch {}",
+                                one.number, one.self().epoch, claim.mapped()));
 }
 
 bool AtomicScenario::has_new_record() {

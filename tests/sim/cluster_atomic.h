@@ -36,6 +36,7 @@ class AtomicScenario {
     void run_round();
     void start_migration();
     void step();
+    void check_epochs(const AtomicMember& one, const cluster::MigrationJob& job);
     [[nodiscard]] bool has_new_record();
     void inject_fault();
     void fail_over(AtomicMember& replica);
@@ -60,7 +61,8 @@ class AtomicScenario {
     std::map<int, std::int64_t> restarts_us_;  // of killed nodes
     std::int64_t heals_us_ = 0;
     std::uint64_t ledger_versions_ = 0;
-    std::set<std::string> succeeded_;  // names of migrations
+    std::set<std::string> succeeded_;                    // names of migrations
+    std::map<std::string, std::uint64_t> claim_epochs_;  // by migration: the epoch of the source's last claim
     bool clients_write_ = false;
     bool can_be_replaced_ = false;  // the last killed node had a replica, or no slots
 };

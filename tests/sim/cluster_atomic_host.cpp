@@ -23,6 +23,7 @@ cluster::SyncRequest parse_sync_request(const std::vector<std::string>& argument
         if (option == "SOURCE" || option == "TARGET") request.node = value;
         if (option == "NAME") request.name = value;
         if (option == "KEEL") request.kind = value == "voters" ? cluster::PeerKind::voters : cluster::PeerKind::keel;
+        if (option == "EPOCH") request.epoch = std::stoull(value);
         if (option == "OUTCOME" && value != "commit")
             request.outcome = value == "done" ? Outcome::done : Outcome::abort;
     }
