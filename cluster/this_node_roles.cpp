@@ -101,6 +101,9 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
                epoch);
     const bool was_loading = !host_.data().is_complete;
     take_slots(slots, epoch);
+    // The successor's claim may have arrived while this node still had slots, and is not evaluated again.
+    if (nodes_.self().slot_count == 0 && retention_.has_successor())
+        retention_.on_partly_replaced(*handover_.primary_of(nodes_.self().id));
     go_silent_if_empty(now);
     if (is_silent_ && was_loading) has_lost_history_ = true;
     config_changed();

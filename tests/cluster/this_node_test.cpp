@@ -658,3 +658,22 @@ TEST_CASE("cluster node: a replica that has missed an import lets a replica that
     pair.pass(600);
     CHECK(pair.node.current_epoch() > epoch);
 }
+
+TEST_CASE("cluster node: a restarted primary that resumes without slots follows the successor that it already knows") {
+    Pair pair{kThird + " 10.0.0.3:1@2 slave " + std::string(kIdChars, 'a') + " 0 0 1 connected\n"};
+    pair.host.state = {.offset = 10, .is_empty = false};
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    Message claim = pair.message(Kind::ping, kThird);
+    claim.epoch = claim.current_epoch = 5;
+    claim.slots = {};
+    claim.slots.set(200);
+    REQUIRE(pair.hear(1, claim));
+    pair.pass(100);
+    REQUIRE(pair.host.followed.empty());
+    Message update = pair.message(Kind::update, kThird);
+    update.subject = pair.node.nodes().self().id;
+    update.subject_epoch = 4;
+    REQUIRE(pair.hear(1, update));
+    pair.pass(100);
+    CHECK(pair.host.followed == kThird);
+}
