@@ -175,6 +175,9 @@ add_cpu_test(sim.cluster.atomic ${atomic_sim} --voters 1 --replicas 2 --seeds ${
 add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replicas 2 --single 1 --seeds ${shard_seeds})
 add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
 list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
+# A source restarts in the handover, and nodes.conf lacks its latest config epoch.
+add_cpu_test(sim.cluster.atomic.unsaved_epoch ${atomic_sim} --single 1 --from 835 --seeds 1)
+list(APPEND sim_tests sim.cluster.atomic.unsaved_epoch)
 set(from_handover-acks --from 89)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}

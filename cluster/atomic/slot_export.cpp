@@ -154,6 +154,10 @@ void SlotExport::poll_cleaning() {
     cx_.handover.give(summary_.peer, summary_.slots);
     Host& node_host = cx_.handover.context().host;
     if (save_ == 0) save_ = node_host.save();
+    // After a restart, other nodes may yet return a claim to these slots that nodes.conf has missed. While the record
+    // exists, they are given away again.
+    constexpr std::int64_t kUpdateUs = 2'000'000;
+    if (cx_.handover.was_absent() && now() - summary_.created_us < kUpdateUs) return;
     if (!cx_.host.can_write() || node_host.saved(save_) == Saved::not_yet || !barrier_.poll(cx_)) return;
     if (!cx_.host.delete_keys(summary_.slots)) return;
     write_record(Step::finished);
