@@ -154,6 +154,10 @@ void SlotExport::poll_cleaning() {
     cx_.handover.give(summary_.peer, summary_.slots);
     Host& node_host = cx_.handover.context().host;
     if (save_ == 0) save_ = node_host.save();
+    // After a restart, other nodes may yet return a claim to these slots that nodes.conf has missed. While the record
+    // exists, they are given away again.
+    constexpr std::int64_t kUpdateUs = 2'000'000;
+    if (cx_.handover.was_absent() && now() - summary_.created_us < kUpdateUs) return;
     if (!cx_.host.can_write() || node_host.saved(save_) == Saved::not_yet || !barrier_.poll(cx_)) return;
     if (!cx_.host.delete_keys(summary_.slots)) return;
     write_record(Step::finished);
@@ -183,6 +187,10 @@ void SlotExport::ask(const char* outcome) {
     asked_us_ = now();
     asked_node_ = target->id;
     std::vector<std::string> request{"RESOLVE", "SOURCE", cx_.self().id, "NAME", summary_.name, "OUTCOME", outcome};
+    // This node may have taken its epoch during the handover, when it still claimed the slots. The target must exceed it.
+    // Earlier releases reject the option, so it is sent only if needed.
+    if (summary_.outcome == Outcome::success && cx_.self().epoch >= target->epoch)
+        request.insert(request.end(), {"EPOCH", std::to_string(cx_.self().epoch)});
     append_ranges(request);
     channel_ = cx_.host.dial(*target);
     cx_.host.send(channel_, request);
