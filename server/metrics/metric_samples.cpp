@@ -91,6 +91,9 @@ void MetricSamples::add_sample(MetricId id, Labels labels, double value) {
 }
 
 void MetricSamples::latencies(Bytes command, std::span<const std::uint64_t> steps, std::uint64_t total_ns) {
+    // Most of a histogram is not in the cache. Without this, the search below waits for one line after the other.
+    constexpr std::size_t kStepsPerCacheLine = 8;
+    for (std::size_t i = 0; i < steps.size(); i += kStepsPerCacheLine) __builtin_prefetch(&steps[i]);
     while (!steps.empty() && steps.back() == 0) steps = steps.first(steps.size() - 1);
     if (steps.empty()) return;
     std::size_t first = 0;
