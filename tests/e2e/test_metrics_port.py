@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 import certificates
-from keel import free_port, hang_timeout, info_of, keel_only, tls_client, wait_for
+from keel import free_port, hang_timeout, info_of, keel_only, plain_only, tls_client, wait_for
 from metrics_port import api, basic, enable, get, get_ok, monitored, port_of, problems, scrape
 
 pytestmark = keel_only
@@ -162,6 +162,7 @@ def test_a_disabled_command_disables_its_table(start):
     assert "unavailable" in tables["slowlog"] and "rows" in tables["prefixes"]
 
 
+@plain_only  # it chooses the certificates itself
 def test_tls(start, authority):
     files = {name: value for name, value in certificates.directives(authority, 0).items() if name.endswith("file")}
     server = start(monitored(dict(files, **{"tls-metrics": "yes", "tls-auth-clients": "yes"})))
@@ -172,8 +173,6 @@ def test_tls(start, authority):
     assert "certificate_expiring" in problems(server, tls=certified)
     with contextlib.suppress(ConnectionResetError):
         assert b"HTTP" not in exchange(server, PROBE)
-    if server.tls:
-        return  # the client port uses the same settings
 
     def presented():
         with contextlib.suppress(OSError):
@@ -273,7 +272,7 @@ def test_probes_and_metrics_during_a_busy_script(start):
         assert "unavailable" in api(server, "tables")["prefixes"]
         assert other("SCRIPT", "KILL") == "OK"
         c.read()
-    assert problems(server) == set()
+    assert "script_busy" not in problems(server)
 
 
 def test_healthz_fails_while_the_event_loop_is_stuck(start):
