@@ -60,6 +60,23 @@ struct Words16 {
     }
 }
 
+// `a == b` for what is mostly short: up to 32 bytes without a call.
+[[nodiscard, gnu::always_inline]] inline bool equal_short(Bytes a, Bytes b) noexcept {
+    const std::size_t n = a.size();
+    if (n != b.size()) return false;
+    const auto equal_at = [a, b]<typename Word>(Word, std::size_t at) {
+        return load<Word>(a.data() + at) == load<Word>(b.data() + at);
+    };
+    constexpr std::uint64_t k8 = 0;
+    constexpr std::uint32_t k4 = 0;
+    if (n >= 8) {
+        if (!equal_at(k8, n - 8) || !equal_at(k8, 0)) return false;
+        return n <= 16 || (n <= 32 ? equal_at(k8, 8) && equal_at(k8, n - 16) : a == b);
+    }
+    if (n >= 4) return equal_at(k4, n - 4) && equal_at(k4, 0);
+    return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
+}
+
 template <typename T>
 [[nodiscard]] inline T load_le(const void* from) noexcept {
     T value = load<T>(from);

@@ -25,16 +25,27 @@ constexpr std::array<char, 200> kDigitPairs = [] {
     return pairs;
 }();
 
-std::size_t count_digits(std::uint64_t value) noexcept {
-    std::size_t digits = 1;
-    for (;;) {
-        if (value < 10) return digits;
-        if (value < 100) return digits + 1;
-        if (value < 1000) return digits + 2;
-        if (value < 10000) return digits + 3;
-        value /= 10000;
-        digits += 4;
-    }
+// Up to 8 digits.
+[[gnu::always_inline]] inline std::size_t write_short(char* out, std::uint32_t value) noexcept {
+    const std::size_t size = value < 10'000 ? (value < 100 ? (value < 10 ? 1 : 2) : (value < 1'000 ? 3 : 4))
+                             : value < 1'000'000 ? (value < 100'000 ? 5 : 6)
+                                                 : (value < 10'000'000 ? 7 : 8);
+    char* at = out + size;
+    for (; value >= 100; value /= 100) std::memcpy(at -= 2, &kDigitPairs[2 * (value % 100)], 2);
+    if (value >= 10)
+        std::memcpy(out, &kDigitPairs[2 * value], 2);
+    else
+        *out = static_cast<char>('0' + value);
+    return size;
+}
+
+// Exactly 8 digits. One word is divided in 2, 4 and 8 lanes; the multipliers are exact for the lanes' ranges.
+[[gnu::always_inline]] inline void write_eight(char* out, std::uint64_t value) noexcept {
+    const std::uint64_t fours = value / 10'000 | value % 10'000 << 32;
+    const std::uint64_t hundreds = (fours * 10'486 >> 20) & 0x0000007f0000007fULL;
+    const std::uint64_t pairs = hundreds | (fours - 100 * hundreds) << 16;
+    const std::uint64_t tens = (pairs * 103 >> 10) & 0x000f000f000f000fULL;
+    store_le<std::uint64_t>(out, (tens | (pairs - 10 * tens) << 8) + 0x3030303030303030ULL);
 }
 
 constexpr bool is_digit(char c) noexcept { return c >= '0' && c <= '9'; }
@@ -83,9 +94,7 @@ std::optional<Float> parse_with(Convert convert, Bytes text) {
     return value;
 }
 
-}  // namespace
-
-std::optional<std::int64_t> parse_integer(Bytes text) noexcept {
+[[gnu::noinline]] std::optional<std::int64_t> parse_any_integer(Bytes text) noexcept {
     const bool negative = !text.empty() && text[0] == '-';
     const auto magnitude = parse_magnitude(negative ? text.substr(1) : text);
     if (!magnitude) return std::nullopt;
@@ -98,9 +107,28 @@ std::optional<std::int64_t> parse_integer(Bytes text) noexcept {
     return static_cast<std::int64_t>(*magnitude);
 }
 
+}  // namespace
+
+std::optional<std::int64_t> parse_integer(Bytes text) noexcept {
+    constexpr std::size_t kAlwaysFits = 18;
+    if (text.size() - 1 >= kAlwaysFits || text[0] < '1') return text == "0" ? 0 : parse_any_integer(text);
+    std::int64_t value = 0;
+#pragma GCC unroll 1
+    for (const char c : text) {
+        const auto digit = static_cast<unsigned char>(c - '0');
+        if (digit > 9) return std::nullopt;
+        value = value * 10 + digit;
+    }
+    return value;
+}
+
 std::optional<std::uint64_t> parse_unsigned(Bytes text) noexcept { return parse_magnitude(text); }
 
 std::optional<double> parse_double(Bytes text) {
+    // Integers of up to 15 digits are exact.
+    if (text.size() <= 15) {
+        if (const auto integer = parse_integer(text)) return static_cast<double>(*integer);
+    }
     // The plain forms, without a copy. Whatever from_chars finds odd (a plus sign, hex, "inf", an extreme exponent)
     // and zero, which it does not tell from underflow, are left to strtod.
     double value = 0;
@@ -121,18 +149,18 @@ bool is_hexadecimal(Bytes number) noexcept {
 }
 
 std::size_t write_unsigned(char* out, std::uint64_t value) noexcept {
-    const std::size_t size = count_digits(value);
-    char* at = out + size;
-    while (value >= 100) {
-        at -= 2;
-        std::memcpy(at, &kDigitPairs[2 * (value % 100)], 2);
-        value /= 100;
+    constexpr std::uint64_t kEightDigits = 100'000'000;
+    if (value < kEightDigits) return write_short(out, static_cast<std::uint32_t>(value));
+    const std::uint64_t high = value / kEightDigits;
+    std::size_t size = 0;
+    if (high < kEightDigits) {
+        size = write_short(out, static_cast<std::uint32_t>(high));
+    } else {
+        size = write_short(out, static_cast<std::uint32_t>(high / kEightDigits)) + 8;
+        write_eight(out + size - 8, high % kEightDigits);
     }
-    if (value >= 10)
-        std::memcpy(out, &kDigitPairs[2 * value], 2);
-    else
-        *out = static_cast<char>('0' + value);
-    return size;
+    write_eight(out + size, value % kEightDigits);
+    return size + 8;
 }
 
 std::size_t write_integer(char* out, std::int64_t value) noexcept {
