@@ -36,6 +36,13 @@ void set_hash_seed(Bytes seed) noexcept {
 
 void set_random_hash_secret() { fill_secret(detail::hash_secret); }
 
-std::uint64_t hash_bytes(Bytes bytes) noexcept { return detail::hash_bytes_in_place(bytes); }
+namespace {
+[[gnu::noinline]] std::uint64_t hash_long(Bytes bytes) noexcept { return detail::hash_bytes_in_place(bytes); }
+}  // namespace
+
+// Split by length, so that short input does not pay for the registers that long input needs.
+[[gnu::flatten]] std::uint64_t hash_bytes(Bytes bytes) noexcept {
+    return bytes.size() <= 16 ? detail::hash_bytes_in_place(bytes) : hash_long(bytes);
+}
 
 }  // namespace keel

@@ -25,8 +25,6 @@ constexpr std::uint8_t kInt24 = 0xF2;
 constexpr std::uint8_t kInt32 = 0xF3;
 constexpr std::uint8_t kInt64 = 0xF4;
 
-constexpr std::size_t kCountAt = 4;
-constexpr std::uint16_t kUncounted = 65535;
 constexpr std::size_t kMaxBack = 5;
 
 std::uint8_t tag_at(Place at) noexcept { return static_cast<std::uint8_t>(*at); }
@@ -127,7 +125,7 @@ class Draft {
             write_integer_body(to);
         } else {
             char* at = write_text_head(to);
-            if (!text_.empty()) std::memcpy(at, payload, text_.size());
+            copy_short(at, {payload, text_.size()});
         }
         if (back_ == 1)
             to[body_] = static_cast<char>(body_);
@@ -166,7 +164,7 @@ class Draft {
             std::array<char, 8> little{};
             store_le<std::uint64_t>(little.data(), bits);
             to[0] = static_cast<char>(body_ == 9 ? kInt64 : kInt16 + body_ - 3);
-            std::memcpy(to + 1, little.data(), body_ - 1);
+            copy_short(to + 1, {little.data(), std::min(body_ - 1, little.size())});
         }
     }
 
@@ -261,9 +259,7 @@ bool ListpackItem::operator==(Bytes other) const {
 
 // --- Looking ---
 
-std::size_t ListpackView::count() const noexcept {
-    const auto counted = load_le<std::uint16_t>(raw_ + kCountAt);
-    if (counted != kUncounted) return counted;
+std::size_t ListpackView::count_by_walking() const noexcept {
     std::size_t entries = 0;
     for (Place at = raw_ + kHeaderBytes; !is_end(at); at += entry_bytes(at)) ++entries;
     return entries;
@@ -275,8 +271,6 @@ std::size_t ListpackView::other_entry_bytes(Place at) noexcept {
     const std::size_t body = long_body(at);
     return body + back_width(body);
 }
-
-Place ListpackView::first() const noexcept { return empty() ? nullptr : raw_ + kHeaderBytes; }
 
 Place ListpackView::last() const noexcept { return prev(end()); }
 
@@ -304,22 +298,49 @@ ListpackItem ListpackView::get_other(Place at) noexcept {
     return {.integer = integer_at(at), .is_integer = true};
 }
 
-Place ListpackView::find(Place from, Bytes text, unsigned skip) const noexcept {
-    if (from == nullptr) return nullptr;
+namespace {
+
+// Compares an entry that is not short text. Other writers may use a longer encoding than necessary.
+[[gnu::noinline]] bool equals_other(Place at, Bytes text, const std::optional<std::int64_t>& number) noexcept {
+    return is_text(tag_at(at)) ? text_at(at) == text : number && integer_at(at) == *number;
+}
+
+template <typename Skip>
+[[gnu::always_inline]] inline Place find_from(Place at, Bytes text, Skip skip) noexcept {
     const auto number = listpack_integer(text);
-    for (Place at = from; !is_end(at); at += entry_bytes(at)) {
-        if (is_text(tag_at(at))) {
-            const Bytes there = text_at(at);
-            if (there.size() == text.size() && std::memcmp(there.data(), text.data(), text.size()) == 0) return at;
-        } else if (number && integer_at(at) == *number) {
-            return at;
+    const std::size_t n = text.size();
+    const unsigned wanted_tag = n < 64 ? kText6 | static_cast<unsigned>(n) : 256;
+    // Names of one length mostly differ at their end. For shorter text this loads bytes before the entry, and masks them.
+    const std::uint32_t tail = n >= 4 ? load<std::uint32_t>(text.data() + n - 4) : 0;
+    const std::uint32_t mask = n >= 4 ? ~0U : 0;
+    for (;;) {
+        const unsigned tag = tag_at(at);
+        if (tag == wanted_tag) {
+            if ((load<std::uint32_t>(at + n - 3) & mask) == tail && equal_short({at + 1, n}, text)) [[unlikely]]
+                return at;
+            at += n + 2;
+        } else if (tag - kText6 < 64) [[likely]] {
+            at += tag - kText6 + 2;
+        } else if (tag == kEnd) {
+            return nullptr;
+        } else {
+            if (tag < kText6 ? number == tag : equals_other(at, text, number)) return at;
+            at += ListpackView::entry_bytes(at);
         }
         for (unsigned i = 0; i < skip; ++i) {
-            at += entry_bytes(at);
             if (is_end(at)) return nullptr;
+            at += ListpackView::entry_bytes(at);
         }
     }
-    return nullptr;
+}
+
+}  // namespace
+
+Place ListpackView::find(Place from, Bytes text, unsigned skip) const noexcept {
+    if (from == nullptr) return nullptr;
+    if (skip == 0) return find_from(from, text, std::integral_constant<unsigned, 0>{});
+    if (skip == 1) return find_from(from, text, std::integral_constant<unsigned, 1>{});
+    return find_from(from, text, skip);
 }
 
 Place ListpackView::random(Random& random, unsigned units) const noexcept {
@@ -350,10 +371,6 @@ Listpack::Listpack(std::size_t room_bytes)
     raw()[kHeaderBytes] = static_cast<char>(kEnd);
 }
 
-Listpack Listpack::adopt(void* raw, std::size_t front) noexcept {
-    return {static_cast<const char*>(raw), allocated_bytes(raw), front};
-}
-
 Listpack Listpack::copy_of(Bytes sound) {
     const std::size_t room = SmallHeap::packed_room(sound.size());
     char* raw = static_cast<char*>(small_heap().allocate(room));
@@ -369,15 +386,7 @@ Listpack& Listpack::operator=(Listpack&& other) noexcept {
     return *this;
 }
 
-Listpack::~Listpack() {
-    if (raw_ != nullptr) small_heap().free(allocation(), room_);
-}
-
-void* Listpack::release() noexcept {
-    if (const std::size_t room = SmallHeap::packed_room(size_bytes()); room != room_ || front_ != 0) move_to(room);
-    room_ = 0;
-    return const_cast<char*>(std::exchange(raw_, nullptr));
-}
+void Listpack::deallocate() noexcept { small_heap().free(allocation(), room_); }
 
 void* Listpack::release(std::uint16_t& front) noexcept {
     if (const std::size_t room = SmallHeap::packed_room(size_bytes()); room != room_) move_to(room);
@@ -387,10 +396,6 @@ void* Listpack::release(std::uint16_t& front) noexcept {
 }
 
 void Listpack::free(void* raw) noexcept { small_heap().free(raw, allocated_bytes(raw)); }
-
-std::size_t Listpack::allocated_bytes(const void* raw) noexcept {
-    return SmallHeap::packed_room(ListpackView{raw}.size_bytes());
-}
 
 void Listpack::reserve(std::size_t more_bytes) {
     if (const std::size_t room = SmallHeap::packed_room(front_ + size_bytes() + more_bytes); room > room_)
@@ -415,7 +420,10 @@ char* Listpack::reshape(std::size_t offset, std::size_t old_bytes, std::size_t n
     const std::size_t after = before - old_bytes + new_bytes;
     const std::size_t behind = before - offset - old_bytes;
     if (front_ + after <= room_) [[likely]] {
-        std::memmove(raw() + offset + new_bytes, raw_ + offset + old_bytes, behind);
+        if (behind == 1)
+            raw()[offset + new_bytes] = static_cast<char>(kEnd);
+        else
+            std::memmove(raw() + offset + new_bytes, raw_ + offset + old_bytes, behind);
     } else if (after <= room_) {
         char* const begin = allocation();
         std::memmove(begin, raw_, offset);
@@ -508,14 +516,16 @@ Place Listpack::replace(Place at, Bytes text) {
     const Lender lender{text, bytes()};
     if (lender.inside(offset, offset + old_bytes)) [[unlikely]]
         return replace(at, Blob{text});
-    char* fresh = reshape(offset, old_bytes, draft.bytes());
+    char* fresh = old_bytes == draft.bytes() ? raw() + offset : reshape(offset, old_bytes, draft.bytes());
     draft.write(fresh, lender.found(raw_, offset, draft.bytes() - old_bytes));
     return fresh;
 }
 
 Place Listpack::replace(Place at, std::int64_t integer) {
     const Draft draft{integer};
-    char* fresh = reshape(static_cast<std::size_t>(at - raw_), entry_bytes(at), draft.bytes());
+    const auto offset = static_cast<std::size_t>(at - raw_);
+    const std::size_t old_bytes = entry_bytes(at);
+    char* fresh = old_bytes == draft.bytes() ? raw() + offset : reshape(offset, old_bytes, draft.bytes());
     draft.write(fresh, "");
     return fresh;
 }

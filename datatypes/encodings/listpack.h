@@ -39,6 +39,7 @@
 #include <optional>
 #include <utility>
 
+#include "datatypes/encodings/small_heap.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/random.h"
 
@@ -79,11 +80,14 @@ class ListpackView {
     [[nodiscard]] std::size_t size_bytes() const noexcept { return load_le<std::uint32_t>(raw_); }
     [[nodiscard]] Bytes bytes() const noexcept { return {raw_, size_bytes()}; }
     // Entries. O(1) below 65535, else O(n).
-    [[nodiscard]] std::size_t count() const noexcept;
+    [[nodiscard]] std::size_t count() const noexcept {
+        const auto counted = load_le<std::uint16_t>(raw_ + kCountAt);
+        return counted != kUncounted ? counted : count_by_walking();
+    }
     [[nodiscard]] bool empty() const noexcept { return size_bytes() == kEmptyBytes; }
 
     // Walking. Null when there is nothing there. O(1).
-    [[nodiscard]] Place first() const noexcept;
+    [[nodiscard]] Place first() const noexcept { return empty() ? nullptr : raw_ + kHeaderBytes; }
     [[nodiscard]] Place last() const noexcept;
     [[nodiscard, gnu::always_inline]] Place next(Place at) const noexcept {  // null behind the last
         at += entry_bytes(at);
@@ -97,11 +101,12 @@ class ListpackView {
     [[nodiscard]] ListpackItem get(Place at) const noexcept {
         if (is_short_text(at)) [[likely]]
             return {.text = {at + 1, short_length(at)}};
+        if (is_small_integer(at)) return {.integer = *at, .is_integer = true};
         return get_other(at);
     }
     // The bytes an entry takes, tag to back-length.
     [[nodiscard]] static std::size_t entry_bytes(Place at) noexcept {
-        return is_short_text(at) ? 2 + short_length(at) : other_entry_bytes(at);
+        return is_short_text(at) ? 2 + short_length(at) : is_small_integer(at) ? 2 : other_entry_bytes(at);
     }
 
     // The first entry at or behind `from` that equals `text`, looking at one and then passing over `skip` (1 finds the
@@ -120,6 +125,9 @@ class ListpackView {
     static constexpr std::size_t kEmptyBytes = 7;
 
   protected:
+    static constexpr std::size_t kCountAt = 4;
+    static constexpr std::uint16_t kUncounted = 65535;
+
     const char* raw_;
 
   private:
@@ -129,6 +137,8 @@ class ListpackView {
         return (static_cast<std::uint8_t>(*at) & 0xC0) == 0x80;
     }
     [[nodiscard]] static std::size_t short_length(Place at) noexcept { return static_cast<std::uint8_t>(*at) & 0x3F; }
+    [[nodiscard]] static bool is_small_integer(Place at) noexcept { return static_cast<std::uint8_t>(*at) < 0x80; }
+    [[nodiscard]] std::size_t count_by_walking() const noexcept;
     [[nodiscard]] static ListpackItem get_other(Place at) noexcept;
     [[nodiscard]] static std::size_t other_entry_bytes(Place at) noexcept;
 };
@@ -140,7 +150,9 @@ class Listpack : public ListpackView {
     Listpack() : Listpack(kEmptyBytes) {}       // empty
     explicit Listpack(std::size_t room_bytes);  // empty, with room for so many bytes in all
     // Takes over what release() gave, `front` included.
-    static Listpack adopt(void* raw, std::size_t front = 0) noexcept;
+    static Listpack adopt(void* raw, std::size_t front = 0) noexcept {
+        return {static_cast<const char*>(raw), allocated_bytes(raw), front};
+    }
     static Listpack copy_of(Bytes sound);       // of bytes that is_sound() passed, or of another's bytes()
     Listpack(Listpack&& other) noexcept
         : ListpackView(std::exchange(other.raw_, nullptr)),
@@ -148,13 +160,21 @@ class Listpack : public ListpackView {
           front_(std::exchange(other.front_, 0)),
           slides_(other.slides_) {}
     Listpack& operator=(Listpack&& other) noexcept;
-    ~Listpack();
-    [[nodiscard]] void* release() noexcept;
+    ~Listpack() {
+        if (raw_ != nullptr) deallocate();
+    }
+    [[nodiscard]] void* release() noexcept {
+        if (const std::size_t room = allocated_bytes(raw_); room != room_ || front_ != 0) move_to(room);
+        room_ = 0;
+        return const_cast<char*>(std::exchange(raw_, nullptr));
+    }
     // The same for an owner who keeps track of the free bytes in front of the list.
     [[nodiscard]] void* release(std::uint16_t& front) noexcept;
     static void free(void* raw) noexcept;  // frees what release() gave
     // Bytes of a released list's allocation: the steps of SmallHeap while it is small, then four steps a doubling.
-    [[nodiscard]] static std::size_t allocated_bytes(const void* raw) noexcept;
+    [[nodiscard]] static std::size_t allocated_bytes(const void* raw) noexcept {
+        return SmallHeap::packed_room(ListpackView{raw}.size_bytes());
+    }
     // Room for `more_bytes` of entries on top of those there: worth a call before several are added.
     void reserve(std::size_t more_bytes);
     // From now on changes at the head move the beginning of the list where they can, and not all that lies behind them.
@@ -186,6 +206,7 @@ class Listpack : public ListpackView {
     Listpack(const char* raw, std::size_t room, std::size_t front = 0) noexcept
         : ListpackView(raw), room_(room), front_(front) {}
     [[nodiscard]] char* raw() noexcept { return const_cast<char*>(raw_); }
+    void deallocate() noexcept;
     void move_to(std::size_t room);
     char* reshape(std::size_t offset, std::size_t old_bytes, std::size_t new_bytes);
     char* reshape_head(std::size_t old_bytes, std::size_t new_bytes);
