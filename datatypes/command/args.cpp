@@ -6,10 +6,7 @@
 
 namespace keel {
 
-Bytes Args::ran_out() {
-    fail(errors::kSyntax);
-    return {};
-}
+void Args::fail_syntax() { fail(errors::kSyntax); }
 
 template <>
 std::int64_t Args::next<std::int64_t>() {
@@ -33,11 +30,6 @@ long double Args::next<long double>() {
     if (const auto value = parse_long_double(word)) return *value;
     fail(errors::kNotFloat);
     return 0;
-}
-
-Status Args::done() {
-    if (more()) fail(errors::kSyntax);
-    return checked();
 }
 
 }  // namespace keel

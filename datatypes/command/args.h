@@ -37,6 +37,14 @@ class Args {
     Args(std::span<const Bytes> words, std::size_t name_words, bool logged = false)
         : words_(words), at_(name_words), logged_(logged) {}
 
+    // The same as assigning a new object with the same `logged`, but faster.
+    void restart(std::span<const Bytes> words, std::size_t name_words) {
+        words_ = words;
+        at_ = name_words;
+        if (!error_) [[unlikely]]
+            error_ = {};
+    }
+
     [[nodiscard]] bool more() const { return at_ < words_.size(); }
     [[nodiscard]] std::size_t left() const { return words_.size() - at_; }
     [[nodiscard]] std::size_t position() const { return at_; }
@@ -72,12 +80,15 @@ class Args {
         error_ = Status{std::move(error)};
     }
     // The first error; else a syntax error if words are left over.
-    Status done();
+    Status done() {
+        if (more()) fail_syntax();
+        return checked();
+    }
     // The first error, whatever is left.
     Status checked() { return std::move(error_); }
 
   private:
-    Bytes ran_out();
+    [[gnu::cold]] void fail_syntax();
 
     std::span<const Bytes> words_;
     std::size_t at_ = 0;
@@ -88,7 +99,8 @@ class Args {
 template <>
 inline Bytes Args::next<Bytes>() {
     if (at_ < words_.size()) [[likely]] return words_[at_++];
-    return ran_out();
+    fail_syntax();
+    return {};
 }
 template <>
 std::int64_t Args::next<std::int64_t>();

@@ -51,10 +51,12 @@ struct Context {
     [[nodiscard]] UnixMs now() const { return keyspace.now(); }
 
     // The next word as a key; uses the hash that was computed ahead if it is the first key.
-    Key next_key() {
-        const std::size_t at = args.position();
-        const Bytes word = args.next<Bytes>();
-        return at == first_key_at && at != 0 ? Key{word, first_key_hash} : Key{word};
+    [[gnu::always_inline]] Key next_key() {
+        if (args.position() == first_key_at && first_key_at != 0) [[likely]] {
+            args.skip(1);
+            return {args.words()[first_key_at], first_key_hash};
+        }
+        return Key{args.next<Bytes>()};
     }
 
     // Looks a key up for reading. A miss is told to those who listen for keymiss.

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
+#include <limits>
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/number.h"
@@ -156,6 +158,21 @@ Command::Command(const CommandSpec& spec, void* self, Command* parent, std::uint
       full_name_(parent != nullptr ? parent->full_name_ + '|' + std::string{spec.name} : std::string{spec.name}) {
     derive_key_range();
     derive_flags();
+    derive_shortcuts();
+}
+
+void Command::derive_shortcuts() {
+    has_collection_ = spec_->group != Group::string && spec_->group != Group::generic;
+    names_members_ = spec_->syntax.find(spec_->group == Group::hash ? "field" : "member") != Bytes::npos;
+    // A handler that is bound to no object and has keys belongs to a data type, and sees only its Context.
+    const bool is_simple = spec_->run.plain() != nullptr && parent_ == nullptr && spec_->subcommands.empty() && first_key_ != 0 &&
+                           is(Flag::write | Flag::readonly) &&
+                           !is(Flag::blocking | Flag::is_protected | Flag::no_multi | Flag::admin);
+    if (!is_simple) return;
+    simple_handler_ = spec_->run.plain();
+    const int arity = spec_->arity.value;
+    simple_words_ = static_cast<std::size_t>(std::abs(arity));
+    simple_more_words_ = arity < 0 ? std::numeric_limits<std::uint32_t>::max() : 0;
 }
 
 void Command::derive_flags() {
@@ -222,39 +239,9 @@ void Registry::add(std::span<const CommandSpec> rows, void* self) {
     }
 }
 
-[[gnu::always_inline]] inline Registry::NameEnds Registry::ends_of(Bytes name) noexcept {
-    const char* at = name.data();
-    const std::size_t n = name.size();
-    if (n >= 8) return {load_le<std::uint64_t>(at), load_le<std::uint64_t>(at + n - 8)};
-    if (n >= 4) return {load_le<std::uint32_t>(at), load_le<std::uint32_t>(at + n - 4)};
-    if (n == 0) return {};
-    const auto byte = [at](std::size_t i) { return std::uint64_t{static_cast<std::uint8_t>(at[i])}; };
-    return {byte(0) | byte(n / 2) << 8 | byte(n - 1) << 16, 0};
-}
-
-// Capitals count as small letters. Names are short and come from our own rows: nothing to attack here.
-[[gnu::always_inline]] inline std::uint64_t Registry::name_hash(const NameEnds& ends, std::size_t length) noexcept {
-    constexpr std::uint64_t kLower = 0x2020202020202020ULL;
-    const std::uint64_t hash =
-        ((ends.first | kLower) ^ length) * 0x9e3779b97f4a7c15ULL + (ends.last | kLower) * 0xff51afd7ed558ccdULL;
-    return hash ^ (hash >> 32);
-}
-
-// Every request passes here. Names of up to sixteen bytes are compared as two words; with these alike, so are the lengths if
-// the hashes are.
-Command* Registry::find(Bytes name) const {
-    if (slots_.empty()) return nullptr;
-    const NameEnds ends = ends_of(name);
-    const std::uint64_t hash = name_hash(ends, name.size());
-    const std::size_t mask = slots_.size() - 1;
-    for (std::size_t at = hash & mask; slots_[at].command != nullptr; at = (at + 1) & mask) {
-        const NameSlot& slot = slots_[at];
-        if (slot.hash != hash || (ends.first | slot.letters.first) != slot.lower.first ||
-            (ends.last | slot.letters.last) != slot.lower.last)
-            continue;
-        if (name.size() <= 16 || equal_nocase(slot_names_[at], name)) return slot.command;
-    }
-    return nullptr;
+Command* Registry::find_any(Bytes name) const {
+    const auto is_name = [&](std::size_t at) { return name.size() <= 16 || equal_nocase(slot_names_[at], name); };
+    return find_slot(ends_of(name), name.size(), is_name)->command;
 }
 
 Command* Registry::find_full(Bytes name) const {
@@ -270,8 +257,7 @@ bool Registry::rename(Bytes from, Bytes to) {
     for (std::size_t i = 0; i < commands_.size(); ++i) {
         if (commands_[i].get() == command) names_[i] = lower(to);
     }
-    slots_.clear();
-    slot_names_.clear();
+    slots_.assign(slots_.size(), {});
     indexed_ = 0;
     for (std::size_t i = 0; i < commands_.size(); ++i) {
         if (!names_[i].empty()) index(names_[i], commands_[i].get());
@@ -280,15 +266,13 @@ bool Registry::rename(Bytes from, Bytes to) {
 }
 
 void Registry::index(Bytes name, Command* command) {
-    if (2 * (indexed_ + 1) > slots_.size()) grow();
+    if (4 * (indexed_ + 1) > slots_.size()) grow();
     const std::string lower_name = lower(name);
     const NameEnds ends = ends_of(lower_name);
     const NameEnds capitals = ends_of(upper(name));
-    const std::uint64_t hash = name_hash(ends, name.size());
-    const std::size_t mask = slots_.size() - 1;
-    std::size_t at = hash & mask;
-    while (slots_[at].command != nullptr) at = (at + 1) & mask;
-    slots_[at] = {.hash = hash,
+    std::size_t at = home_of(ends);
+    while (slots_[at].command != nullptr) at = (at + 1) & mask_;
+    slots_[at] = {.length = name.size(),
                   .command = command,
                   .lower = ends,
                   .letters = {ends.first ^ capitals.first, ends.last ^ capitals.last}};
@@ -302,6 +286,7 @@ void Registry::grow() {
     std::vector<std::string> old_names(size);
     old.swap(slots_);
     old_names.swap(slot_names_);
+    mask_ = size - 1;
     indexed_ = 0;
     for (std::size_t i = 0; i < old.size(); ++i) {
         if (old[i].command != nullptr) index(old_names[i], old[i].command);

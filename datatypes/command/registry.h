@@ -54,7 +54,15 @@ class Command {
     [[nodiscard]] std::span<const std::unique_ptr<Command>> subcommands() const { return subcommands_; }
     [[nodiscard]] Command* subcommand(Bytes name) const;
     [[nodiscard]] bool runs() const { return static_cast<bool>(spec_->run); }
+    // A valid call with so many words of a simple command: one that works on keys, cannot block, has no restriction of
+    // its own, and changes nothing of the session or the server but data.
+    [[nodiscard]] bool is_simple_call(std::size_t words) const { return words - simple_words_ <= simple_more_words_; }
+    // False if its first key usually holds a string.
+    [[nodiscard]] bool has_collection() const { return has_collection_; }
+    // Whether its arguments name members of the first key: first a field of a hash, or last a member of a set.
+    [[nodiscard]] bool names_members() const { return names_members_; }
     Status run(Context& cx) const { return spec_->run(cx, self_); }
+    Status run_simple(Context& cx) const { return simple_handler_(cx); }
 
     // As COMMAND INFO shows them: first key, last key, step; zeros when the command has none.
     [[nodiscard]] int first_key() const { return first_key_; }
@@ -71,6 +79,7 @@ class Command {
     friend class Registry;
     void derive_flags();
     void derive_key_range();
+    void derive_shortcuts();
 
     const CommandSpec* spec_;
     void* self_;
@@ -82,6 +91,11 @@ class Command {
     int first_key_ = 0;
     int last_key_ = 0;
     int key_step_ = 0;
+    bool has_collection_ = false;
+    bool names_members_ = false;
+    std::size_t simple_words_ = 0;  // the least; 0: it is not simple
+    std::size_t simple_more_words_ = 0;
+    Handler::Plain simple_handler_ = nullptr;
     std::vector<std::unique_ptr<Command>> subcommands_;
 };
 
@@ -93,7 +107,11 @@ class Registry {
     void take_only(Flag flag) { only_ = flag; }
 
     // The command of that name, null if there is none. Any case. Containers are returned as such.
-    [[nodiscard]] Command* find(Bytes name) const;
+    [[nodiscard, gnu::always_inline]] Command* find(Bytes name) const {
+        if (name.size() > 8 || name.size() < 3) return find_any(name);
+        const NameSlot* const slot = find_slot(ends_of(name), name.size(), [](std::size_t) { return true; });
+        return slot->command;
+    }
     // "config|get" or "config get" as ACL rules and COMMAND INFO write it.
     [[nodiscard]] Command* find_full(Bytes name) const;
 
@@ -121,26 +139,50 @@ class Registry {
     [[nodiscard]] std::uint32_t id_count() const { return next_id_; }
 
   private:
-    // The first and the last bytes of a name, up to eight each: all of it, if it has up to sixteen.
+    // The first and the last bytes of a name: all of it, if it has up to sixteen. Up to eight fit into `first`.
     struct NameEnds {
         std::uint64_t first = 0;
         std::uint64_t last = 0;
     };
     struct NameSlot {
-        std::uint64_t hash = 0;
+        std::size_t length = 0;
         Command* command = nullptr;
         NameEnds lower;    // the name's
         NameEnds letters;  // 0x20 for each letter: the bit that a capital lacks
     };
-    [[nodiscard]] static NameEnds ends_of(Bytes name) noexcept;
-    [[nodiscard]] static std::uint64_t name_hash(const NameEnds& ends, std::size_t length) noexcept;
+    [[nodiscard, gnu::always_inline]] static NameEnds ends_of(Bytes name) noexcept {
+        const char* const at = name.data();
+        const std::size_t n = name.size();
+        if (n > 8) return {load_le<std::uint64_t>(at), load_le<std::uint64_t>(at + n - 8)};
+        if (n >= 4) return {load_le<std::uint32_t>(at) | std::uint64_t{load_le<std::uint32_t>(at + n - 4)} << 32, 0};
+        if (n >= 2) return {load_le<std::uint16_t>(at) | std::uint64_t{load_le<std::uint16_t>(at + n - 2)} << 16, 0};
+        return {n == 0 ? 0U : static_cast<std::uint8_t>(*at), 0};
+    }
+    // Capitals count as small letters. Names are short and come from our own rows: nothing to attack here.
+    [[nodiscard]] std::size_t home_of(const NameEnds& ends) const noexcept {
+        constexpr std::uint64_t kLower = 0x2020202020202020ULL;
+        return ((ends.first | kLower) + (ends.last | kLower) * 31) * 0x9e3779b97f4a7c15ULL >> 48 & mask_;
+    }
+    // The name's slot, or an empty one. accepts(index) has the last word.
+    template <typename Accepts>
+    [[gnu::always_inline]] const NameSlot* find_slot(const NameEnds& ends, std::size_t length, Accepts accepts) const {
+        for (std::size_t at = home_of(ends);; at = (at + 1) & mask_) {
+            const NameSlot& slot = slots_[at];
+            if (slot.length == length && (ends.first | slot.letters.first) == slot.lower.first &&
+                (length <= 8 || (ends.last | slot.letters.last) == slot.lower.last) && accepts(at)) [[likely]]
+                return &slot;
+            if (slot.command == nullptr) return &slot;
+        }
+    }
+    [[nodiscard]] Command* find_any(Bytes name) const;
     void index(Bytes name, Command* command);
     void grow();
 
     std::vector<std::unique_ptr<Command>> commands_;
     std::vector<std::string> names_;  // names as called, beside commands_ (rename-command changes them)
-    std::vector<NameSlot> slots_;     // open addressing, a power of two, under half full
-    std::vector<std::string> slot_names_;
+    std::vector<NameSlot> slots_{1};  // open addressing, a power of two, at most a quarter full
+    std::vector<std::string> slot_names_{1};
+    std::size_t mask_ = 0;  // of an index of these
     std::size_t indexed_ = 0;
     std::uint32_t next_id_ = 0;
     Flag only_ = Flag::none;

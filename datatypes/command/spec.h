@@ -43,6 +43,8 @@ class Handler {
 
     Status operator()(Context& cx, void* self) const { return plain_ != nullptr ? plain_(cx) : bound_(cx, self); }
     constexpr explicit operator bool() const { return plain_ != nullptr || bound_ != nullptr; }
+    // Null for a member function.
+    [[nodiscard]] constexpr Plain plain() const { return plain_; }
     // For crash reports: the address of the function that runs.
     [[nodiscard]] const void* address() const {
         return plain_ != nullptr ? reinterpret_cast<const void*>(plain_) : reinterpret_cast<const void*>(bound_);

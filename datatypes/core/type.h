@@ -66,6 +66,9 @@ using MemberVisitor = absl::FunctionRef<bool(Bytes member, double score)>;
 // Told the name of each member that goes because it is due, with its deadline, while the name is still there.
 using DueVisitor = absl::FunctionRef<void(Bytes name, UnixMs deadline)>;
 
+namespace table {
+class TableCore;
+}
 class Entry;
 class Loader;
 class Saver;
@@ -106,9 +109,8 @@ struct TypeOps {
     ValueRef (*make)(std::span<const Bytes> members, const Encodings& settings) = nullptr;
     // Whether the value has the member, and its score if `score` is not null. Not for lists.
     bool (*find)(const ValueRef&, Bytes member, double* score) = nullptr;
-    // Fetches ahead what looking up the member of that hash will touch, in two stages: the second is of use when what
-    // the first asked for has come. For forms that are tables of their own; does nothing for others.
-    void (*prefetch)(const ValueRef&, std::uint64_t member_hash, int stage) = nullptr;
+    // The table that finds members by hash_bytes(), for prefetching. Null if this form has none.
+    const table::TableCore* (*member_table)(std::uint8_t form, const void* payload) = nullptr;
     // The earliest deadline of a member; kNoDeadline if none has one. O(1).
     UnixMs (*next_deadline)(const ValueRef&) = nullptr;
     // Removes members that are due by `now`, the earliest first, at most `most`; returns how many. The payload of the

@@ -88,7 +88,7 @@ class Table : public table::TableCore {
 
     // The item with the key, or null.
     [[nodiscard]] Item* find(Bytes key, std::uint64_t hash) const {
-        return find_if(hash, [key](const Item* item) { return Traits::key(item) == key; });
+        return find_if(hash, [key](const Item* item) { return equal_short(Traits::key(item), key); });
     }
     // The first item under `hash` for which match(const Item*) is true, or null. Called for few others.
     template <typename F>
@@ -102,7 +102,7 @@ class Table : public table::TableCore {
 
     // Takes an item out and returns it (null: not there). The caller is its owner as before.
     Item* erase(Bytes key, std::uint64_t hash) {
-        return take(hash, [key](const Item* item) { return Traits::key(item) == key; });
+        return take(hash, [key](const Item* item) { return equal_short(Traits::key(item), key); });
     }
     bool erase_item(const Item* item, std::uint64_t hash) {
         return take(hash, [item](const Item* other) { return other == item; }) != nullptr;
@@ -134,14 +134,6 @@ class Table : public table::TableCore {
                 prefetch(item);
             return true;  // mark and tag agree: hardly ever is it another's item
         });
-    }
-
-    // The last two of the steps by number, as TypeOps::prefetch asks for them.
-    void prefetch_stage(std::uint64_t hash, int stage) const noexcept {
-        if (stage == 1)
-            prefetch_line(hash);
-        else
-            prefetch_item(hash);
     }
 
     // One outstanding split or merge, if any (see needs_step()).

@@ -342,4 +342,15 @@ std::uint64_t TableCore::cursor_behind(Where at) noexcept {
     return 0;
 }
 
+void* TableCore::Probe::spilled_candidate() const noexcept {
+    const Segment segment{*word_};
+    const Line* const end = segment.at() + segment.lines();
+    for (const Line* line = home_; line->spill() != 0;) {
+        if (++line == end) line = segment.at();
+        if (line == home_) break;
+        if (void* const item = candidate_in(*line)) return item;
+    }
+    return nullptr;
+}
+
 }  // namespace keel::table

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "datatypes/encodings/prefetch.h"
 #include "datatypes/encodings/table_line.h"
 #include "protocol/base/random.h"
 
@@ -63,6 +64,51 @@ class TableCore {
     // True while a split or merge is outstanding. Inserts and erases do one such step each; an idle caller may
     // do more of them through Table::step().
     [[nodiscard]] bool needs_step() const noexcept { return wants_split() || wants_merge(); }
+
+    // A lookup in three steps, each of which reads only what the step before has prefetched. Take each step for many
+    // keys before the next, and do not change the table meanwhile.
+    class Probe {
+      public:
+        Probe() = default;
+        [[gnu::always_inline]] Probe(const TableCore& table, std::uint64_t hash) noexcept {
+            hash = table.spread(hash);
+            const Where at = table.where(hash);
+            word_ = table.word_at(at.index);
+            tag_ = static_cast<std::uint16_t>(tag_of(hash, at.level));
+            mark_ = mark_of(hash);
+            prefetch(word_);
+        }
+        // One item in ten lies behind its home line, so the next line is prefetched too.
+        void prefetch_lines() noexcept {
+            const Segment segment{*word_};
+            home_ = segment.at() + home_line(mark_, segment.lines());
+            prefetch(home_);
+            prefetch(home_, sizeof(Line));
+        }
+        // The first item whose mark and tag agree, without reading it: almost always the key's. Null: the key is absent.
+        [[nodiscard, gnu::always_inline]] void* candidate() const noexcept {
+            if (home_ == nullptr) return nullptr;  // an empty segment
+            if (void* const item = candidate_in(*home_)) [[likely]]
+                return item;
+            return home_->spill() == 0 ? nullptr : spilled_candidate();
+        }
+
+      private:
+        [[nodiscard, gnu::always_inline]] void* candidate_in(const Line& line) const noexcept {
+            for (unsigned bits = line.match(mark_); bits != 0; bits &= bits - 1) {
+                const std::uint64_t slot = line.slots[static_cast<unsigned>(std::countr_zero(bits))];
+                if (slot >> kTagShift == tag_) [[likely]]
+                    return item_of(slot);
+            }
+            return nullptr;
+        }
+        [[nodiscard]] void* spilled_candidate() const noexcept;
+
+        const std::uint64_t* word_;
+        const Line* home_;
+        std::uint16_t tag_;
+        std::uint8_t mark_;
+    };
 
   protected:
     using Rehash = std::uint64_t (*)(const void* item);

@@ -95,9 +95,8 @@ std::size_t remove_due(Entry& entry, UnixMs now, std::size_t most, DueVisitor te
     return HashEdit{&entry, {.fields = 0, .word_bytes = 0}}.remove_due(now, most, tell);
 }
 
-void prefetch_member(const ValueRef& value, std::uint64_t member_hash, int stage) {
-    if (static_cast<Form>(value.form) == Form::table)
-        HashView{value}.table().fields().prefetch_stage(member_hash, stage);
+const table::TableCore* member_table(std::uint8_t form, const void* payload) {
+    return static_cast<Form>(form) == Form::table ? &static_cast<const FieldTable*>(payload)->fields() : nullptr;
 }
 
 std::uint64_t compact(Entry& entry, std::uint64_t cursor) {
@@ -126,7 +125,7 @@ const TypeOps kOps{
     .load = load,
     .count = count,
     .field = field,
-    .prefetch = prefetch_member,
+    .member_table = member_table,
     .next_deadline = next_deadline,
     .remove_due = remove_due,
 };

@@ -38,6 +38,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <cwchar>
 #include <functional>
 #include <iterator>
 #include <memory>
@@ -318,17 +319,17 @@ template <typename Traits>
 std::uint32_t DeadlineIndex<Traits>::find(Leaf leaf, Word word) noexcept {
     const Word* words = leaf.words();
     const std::uint32_t count = leaf.count();
-    // A cache line at a time, without a branch for each word.
-    std::uint32_t i = 0;
-    for (; i + 8 <= count; i += 8) {
-        unsigned here = 0;
-        for (std::uint32_t j = 0; j < 8; ++j) here |= words[i + j] == word ? 1U : 0U;
-        if (here != 0) break;
+    // The C library has a vectorized search for 32 bits. Either half of a word may match by chance.
+    static_assert(sizeof(wchar_t) * 2 == sizeof(Word));
+    const auto* const halves = reinterpret_cast<const wchar_t*>(words);
+    for (std::size_t from = 0;;) {
+        const wchar_t* const found = std::wmemchr(halves + 2 * from, static_cast<wchar_t>(word), 2 * (count - from));
+        // Not where it must be: it was never inserted, or its deadline changed meanwhile. Ours to fix.
+        KEEL_CHECK(found != nullptr);
+        from = static_cast<std::size_t>(found - halves) / 2;
+        if (words[from] == word) return static_cast<std::uint32_t>(from);
+        ++from;
     }
-    while (i < count && words[i] != word) ++i;
-    // Not where it must be: it was never inserted, or its deadline changed meanwhile. Ours to fix.
-    KEEL_CHECK(i < count);
-    return i;
 }
 
 template <typename Traits>

@@ -9,21 +9,7 @@ namespace keel {
 
 namespace {
 
-constexpr std::size_t kLongText = 255;  // in the length byte: a u16 follows
-
-std::size_t integer_bytes(StringForm form) {
-    constexpr std::uint8_t kBytes[] = {0, 0, 0, 1, 2, 3, 4, 6, 8};
-    return kBytes[static_cast<std::size_t>(form)];
-}
-
-std::int64_t load_integer(const char* at, std::size_t bytes) {
-    std::uint64_t raw = 0;
-    std::memcpy(&raw, at, bytes);
-    const auto shift = static_cast<int>(64 - 8 * bytes);
-    return static_cast<std::int64_t>(raw << shift) >> shift;
-}
-
-std::size_t text_bytes(std::size_t length) { return length + (length < kLongText ? 1 : 3); }
+std::size_t text_bytes(std::size_t length) { return length + (length < Entry::kLongText ? 1 : 3); }
 
 std::size_t value_bytes(const ValueRef& value) {
     if (value.type != Type::string || value.string_form() == StringForm::heap) return sizeof(void*);
@@ -56,7 +42,7 @@ Entry* Entry::make(Bytes key, UnixMs deadline, const ValueRef& value) {
         store(at, deadline);
         at += 8;
     }
-    if (!key.empty()) std::memcpy(at, key.data(), key.size());
+    copy_short(at, key);
     entry->write_value(at + key.size(), value);
     return entry;
 }
@@ -72,7 +58,7 @@ void Entry::write_value(char* at, const ValueRef& value) noexcept {
     if (value.type != Type::string || value.string_form() == StringForm::heap) {
         store(at, value.payload);
     } else if (value.is_integer()) {
-        std::memcpy(at, &value.integer, integer_bytes(value.string_form()));
+        copy_short(at, {reinterpret_cast<const char*>(&value.integer), integer_bytes(value.string_form())});
     } else if (value.text.size() > kInlineTextMax) {
         form = static_cast<std::uint8_t>(StringForm::heap);
         store<void*>(at, Block::copy_of(value.text, value.text.size()));
@@ -105,27 +91,11 @@ bool Entry::overwrite(const ValueRef& value) noexcept {
     return true;
 }
 
-std::size_t Entry::key_length() const noexcept {
-    const std::size_t head = byte(4) & 127U;
-    if (head < kLength16) return head;
-    return head == kLength16 ? load<std::uint16_t>(raw() + 5) : load<std::uint32_t>(raw() + 5);
-}
-
-ValueRef Entry::value() const noexcept {
-    ValueRef out{.type = type(), .form = form()};
-    const char* at = value_at();
-    if (out.is_integer()) {
-        out.integer = load_integer(at, integer_bytes(out.string_form()));
-    } else if (out.type != Type::string) {
-        out.payload = load<void*>(at);
-    } else if (out.string_form() == StringForm::heap) {
-        out.payload = load<void*>(at);
-        out.text = static_cast<const Block*>(out.payload)->bytes();
-    } else {
-        const std::size_t length = load<std::uint8_t>(at);
-        out.text = length < kLongText ? Bytes{at + 1, length} : Bytes{at + 3, load<std::uint16_t>(at + 1)};
-    }
-    return out;
+ValueRef Entry::string_value() const noexcept {
+    if (has_inline_text()) return {.form = form(), .text = inline_text()};
+    if (is_integer()) return {.form = form(), .integer = integer()};
+    void* const block = load<void*>(value_at());
+    return {.form = form(), .text = static_cast<const Block*>(block)->bytes(), .payload = block};
 }
 
 Bytes Entry::text(IntegerText& scratch) const noexcept {

@@ -53,6 +53,17 @@ class Entry {
     // Puts `value` in place of the present one if that fits this allocation, and says whether it did. The old
     // payload must have been taken care of, or be the same.
     bool overwrite(const ValueRef& value) noexcept;
+    // Faster forms of that, which succeed only if the value has the type and length of the present one. `text` lies
+    // outside of the entry.
+    [[nodiscard]] bool overwrite_text(Bytes text) noexcept {
+        if (!has_inline_text()) return false;
+        const Bytes present = inline_text();
+        if (present.size() != text.size()) return false;
+        store(raw(), static_cast<std::uint8_t>(byte(0) & kAgeBit));
+        copy_short(const_cast<char*>(present.data()), text);
+        return true;
+    }
+    [[nodiscard]] bool overwrite_integer(std::int64_t value) noexcept;
 
     [[nodiscard]] Type type() const noexcept { return static_cast<Type>(byte(0) & 7); }
     [[nodiscard]] std::uint8_t form() const noexcept { return static_cast<std::uint8_t>(byte(0) >> 4); }
@@ -80,16 +91,30 @@ class Entry {
     void set_deadline(UnixMs at) noexcept { store<UnixMs>(raw() + 5 + length_bytes(), at); }
 
     [[nodiscard]] Bytes key() const noexcept {
-        const std::uint8_t head = byte(4);
-        const std::size_t short_length = head & 127;
-        if (short_length < kLength16) [[likely]] {
-            return {raw() + 5 + ((head & kHasDeadline) != 0 ? 8 : 0), short_length};
-        }
-        return {raw() + 5 + length_bytes() + (has_deadline() ? 8 : 0), key_length()};
+        const std::size_t head = byte(4);
+        if (head < kLength16) return {raw() + 5, head};
+        if (head - kHasDeadline < kLength16) [[likely]]
+            return {raw() + 5 + sizeof(UnixMs), head - kHasDeadline};
+        return long_key();
     }
 
     // What the entry holds. `text` and `payload` point into the entry's property.
-    [[nodiscard]] ValueRef value() const noexcept;
+    [[nodiscard]] ValueRef value() const noexcept {
+        if (is_string()) return string_value();
+        return {.type = type(), .form = form(), .payload = load<void*>(value_at())};
+    }
+    // A string that lies in the entry as text, and that text.
+    [[nodiscard]] bool has_inline_text() const noexcept { return (byte(0) & ~(kAgeBit | kEditedBit)) == 0; }
+    [[nodiscard]] Bytes inline_text() const noexcept {
+        const char* const at = value_at();
+        const std::size_t length = load<std::uint8_t>(at);
+        return length < kLongText ? Bytes{at + 1, length} : Bytes{at + 3, load<std::uint16_t>(at + 1)};
+    }
+    // A string in one of the integer forms, and its value.
+    [[nodiscard]] bool is_integer() const noexcept {
+        return is_string() && static_cast<StringForm>(form()) >= StringForm::int8;
+    }
+    [[nodiscard]] std::int64_t integer() const noexcept;
     // A string as text; an integer is written into `scratch`.
     [[nodiscard]] Bytes text(IntegerText& scratch) const noexcept;
     [[nodiscard]] void* payload() noexcept { return load<void*>(value_at()); }
@@ -104,11 +129,14 @@ class Entry {
     [[nodiscard]] std::size_t size() const noexcept;
     [[nodiscard]] std::size_t allocated_bytes() const noexcept;
 
+    static constexpr std::size_t kLongText = 255;  // in the length byte of a value: a u16 follows
+
     Entry(const Entry&) = delete;
     Entry& operator=(const Entry&) = delete;
 
   private:
     static constexpr std::uint32_t kAgeBit = 8;
+    static constexpr std::uint32_t kEditedBit = static_cast<std::uint32_t>(StringForm::edited) << 4;
     static constexpr std::uint8_t kHasDeadline = 128;
     static constexpr std::size_t kLength16 = 126;
     static constexpr std::size_t kLength32 = 127;
@@ -120,12 +148,16 @@ class Entry {
         const std::size_t head = byte(4) & 127U;
         return head < kLength16 ? 0 : head == kLength16 ? 2 : 4;
     }
-    [[nodiscard]] std::size_t key_length() const noexcept;
+    [[nodiscard]] Bytes long_key() const noexcept {
+        const char* const at = raw() + 5 + length_bytes() + (has_deadline() ? sizeof(UnixMs) : 0);
+        return {at, length_bytes() == 2 ? load<std::uint16_t>(raw() + 5) : load<std::uint32_t>(raw() + 5)};
+    }
     [[nodiscard]] const char* value_at() const noexcept {
         const Bytes k = key();
         return k.data() + k.size();
     }
     [[nodiscard]] char* value_at() noexcept { return const_cast<char*>(static_cast<const Entry*>(this)->value_at()); }
+    [[nodiscard]] ValueRef string_value() const noexcept;
     void write_value(char* at, const ValueRef& value) noexcept;
 
     [[maybe_unused]] char first_;  // an Entry is its bytes; it is never made by a constructor
@@ -140,6 +172,33 @@ class Entry {
     if (fits(32)) return StringForm::int32;
     if (fits(48)) return StringForm::int48;
     return StringForm::int64;
+}
+
+// Of an integer form.
+[[nodiscard]] constexpr std::size_t integer_bytes(StringForm form) noexcept {
+    return (0x864321000ULL >> (4 * static_cast<unsigned>(form))) & 15;
+}
+
+// The integer is read and written as the top of the word that ends with it. The entry's header and key fill the rest of
+// that word, unless the key is very short.
+inline std::int64_t Entry::integer() const noexcept {
+    const std::size_t bytes = integer_bytes(static_cast<StringForm>(form()));
+    const char* const end = value_at() + bytes;
+    const std::uint64_t word = end - raw() >= 8 ? load_le<std::uint64_t>(end - 8)
+                                                : std::uint64_t{load_le<std::uint32_t>(end - 4)} << 32;
+    return static_cast<std::int64_t>(word) >> (64 - 8 * bytes);
+}
+
+inline bool Entry::overwrite_integer(std::int64_t value) noexcept {
+    const StringForm wanted = integer_form(value);
+    if ((byte(0) & ~kAgeBit) != static_cast<unsigned>(wanted) << 4) return false;
+    const std::size_t bytes = integer_bytes(wanted);
+    char* const end = value_at() + bytes;
+    if (end - raw() < 8) return false;
+    const std::size_t others = 64 - 8 * bytes;
+    const std::uint64_t kept = load_le<std::uint64_t>(end - 8) & ((std::uint64_t{1} << others) - 1);
+    store_le(end - 8, kept | static_cast<std::uint64_t>(value) << others);
+    return true;
 }
 
 }  // namespace keel

@@ -111,6 +111,7 @@ class KeyTable {
     }
     void replace(const Entry* old, Entry* fresh, std::uint64_t hash) { table_of(hash).replace(old, fresh, hash); }
 
+    [[nodiscard]] EntryTable::Probe probe(std::uint64_t hash) const noexcept { return {table_of(hash), hash}; }
     void prefetch_directory(std::uint64_t hash) const noexcept { table_of(hash).prefetch_directory(hash); }
     void prefetch_line(std::uint64_t hash) const noexcept { table_of(hash).prefetch_line(hash); }
     void prefetch_item(std::uint64_t hash) const noexcept { table_of(hash).prefetch_item(hash); }
@@ -180,8 +181,6 @@ class KeyTable {
     [[nodiscard]] Figures figures() const;
 
   private:
-    friend class KeysAhead;
-
     static constexpr unsigned kCrowded = 64;    // keys of a segment, which is looked at from then on
     static constexpr unsigned kLookEvery = 32;  // ... each time that it has so many more
     static constexpr unsigned kMostCrowded = 1024;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Prefetches what the look-ups of several keys will read. Each step needs the memory of the step before, so it is taken
-// for all keys before the next one begins:
+// Prefetches what the look-ups of several keys will read, and remembers the entries for Database::expect(). Each step
+// needs the memory of the step before, so it is taken for all keys before the next one begins:
 //
 //     add: the word of the table's directory  ─>  fetch: the line, then the entry
 //
@@ -16,30 +16,26 @@
 
 namespace keel {
 
+template <std::size_t kCapacity>
 class KeysAhead {
   public:
-    void add(const KeyTable& keys, std::uint64_t hash) {
-        if (count_ > 0 && wanted_[count_ - 1].hash == hash) return;  // requests for one key often come together
-        if (count_ == wanted_.size()) fetch();
-        const EntryTable& table = keys.table_of(hash);
-        table.prefetch_directory(hash);
-        wanted_[count_++] = {&table, hash};
-    }
+    // `index` counts from 0 and is below kCapacity.
+    void add(std::size_t index, const KeyTable& keys, std::uint64_t hash) { probes_[index] = keys.probe(hash); }
 
-    void fetch() {
-        const std::size_t count = count_;
-        count_ = 0;
-        for (std::size_t i = 0; i < count; ++i) wanted_[i].table->prefetch_line(wanted_[i].hash);
-        for (std::size_t i = 0; i < count; ++i) wanted_[i].table->prefetch_item(wanted_[i].hash);
+    // Calls found(index, Entry*) for the first `count` keys. The entry is null if the key is absent. Otherwise it is
+    // the key's, or rarely another one of the table.
+    template <typename Found>
+    [[gnu::always_inline]] void fetch(std::size_t count, Found&& found) {
+        for (std::size_t i = 0; i < count; ++i) probes_[i].prefetch_lines();
+        for (std::size_t i = 0; i < count; ++i) {
+            auto* const entry = static_cast<Entry*>(probes_[i].candidate());
+            if (entry != nullptr) EntryTraits::prefetch(entry);
+            found(i, entry);
+        }
     }
 
   private:
-    struct Wanted {
-        const EntryTable* table;
-        std::uint64_t hash;
-    };
-    std::array<Wanted, 64> wanted_;
-    std::size_t count_ = 0;
+    std::array<EntryTable::Probe, kCapacity> probes_;
 };
 
 }  // namespace keel

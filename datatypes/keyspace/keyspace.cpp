@@ -49,7 +49,9 @@ Database::Database(Keyspace& home, int index)
     : home_(home),
       index_(index),
       deadlines_(std::make_unique<KeyDeadlines<EntryTraits>>()),
-      member_deadlines_(std::make_unique<KeyDeadlines<MemberDeadlineTraits>>()) {}
+      member_deadlines_(std::make_unique<KeyDeadlines<MemberDeadlineTraits>>()) {
+    change_version();
+}
 
 Database::~Database() { clear(false); }
 
@@ -85,20 +87,18 @@ std::size_t Database::deadline_bytes_each() const {
     return deadlines_->empty() ? 0 : deadlines_->memory_bytes() / deadlines_->size();
 }
 
-Entry* Database::write(const Key& key) {
-    Entry* entry = table_.find(key.text, key.hash);
-    if (entry == nullptr) return nullptr;
-    if (due(*entry)) [[unlikely]] {
-        if (home_.due_keys == DueKeys::remove)
-            remove_due_entry(key, entry);
-        else
-            erase(key, entry, home_.lazy_expire);
-        return nullptr;
-    }
-    if (views_ != nullptr) [[unlikely]]
-        views_->before_modify(*entry, key.hash);
-    if (home_.touching_) home_.ages.touch(*entry);
-    return entry;
+Entry* Database::search(const Key& key) const { return table_.find(key.text, key.hash); }
+
+void Database::change_version() {
+    expected_ = nullptr;
+    version_ = ++home_.last_version_;
+}
+
+void Database::remove_for_write(const Key& key, const Entry* entry) {
+    if (home_.due_keys == DueKeys::remove)
+        remove_due_entry(key, entry);
+    else
+        erase(key, entry, home_.lazy_expire);
 }
 
 std::shared_ptr<ReadViews> Database::read_views() {
@@ -183,6 +183,7 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     Entry* entry = Entry::make(key.text, deadline, value);
     entry->set_age(existing->age());
     table_.replace(existing, entry, key.hash);
+    change_version();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {
         deadlines_->replace(existing, entry);
     } else {
@@ -201,9 +202,12 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
 Entry* Database::set_deadline(const Key& key, Entry* entry, UnixMs deadline) {
     if (entry->deadline() == deadline) return entry;
     if (entry->has_deadline() && deadline != kNoDeadline) {
-        strike(entry);  // with the deadline it was inserted with
+        const UnixMs before = entry->deadline();
+        deadlines_->erase(entry, before);
         entry->set_deadline(deadline);
-        enlist(entry);
+        deadlines_->insert(entry);
+        home_.expiry_tree_.invalidate(index_);
+        deadline_sum_ += static_cast<Sum>(deadline) - before;
         return entry;
     }
     return put(key, entry, entry->value(), deadline);
@@ -214,6 +218,7 @@ void Database::detach(const Key& key, Entry* entry) {
     if (views_ != nullptr) [[unlikely]]
         views_->before_change(key.hash);
     table_.erase_item(entry, key.hash);
+    change_version();
     if (entry->has_deadline()) strike(entry);
     strike_members(entry);
 }
@@ -254,6 +259,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 void Database::clear(bool lazily) {
     if (table_.size() == 0 && views_ == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
+    change_version();
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
     home_.expiry_tree_.invalidate(index_);
@@ -339,6 +345,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
 Entry* Database::compacted(Entry* entry) {
     Entry* const fresh = entry->copy_if_sparse();
     if (fresh == nullptr) return entry;
+    change_version();
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
     Entry::release_moved(entry);

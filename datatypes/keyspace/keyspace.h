@@ -127,6 +127,7 @@ class Keyspace {
 
     std::unique_ptr<SlotFilter> hidden_slots_;
     std::uint64_t flushes_ = 0;
+    std::uint64_t last_version_ = 0;  // Database::version()
 
     LazyFree& lazy_free_;
     KeyspaceListener& listener_;
@@ -144,14 +145,14 @@ inline bool Database::due(const Entry& entry) const {
 inline bool Database::is_hidden(Bytes key) const { return home_.is_hidden(key); }
 
 inline const Entry* Database::peek(const Key& key) const {
-    Entry* entry = table_.find(key.text, key.hash);
+    Entry* entry = find(key);
     if (entry != nullptr && due(*entry)) [[unlikely]]
         return nullptr;
     return entry;
 }
 
 inline const Entry* Database::look(const Key& key) {
-    Entry* entry = table_.find(key.text, key.hash);
+    Entry* entry = find(key);
     if (entry != nullptr && due(*entry)) [[unlikely]] {
         if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry);
         entry = nullptr;
@@ -163,6 +164,19 @@ inline const Entry* Database::look(const Key& key) {
 inline const Entry* Database::read(const Key& key) {
     const Entry* entry = look(key);
     if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*const_cast<Entry*>(entry));
+    return entry;
+}
+
+inline Entry* Database::write(const Key& key) {
+    Entry* entry = find(key);
+    if (entry == nullptr) return nullptr;
+    if (due(*entry)) [[unlikely]] {
+        remove_for_write(key, entry);
+        return nullptr;
+    }
+    if (views_ != nullptr) [[unlikely]]
+        views_->before_modify(*entry, key.hash);
+    if (home_.touching_) home_.ages.touch(*entry);
     return entry;
 }
 

@@ -81,8 +81,8 @@ bool find(const ValueRef& value, Bytes member, double* score) {
     return true;
 }
 
-void prefetch(const ValueRef& value, std::uint64_t member_hash, int stage) {
-    if (static_cast<Form>(value.form) == Form::table) SetView{value}.table().prefetch_stage(member_hash, stage);
+const table::TableCore* member_table(std::uint8_t form, const void* payload) {
+    return static_cast<Form>(form) == Form::table ? &static_cast<const MemberTable*>(payload)->table() : nullptr;
 }
 
 }  // namespace
@@ -103,7 +103,7 @@ const TypeOps kOps{
     .count = count,
     .each = each,
     .find = find,
-    .prefetch = prefetch,
+    .member_table = member_table,
 };
 
 }  // namespace keel::set

@@ -50,7 +50,7 @@ std::string digest_of(const Entry& entry) {
 }
 
 // GET key
-Status get(Context& cx) {
+[[gnu::flatten]] Status get(Context& cx) {
     const Entry* entry = cx.read(cx.next_key());
     KEEL_TRY(expect_type(entry, Type::string));
     reply_value(cx.reply(), entry);
@@ -111,12 +111,12 @@ void apply_set(Context& cx, const Key& key, Entry* existing, std::size_t word, c
     store_word(cx, key, existing, word, deadline);
     cx.changed(key.text, events::kSet);
     if (options.has_deadline()) cx.effects.happened(cx.db().index(), key.text, events::kExpire);
-    if (options.needs_absolute_time() || options.get || options.compares()) {
+    if (cx.effects.heard() && (options.needs_absolute_time() || options.get || options.compares())) {
         replicate_set(cx, key.text, cx.args.words()[word], options.time, deadline);
     }
 }
 
-Status set_with_options(Context& cx, const Key& key, std::size_t word) {
+[[gnu::noinline]] Status set_with_options(Context& cx, const Key& key, std::size_t word) {
     KEEL_TRY(const SetOptions options,
              parse_set_options(cx.args, {.comparisons = true, .get = true, .keep_ttl = true}));
     KEEL_TRY(const UnixMs deadline, deadline_of(options, cx));

@@ -24,7 +24,7 @@ Status add(Context& cx, const Key& key, std::int64_t by) {
     const auto after = add_checked(before, by);
     if (!after) return errors::kIncrementOverflow;
 
-    const bool in_place = entry != nullptr && entry->value().is_integer() && entry->overwrite(value_of(*after));
+    const bool in_place = entry != nullptr && entry->overwrite_integer(*after);
     if (!in_place) store_value(cx, key, entry, value_of(*after), entry != nullptr ? entry->deadline() : kNoDeadline);
     cx.changed(key.text, events::kIncrBy);  // whatever the direction: so it is called everywhere
     cx.reply().integer(*after);

@@ -7,9 +7,10 @@
 // Keys are walked in small batches: all of a batch are hashed and their memory is asked for before the first is
 // looked up, so that the waits for memory overlap.
 #include <algorithm>
+#include <array>
 #include <limits>
-#include <optional>
 
+#include "datatypes/keyspace/keys_ahead.h"
 #include "datatypes/string/families.h"
 #include "datatypes/string/set_options.h"
 #include "datatypes/string/store.h"
@@ -33,25 +34,28 @@ template <typename F>
 bool each_key(Context& cx, KeyWords keys, F&& visit) {
     constexpr std::size_t kBatch = 16;
     const std::span<const Bytes> words = cx.args.words();
-    const auto& table = cx.db().table();
-    std::optional<Key> batch[kBatch];
-    for (std::size_t at = keys.first; at < keys.end; at += kBatch * keys.step) {
-        const std::size_t count = std::min(kBatch, (keys.end - at + keys.step - 1) / keys.step);
-        for (std::size_t i = 0; i < count; ++i) {
-            const std::size_t word = at + i * keys.step;
-            batch[i] = word == cx.first_key_at ? Key{words[word], cx.first_key_hash} : Key{words[word]};
-            table.prefetch_line(batch[i]->hash);
+    Database& db = cx.db();
+    KeysAhead<kBatch> ahead;
+    std::array<std::uint64_t, kBatch> hashes;
+    std::array<Entry*, kBatch> entries;
+    for (std::size_t at = keys.first; at < keys.end;) {
+        std::size_t count = 0;
+        for (std::size_t word = at; word < keys.end && count < kBatch; word += keys.step, ++count) {
+            hashes[count] = word == cx.first_key_at ? cx.first_key_hash : hash_key(words[word]);
+            ahead.add(count, db.table(), hashes[count]);
         }
-        for (std::size_t i = 0; i < count; ++i) table.prefetch_item(batch[i]->hash);
-        for (std::size_t i = 0; i < count; ++i) {
-            if (!visit(*batch[i], at + i * keys.step)) return false;
+        ahead.fetch(count, [&entries](std::size_t i, Entry* entry) { entries[i] = entry; });
+        const std::uint64_t version = db.version();
+        for (std::size_t i = 0; i < count; ++i, at += keys.step) {
+            db.expect(entries[i], version);
+            if (!visit(Key{words[at], hashes[i]}, at)) return false;
         }
     }
     return true;
 }
 
 // MGET key [key ...]
-Status mget(Context& cx) {
+[[gnu::flatten]] Status mget(Context& cx) {
     const KeyWords keys{1, cx.args.words().size(), 1};
     cx.reply().array(keys.end - keys.first);
     each_key(cx, keys, [&cx](const Key& key, std::size_t) {

@@ -10,10 +10,9 @@ namespace keel::string {
 
 [[nodiscard]] inline Result<std::int64_t> integer_of(const Entry* entry) {
     if (entry == nullptr) return 0;
-    const ValueRef held = entry->value();
-    if (held.is_integer()) [[likely]]
-        return held.integer;
-    if (const auto parsed = parse_integer(held.text)) return *parsed;
+    if (entry->is_integer()) [[likely]]
+        return entry->integer();
+    if (const auto parsed = parse_integer(entry->value().text)) return *parsed;
     return errors::kNotInteger;
 }
 

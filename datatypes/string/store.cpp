@@ -29,8 +29,7 @@ ValueRef large_value(Context& cx, Entry* existing, std::size_t word, Blocks bloc
 
 }  // namespace
 
-Entry* store_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline, Blocks blocks) {
-    cx.overwrites(key, existing, Type::string);
+Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline, Blocks blocks) {
     const Bytes text = cx.args.words()[word];
     if (text.size() <= kInlineTextMax) [[likely]]
         return store_value(cx, key, existing, value_of(text), deadline);

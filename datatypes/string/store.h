@@ -16,8 +16,17 @@ namespace keel::string {
 enum class Blocks : std::uint8_t { take, copy };
 
 // Makes `key` hold the word at that place in the request. `existing` is what cx.write(key) gave. Returns the entry.
-Entry* store_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline,
-                  Blocks blocks = Blocks::take);
+Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline, Blocks blocks);
+// The same, with a shortcut for text that replaces text of the same length.
+[[gnu::always_inline]] inline Entry* store_word(Context& cx, const Key& key, Entry* existing, std::size_t word,
+                                                UnixMs deadline, Blocks blocks = Blocks::take) {
+    cx.overwrites(key, existing, Type::string);
+    const Bytes text = cx.args.words()[word];
+    if (existing == nullptr || existing->has_deadline() != (deadline != kNoDeadline) || may_be_integer(text) ||
+        !existing->overwrite_text(text))
+        return store_any_word(cx, key, existing, word, deadline, blocks);
+    return deadline == kNoDeadline ? existing : cx.db().set_deadline(key, existing, deadline);
+}
 
 // The same for any value, whose payload is taken over.
 inline Entry* store_value(Context& cx, const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline) {

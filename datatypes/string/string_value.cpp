@@ -80,13 +80,6 @@ Block* writable_block(Entry& entry, std::size_t capacity) {
     return block;
 }
 
-void reply_text(Reply& reply, const Entry& entry) {
-    const ValueRef held = entry.value();
-    if (held.is_integer()) return reply.bulk(held.integer);
-    if (held.payload != nullptr) return reply.bulk(*static_cast<Block*>(held.payload));
-    reply.bulk(held.text);
-}
-
 std::size_t length(const Entry& entry) {
     IntegerText scratch;
     return entry.text(scratch).size();

@@ -25,9 +25,14 @@ inline constexpr std::size_t kEmbstrMax = 44;
     return {.form = static_cast<std::uint8_t>(StringForm::text), .text = text};
 }
 
+// False for most text that is no integer.
+[[nodiscard]] inline bool may_be_integer(Bytes text) {
+    return text.size() - 1 < kIntegerChars && static_cast<unsigned char>(text[0] - '-') <= '9' - '-';
+}
+
 // The value of a text that is set as a whole. The text must outlive the entry's making.
 [[nodiscard]] inline ValueRef value_of(Bytes text) {
-    if (text.size() <= 20) {
+    if (may_be_integer(text)) {
         if (const auto integer = parse_integer(text)) {
             return {.form = static_cast<std::uint8_t>(integer_form(*integer)), .integer = *integer};
         }
@@ -55,7 +60,12 @@ inline constexpr std::size_t kEmbstrMax = 44;
 [[nodiscard]] Block* writable_block(Entry& entry, std::size_t capacity);
 
 // Replies with the string.
-void reply_text(Reply& reply, const Entry& entry);
+inline void reply_text(Reply& reply, const Entry& entry) {
+    if (entry.has_inline_text()) [[likely]]
+        return reply.bulk(entry.inline_text());
+    if (entry.is_integer()) return reply.bulk(entry.integer());
+    reply.bulk(*static_cast<Block*>(const_cast<Entry&>(entry).payload()));
+}
 
 // Length of the string as text. O(1).
 [[nodiscard]] std::size_t length(const Entry& entry);

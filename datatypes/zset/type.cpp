@@ -94,8 +94,8 @@ bool find(const ValueRef& value, Bytes member, double* score) {
     return found.has_value();
 }
 
-void prefetch(const ValueRef& value, std::uint64_t member_hash, int stage) {
-    if (static_cast<Form>(value.form) == Form::skiplist) ZSetView{value}.big().table.prefetch_stage(member_hash, stage);
+const table::TableCore* member_table(std::uint8_t form, const void* payload) {
+    return static_cast<Form>(form) == Form::skiplist ? &static_cast<const Big*>(payload)->table : nullptr;
 }
 
 std::uint64_t compact(Entry& entry, std::uint64_t cursor) {
@@ -131,7 +131,7 @@ const TypeOps kOps{
     .each = each,
     .walk = walk,
     .find = find,
-    .prefetch = prefetch,
+    .member_table = member_table,
 };
 
 }  // namespace keel::zset

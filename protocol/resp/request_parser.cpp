@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Two ways through. parse_plain() takes the request that nearly all are: multibulk, whole, small numbers; it keeps no
+// Two ways through. each_plain() takes the request that nearly all are: multibulk, whole, small numbers; it keeps no
 // state and touches each byte once. Whatever it does not like it leaves to parse_any(), which goes in steps, can stop
 // after any byte, and is the only one that knows what is wrong:
 //
@@ -24,56 +24,15 @@ namespace {
 // A request that was split keeps the room for this many arguments afterwards.
 constexpr std::size_t kMostIdlePieces = 256;
 
-// Reads "<prefix><1 to 4 digits>\r\n" at `p`; null if anything else stands there, a leading zero included.
-inline const char* short_header(const char* p, const char* end, char prefix, std::size_t& value) {
-    const auto digit = [](char c) { return static_cast<std::size_t>(static_cast<unsigned char>(c)) - '0'; };
-    if (end - p < 4 || *p != prefix) [[unlikely]]
-        return nullptr;
-    std::size_t number = digit(p[1]);
-    if (number > 9) [[unlikely]]
-        return nullptr;
-    p += 2;
-    if (*p != '\r') {
-        if (number == 0) return nullptr;
-        const char* const most = end - p > 4 ? p + 4 : end;
-        do {
-            const std::size_t next = digit(*p);
-            if (next > 9 || ++p == most) return nullptr;
-            number = number * 10 + next;
-        } while (*p != '\r');
-        if (end - p < 2) return nullptr;
-    }
-    if (p[1] != '\n') [[unlikely]]
-        return nullptr;
-    value = number;
-    return p + 2;
-}
-
 }  // namespace
 
 bool RequestParser::parse_plain(Bytes input, ArgumentList& out) {
-    const char* p = input.data();
-    const char* const end = p + input.size();
-    std::size_t count = 0;
-    p = short_header(p, end, '*', count);
-    const std::size_t most = limits_.authenticated ? limits_.max_arguments : kUnauthenticatedArguments;
-    if (!p || count == 0 || count > most) return false;
-    const std::size_t first = out.size();
-    Bytes* to = out.extend(count);
-    for (Bytes* const last = to + count; to != last; ++to) {
-        std::size_t size = 0;
-        p = short_header(p, end, '$', size);
-        if (!p || static_cast<std::size_t>(end - p) < size + 2 || p[size] != '\r' || p[size + 1] != '\n' ||
-            size > limits_.max_bulk_bytes) {
-            out.truncate(first);
-            return false;
-        }
-        *to = Bytes{p, size};
-        p += size + 2;
-    }
-    consumed_ = static_cast<std::size_t>(p - input.data());
-    request_ = {first, count, Bytes{input.data(), consumed_}};
-    return true;
+    const auto keep = [this](const Request& request) {
+        request_ = request;
+        return false;
+    };
+    consumed_ = each_plain(input, out, keep);
+    return consumed_ != 0;
 }
 
 RequestParser::Outcome RequestParser::parse_any(Bytes input, ArgumentList& out) {

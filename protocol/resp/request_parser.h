@@ -92,6 +92,12 @@ class RequestParser {
         return parse_any(input, out);
     }
 
+    // A faster form of next() for a pipeline. Passes the requests at the beginning of `input` to take(const Request&)
+    // until that returns false, and returns the bytes of those requests. Stops before a request that is inline,
+    // incomplete or invalid, or has a number of more than four digits: next() handles those. Requires at_start().
+    template <typename Take>
+    [[nodiscard]] std::size_t each_plain(Bytes input, ArgumentList& out, Take&& take) const;
+
     // After complete: the request. After any outcome: how many bytes of the input are done with.
     [[nodiscard]] const Request& request() const noexcept { return request_; }
     [[nodiscard]] std::size_t consumed() const noexcept { return consumed_; }
@@ -146,6 +152,9 @@ class RequestParser {
         std::size_t filled = 0;  // of the last adopted block, CRLF included
     };
 
+    static constexpr std::size_t kMostPlain = 9999;
+    template <char kPrefix>
+    static const char* plain_header(const char* p, const char* end, std::size_t& value);
     bool parse_plain(Bytes input, ArgumentList& out);
     Outcome parse_any(Bytes input, ArgumentList& out);
     Step step(Bytes input, ArgumentList& out);
@@ -174,5 +183,58 @@ class RequestParser {
     Request request_;
     std::optional<Error> error_;
 };
+
+// Reads "<prefix><1 to 4 digits>\r\n" at `p`; null if anything else stands there, a leading zero included. At least two
+// more bytes follow every valid header, so six can be read.
+template <char kPrefix>
+[[gnu::always_inline]] inline const char* RequestParser::plain_header(const char* p, const char* end,
+                                                                      std::size_t& value) {
+    constexpr std::uint32_t kCrLf = '\r' | '\n' << 8;
+    const auto digit = [p](std::size_t at) { return std::size_t{static_cast<unsigned char>(p[at])} - '0'; };
+    if (end - p < 6) [[unlikely]]
+        return nullptr;
+    // With one digit, the difference from a header of 0 is that digit and nothing else.
+    value = std::rotr(load_le<std::uint32_t>(p) - (kPrefix | '0' << 8 | kCrLf << 16), 8);
+    if (value <= 9) [[likely]]
+        return p + 4;
+    value = digit(1);
+    if (*p != kPrefix || value - 1 > 8) return nullptr;
+    for (std::size_t at = 2; at <= 4; ++at) {
+        if (digit(at) > 9 || (at == 4 && end - p < 7)) return nullptr;
+        value = value * 10 + digit(at);
+        if (load_le<std::uint16_t>(p + at + 1) == kCrLf) return p + at + 3;
+    }
+    return nullptr;
+}
+
+template <typename Take>
+[[gnu::always_inline]] inline std::size_t RequestParser::each_plain(Bytes input, ArgumentList& out, Take&& take) const {
+    if (limits_.max_bulk_bytes < kMostPlain) return 0;
+    const std::size_t most = limits_.authenticated ? limits_.max_arguments : kUnauthenticatedArguments;
+    const char* const end = input.data() + input.size();
+    const char* start = input.data();
+    for (bool more = true; more;) {
+        std::size_t count = 0;
+        const char* p = plain_header<'*'>(start, end, count);
+        if (p == nullptr || count - 1 >= most) break;
+        const std::size_t first = out.size();
+        Bytes* to = out.extend(count);
+        const Bytes* const last = to + count;
+        do {
+            std::size_t size = 0;
+            p = plain_header<'$'>(p, end, size);
+            if (p == nullptr || static_cast<std::size_t>(end - p) < size + 2 ||
+                std::memcmp(p + size, "\r\n", 2) != 0) [[unlikely]] {
+                out.truncate(first);
+                return static_cast<std::size_t>(start - input.data());
+            }
+            *to = Bytes{p, size};
+            p += size + 2;
+        } while (++to != last);
+        more = take(Request{first, count, Bytes{start, static_cast<std::size_t>(p - start)}});
+        start = p;
+    }
+    return static_cast<std::size_t>(start - input.data());
+}
 
 }  // namespace keel

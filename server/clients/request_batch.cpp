@@ -61,7 +61,7 @@ void RequestBatch::add_parsed(Connection& connection, std::span<const Call> call
     for (const Call& call : calls) {
         if (session.parked != Parked::no || session.closing || session.close_after_reply || stopped_) break;
         prefetch(call.words.data());
-        items_.push_back(Item{&connection, call.first_word, call.words.size(), call});
+        items_.emplace_back(&connection, call);
         taken = static_cast<std::size_t>(call.raw.data() - input.data()) + call.raw.size();
         if (items_.size() < kMaxRequests) continue;
         if (run_before(input.substr(taken))) continue;
@@ -88,6 +88,15 @@ void RequestBatch::run_pending_input(Connection& connection) {
     keep_rest(connection, {});
 }
 
+// Adds plain requests (RequestParser::each_plain) while the batch has room, and returns how many bytes they took.
+[[gnu::noinline, gnu::flatten]] std::size_t RequestBatch::add_plain(Connection& connection, Bytes input) {
+    std::size_t room = kMaxRequests - items_.size();
+    return connection.parser.each_plain(input, words_, [&](const Request& request) {
+        items_.emplace_back(&connection, request, &words_);
+        return --room != 0;
+    });
+}
+
 // Adds the requests in `input` to the batch, and returns how many bytes they took. Stops early if the session cannot
 // continue, and after about TurnBudget::kReadBytes: the rest waits for the next iteration.
 std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
@@ -100,14 +109,20 @@ std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
         const std::size_t start = taken;
         parser.limits().authenticated = session.authenticated;
         parser.limits().max_bulk_bytes = deps_.settings.clients.max_bulk_bytes;
+        if (session.authenticated && parser.at_start()) [[likely]] {
+            const std::size_t before = items_.size();
+            taken += add_plain(connection, input.substr(taken, TurnBudget::kReadBytes - taken));
+            requests += items_.size() - before;
+            if (items_.size() == kMaxRequests && !run_before(input.substr(taken))) return input.size();
+            if (taken == input.size() || taken >= TurnBudget::kReadBytes) break;
+            if (taken != start) continue;
+        }
         const auto outcome = parser.next(input.substr(taken), words_);
         taken += parser.consumed();
         if (outcome == RequestParser::Outcome::complete) {
             ++requests;
             const Request& request = parser.request();
-            Item& item = items_.emplace_back(Item{&connection, request.first, request.count, {}});
-            item.call.request_bytes = request.raw.size();
-            item.call.raw = request.raw;
+            Item& item = items_.emplace_back(&connection, request, &words_);
             if (request.raw.empty()) [[unlikely]] {
                 item.call.request_bytes = encoded_bytes(words_.view(request.first, request.count));
                 item.call.is_oversized = connection.oversized_bytes != 0;
@@ -174,55 +189,55 @@ void RequestBatch::reply_protocol_error(Connection& connection) {
 
 // ---- Executing ----
 
-void RequestBatch::prefetch_data() {
+// Resolves the calls, and prefetches their data. The arguments no longer move.
+void RequestBatch::prepare() {
+    static_assert(kMaxRequests <= Prefetcher::kMaxCalls);
+    Dispatcher& dispatcher = deps_.dispatcher;
+    const auto resolve = [&](Item& item) {
+        if (item.word_count == 0) return;
+        item.call.words = words_.view(item.call.first_word, item.word_count);
+        dispatcher.resolve(item.call);
+    };
+    if (items_.size() == 1) return resolve(items_.front());
     ++deps_.stats.prefetch_batches;
     deps_.stats.prefetch_entries += items_.size();
-    Prefetcher& prefetcher = deps_.dispatcher.prefetcher();
-    for (const Item& item : items_) prefetcher.want_key(item.call, *item.connection);
-    prefetcher.prefetch_keys();
-    bool members = false;
-    for (Item& item : items_) members = prefetcher.prefetch_value(item.call, *item.connection) || members;
-    if (!members) return;
-    for (const int stage : {1, 2}) {
-        for (const Item& item : items_) Prefetcher::prefetch_member(item.call, stage);
+    Prefetcher::Batch prefetch{dispatcher.prefetcher()};
+    for (Item& item : items_) {
+        resolve(item);
+        prefetch.add(item.call, *item.connection);
     }
+    prefetch.fetch();
 }
 
 void RequestBatch::run() {
     // Drop the requests of clients that were closed after they were read.
-    std::erase_if(items_, [](const Item& item) { return item.connection == nullptr; });
+    if (std::exchange(has_removed_, false))
+        std::erase_if(items_, [](const Item& item) { return item.connection == nullptr; });
     if (items_.empty()) return;
-    for (Item& item : items_) {
-        if (item.call.list != nullptr) continue;  // an I/O thread has done this
-        item.call.words = words_.view(item.first_word, item.word_count);
-        item.call.list = &words_;
-        item.call.first_word = item.first_word;
-        item.call.stays = true;
-        deps_.dispatcher.resolve(item.call);
-    }
-    if (items_.size() > 1) prefetch_data();
+    prepare();
     deps_.dispatcher.begin_laps();
-    for (std::size_t i = 0; i < items_.size(); ++i) {
-        Connection* connection = items_[i].connection;
+    for (Item& item : items_) {
+        Connection* const connection = item.connection;
         if (connection == nullptr || stopped_) continue;
         Session& session = *connection;
         if (session.closing || session.close_after_reply) continue;
-        running_at_ = i;
+        running_item_ = &item;
         running_ = connection;
-        const Ran ran = deps_.dispatcher.execute(session, items_[i].call);
+        const Ran ran = deps_.dispatcher.execute(session, item.call);
         running_ = nullptr;
         deps_.write_queue.add(*connection);
-        if (ran == Ran::parked) {
-            take_back(*connection, i);
+        if (ran == Ran::parked) [[unlikely]] {
+            take_back(*connection, running_index());
             continue;
         }
-        if (session.parked == Parked::no) deps_.limits.check_output(*connection);
-        if (session.parked == Parked::no && session.output.bytes() >= connection->output_mark) [[unlikely]]
-            session.parked = Parked::output;
-        if (session.parked != Parked::no) [[unlikely]] {
-            take_back(*connection, i + 1);
-            if (session.parked == Parked::output && deps_.budget.spent()) postpone(i + 1);
+        if (session.parked == Parked::no) [[likely]] {
+            deps_.limits.check_output(*connection);
+            if (session.output.bytes() < connection->output_mark && session.parked == Parked::no) [[likely]]
+                continue;
+            if (session.parked == Parked::no) session.parked = Parked::output;
         }
+        take_back(*connection, running_index() + 1);
+        if (session.parked == Parked::output && deps_.budget.spent()) postpone(running_index() + 1);
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
         if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);
     }
@@ -250,7 +265,7 @@ void RequestBatch::take_back(Connection& connection, std::size_t from) {
         items_[i].connection = nullptr;
         if (!std::exchange(found, true)) {  // a large argument is not copied
             first_is_large =
-                connection.parser.put_back(*items_[i].call.list, items_[i].first_word, items_[i].word_count);
+                connection.parser.put_back(*items_[i].call.list, items_[i].call.first_word, items_[i].call.words.size());
             if (first_is_large) {
                 deps_.limits.set_large_argument_bytes(connection, connection.parser.large_argument_bytes());
                 continue;
@@ -277,14 +292,16 @@ void RequestBatch::postpone(std::size_t from) {
 
 void RequestBatch::remove(const Connection& connection) {
     for (Item& item : items_) {
-        if (item.connection == &connection) item.connection = nullptr;
+        if (item.connection != &connection) continue;
+        item.connection = nullptr;
+        has_removed_ = true;
     }
 }
 
 // ---- During a slow script ----
 
 void RequestBatch::take_other_requests(absl::FunctionRef<void(Connection&, Call&)> answer) {
-    for (std::size_t i = running_at_ + 1; i < items_.size(); ++i) {
+    for (std::size_t i = running_index() + 1; i < items_.size(); ++i) {
         Connection* connection = items_[i].connection;
         if (connection == nullptr || connection == running_ || stopped_) continue;
         items_[i].connection = nullptr;

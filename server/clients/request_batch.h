@@ -84,24 +84,37 @@ class RequestBatch {
     static constexpr std::size_t kMaxRequests = 64;
 
     struct Item {
+        Item(Connection* sender, const Call& resolved) : connection(sender), word_count(0), call(resolved) {}
+        Item(Connection* sender, const Request& request, ArgumentList* list)
+            : connection(sender),
+              word_count(request.count),
+              call{.words = {},
+                   .list = list,
+                   .first_word = request.first,
+                   .request_bytes = request.raw.size(),
+                   .raw = request.raw,
+                   .stays = true} {}
+
         Connection* connection;  // null: the request was removed
-        std::size_t first_word;
-        std::size_t word_count;
+        std::size_t word_count;  // until run() sets call.words; 0: an I/O thread has resolved the call
         Call call;
     };
 
     std::size_t parse(Connection& connection, Bytes input);
+    std::size_t add_plain(Connection& connection, Bytes input);
     void keep_rest(Connection& connection, Bytes rest);
-    void prefetch_data();
+    void prepare();
     bool run_before(Bytes rest);
     void take_back(Connection& connection, std::size_t from);
     void postpone(std::size_t from);
+    [[nodiscard]] std::size_t running_index() const { return static_cast<std::size_t>(running_item_ - items_.data()); }
 
     const Dependencies deps_;
     ArgumentList words_;
     std::vector<Item> items_;
     bool stopped_ = false;
-    std::size_t running_at_ = 0;           // the index of the running request
+    bool has_removed_ = false;             // some item may have no connection
+    const Item* running_item_ = nullptr;   // the running request
     const Connection* running_ = nullptr;  // its connection
     Connection* parsing_ = nullptr;        // the connection whose input is being parsed
     std::optional<Bytes> rest_;            // the unparsed part of that input, during run_before()

@@ -39,11 +39,13 @@ class SlotRouter {
 
     // An error: another node answers, or none.
     [[nodiscard]] Status check(Session& session, const Call& call) {
+        return is_local(session, call) ? Status{} : look(session, call);
+    }
+    // The common case of check(), which has no effects: one key, in a stable slot of this node.
+    [[nodiscard]] bool is_local(const Session& session, const Call& call) const {
         const bool has_one_key = call.first_key_at != 0 && call.command->last_key() == call.command->first_key();
-        if (has_one_key && !session_is_special(session) && rules_.serves(slot_of_hash(call.first_key_hash)) &&
-            !has_more_keys(call)) [[likely]]
-            return {};
-        return look(session, call);
+        return has_one_key && !session_is_special(session) && rules_.serves(slot_of_hash(call.first_key_hash)) &&
+               !has_more_keys(call);
     }
     // For a blocked command that is about to run again: its keys may have moved meanwhile.
     [[nodiscard]] Status check_again(Session& session, const Call& call);

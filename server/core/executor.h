@@ -19,8 +19,8 @@ class Executor {
     virtual void resolve(Call& call) const = 0;
     // The same if the command (or its container) is already known; null: there is none.
     virtual void resolve(Call& call, Command* command) const = 0;
-    // Prefetches the first keys of resolved calls that `session` is about to run.
-    virtual void prefetch(std::span<const Call> calls, const Session& session) = 0;
+    // Prefetches the first keys and values of resolved calls that `session` is about to run.
+    virtual void prefetch(std::span<Call> calls, const Session& session) = 0;
     // Checks the ACL permissions of the session's user. A refusal is NOPERM, and is recorded in ACL LOG.
     virtual Status permit(Session& session, const Call& call, acl::Where where) = 0;
 

@@ -4,7 +4,6 @@
 #include "conf/settings/notifications.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "server/metrics/cycle_clock.h"
-#include "server/metrics/stats.h"
 #include "server/observers/blocking.h"
 #include "server/observers/key_events.h"
 #include "server/observers/tracking.h"
@@ -22,6 +21,11 @@ namespace {
 [[gnu::noinline]] void clear_after_telling(Effects& effects) { effects.clear(); }
 
 }  // namespace
+
+bool AfterCommand::has_observers() const {
+    return effects_.heard() || role_.is_replica || settings_.notifications.keyspace_events != 0 || blocking_->any() ||
+           watches_->any() || tracking_->any() || tracking_->key_count() != 0;
+}
 
 bool AfterCommand::drain_all(const Call* call, int db) {
     Effects& effects = effects_;  // read once: the compiler cannot know that it stays

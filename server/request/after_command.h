@@ -8,6 +8,7 @@
 #include "conf/settings_view.h"
 #include "datatypes/command/effects.h"
 #include "server/core/role.h"
+#include "server/metrics/stats.h"
 
 namespace keel {
 
@@ -21,7 +22,6 @@ class Replicator;
 class Snapshots;
 class Tracking;
 class Watches;
-struct Stats;
 
 class AfterCommand {
   public:
@@ -42,6 +42,13 @@ class AfterCommand {
     // What `call` did in the database `db`; null: keys went by themselves (expiry, eviction). Whether there was
     // somebody to tell, but for the log.
     bool drain(const Call* call = nullptr, int db = 0) { return !effects_.empty() && drain_all(call, db); }
+    // Whether anything but the count of changes depends on what a simple command does.
+    [[nodiscard]] bool has_observers() const;
+    // drain() for a simple command while there are none.
+    void drain_unobserved() {
+        stats_.dirty += effects_.dirty();
+        effects_.clear();
+    }
 
   private:
     bool drain_all(const Call* call, int db);

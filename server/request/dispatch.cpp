@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/request/dispatch.h"
 
+#include <algorithm>
 #include <utility>
 
-#include "conf/settings/acl.h"
-#include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
-#include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/request/audit_hooks.h"
 #include "server/request/consistency_prefix.h"
@@ -21,12 +19,6 @@
 namespace keel {
 
 namespace {
-bool is_exec(const Command& command) { return command.is(Flag::unqueued) && command.spec().name == "exec"; }
-
-bool needs_primary(const Session& session, Flag flags) {
-    return has(flags, Flag::write) || (has(flags, Flag::readonly) && !session.reads_replica);
-}
-
 // For a call of CONSISTENCY.
 [[gnu::noinline]] bool has_unparsed_prefix(const Session& session, const Call& call) {
     return call.command != nullptr && session.consistency.prefix == nullptr && session.authenticated &&
@@ -42,339 +34,69 @@ Dispatcher::Dispatcher(Server& server)
           .registry = server.registry,
           .random = server.random,
           .clock = server.clock},
+      admission_(server),
       prefetcher_(server.keyspace) {}
 
 // ---- Ahead ----
 
-void Dispatcher::resolve(Call& call) const { resolve(call, server_.registry.find(call.words[0])); }
+[[gnu::flatten]] void Dispatcher::resolve(Call& call) const { resolve(call, server_.registry.find(call.words[0])); }
 
 void Dispatcher::resolve(Call& call, Command* command) const {
     call.command = command;
-    if (call.command == nullptr) return;
-    if (!call.command->subcommands().empty() && call.words.size() > 1) {
-        // An unknown subcommand leaves the container, which cannot run: gate_known tells the client.
-        if (Command* sub = call.command->subcommand(call.words[1])) call.command = sub;
+    call.is_simple = command != nullptr && command->is_simple_call(call.words.size());
+    if (!call.is_simple) {
+        if (command == nullptr) return;
+        if (!command->subcommands().empty() && call.words.size() > 1) {
+            // An unknown subcommand leaves the container, which cannot run: gate_known tells the client.
+            if (Command* sub = command->subcommand(call.words[1])) call.command = command = sub;
+        }
     }
-    const auto first = static_cast<std::uint32_t>(call.command->first_key());
+    const auto first = static_cast<std::uint32_t>(command->first_key());
     if (first == 0 || first >= call.words.size()) return;
     call.first_key_at = first;
     call.first_key_hash = hash_key(call.words[first]);
 }
 
-void Dispatcher::prefetch(std::span<const Call> calls, const Session& session) {
-    for (const Call& call : calls) prefetcher_.want_key(call, session);
-    prefetcher_.prefetch_keys();
-}
-
-// ---- Gates ----
-
-// Nearly every request passes each gate at its first question. What else a gate asks is a function of its own (check_...), and
-// the first questions are inlined, so the list costs no calls. That is forced: the compiler's choice changes as the code grows.
-
-[[gnu::cold, gnu::noinline]] Dispatcher::Verdict Dispatcher::refuse(Error error) {
-    refusal_ = Status{std::move(error)};
-    return Verdict::refuse;
-}
-
-template <auto... kGates>
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::ask(Session& session, Call& call) {
-    Verdict verdict = Verdict::pass;
-    (void)(((verdict = (this->*kGates)(session, call)) == Verdict::pass) && ...);
-    return verdict;
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::check_gates(Session& session, Call& call) {
-    // A stranger learns nothing, not even which commands exist: whether he is known comes before all else.
-    return ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
-               &Dispatcher::gate_protected, &Dispatcher::gate_queueable, &Dispatcher::gate_permitted,
-               &Dispatcher::gate_locked_keys, &Dispatcher::gate_slot, &Dispatcher::gate_memory, &Dispatcher::gate_disk,
-               &Dispatcher::gate_subscribed, &Dispatcher::gate_loading, &Dispatcher::gate_replica,
-               &Dispatcher::gate_paused, &Dispatcher::gate_consistency>(session, call);
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_authenticated(Session& session, Call& call) {
-    if (session.authenticated) [[likely]]
-        return Verdict::pass;
-    if (call.command != nullptr && call.command->is(Flag::no_auth)) return Verdict::pass;
-    return refuse(errors::kNoAuth);
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_known(Session&, Call& call) {
-    const Command* command = call.command;
-    if (command == nullptr) return refuse(errors::unknown_command(call.words));
-    if (!command->subcommands().empty() && call.words.size() > 1 && command->parent() == nullptr) {
-        return refuse(errors::unknown_subcommand(command->name(), call.words[1]));
+void Dispatcher::prefetch(std::span<Call> calls, const Session& session) {
+    while (!calls.empty()) {
+        const std::span<Call> batch = calls.first(std::min(calls.size(), Prefetcher::kMaxCalls));
+        Prefetcher::Batch prefetch{prefetcher_};
+        for (Call& call : batch) prefetch.add(call, session);
+        prefetch.fetch();
+        calls = calls.subspan(batch.size());
     }
-    return Verdict::pass;
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_arity(Session&, Call& call) {
-    if (call.command->spec().arity.accepts(call.words.size())) [[likely]]
-        return Verdict::pass;
-    return refuse(errors::wrong_arity(call.command->name()));
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_protected(Session& session, Call& call) {
-    if (!call.command->is(Flag::is_protected)) [[likely]]
-        return Verdict::pass;
-    return check_protected(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_protected(Session& session, Call& call) {
-    const bool module = call.command->spec().name == "module" ||
-                        (call.command->parent() != nullptr && call.command->parent()->spec().name == "module");
-    const Protected setting = module ? server_.settings.acl.module_command : server_.settings.acl.debug_command;
-    const bool local = session.unix_socket || session.loopback;
-    if (setting == Protected::yes || (setting == Protected::local && local)) return Verdict::pass;
-    return refuse(errors::protected_command(module ? "MODULE" : "DEBUG",
-                                            module ? "enable-module-command" : "enable-debug-command"));
-}
-
-namespace {
-// The questions about rights that most requests need.
-bool passes_at_once(const Session& session, const Call& call) {
-    const acl::User* const user = session.rights.get();
-    return user != nullptr &&
-           (user->unrestricted() || user->may_always(*call.command) || user->may_at_once(*call.command, call.words) ||
-            user->allows_single_key(*call.command, call.words));
-}
-}  // namespace
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_permitted(Session& session, Call& call) {
-    if (session.rights != nullptr && session.rights->unrestricted()) [[likely]]
-        return Verdict::pass;
-    return check_rights(session, call);
-}
-
-Dispatcher::Verdict Dispatcher::check_rights(Session& session, Call& call) {
-    if (passes_at_once(session, call)) [[likely]]
-        return Verdict::pass;
-    Status permitted =
-        look_up_rights(session, call, session.in_transaction() ? acl::Where::multi : acl::Where::toplevel);
-    if (permitted) [[likely]]
-        return Verdict::pass;
-    return refuse(std::move(permitted).error());
-}
-
-// Before the slot check: a key that is still locked must not be redirected either.
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_locked_keys(Session& session, Call& call) {
-    if (!server_.migrations.has_locks() && server_.keyspace.views.databases == 0) [[likely]]
-        return Verdict::pass;
-    return check_locked_keys(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_locked_keys(Session& session, Call& call) {
-    const bool has_locks = server_.migrations.has_locks();
-    if (has_locks && server_.migrations.awaits_lost_majority(session, call)) return refuse(errors::kNoReplicas);
-    const bool is_deferred = (has_locks && server_.migrations.defer(session, call)) ||
-                             (server_.keyspace.views.databases != 0 && server_.write_gate.defer(session, call));
-    if (!is_deferred) return Verdict::pass;
-    if (session.asking == Asking::current_request) session.asking = Asking::no;  // that was for the previous request
-    return Verdict::park;
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_slot(Session& session, Call& call) {
-    if (!server_.cluster) [[likely]]
-        return Verdict::pass;
-    return check_slot(session, call);
-}
-
-Dispatcher::Verdict Dispatcher::check_slot(Session& session, Call& call) {
-    Status routed = server_.cluster->router().check(session, call);
-    if (routed) [[likely]]
-        return Verdict::pass;
-    if (!routed.error().is(SlotRouter::kHandover)) return refuse(std::move(routed).error());
-    server_.waiters.defer(session, WaitReason::slot_handover);
-    return Verdict::park;
 }
 
 Status Dispatcher::permit(Session& session, const Call& call, acl::Where where) {
-    if (session.authenticated && passes_at_once(session, call)) [[likely]]
-        return {};
-    return look_up_rights(session, call, where);
-}
-
-Status Dispatcher::look_up_rights(Session& session, const Call& call, acl::Where where) {
-    if (!session.authenticated && !call.command->is(Flag::no_auth)) return errors::kNoAuth;
-    acl::Refusal refusal{acl::Denied::command};
-    if (session.rights != nullptr) [[likely]] {
-        const bool selects = session.in_transaction() && session.transaction->selected >= 0;
-        acl::Request request{*call.command, call.words, permit_keys_,
-                             selects ? session.transaction->selected : session.db_index};
-        refusal = session.rights->check(request);
-        if (refusal.what == acl::Denied::no) [[likely]]
-            return {};
-        if (acl::told_by_command(*call.command, refusal)) return {};
-    }
-    audit_denial(server_, session, call, refusal, where);
-    return acl::refused(server_.access, session, call, refusal, where);
-}
-
-// EXEC asks for what its commands ask for, a script for what it declares.
-Flag Dispatcher::wanted_flags(const Session& session, const Call& call) const {
-    const Flag flags = server_.scripting->flags_of(call);
-    return is_exec(*call.command) && session.in_transaction() ? flags | session.transaction->flags : flags;
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_queueable(Session& session, Call& call) {
-    if (!session.in_transaction() || !call.command->is(Flag::no_multi)) [[likely]]
-        return Verdict::pass;
-    return refuse(errors::kNotInsideMulti);
-}
-
-// Whether the command waits for room, or is refused for want of it. What is queued takes memory, too. A script that
-// says nothing of itself may write: it is let in without room, and then refused single commands (Runner::prepare).
-Dispatcher::Need Dispatcher::need_of_memory(const Session& session, const Call& call) const {
-    // Administrative commands are exempt: Sentinel demotes a primary with a transaction.
-    if (session.in_transaction() && !call.command->is(Flag::unqueued) && !call.command->is(Flag::admin))
-        return Need::must;
-    const Flag flags = wanted_flags(session, call);
-    if (has(flags, Flag::denyoom)) return Need::must;
-    return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_memory(Session& session, Call& call) {
-    if (server_.settings.memory.max_bytes == 0) [[likely]]
-        return Verdict::pass;
-    return check_memory(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_memory(Session& session, Call& call) {
-    if (!server_.evictor.over_limit() && !server_.compaction.catching_up() && !call.is_oversized) return Verdict::pass;
-    const Need need = need_of_memory(session, call);
-    if (need == Need::no) return Verdict::pass;
-    const Room room = server_.reclaimer.make_room(&call);
-    begin_laps();  // evicting others is not this command's
-    if (room == Room::enough) return Verdict::pass;
-    if (room == Room::none) return need == Need::must ? refuse(errors::kOom) : Verdict::pass;
-    wait_for_room(session);
-    return Verdict::park;
-}
-
-void Dispatcher::wait_for_room(Session& session) {
-    server_.memory_limit.wait(session.id);
-    session.parked = Parked::room;
-}
-
-// PING too: whoever watches over the server asks with it.
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_disk(Session& session, Call& call) {
-    if (!server_.snapshots.refuses_writes() && server_.append_log.refusal() == nullptr) [[likely]]
-        return Verdict::pass;
-    return check_disk(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_disk(Session& session, Call& call) {
-    const bool snapshot_fails = server_.snapshots.refuses_writes();
-    const Error* const log_fails = server_.append_log.refusal();
-    const bool writes = has(wanted_flags(session, call), Flag::write);
-    if (!writes && call.command->spec().name != "ping") return Verdict::pass;
-    return refuse(snapshot_fails ? Error{errors::kMisconfSnapshot} : Error{*log_fails});
-}
-
-// RESP2 has no way to tell a reply from a message: once subscribed, only a few commands may be sent.
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_subscribed(Session& session, Call& call) {
-    if (!session.subscribed() || session.reply.protocol() == 3) [[likely]]
-        return Verdict::pass;
-    return check_subscribed(call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_subscribed(Call& call) {
-    static constexpr Bytes kAllowed[] = {"ping",       "subscribe",    "unsubscribe", "psubscribe", "punsubscribe",
-                                         "ssubscribe", "sunsubscribe", "quit",        "reset"};
-    for (const Bytes name : kAllowed) {
-        if (call.command->spec().name == name) return Verdict::pass;
-    }
-    return refuse(errors::not_while_subscribed(call.command->name()));
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_loading(Session&, Call& call) {
-    if (!server_.loading.active() || call.command->is(Flag::loading)) [[likely]]
-        return Verdict::pass;
-    return check_loading(call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_loading(Call& call) {
-    // A replica that loads can be told to follow another one, or none.
-    const Bytes name = call.command->spec().name;
-    if (server_.role.is_replica && (name == "replicaof" || name == "slaveof")) return Verdict::pass;
-    return refuse(errors::kLoading);
-}
-
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_paused(Session& session, Call& call) {
-    if (!server_.pause.active()) [[likely]]
-        return Verdict::pass;
-    return check_paused(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_paused(Session& session, Call& call) {
-    if (session.client_class == ClientClass::replica || session.client_class == ClientClass::primary)
-        return Verdict::pass;
-    const Command& command = *call.command;
-    const Flag flags = wanted_flags(session, call);
-    const bool writes = has(flags, Flag::write) || has(flags, Flag::may_replicate) ||
-                        (server_.replicator.is_offset_frozen() && command.name() == "cluster|setslot");
-    if (server_.pause.mode() == Pause::Mode::writes && !writes) return Verdict::pass;
-    if (command.parent() != nullptr && command.parent()->spec().name == "client" && command.spec().name == "unpause")
-        return Verdict::pass;
-    return park(session, Parked::paused);
-}
-
-// What a replica refuses, and a primary with too few of them.
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_replica(Session& session, Call& call) {
-    if (!server_.replicator.restricts()) [[likely]]
-        return Verdict::pass;
-    return check_replica(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_replica(Session& session, Call& call) {
-    if (session.understands_redirect && needs_primary(session, wanted_flags(session, call))) {
-        // During FAILOVER the target may still be a replica, which would redirect the client back.
-        if (auto redirect = server_.replicator.redirect_for(session))
-            return server_.failover.active() ? park(session, Parked::paused) : refuse(*std::move(redirect));
-    }
-    const ErrorText* const hidden = server_.replicator.refusal_of_reads();
-    if (hidden != nullptr && !call.command->is(Flag::stale)) return refuse(*hidden);
-    const ErrorText* const refusal = server_.replicator.refusal_of_writes();
-    if (refusal == nullptr || !has(wanted_flags(session, call), Flag::write)) return Verdict::pass;
-    return refuse(*refusal);
-}
-
-// Last, as it prepares the request to run.
-[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::gate_consistency(Session& session, Call& call) {
-    if (session.is_eventual) [[likely]]
-        return Verdict::pass;
-    return check_consistency(session, call);
-}
-
-[[gnu::noinline]] Dispatcher::Verdict Dispatcher::check_consistency(Session& session, Call& call) {
-    if (server_.audit.refuses(session, call)) return refuse(kMisconfAudit);
-    Result<Ran> admitted = server_.consistency.admit(session, call);
-    if (server_.audit.is_refusing()) session.is_eventual = false;  // so that the next request is checked too
-    if (!admitted) return refuse(std::move(admitted).error());
-    return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
-}
-
-// Not in the first list: nobody else's request comes while a script runs, but through execute_while_busy().
-Dispatcher::Verdict Dispatcher::gate_busy(Session&, Call& call) {
-    if (call.command->is(Flag::allow_busy)) return Verdict::pass;
-    return refuse(server_.scripting->runner.running()->is_function ? errors::kBusyFunction : errors::kBusyScript);
+    return admission_.permit(session, call, where);
 }
 
 // ---- Execute ----
 
-// Every request passes these four one after the other: as one function they save their registers once.
-[[gnu::always_inline]] inline void Dispatcher::set_request(Context& cx, Session& session, const Call& call) {
-    const Command& command = *call.command;
-    cx.args = Args{call.words, command.parent() != nullptr ? std::size_t{2} : std::size_t{1}, replaying_ || session.is_obeyed};
-    cx.command = &command;
-    cx.caller = &session;
-    cx.out = &session.reply;
-    cx.database = &server_.keyspace.db(session.db_index);
+namespace {
+[[gnu::always_inline]] inline void set_call(Context& cx, const Call& call) {
+    cx.command = call.command;
     cx.first_key_at = call.first_key_at;
     cx.first_key_hash = call.first_key_hash;
     cx.list = call.list;
     cx.first_word = call.first_word;
-    server_.keyspace.set_touching(!session.no_touch);
+    cx.database->expect(call.entry, call.entry_version);
+}
+
+[[gnu::always_inline]] inline void set_session(Context& cx, Session& session) {
+    cx.caller = &session;
+    cx.out = &session.reply;
+    cx.database = &cx.keyspace.db(session.db_index);
+    cx.keyspace.set_touching(!session.no_touch);
+}
+}  // namespace
+
+// Every request passes these one after the other: as one function they save their registers once.
+[[gnu::always_inline]] inline void Dispatcher::set_request(Context& cx, Session& session, const Call& call) {
+    const std::size_t name_words = call.command->parent() != nullptr ? 2 : 1;
+    cx.args = Args{call.words, name_words, replaying_ || session.is_obeyed};
+    set_session(cx, session);
+    set_call(cx, call);
 }
 
 // While clients are paused nothing goes by itself, so that what a failover hands over stands still; while data is loaded,
@@ -409,7 +131,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     }
 }
 
-[[gnu::always_inline]] inline void Dispatcher::record(Session& session, Call& call, const Before& before, int db) {
+[[gnu::always_inline]] inline std::uint64_t Dispatcher::record(Session& session, Call& call, const Before& before, int db) {
     lap_ = CycleClock::ticks();
     const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks);
     count(session, *call.command, took_ns, before.errors);
@@ -417,15 +139,30 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]] {
         server_.call_recorder.record(session, call, took_ns, replied);
         audit_result(server_, session, call, db, before.errors);
+        simple_session_ = nullptr;  // the audit log may have begun to refuse commands
     }
+    return took_ns;
+}
+
+[[gnu::always_inline]] inline void Dispatcher::publish(Call& call, int db) {
     if (server_.tracking.any()) [[unlikely]]
         server_.tracking.after(*call.command, call.words);
     if (server_.after_command.drain(&call, db)) [[unlikely]]
         begin_laps();  // telling others is not the next command's
-    // What comes next in this turn sees the time that a slow command took; what is inside of it sees one moment.
+}
+
+// What comes next in this turn sees the time that a slow command took; what is inside of it sees one moment.
+[[gnu::always_inline]] inline void Dispatcher::advance_time(std::uint64_t took_ns) {
     constexpr std::uint64_t kSlowNs = 1'000'000;
     if (took_ns >= kSlowNs && depth_ == 0) [[unlikely]]
         server_.keyspace.set_now(server_.clock.wall_ms());
+}
+
+// A command that waits is counted once it has its answer.
+[[gnu::noinline]] void Dispatcher::suspend(Session& session, Call& call) {
+    audit_blocking(server_, session, call);
+    server_.after_command.drain();
+    begin_laps();
 }
 
 template <Dispatcher::Time time>
@@ -454,13 +191,12 @@ template <Dispatcher::Time time>
     const bool shown = time != Time::again && !command.is(Flag::skip_monitor) && !command.is(Flag::admin);
     if (server_.monitors.any() && shown) [[unlikely]]
         server_.monitors.feed(session, without_secrets(call));
-    // A command that waits is counted once it has its answer.
     if (session.parked == Parked::blocked) [[unlikely]] {
-        audit_blocking(server_, session, call);
-        server_.after_command.drain();
-        begin_laps();
+        suspend(session, call);
     } else {
-        record(session, call, before, db);
+        const std::uint64_t took_ns = record(session, call, before, db);
+        publish(call, db);
+        advance_time(took_ns);
     }
     if (logged) server_.stream.end(session, reply_at);
     running_ = outer;
@@ -518,19 +254,82 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
     return ran;
 }
 
-Ran Dispatcher::execute(Session& session, Call& call) {
+// Beyond admission, this rules out what execute_checked() and run() handle and execute_simple() does not.
+[[gnu::always_inline]] inline bool Dispatcher::allows_simple_run(const Session& session) const {
+    return admission_.admits_simple_commands(session) && session.reply_mode == ReplyMode::on && !session.holds_reply &&
+           !session.is_obeyed && !session.tracker && !replaying_ && !server_.monitors.any() &&
+           !server_.role.is_replica && !server_.settings.process.import_mode;
+}
+
+[[gnu::flatten]] bool Dispatcher::begin_simple_run(Session& session) {
+    if (!allows_simple_run(session)) return false;
+    simple_session_ = &session;
+    checks_each_request_ = admission_.depends_on_request(session);
+    is_observed_ = server_.after_command.has_observers();
+    cx_.args = {};
+    set_session(cx_, session);
+    server_.keyspace.due_keys = DueKeys::remove;
+    return true;
+}
+
+Ran Dispatcher::execute_simple(Session& session, Call& call) {
+    KEEL_DCHECK(allows_simple_run(session) && running_ == nullptr && !session.reply.muted());
+    KEEL_DCHECK(checks_each_request_ == admission_.depends_on_request(session));
+    KEEL_DCHECK(is_observed_ || !server_.after_command.has_observers());
+    KEEL_DCHECK(cx_.caller == &session && cx_.database == &server_.keyspace.db(session.db_index));
+    if (checks_each_request_ && !admission_.admits_request(session, call)) return execute_checked(session, call);
+    cx_.args.restart(call.words, 1);
+    set_call(cx_, call);
+    running_ = &call;
+    running_session_ = &session;
+    session.last_command = call.command;
+    ++session.commands;
+    ++server_.stats.consistency.requests;
+    server_.pubsub.begin_answer(session);
+    const Before before{lap_, session.reply.errors_written(), session.output.bytes()};
+    if (server_.stream.on()) {
+        cx_.list = nullptr;
+        server_.stream.begin();
+    }
+
+    if (const Status status = call.command->run_simple(cx_); !status) [[unlikely]]
+        session.reply.error(status.error());
+
+    if (session.parked == Parked::blocked) [[unlikely]] {  // it continues in slices
+        suspend(session, call);
+    } else {
+        const std::uint64_t took_ns = record(session, call, before, session.db_index);
+        if (is_observed_)
+            publish(call, session.db_index);
+        else
+            server_.after_command.drain_unobserved();
+        advance_time(took_ns);
+    }
+    if (server_.stream.on()) server_.stream.end(session, session.bytes_out + before.output_bytes);
+    running_ = nullptr;
+    running_session_ = nullptr;
+    server_.pubsub.end_answer();
+    if (server_.blocking.has_ready()) [[unlikely]] {
+        simple_session_ = nullptr;
+        server_.blocking.serve();
+    }
+    return Ran::done;
+}
+
+Ran Dispatcher::execute_checked(Session& session, Call& call) {
+    simple_session_ = nullptr;
     if (call.command == prefix_command_ && has_unparsed_prefix(session, call)) [[unlikely]]
         return execute_prefixed(session, call, false);
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
         return Ran::done;
-    const Verdict verdict = check_gates(session, call);
+    const Verdict verdict = admission_.check(session, call);
     if (verdict == Verdict::park) [[unlikely]] {
         if (session.asking == Asking::current_request) session.asking = Asking::next_request;  // it is routed again
         return Ran::parked;
     }
     begin_reply(session);
     if (verdict == Verdict::refuse) [[unlikely]] {
-        reject(session, call, std::move(refusal_).error());
+        reject(session, call, admission_.take_refusal());
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) [[unlikely]] {
         queue(session, call);
     } else {
@@ -726,12 +525,10 @@ void Dispatcher::end_replay() {
 void Dispatcher::execute_while_busy(Session& session, Call& call) {
     if (call.command == prefix_command_ && has_unparsed_prefix(session, call))
         return static_cast<void>(execute_prefixed(session, call, true));
-    const Verdict verdict = ask<&Dispatcher::gate_authenticated, &Dispatcher::gate_known, &Dispatcher::gate_arity,
-                                &Dispatcher::gate_queueable, &Dispatcher::gate_permitted, &Dispatcher::gate_subscribed,
-                                &Dispatcher::gate_loading, &Dispatcher::gate_busy>(session, call);
+    const Verdict verdict = admission_.check_while_busy(session, call);
     begin_reply(session);
     if (verdict == Verdict::refuse) {
-        reject(session, call, std::move(refusal_).error());
+        reject(session, call, admission_.take_refusal());
     } else if (server_.audit.refuses(session, call)) {
         reject(session, call, kMisconfAudit);
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) {

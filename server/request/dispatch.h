@@ -4,15 +4,15 @@
 //
 //     resolve -> gates -> run -> record (statistics, slow log, effects)
 //
-// The gates stand in one list in dispatch.cpp, which says why in that order. Each either lets the request
-// pass, refuses it with an error, or parks the session. While a script runs for long a shorter list asks, which ends
-// with BUSY (execute_while_busy).
+// The gates are in admission.h. Consecutive simple commands (Command::is_simple_call) of one session form a "simple run":
+// the session and the server are checked, and the context is set up, once for all of them.
 //
 // Always true:
 //   1. A refused or parked request has touched nothing.
 //   2. Each request that is answered gets exactly one reply, except where the protocol says otherwise
 //      (subscriptions, CLIENT REPLY).
 //   3. Effects are drained after every command, before the next one runs.
+//   4. During a simple run, allows_simple_run() stays true: anything else that runs ends it. Debug builds check this.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -24,6 +24,7 @@
 #include "datatypes/command/context.h"
 #include "server/core/executor.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/request/admission.h"
 #include "server/request/prefetcher.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
@@ -39,13 +40,13 @@ class Dispatcher final : public Executor {
     // After the commands are registered.
     void set_prefix_command(const Command* command) { prefix_command_ = command; }
     // The session's next request waits until there is memory for it.
-    void wait_for_room(Session& session);
+    void wait_for_room(Session& session) { admission_.wait_for_room(session); }
 
     // ---- Executor
 
     void resolve(Call& call) const override;
     void resolve(Call& call, Command* command) const override;
-    void prefetch(std::span<const Call> calls, const Session& session) override;
+    void prefetch(std::span<Call> calls, const Session& session) override;
     Status permit(Session& session, const Call& call, acl::Where where) override;
     void run_from_script(Session& session, Call& call) override;
     void execute_again(Session& session, Call& call) override;
@@ -62,9 +63,16 @@ class Dispatcher final : public Executor {
     [[nodiscard]] Prefetcher& prefetcher() { return prefetcher_; }
 
     // Commands that run one right after the other share the reading of the clock between them: to be called before the
-    // first of several execute().
-    void begin_laps() { lap_ = CycleClock::ticks(); }
-    Ran execute(Session& session, Call& call);
+    // first of several execute(), and after other work between them. Ends a simple run.
+    void begin_laps() {
+        lap_ = CycleClock::ticks();
+        simple_session_ = nullptr;
+    }
+    Ran execute(Session& session, Call& call) {
+        if (call.is_simple && (&session == simple_session_ || begin_simple_run(session))) [[likely]]
+            return execute_simple(session, call);
+        return execute_checked(session, call);
+    }
     // The calls that stay (Call::stays) go now: what transactions hold of them is copied.
     void end_batch() {
         if (!borrowers_.empty()) keep_lent();
@@ -84,52 +92,12 @@ class Dispatcher final : public Executor {
     [[nodiscard]] Context& context() { return cx_; }
 
   private:
-    enum class Verdict : std::uint8_t { pass, refuse, park };
-    // The request is run again when the session goes on.
-    Verdict park(Session& session, Parked why) {
-        session.parked = why;
-        return Verdict::park;
-    }
-    Verdict refuse(Error error);
-    // The first verdict of these gates that is not to pass.
-    template <auto... kGates>
-    Verdict ask(Session& session, Call& call);
-    Verdict check_gates(Session& session, Call& call);
-    Verdict gate_known(Session& session, Call& call);
-    Verdict gate_arity(Session& session, Call& call);
-    Verdict gate_authenticated(Session& session, Call& call);
-    Verdict gate_protected(Session& session, Call& call);
-    Verdict gate_queueable(Session& session, Call& call);
-    Verdict gate_permitted(Session& session, Call& call);
-    Verdict gate_locked_keys(Session& session, Call& call);
-    Verdict gate_slot(Session& session, Call& call);
-    Verdict gate_memory(Session& session, Call& call);
-    Verdict gate_disk(Session& session, Call& call);
-    Verdict gate_subscribed(Session& session, Call& call);
-    Verdict gate_loading(Session& session, Call& call);
-    Verdict gate_paused(Session& session, Call& call);
-    Verdict gate_replica(Session& session, Call& call);
-    Verdict gate_consistency(Session& session, Call& call);
-    Verdict gate_busy(Session& session, Call& call);
-    // What a gate asks when its first question does not let the request pass.
-    Verdict check_protected(Session& session, Call& call);
-    Verdict check_rights(Session& session, Call& call);
-    Verdict check_locked_keys(Session& session, Call& call);
-    Verdict check_slot(Session& session, Call& call);
-    Verdict check_memory(Session& session, Call& call);
-    Verdict check_disk(Session& session, Call& call);
-    Verdict check_subscribed(Call& call);
-    Verdict check_loading(Call& call);
-    Verdict check_paused(Session& session, Call& call);
-    Verdict check_replica(Session& session, Call& call);
-    Verdict check_consistency(Session& session, Call& call);
-
+    Ran execute_checked(Session& session, Call& call);
+    bool begin_simple_run(Session& session);
+    [[nodiscard]] bool allows_simple_run(const Session& session) const;
+    Ran execute_simple(Session& session, Call& call);
     Ran execute_prefixed(Session& session, Call& call, bool is_busy);
-    Status look_up_rights(Session& session, const Call& call, acl::Where where);
     bool refuse_browser(Session& session, const Call& call);
-    enum class Need : std::uint8_t { no, may, must };
-    [[nodiscard]] Need need_of_memory(const Session& session, const Call& call) const;
-    Flag wanted_flags(const Session& session, const Call& call) const;
     void queue(Session& session, Call& call);
     void keep_lent();
     Error refuse_exec(Session& session, const Error& error);
@@ -148,23 +116,29 @@ class Dispatcher final : public Executor {
         std::uint64_t errors;
         std::size_t output_bytes;
     };
-    void record(Session& session, Call& call, const Before& before, int db);
+    // Returns the nanoseconds that the command took.
+    std::uint64_t record(Session& session, Call& call, const Before& before, int db);
+    void publish(Call& call, int db);
+    void advance_time(std::uint64_t took_ns);
+    void suspend(Session& session, Call& call);
     void begin_reply(Session& session);
     static void resume_reply(Session& session);
     void end_reply(Session& session);
 
     Server& server_;
     Context cx_;
-    Status refusal_{};                 // of the gate that refused last
+    Admission admission_;
     std::deque<Context> inner_;        // of commands inside the one that runs, by depth
     std::size_t depth_ = 0;            // how many of them are in use
     std::vector<Session*> borrowers_;  // whose transactions may hold calls of the batch that runs
     std::optional<Context> replay_;    // while a log is replayed
     bool replaying_ = false;           // a command of it runs, or of a primary's stream
-    KeyList permit_keys_;              // of the request that permit() looks at
     std::uint64_t lap_ = 0;            // when what runs began, in ticks: where what ran before it ended
     const Call* running_ = nullptr;
     const Session* running_session_ = nullptr;
+    const Session* simple_session_ = nullptr;  // of the simple run; null: there is none
+    bool checks_each_request_ = false;         // in that run: Admission::depends_on_request()
+    bool is_observed_ = false;                 // in that run: AfterCommand::has_observers()
     Prefetcher prefetcher_;
     const Command* prefix_command_ = nullptr;  // CONSISTENCY
     std::int64_t moment_us_ = 0;        // see moment_us(); 0 until a command inside of the running one asks

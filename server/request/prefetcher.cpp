@@ -6,47 +6,47 @@
 
 namespace keel {
 
-void Prefetcher::prefetch_keys() {
-    fetched_entry_ = nullptr;
-    keys_ahead_.fetch();
-}
-
 namespace {
 // For a packed value that is read whole: the hardware prefetcher starts only after some misses.
 void prefetch_behind(const void* value) {
     constexpr std::size_t kLine = 64;
     constexpr std::size_t kLines = 8;
-    for (std::size_t i = 1; i < kLines; ++i) prefetch(static_cast<const char*>(value) + i * kLine);
+    for (std::size_t i = 1; i < kLines; ++i) prefetch(value, i * kLine);
 }
 }  // namespace
 
-const Entry* Prefetcher::entry_ahead(const Call& call, const Session& session) {
-    if (fetched_entry_ == nullptr || fetched_value_ != call.first_key_hash) {
-        const Bytes key = call.words[call.first_key_at];
-        fetched_entry_ = keyspace_.db(session.db_index).table().find(key, call.first_key_hash);
-        fetched_value_ = call.first_key_hash;
-        if (fetched_entry_ != nullptr && fetched_entry_->type() != Type::string) prefetch(fetched_entry_->payload());
+void Prefetcher::fetch(std::size_t count, bool has_collections) {
+    keys_.fetch(count, [this](std::size_t i, Entry* entry) { calls_[i]->entry = entry; });
+    if (has_collections) fetch_values(count);
+}
+
+// An entry may be that of another key, of any type. That only wastes a prefetch.
+[[gnu::noinline]] void Prefetcher::fetch_values(std::size_t count) {
+    struct Member {
+        const table::TableCore* table;
+        std::uint64_t hash;
+    };
+    std::array<Member, kMaxCalls> wanted;  // NOLINT(cppcoreguidelines-pro-type-member-init): filled below
+    std::size_t members = 0;
+    for (const Call* call : std::span{calls_.data(), count}) {
+        const Entry* const entry = call->entry;
+        if (entry == nullptr || entry->is_string()) continue;
+        const void* const payload = entry->payload();
+        prefetch(payload);
+        const bool is_hash = entry->type() == Type::hash;
+        if (call->first_key_at + 1 == call->words.size()) {
+            if (is_hash) prefetch_behind(payload);
+            continue;
+        }
+        if (!call->command->names_members()) continue;
+        const auto member_table = type_ops(entry->type()).member_table;
+        const table::TableCore* const table = member_table != nullptr ? member_table(entry->form(), payload) : nullptr;
+        if (table == nullptr) continue;
+        wanted[members++] = {table, hash_bytes(is_hash ? call->words[call->first_key_at + 1] : call->words.back())};
     }
-    return fetched_entry_;
-}
-
-bool Prefetcher::prefetch_value(Call& call, const Session& session) {
-    if (call.first_key_at == 0) return false;
-    const Group group = call.command->spec().group;
-    if (group == Group::string || group == Group::generic) return false;  // the value is usually in the entry
-    const Entry* entry = entry_ahead(call, session);
-    if (entry == nullptr || entry->type() == Type::string) return false;
-    const std::size_t member_at = group == Group::hash ? call.first_key_at + 1 : call.words.size() - 1;
-    if (group == Group::hash && member_at == call.words.size()) prefetch_behind(entry->payload());
-    if (type_ops(entry->type()).prefetch == nullptr || member_at <= call.first_key_at) return false;
-    if (member_at >= call.words.size()) return false;
-    call.ahead = entry;
-    call.member_hash = hash_bytes(call.words[member_at]);
-    return true;
-}
-
-void Prefetcher::prefetch_member(const Call& call, int stage) {
-    if (call.ahead != nullptr) type_ops(call.ahead->type()).prefetch(call.ahead->value(), call.member_hash, stage);
+    for (std::size_t i = 0; i < members; ++i) members_[i] = {*wanted[i].table, wanted[i].hash};
+    for (std::size_t i = 0; i < members; ++i) members_[i].prefetch_lines();
+    for (std::size_t i = 0; i < members; ++i) prefetch(members_[i].candidate());
 }
 
 }  // namespace keel

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Prefetches the memory that the requests of a batch will touch. Each step reads what the previous one has prefetched, so take
-// each step for the whole batch, in this order.
+// Prefetches the memory that the requests of a batch will touch: the entry of each first key, its value, and the member that
+// the command names. Each step reads what the previous one has prefetched, and is taken for the whole batch. The entries are
+// left in the calls, so that their commands need not search again.
 #pragma once
 
-#include <cstdint>
+#include <array>
+#include <cstddef>
 
 #include "datatypes/keyspace/keys_ahead.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -15,27 +17,39 @@ namespace keel {
 
 class Prefetcher {
   public:
+    static constexpr std::size_t kMaxCalls = 64;
+
     explicit Prefetcher(Keyspace& keyspace) : keyspace_(keyspace) {}
 
-    void want_key(const Call& call, const Session& session) {
-        if (call.first_key_at != 0) keys_ahead_.add(keyspace_.db(session.db_index).table(), call.first_key_hash);
-    }
-    // The entries of the first keys.
-    void prefetch_keys();
-    // The value, if it has members. Returns true if one of them is worth prefetching too.
-    bool prefetch_value(Call& call, const Session& session);
-    // That member's table line (stage 1), and the member (stage 2): the first that a hash command names, and the last argument
-    // of other commands.
-    static void prefetch_member(const Call& call, int stage);
+    // Up to kMaxCalls resolved calls. No command may run between add() and fetch().
+    class Batch {
+      public:
+        explicit Batch(Prefetcher& prefetcher) : prefetcher_(prefetcher) {}
+
+        [[gnu::always_inline]] void add(Call& call, const Session& session) {
+            if (call.first_key_at == 0) return;
+            const Database& db = prefetcher_.keyspace_.db(session.db_index);
+            call.entry_version = db.version();
+            prefetcher_.calls_[count_] = &call;
+            prefetcher_.keys_.add(count_++, db.table(), call.first_key_hash);
+            has_collections_ |= call.command->has_collection();
+        }
+        void fetch() const { prefetcher_.fetch(count_, has_collections_); }
+
+      private:
+        Prefetcher& prefetcher_;
+        std::size_t count_ = 0;
+        bool has_collections_ = false;
+    };
 
   private:
-    const Entry* entry_ahead(const Call& call, const Session& session);
+    void fetch(std::size_t count, bool has_collections);
+    void fetch_values(std::size_t count);
 
     Keyspace& keyspace_;
-    KeysAhead keys_ahead_;
-    // The key whose value was prefetched last. The entry is valid only while no command runs.
-    std::uint64_t fetched_value_ = 0;
-    const Entry* fetched_entry_ = nullptr;
+    std::array<Call*, kMaxCalls> calls_{};
+    KeysAhead<kMaxCalls> keys_{};
+    std::array<table::TableCore::Probe, kMaxCalls> members_{};
 };
 
 }  // namespace keel

@@ -20,9 +20,10 @@ struct Call {
     Command* command = nullptr;    // with its subcommand resolved; null: unknown
     std::uint64_t first_key_hash = 0;
     std::uint32_t first_key_at = 0;  // word of the first key, 0 for none
-    // While a batch is fetched ahead: the entry of the first key, and the hash of the member that is asked for in it.
-    const Entry* ahead = nullptr;
-    std::uint64_t member_hash = 0;
+    bool is_simple = false;          // Command::is_simple_call()
+    // From the prefetch of the first key, for Database::expect(), which knows whether the entry is still valid.
+    Entry* entry = nullptr;
+    std::uint64_t entry_version = 0;
     std::size_t request_bytes = 0;  // as it was sent; 0: it came otherwise than from a client just now
     Bytes raw{};                    // as it was sent, in multibulk; empty: the words would have to be encoded
     bool stays = false;             // it and its words stay where they are until Dispatcher::end_batch()

@@ -39,7 +39,6 @@ void CommandQueue::copy(const Call& call) {
     Call& queued = calls_.emplace_back(call);
     queued.list = nullptr;
     queued.first_word = words_.size();
-    queued.ahead = nullptr;
     queued.stays = false;
     for (const Bytes word : call.words) argument_bytes_ += word.size() + sizeof(void*);
     if (call.raw.empty()) [[unlikely]] {
