@@ -172,13 +172,17 @@ std::string with_code(Bytes text) {
 
 namespace {
 
-// The field of the table at the top of the stack, put above it if it has this type.
-bool push_field(lua_State* lua, const char* name, int type) {
-    lua_pushstring(lua, name);
+// Replaces the name at the top of the stack with that field of the table below, if it has this type; otherwise pops it.
+bool look_up_field(lua_State* lua, int type) {
     lua_rawget(lua, -2);
     if (lua_type(lua, -1) == type) return true;
     lua_pop(lua, 1);
     return false;
+}
+
+bool push_field(lua_State* lua, const char* name, int type) {
+    lua_pushstring(lua, name);
+    return look_up_field(lua, type);
 }
 
 std::size_t count_items(lua_State* lua) {
@@ -246,22 +250,27 @@ class ReplyWriter {
             reply_.null();
     }
 
+    bool push_named(Name name, int type) {
+        vm_.push_name(lua_, name);
+        return look_up_field(lua_, type);
+    }
+
     void table() {
-        if (push_field(lua_, "err", LUA_TSTRING)) {
+        if (push_named(Name::err, LUA_TSTRING)) {
             lua_pop(lua_, 1);
             bool counted = false;
             Bytes text = error_of_table(lua_, -1, counted);
             while (text.ends_with('\r') || text.ends_with('\n')) text.remove_suffix(1);
             return error(text, counted);
         }
-        if (push_field(lua_, "ok", LUA_TSTRING)) return pop_after([this] { reply_.simple(bytes_at(lua_, -1)); });
-        if (push_field(lua_, "double", LUA_TNUMBER))
+        if (push_named(Name::ok, LUA_TSTRING)) return pop_after([this] { reply_.simple(bytes_at(lua_, -1)); });
+        if (push_named(Name::real, LUA_TNUMBER))
             return pop_after([this] { reply_.number(lua_tonumber(lua_, -1)); });
-        if (push_field(lua_, "map", LUA_TTABLE)) return pop_after([this] { map(); });
-        if (push_field(lua_, "set", LUA_TTABLE)) return pop_after([this] { set(); });
-        if (push_field(lua_, "big_number", LUA_TSTRING))
+        if (push_named(Name::map, LUA_TTABLE)) return pop_after([this] { map(); });
+        if (push_named(Name::set, LUA_TTABLE)) return pop_after([this] { set(); });
+        if (push_named(Name::big_number, LUA_TSTRING))
             return pop_after([this] { reply_.big_number(on_one_line(bytes_at(lua_, -1))); });
-        if (push_field(lua_, "verbatim_string", LUA_TTABLE)) {
+        if (push_named(Name::verbatim_string, LUA_TTABLE)) {
             const bool written = verbatim();
             lua_pop(lua_, 1);
             if (written) return;

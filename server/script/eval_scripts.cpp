@@ -20,19 +20,21 @@ Sha sha_of(Bytes source) {
 std::optional<Sha> parse_sha(Bytes hex) {
     Sha sha{};
     if (hex.size() != 2 * sha.size()) return std::nullopt;
-    for (std::size_t i = 0; i < hex.size(); ++i) {
-        const char c = hex[i];
-        unsigned digit = 0;
-        if (c >= '0' && c <= '9')
-            digit = static_cast<unsigned>(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            digit = static_cast<unsigned>(c - 'a' + 10);
-        else if (c >= 'A' && c <= 'F')
-            digit = static_cast<unsigned>(c - 'A' + 10);
-        else
-            return std::nullopt;
-        sha[i / 2] = static_cast<std::uint8_t>(unsigned{sha[i / 2]} << 4U | digit);
+    static constexpr auto kDigits = [] {
+        std::array<std::uint8_t, 256> digits{};
+        digits.fill(16);
+        for (std::uint8_t i = 0; i < 16; ++i)
+            digits[static_cast<unsigned char>("0123456789abcdef"[i])] = digits[static_cast<unsigned char>("0123456789ABCDEF"[i])] = i;
+        return digits;
+    }();
+    unsigned all = 0;
+    for (std::size_t i = 0; i < sha.size(); ++i) {
+        const unsigned high = kDigits[static_cast<unsigned char>(hex[2 * i])];
+        const unsigned low = kDigits[static_cast<unsigned char>(hex[2 * i + 1])];
+        all |= high | low;
+        sha[i] = static_cast<std::uint8_t>(high << 4U | low);
     }
+    if (all > 15) return std::nullopt;
     return sha;
 }
 

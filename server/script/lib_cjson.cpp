@@ -17,6 +17,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/base/number.h"
 #include "server/script/json_reader.h"
 #include "server/script/sandbox.h"
 #include "server/script/vm.h"
@@ -144,6 +145,14 @@ class Writer {
             }
         }
         char text[40];
+        // "%g" prints an integer in full if it has no more digits than the precision.
+        if (value != 0 && std::abs(value) < 1e14 && value == std::trunc(value)) {
+            const std::size_t size = write_integer(text, static_cast<std::int64_t>(value));
+            if (size <= static_cast<std::size_t>(options_.precision)) {
+                out_.append(text, size);
+                return;
+            }
+        }
         const int size = std::snprintf(text, sizeof text, "%.*g", options_.precision, value);
         out_.append(text, static_cast<std::size_t>(size));
     }

@@ -197,10 +197,12 @@ void Runner::enter(lua_State* lua, Frame& frame) {
         push_list(lua, frame.arguments);
     } else {
         program.vm->push_globals();
+        program.vm->push_name(lua, Name::keys);
         push_list(lua, frame.keys);
-        lua_setfield(lua, -2, "KEYS");
+        lua_rawset(lua, -3);
+        program.vm->push_name(lua, Name::argv);
         push_list(lua, frame.arguments);
-        lua_setfield(lua, -2, "ARGV");
+        lua_rawset(lua, -3);
         lua_pop(lua, 1);
         lua_rawgeti(lua, LUA_REGISTRYINDEX, program.handle);
     }

@@ -2,7 +2,7 @@
 #include "server/script/vm.h"
 
 #include <algorithm>
-#include <cstdlib>
+#include <iterator>
 #include <utility>
 
 #include "protocol/base/check.h"
@@ -22,6 +22,18 @@ constexpr std::int64_t kStepsBetweenPauses = 10'000;
 constexpr std::uint64_t kLongNs = 2'000'000;
 constexpr std::size_t kLargeBlockBytes = std::size_t{1} << 18;
 constexpr std::size_t kBytesOfStep = 64;
+constexpr std::size_t kSmallHeapBytes = std::size_t{1} << 20;
+constexpr const char* kNames[] = {"KEYS", "ARGV", "err", "ok", "double", "map", "set", "big_number", "verbatim_string"};
+
+struct Guarded {
+    absl::FunctionRef<void(lua_State*)> work;
+};
+int run_guarded(lua_State* lua) {
+    auto* guarded = static_cast<Guarded*>(lua_touserdata(lua, 1));
+    lua_settop(lua, 0);
+    guarded->work(lua);
+    return 0;
+}
 
 }  // namespace
 
@@ -29,23 +41,45 @@ void* Vm::allocate(void* self, void* old, std::size_t old_size, std::size_t size
     auto& vm = *static_cast<Vm*>(self);
     if (size == 0) {
         vm.bytes_ -= old_size;
-        std::free(old);
+        if (old != nullptr) vm.blocks_.release(old, old_size);
         return nullptr;
     }
-    if (size > old_size && (size > kMostBytes || vm.bytes_ - old_size + size > kMostBytes)) return nullptr;
-    void* const memory = std::realloc(old, size);
-    if (memory != nullptr) vm.bytes_ += size - old_size;
+    if (old == nullptr && vm.bytes_ <= kMostBytes - BlockCache::kMaxBlockBytes) {
+        if (void* const block = vm.blocks_.reuse(size)) {
+            vm.bytes_ += size;
+            return block;
+        }
+    }
+    return vm.reallocate(old, old_size, size);
+}
+
+[[gnu::noinline]] void* Vm::reallocate(void* old, std::size_t old_size, std::size_t size) {
+    if (size > old_size && (size > kMostBytes || bytes_ - old_size + size > kMostBytes)) return nullptr;
+    void* const memory = blocks_.resize(old, old_size, size);
+    if (memory != nullptr) bytes_ += size - old_size;
     if (size >= kLargeBlockBytes) [[unlikely]]
-        vm.note_large(size);
+        note_large(size);
     return memory;
 }
 
 Vm::Vm(bool unsafe_functions) {
     lua_ = lua_newstate(&Vm::allocate, this);
     KEEL_CHECK(lua_ != nullptr);
+    const auto keep_guard = [](lua_State* lua) {
+        lua_pushcfunction(lua, run_guarded);
+        *static_cast<int*>(lua_touserdata(lua, 1)) = luaL_ref(lua, LUA_REGISTRYINDEX);
+        return 0;
+    };
+    const bool has_guard = lua_cpcall(lua_, keep_guard, &guard_) == 0;
+    KEEL_CHECK(has_guard);
     std::string error;
     const bool built = protect(
         [&](lua_State* lua) {
+            static_assert(std::size(kNames) == std::tuple_size_v<decltype(names_)>);
+            for (std::size_t i = 0; i < names_.size(); ++i) {
+                lua_pushstring(lua, kNames[i]);
+                names_[i] = luaL_ref(lua, LUA_REGISTRYINDEX);
+            }
             open_safe_libraries(lua, unsafe_functions);
             lua_pushvalue(lua, LUA_GLOBALSINDEX);
             globals_ = luaL_ref(lua, LUA_REGISTRYINDEX);
@@ -79,22 +113,12 @@ Vm::Vm(bool unsafe_functions) {
 
 Vm::~Vm() { lua_close(lua_); }
 
-namespace {
-struct Guarded {
-    absl::FunctionRef<void(lua_State*)> work;
-};
-int run_guarded(lua_State* lua) {
-    auto* guarded = static_cast<Guarded*>(lua_touserdata(lua, 1));
-    lua_settop(lua, 0);
-    guarded->work(lua);
-    return 0;
-}
-}  // namespace
-
 bool Vm::protect(absl::FunctionRef<void(lua_State*)> work, std::string& error) {
     Guarded guarded{work};
     const int top = lua_gettop(lua_);
-    const bool done = lua_cpcall(lua_, run_guarded, &guarded) == 0;
+    lua_rawgeti(lua_, LUA_REGISTRYINDEX, guard_);  // lua_cpcall() would allocate a closure each time
+    lua_pushlightuserdata(lua_, &guarded);
+    const bool done = lua_pcall(lua_, 1, 0, 0) == 0;
     if (done && bytes_ > kMostBytes / 2) [[unlikely]]
         collect_all();
     if (done) return true;
@@ -204,6 +228,7 @@ void Vm::on_count(lua_State* lua, lua_Debug*) { of(lua).pause(lua); }
 
 void Vm::pause(lua_State* lua) {
     steps_left_ = kStepsBetweenPauses;
+    pace_collector();
     if (pause_ == nullptr) return;
     const std::uint64_t now = CycleClock::ticks();
     const bool slow = CycleClock::ns(now - paused_at_) > kLongNs;
@@ -221,6 +246,7 @@ void Vm::pause(lua_State* lua) {
 // Whoever asks for much memory will fill it: that counts, too, but an allocation is no place for a pause. (A hook may
 // be set anywhere. What runs in a coroutine has its pause a little later.)
 void Vm::note_large(std::size_t size) {
+    pace_collector();
     steps_left_ -= static_cast<std::int64_t>(size / kBytesOfStep);
     if (steps_left_ < 0 && pause_ != nullptr && !killing_) set_pace(lua_, on_count, kInstructionsWhenSlow);
 }
@@ -243,11 +269,23 @@ void Vm::end() {
 
 // ---- Garbage ----
 
-void Vm::collect_some() {
-    constexpr unsigned kRunsBetween = 50;
-    if (++runs_ % kRunsBetween == 0) lua_gc(lua_, LUA_GCSTEP, 2);
+// Each cycle marks the libraries and all scripts. While the heap is small, it may grow fourfold between cycles instead of
+// twofold. Setting that only stores a number, so it is safe inside the allocator.
+void Vm::pace_collector() {
+    const bool is_small = bytes_ < kSmallHeapBytes;
+    if (is_small != std::exchange(is_heap_small_, is_small)) lua_gc(lua_, LUA_GCSETPAUSE, is_small ? 400 : 200);
 }
 
-void Vm::collect_all() { lua_gc(lua_, LUA_GCCOLLECT, 0); }
+void Vm::collect_some() {
+    constexpr unsigned kRunsBetween = 50;
+    if (++runs_ % kRunsBetween != 0) return;
+    pace_collector();
+    if (!is_heap_small_) lua_gc(lua_, LUA_GCSTEP, 2);
+}
+
+void Vm::collect_all() {
+    lua_gc(lua_, LUA_GCCOLLECT, 0);
+    blocks_.trim();
+}
 
 }  // namespace keel::script

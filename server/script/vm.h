@@ -22,13 +22,18 @@
 
 #include <absl/functional/function_ref.h>
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 
+#include "server/script/block_cache.h"
 #include "server/script/lua.h"
 
 namespace keel::script {
+
+// Strings that each run needs. They are kept in the registry, which is faster than creating them from text.
+enum class Name : std::uint8_t { keys, argv, err, ok, real, map, set, big_number, verbatim_string };
 
 class Vm {
   public:
@@ -55,6 +60,9 @@ class Vm {
     void publish(const char* name);
     // Puts the real globals on the stack.
     void push_globals() const { lua_rawgeti(lua_, LUA_REGISTRYINDEX, globals_); }
+    void push_name(lua_State* lua, Name name) const {
+        lua_rawgeti(lua, LUA_REGISTRYINDEX, names_[static_cast<std::size_t>(name)]);
+    }
     // Other globals than the real ones, a table at the top of the stack that is taken, until they are given back.
     void replace_globals();
     void restore_globals();
@@ -90,20 +98,27 @@ class Vm {
     static void* allocate(void* self, void* old, std::size_t old_size, std::size_t size);
     static void on_count(lua_State* lua, lua_Debug* where);
     void pause(lua_State* lua);
+    void* reallocate(void* old, std::size_t old_size, std::size_t size);
     void note_large(std::size_t size);
+    void pace_collector();
     void set_global_source();
 
     lua_State* lua_ = nullptr;
     std::size_t bytes_ = 0;
     int globals_ = LUA_NOREF;
     int front_ = LUA_NOREF;
+    int guard_ = LUA_NOREF;  // the function that protect() calls
+    std::array<int, static_cast<std::size_t>(Name::verbatim_string) + 1> names_{};
     unsigned runs_ = 0;
+    bool is_heap_small_ = false;
 
     Pause pause_ = nullptr;
     void* pause_who_ = nullptr;
     std::int64_t steps_left_ = 0;
     std::uint64_t paused_at_ = 0;  // CycleClock
     bool killing_ = false;
+
+    BlockCache blocks_;
 };
 
 // Puts the compiled chunk on the stack and returns 0, or why it cannot be compiled. Inside protect().
