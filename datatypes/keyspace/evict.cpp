@@ -28,7 +28,7 @@ std::int64_t Evictor::slice_us() const {
     return static_cast<std::int64_t>(us);
 }
 
-Room Evictor::make_room(std::int64_t budget_us) {
+Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     if (!over_limit()) return Room::enough;
     if (!may_evict()) return Room::none;
     constexpr int kBetweenClockReadings = 16;
@@ -46,7 +46,9 @@ Room Evictor::make_room(std::int64_t budget_us) {
             room = Room::enough;
             break;
         }
-        const bool long_since = std::exchange(walked_, false) || evicted % kBetweenClockReadings == 0;
+        if (evicted < untimed) continue;
+        const bool long_since =
+            std::exchange(walked_, false) || evicted % kBetweenClockReadings == 0 || evicted == untimed;
         if (long_since && clock_.steady_us() - start > budget_us) break;
     }
     keep_names();
@@ -108,21 +110,23 @@ double Evictor::share() const {
 
 bool Evictor::find_candidates() {
     walked_ = true;
-    const std::size_t looked_at = look_at_segments();
-    if (looked_at != 0) keep_worst(looked_at);
-    return looked_at != 0;
+    std::vector<Sample> samples = look_at_segments();
+    if (!samples.empty()) keep_worst(samples);
+    return !samples.empty();
 }
 
-// Makes candidates of all keys in the next segments that the policy may evict; returns how many.
-std::size_t Evictor::look_at_segments() {
+// All keys in the next segments that the policy may evict.
+std::vector<Evictor::Sample> Evictor::look_at_segments() {
     constexpr std::size_t kEnough = 64;  // keys
     constexpr int kMostInVain = 32;      // segments in which no key has a deadline
     const int databases = keyspace_.count();
     const int first_db = db_;
     const std::uint64_t first_segment = segment_;
+    std::vector<Sample> samples;
+    samples.reserve(3 * kEnough);
     int passed = 0;
     int in_vain = 0;
-    while (candidates_.size() < kEnough && in_vain < kMostInVain && passed <= databases) {
+    while (samples.size() < kEnough && in_vain < kMostInVain && passed <= databases) {
         const Database& db = keyspace_.db(db_);
         segment_ = db.table().segment_from(segment_);
         // Once around: a candidate that stands here twice would be freed twice.
@@ -133,27 +137,29 @@ std::size_t Evictor::look_at_segments() {
             ++passed;
             continue;
         }
-        const std::size_t before = candidates_.size();
+        const std::size_t before = samples.size();
         bool empty = true;  // as many are beside a child, when a table does not shrink
+        const bool hides_keys = keyspace_.hidden_slots() != nullptr;
+        const bool needs_deadline = volatile_only();
         db.table().each_of(segment_++, [&](Entry* entry) {
-            if (db.is_hidden(entry->key())) return;
+            if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
-            if (volatile_only() && !entry->has_deadline()) return;
-            candidates_.push_back(
-                {score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry, {}});
+            if (needs_deadline && !entry->has_deadline()) return;
+            samples.push_back({score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry});
         });
-        if (!empty && candidates_.size() == before) ++in_vain;
+        if (!empty && samples.size() == before) ++in_vain;
     }
-    return candidates_.size();
+    return samples;
 }
 
-void Evictor::keep_worst(std::size_t looked_at) {
-    const auto better = [](const Candidate& a, const Candidate& b) { return a.score > b.score; };
+void Evictor::keep_worst(std::vector<Sample>& samples) {
+    const std::size_t looked_at = samples.size();
+    const auto better = [](const Sample& a, const Sample& b) { return a.score > b.score; };
     const auto wanted = static_cast<std::size_t>(std::ceil(static_cast<double>(looked_at) * share()));
-    const auto end = candidates_.begin() + static_cast<std::ptrdiff_t>(std::clamp<std::size_t>(wanted, 1, looked_at));
-    std::partial_sort(candidates_.begin(), end, candidates_.end(), better);
-    candidates_.erase(end, candidates_.end());
-    std::reverse(candidates_.begin(), candidates_.end());
+    const auto end = samples.begin() + static_cast<std::ptrdiff_t>(std::clamp<std::size_t>(wanted, 1, looked_at));
+    std::partial_sort(samples.begin(), end, samples.end(), better);
+    for (auto sample = std::make_reverse_iterator(end); sample != samples.rend(); ++sample)
+        candidates_.push_back({sample->score, sample->db, sample->entry, {}});
 }
 
 // Pointers are good for one call only.

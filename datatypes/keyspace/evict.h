@@ -56,8 +56,11 @@ class Evictor {
     [[nodiscard]] bool over_limit() const { return settings_.max_bytes != 0 && used_() > settings_.max_bytes; }
     // Bytes up to maxmemory, which must be set.
     [[nodiscard]] std::uint64_t free_bytes() const { return settings_.max_bytes - std::min(settings_.max_bytes, used_()); }
-    // Evicts until used memory is within the limit, for about `budget_us` at most.
-    Room make_room(std::int64_t budget_us);
+    // Bytes above maxmemory, which must be set.
+    [[nodiscard]] std::uint64_t excess_bytes() const { return std::max(used_(), settings_.max_bytes) - settings_.max_bytes; }
+    // Evicts until used memory is within the limit, for about `budget_us` at most. The first `untimed` keys are evicted
+    // whatever the time.
+    Room make_room(std::int64_t budget_us, int untimed = 0);
     // Memory is above the limit, but will be within it once the background thread has freed what it was given.
     [[nodiscard]] bool waits_for_background() const {
         const std::uint64_t coming = keyspace_.bytes_being_freed();
@@ -83,12 +86,18 @@ class Evictor {
         std::string name;  // which go by the name
     };
 
+    struct Sample {
+        std::uint64_t score;
+        int db;
+        Entry* entry;
+    };
+
     [[nodiscard]] bool volatile_only() const;
     bool evict_one();
     bool evict_next_due();
     bool find_candidates();
-    std::size_t look_at_segments();
-    void keep_worst(std::size_t looked_at);
+    std::vector<Sample> look_at_segments();
+    void keep_worst(std::vector<Sample>& samples);
     void keep_names();
     [[nodiscard]] double share() const;
     [[nodiscard]] std::uint64_t score(const Entry& entry) const;

@@ -271,7 +271,10 @@ void RequestBatch::take_back(Connection& connection, std::size_t from) {
                 continue;
             }
         }
-        encode(items_[i].call.words, waiting);
+        if (items_[i].call.raw.empty())
+            encode(items_[i].call.words, waiting);
+        else
+            waiting += items_[i].call.raw;
     }
     if (!found) return;
     if (!waiting.empty()) connection.input.put_back(waiting);

@@ -8,6 +8,10 @@ namespace keel {
 namespace {
 // Clients that go on in one turn: if there is no room for the later ones, they wait again.
 constexpr std::size_t kWokenAtOnce = 64;
+// In a full cache, each write has to evict about as much as the write before it has added. That takes less time than
+// parking the client and parsing its pipeline again.
+constexpr std::uint64_t kSmallExcessBytes = 16 * 1024;
+constexpr int kKeysOfSmallExcess = 16;
 }  // namespace
 
 Room MemoryLimit::ask() {
@@ -15,9 +19,11 @@ Room MemoryLimit::ask() {
         return closing_holes_() ? Room::coming : Room::enough;
     // Most of the work is for the end of the turn: the time of commands is that of all clients.
     const std::int64_t left_us = evictor_.slice_us() / 10 - spent_us_;
-    if (left_us <= 0) return room_ == Room::none || !evictor_.may_evict() ? Room::none : Room::coming;
+    const bool is_small = evictor_.slice_us() != 0 && waiting_.empty() && evictor_.excess_bytes() <= kSmallExcessBytes &&
+                          !closing_holes_();
+    if (left_us <= 0 && !is_small) return room_ == Room::none || !evictor_.may_evict() ? Room::none : Room::coming;
     const std::int64_t started_us = clock_.steady_us();
-    const Room room = evictor_.make_room(left_us);
+    const Room room = evictor_.make_room(left_us, is_small ? kKeysOfSmallExcess : 0);
     spent_us_ += std::max<std::int64_t>(clock_.steady_us() - started_us, 1);
     note(room);
     return room;

@@ -78,6 +78,22 @@ TEST_CASE_METHOD(Cache, "memory limit: commands wait until slices have made room
     CHECK(limit.ask() == Room::enough);
 }
 
+TEST_CASE_METHOD(Cache, "memory limit: a command evicts a few keys for itself after the iteration's time is spent") {
+    settings.max_bytes = used();
+    for (int write = 0; write < 50; ++write) {
+        settings.max_bytes -= 300;
+        REQUIRE(limit.ask() == Room::enough);
+        REQUIRE(used() == settings.max_bytes);
+    }
+    const std::size_t keys = keyspace.keys();
+    settings.max_bytes -= 5'000;
+    CHECK(limit.ask() == Room::coming);
+    CHECK(keyspace.keys() == keys - 16);
+    limit.wait(1);
+    CHECK(limit.ask() == Room::coming);  // it does not pass a client that waits
+    CHECK(keyspace.keys() == keys - 16);
+}
+
 TEST_CASE_METHOD(Cache, "memory limit: of few keys each goes once") {
     keyspace.db(0).clear(false);
     for (int i = 0; i < 20; ++i) {
