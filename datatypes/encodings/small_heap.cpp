@@ -10,6 +10,7 @@
 #include <new>
 
 #include "datatypes/encodings/fresh_memory.h"
+#include "datatypes/encodings/prefetch.h"
 #include "protocol/base/check.h"
 #include "protocol/base/memory_use.h"
 
@@ -170,7 +171,32 @@ void* SmallHeap::allocate_shared(std::size_t n) {
     return take(class_of(n));
 }
 
+namespace {
+thread_local SmallHeap::FreeBatch* free_batch = nullptr;
+}  // namespace
+
+SmallHeap::FreeBatch::FreeBatch(SmallHeap& heap) noexcept : heap_(heap) { free_batch = this; }
+
+SmallHeap::FreeBatch::~FreeBatch() {
+    flush();
+    free_batch = nullptr;
+}
+
+void SmallHeap::FreeBatch::flush() noexcept {
+    const SpinGuard guard{heap_.lock_, true};
+    for (std::size_t i = 0; i < count_; ++i) {
+        if (Slab* const emptied = heap_.put(cells_[i])) heap_.retire(emptied);
+    }
+    count_ = 0;
+}
+
 void SmallHeap::free_shared(void* p) noexcept {
+    if (FreeBatch* const batch = free_batch; batch != nullptr && &batch->heap_ == this) {
+        prefetch(slab_of(p));
+        batch->cells_[batch->count_++] = p;
+        if (batch->count_ == batch->cells_.size()) batch->flush();
+        return;
+    }
     const SpinGuard guard{lock_, true};
     Slab* emptied = put(p);
     if (emptied != nullptr) retire(emptied);

@@ -95,6 +95,24 @@ class SmallHeap {
     void share(bool on) noexcept;
     [[nodiscard]] bool shared() const noexcept { return shared_; }
 
+    // While it exists, the frees of its thread are collected, and take the lock once for many cells. Taking it for each
+    // cell would also keep the processor from overlapping their cache misses. Only while the heap is shared.
+    class FreeBatch {
+      public:
+        explicit FreeBatch(SmallHeap& heap) noexcept;
+        FreeBatch(const FreeBatch&) = delete;
+        FreeBatch& operator=(const FreeBatch&) = delete;
+        ~FreeBatch();
+
+      private:
+        friend class SmallHeap;
+        void flush() noexcept;
+
+        SmallHeap& heap_;
+        std::array<void*, 32> cells_{};
+        std::size_t count_ = 0;
+    };
+
     // To be held across a fork: no thread is in the middle of a call then, and the child finds the heap whole and open.
     [[nodiscard]] SpinGuard at_rest() noexcept { return SpinGuard{lock_, shared_}; }
 

@@ -239,7 +239,11 @@ class DeadlineIndex {
     void resize(Place place, std::uint32_t capacity);
     static std::uint32_t find(Leaf leaf, Word word) noexcept;
 
-    Place locate(Position position) { return std::prev(leaves_.upper_bound(position)); }
+    // Keys that get the same TTL always go to the last leaf.
+    [[gnu::always_inline]] Place locate(Position position) {
+        const Place last = std::prev(leaves_.end());
+        return position >= last->first ? last : std::prev(leaves_.upper_bound(position));
+    }
     void add(Position position, Word word);
     void remove(Place place, std::uint32_t index);
     void drop_empty(Place place);

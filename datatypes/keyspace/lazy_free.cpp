@@ -24,7 +24,11 @@ void LazyFree::submit(std::uint64_t objects, std::function<void()> job, std::uin
     pending_ += objects;
     pending_bytes_ += bytes;
     if (jobs_++ == 0) small_heap().share(true);
-    background_->submit(std::move(job), [this, objects, bytes] {
+    auto batched = [job = std::move(job)] {
+        const SmallHeap::FreeBatch batch{small_heap()};
+        job();
+    };
+    background_->submit(std::move(batched), [this, objects, bytes] {
         pending_ -= objects;
         pending_bytes_ -= bytes;
         freed_ += objects;
