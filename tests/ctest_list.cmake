@@ -210,7 +210,7 @@ set(e2e_newest test_slot_migration_peers test_cluster_key_retention test_cluster
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
-set(e2e_asan test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
+set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts

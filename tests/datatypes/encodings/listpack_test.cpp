@@ -400,3 +400,16 @@ TEST_CASE("listpack: as a vector of texts, whatever is done") {
         if (lp.count() != model.size() || !ListpackView::is_sound(lp.bytes())) FAIL("unsound after step " << step);
     }
 }
+
+TEST_CASE("listpack: find matches entries that another writer encoded at more length") {
+    using namespace std::string_literals;
+    // "ab" with a 12-bit length, "7" as text, and 5 as a 16-bit integer.
+    const std::string raw = "\x13\0\0\0\3\0"s + "\xE0\2ab\4"s + "\x81" "7\2"s + "\xF1\5\0\3"s + "\xFF";
+    REQUIRE(ListpackView::is_sound(raw));
+    const ListpackView view{raw.data()};
+    CHECK(view.find(view.first(), "ab") == view.at(0));
+    CHECK(view.find(view.first(), "7") == view.at(1));
+    CHECK(view.find(view.first(), "5") == view.at(2));
+    CHECK(view.find(view.first(), "7", 1) == nullptr);
+    CHECK(view.find(view.first(), "a") == nullptr);
+}

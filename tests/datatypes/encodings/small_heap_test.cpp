@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 #include <cstring>
 #include <map>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -197,6 +198,7 @@ TEST_CASE("small heap: compaction moves what lies thinly, and the pages go back"
 }
 
 TEST_CASE("small heap: while shared, a background thread frees what the loop keeps allocating") {
+    const bool is_batched = GENERATE(false, true);
     SmallHeap heap;
     std::vector<SmallPiece> given;
     Random random{7};
@@ -204,6 +206,8 @@ TEST_CASE("small heap: while shared, a background thread frees what the loop kee
     heap.share(true);
     std::atomic<bool> intact_there{true};
     std::thread background{[&] {
+        std::optional<SmallHeap::FreeBatch> batch;
+        if (is_batched) batch.emplace(heap);
         for (const SmallPiece& piece : given) {
             if (!intact(piece)) intact_there = false;
             heap.free(piece.at, piece.size);

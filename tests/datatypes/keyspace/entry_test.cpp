@@ -202,3 +202,25 @@ TEST_CASE("entry: what it takes is given back to the heap") {
     }
     CHECK(small_heap().bytes_used() == before);
 }
+
+TEST_CASE("entry: an integer of the same width is overwritten in place, whatever the key") {
+    for (const std::size_t key_bytes : {0, 1, 2, 3, 16, 126}) {
+        for (const UnixMs deadline : {kNoDeadline, UnixMs{12'345}}) {
+            for (const int bits : {7, 15, 23, 31, 47, 62}) {
+                CAPTURE(key_bytes, deadline, bits);
+                const std::string key(key_bytes, 'k');
+                const std::int64_t before = (std::int64_t{1} << bits) - 1;
+                const ValueRef value{.form = static_cast<std::uint8_t>(integer_form(before)), .integer = before};
+                Entry* const entry = Entry::make(key, deadline, value);
+                entry->set_age(0x1abcdef);
+                CHECK(entry->integer() == before);
+                CHECK_FALSE(entry->overwrite_integer(bits == 7 ? 128 : 1));
+                const bool is_done = entry->overwrite_integer(-before);
+                CHECK(is_done == (entry->size() >= 8));
+                CHECK(entry->integer() == (is_done ? -before : before));
+                CHECK((entry->key() == key && entry->deadline() == deadline && entry->age() == 0x1abcdef));
+                Entry::release(entry);
+            }
+        }
+    }
+}

@@ -241,3 +241,10 @@ TEST_CASE("number: sizes are shown as INFO shows them") {
     CHECK(human_bytes(1ULL << 50) == "1.00P");
     CHECK(human_bytes(1ULL << 60) == "1152921504606846976B");
 }
+
+TEST_CASE("number: every group of four digits prints correctly in a long number") {
+    for (std::int64_t group = 0; group < 10'000; ++group) {
+        const std::int64_t value = 100'000'000 + group * 10'000 + (9'999 - group);
+        REQUIRE(integer_text(value) == std::to_string(value));
+    }
+}
