@@ -44,6 +44,8 @@ struct Results {
     LatencyHistogram successes;
     std::uint64_t errors = 0;
     std::string first_error;
+    std::uint64_t hits = 0;  // key lookups; only the application clients count them
+    std::uint64_t misses = 0;
 
     void record_success(SteadyClock::time_point sent) {
         successes.record(static_cast<std::uint64_t>(std::chrono::nanoseconds(SteadyClock::now() - sent).count()));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // keel_bench_closed_loop: a closed-loop load generator for RESP servers and etcd on 127.0.0.1. Unlike redis-benchmark,
-// it runs for a given time, checks every reply, and can follow a SET with WAIT.
+// it runs for a given time, checks every reply, and can follow a SET with WAIT. It can also imitate an
+// application (cache_client.h, session_client.h); such a run has a fixed number of requests instead of a duration.
 //
 // It prints one line of JSON. Handshakes are not timed; the replies that are outstanding at the end are. If any request
 // fails, it also prints the first error to stderr, and exits with 1.
@@ -20,13 +21,16 @@
 #include <cstring>
 #include <ctime>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "tools/bench_load/cache_client.h"
 #include "tools/bench_load/closed_loop_client.h"
 #include "tools/bench_load/etcd_client.h"
 #include "tools/bench_load/resp_client.h"
+#include "tools/bench_load/session_client.h"
 
 namespace keel::bench {
 namespace {
@@ -34,7 +38,10 @@ namespace {
 constexpr const char* kUsage =
     "usage: --port PORT --request get|set|set-then-wait|set-with-wait|etcd-put [--level LEVEL]\n"
     "       [--milliseconds N] [--connections N] [--pipeline N] [--keys N] [--size BYTES]\n"
-    "For etcd-put, --pipeline is the number of concurrent calls per connection.";
+    "   or: --port PORT --request cache --count N [--connections N] [--keys N] [--seed N]\n"
+    "   or: --port PORT --request create-sessions [--connections N] [--pipeline N] [--keys N] [--seed N]\n"
+    "   or: --port PORT --request sessions --count N, and the other options of the preceding create-sessions\n"
+    "For etcd-put and sessions, --pipeline is the number of concurrent requests per connection.";
 constexpr int kReplyTimeoutMs = 10'000;
 
 struct Options {
@@ -46,6 +53,11 @@ struct Options {
     std::size_t pipeline = 1;
     std::size_t keys = 100'000;
     std::size_t size = 64;
+    std::size_t count = 0;
+    std::size_t seed = 1;
+
+    bool needs_count() const { return request == "cache" || request == "sessions"; }
+    bool is_application() const { return needs_count() || request == "create-sessions"; }
 };
 
 [[noreturn]] void fail(const std::string& message) {
@@ -83,9 +95,14 @@ Options parse_options(int argc, char** argv) {
             options.keys = parse_positive(value);
         else if (name == "--size")
             options.size = parse_positive(value);
+        else if (name == "--count")
+            options.count = parse_positive(value);
+        else if (name == "--seed")
+            options.seed = parse_positive(value);
         else
             fail(kUsage);
     }
+    if (options.needs_count() != (options.count > 0)) fail(kUsage);
     if (argc % 2 == 0 || options.port == 0 || options.port > 65535) fail(kUsage);
     return options;
 }
@@ -104,6 +121,31 @@ std::unique_ptr<ClosedLoopClient> make_client(const Options& options, Workload& 
     return std::make_unique<RespClient>(parse_resp_request(options), options.pipeline, options.level, workload,
                                         results);
 }
+
+class ApplicationFactory {
+  public:
+    explicit ApplicationFactory(const Options& options) : options_(options) {}
+
+    std::unique_ptr<ClosedLoopClient> make_client(std::size_t connection, Results& results) {
+        const auto share_of = [&](std::size_t total) { return (total + connection) / options_.connections; };
+        const std::uint64_t seed = scramble(options_.seed) + connection;
+        if (options_.request == "cache") {
+            if (!popularity_) popularity_.emplace(options_.keys);
+            return std::make_unique<CacheClient>(*popularity_, share_of(options_.count), seed, results);
+        }
+        const bool creates_sessions = options_.request == "create-sessions";
+        const SessionPlan plan{.creates_sessions = creates_sessions,
+                               .sessions = share_of(options_.keys),
+                               .concurrency = options_.pipeline,
+                               .requests = share_of(creates_sessions ? options_.keys : options_.count)};
+        if (plan.sessions < plan.concurrency) fail("--keys must be at least --connections times --pipeline");
+        return std::make_unique<SessionClient>(plan, seed, results);
+    }
+
+  private:
+    const Options& options_;
+    std::optional<ZipfDistribution> popularity_;
+};
 
 int connect_to_loopback(std::size_t port) {
     const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
@@ -187,20 +229,26 @@ class EventLoop {
 void run(const Options& options) {
     Workload workload(options.keys, options.size);
     Results results;
+    ApplicationFactory applications(options);
     EventLoop loop;
-    for (std::size_t i = 0; i < options.connections; ++i)
-        loop.connect(options.port, make_client(options, workload, results));
+    for (std::size_t i = 0; i < options.connections; ++i) {
+        loop.connect(options.port, options.is_application() ? applications.make_client(i, results)
+                                                            : make_client(options, workload, results));
+    }
     loop.run_until(SteadyClock::time_point::min());
     if (results.errors > 0) fail("handshake failed: " + results.first_error);
 
     const std::clock_t cpu_start = std::clock();
     const auto start = SteadyClock::now();
-    loop.run_until(start + std::chrono::milliseconds(options.milliseconds));
+    loop.run_until(options.is_application() ? SteadyClock::time_point::max()
+                                            : start + std::chrono::milliseconds(options.milliseconds));
     const std::chrono::duration<double> elapsed = SteadyClock::now() - start;
-    std::printf("{\"successes\": %s, \"errors\": %s, \"seconds\": %.6f, \"cpu_seconds\": %.6f, \"p50_us\": %.1f}\n",
-                std::to_string(results.successes.count()).c_str(), std::to_string(results.errors).c_str(),
-                elapsed.count(), static_cast<double>(std::clock() - cpu_start) / CLOCKS_PER_SEC,
-                results.successes.quantile_us(0.5));
+    std::printf(
+        "{\"successes\": %s, \"errors\": %s, \"seconds\": %.6f, \"cpu_seconds\": %.6f, \"p50_us\": %.1f, "
+        "\"hits\": %s, \"misses\": %s}\n",
+        std::to_string(results.successes.count()).c_str(), std::to_string(results.errors).c_str(), elapsed.count(),
+        static_cast<double>(std::clock() - cpu_start) / CLOCKS_PER_SEC, results.successes.quantile_us(0.5),
+        std::to_string(results.hits).c_str(), std::to_string(results.misses).c_str());
     if (results.errors > 0)
         fail(std::to_string(results.errors) + " requests failed, the first with: " + results.first_error);
 }

@@ -6,13 +6,12 @@
 // WAIT are one request.
 #pragma once
 
-#include <charconv>
-#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "tools/bench_load/closed_loop_client.h"
+#include "tools/bench_load/resp_framing.h"
 
 namespace keel::bench {
 
@@ -51,7 +50,7 @@ class RespClient final : public ClosedLoopClient {
     std::size_t receive(std::string_view in, std::string& out) override {
         std::size_t used = 0;
         while (const std::size_t length = reply_length(in.substr(used))) {
-            handle_reply(in.substr(used, in.find("\r\n", used) - used), out);
+            handle_reply(first_line(in.substr(used)), out);
             used += length;
         }
         return used;
@@ -60,27 +59,7 @@ class RespClient final : public ClosedLoopClient {
     bool awaits_reply() const override { return handshake_replies_ + outstanding_ > 0; }
 
   private:
-    static void append_command(std::string& out, std::initializer_list<std::string_view> arguments) {
-        out.append("*").append(std::to_string(arguments.size())).append("\r\n");
-        for (const std::string_view argument : arguments) {
-            out.append("$").append(std::to_string(argument.size())).append("\r\n").append(argument).append("\r\n");
-        }
-    }
-
     static void append_wait(std::string& out) { append_command(out, {"WAIT", "1", "0"}); }
-
-    static bool is_value(std::string_view line) { return line.starts_with('$') && !line.starts_with("$-"); }
-
-    // 0 while the reply is incomplete. None of the commands returns an array.
-    static std::size_t reply_length(std::string_view in) {
-        const std::size_t line = in.find("\r\n");
-        if (line == std::string_view::npos) return 0;
-        if (!is_value(in)) return line + 2;
-        std::size_t value_bytes = 0;
-        std::from_chars(in.data() + 1, in.data() + line, value_bytes);
-        const std::size_t length = line + 2 + value_bytes + 2;
-        return in.size() >= length ? length : 0;
-    }
 
     bool is_expected(std::string_view line) const {
         if (expects_wait_reply_) return line.starts_with(':') && line != ":0";
