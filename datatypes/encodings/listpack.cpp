@@ -310,7 +310,8 @@ template <typename Skip>
     const auto number = listpack_integer(text);
     const std::size_t n = text.size();
     const unsigned wanted_tag = n < 64 ? kText6 | static_cast<unsigned>(n) : 256;
-    // Names of one length mostly differ at their end. For shorter text this loads bytes before the entry, and masks them.
+    // Names of one length mostly differ at their end. For shorter text this loads bytes before the entry, and masks
+    // them.
     const std::uint32_t tail = n >= 4 ? load<std::uint32_t>(text.data() + n - 4) : 0;
     const std::uint32_t mask = n >= 4 ? ~0U : 0;
     for (;;) {

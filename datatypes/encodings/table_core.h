@@ -85,7 +85,8 @@ class TableCore {
             prefetch(home_);
             prefetch(home_, sizeof(Line));
         }
-        // The first item whose mark and tag agree, without reading it: almost always the key's. Null: the key is absent.
+        // The first item whose mark and tag agree, without reading it: almost always the key's. Null: the key is
+        // absent.
         [[nodiscard, gnu::always_inline]] void* candidate() const noexcept {
             if (home_ == nullptr) return nullptr;  // an empty segment
             if (void* const item = candidate_in(*home_)) [[likely]]

@@ -264,8 +264,8 @@ void RequestBatch::take_back(Connection& connection, std::size_t from) {
         if (items_[i].connection != &connection) continue;
         items_[i].connection = nullptr;
         if (!std::exchange(found, true)) {  // a large argument is not copied
-            first_is_large =
-                connection.parser.put_back(*items_[i].call.list, items_[i].call.first_word, items_[i].call.words.size());
+            first_is_large = connection.parser.put_back(*items_[i].call.list, items_[i].call.first_word,
+                                                        items_[i].call.words.size());
             if (first_is_large) {
                 deps_.limits.set_large_argument_bytes(connection, connection.parser.large_argument_bytes());
                 continue;

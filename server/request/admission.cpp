@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Nearly every request passes the first test of each gate. The rest of a gate is a function of its own (check_...), and the
-// first tests are inlined, so the list costs no calls. Inlining is forced, because the compiler's choice changes as the code
-// grows.
+// Nearly every request passes the first test of each gate. The rest of a gate is a function of its own (check_...), and
+// the first tests are inlined, so the list costs no calls. Inlining is forced, because the compiler's choice changes as
+// the code grows.
 #include "server/request/admission.h"
 
 #include <utility>
@@ -40,8 +40,8 @@ Verdict Admission::check(Session& session, Call& call) {
     return ask<&Admission::gate_authenticated, &Admission::gate_known, &Admission::gate_arity,
                &Admission::gate_protected, &Admission::gate_queueable, &Admission::gate_permitted,
                &Admission::gate_locked_keys, &Admission::gate_slot, &Admission::gate_memory, &Admission::gate_disk,
-               &Admission::gate_subscribed, &Admission::gate_loading, &Admission::gate_replica,
-               &Admission::gate_paused, &Admission::gate_consistency>(session, call);
+               &Admission::gate_subscribed, &Admission::gate_loading, &Admission::gate_replica, &Admission::gate_paused,
+               &Admission::gate_consistency>(session, call);
 }
 
 Verdict Admission::check_while_busy(Session& session, Call& call) {
@@ -180,8 +180,8 @@ Flag Admission::wanted_flags(const Session& session, const Call& call) const {
     return refuse(errors::kNotInsideMulti);
 }
 
-// Whether the command waits for eviction, and is refused if that fails. Queued commands take memory too. A script without
-// flags may write: it is admitted anyway, and single commands of it are refused (Runner::prepare).
+// Whether the command waits for eviction, and is refused if that fails. Queued commands take memory too. A script
+// without flags may write: it is admitted anyway, and single commands of it are refused (Runner::prepare).
 Admission::Need Admission::need_of_memory(const Session& session, const Call& call) const {
     // Administrative commands are exempt: Sentinel demotes a primary with a transaction.
     if (session.in_transaction() && !call.command->is(Flag::unqueued) && !call.command->is(Flag::admin))
@@ -324,8 +324,8 @@ Verdict Admission::gate_busy(Session&, Call& call) {
 
 // ---- Simple commands ----
 
-// The first tests of the gates that do not look at a simple command. gate_known, gate_arity and gate_protected are covered
-// by Command::is_simple_call().
+// The first tests of the gates that do not look at a simple command. gate_known, gate_arity and gate_protected are
+// covered by Command::is_simple_call().
 bool Admission::admits_simple_commands(const Session& session) const {
     return session.is_eventual && session.authenticated && !session.in_transaction() && !session.subscribed() &&
            !server_.replicator.restricts() && !server_.migrations.has_locks() &&

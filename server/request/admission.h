@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Admission checks ("gates"): whether a request may run now. Each gate lets the request pass, refuses it with an error, or
-// parks the session. Their order is the list in Admission::check().
+// Admission checks ("gates"): whether a request may run now. Each gate lets the request pass, refuses it with an error,
+// or parks the session. Their order is the list in Admission::check().
 //
 // Invariants:
 //   1. A request that is refused or parked has changed no data.

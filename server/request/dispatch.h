@@ -4,8 +4,8 @@
 //
 //     resolve -> gates -> run -> record (statistics, slow log, effects)
 //
-// The gates are in admission.h. Consecutive simple commands (Command::is_simple_call) of one session form a "simple run":
-// the session and the server are checked, and the context is set up, once for all of them.
+// The gates are in admission.h. Consecutive simple commands (Command::is_simple_call) of one session form a "simple
+// run": the session and the server are checked, and the context is set up, once for all of them.
 //
 // Always true:
 //   1. A refused or parked request has touched nothing.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Prefetches the memory that the requests of a batch will touch: the entry of each first key, its value, and the member that
-// the command names. Each step reads what the previous one has prefetched, and is taken for the whole batch. The entries are
-// left in the calls, so that their commands need not search again.
+// Prefetches the memory that the requests of a batch will touch: the entry of each first key, its value, and the member
+// that the command names. Each step reads what the previous one has prefetched, and is taken for the whole batch. The
+// entries are left in the calls, so that their commands need not search again.
 #pragma once
 
 #include <array>

@@ -269,8 +269,8 @@ void Vm::end() {
 
 // ---- Garbage ----
 
-// Each cycle marks the libraries and all scripts. While the heap is small, it may grow fourfold between cycles instead of
-// twofold. Setting that only stores a number, so it is safe inside the allocator.
+// Each cycle marks the libraries and all scripts. While the heap is small, it may grow fourfold between cycles instead
+// of twofold. Setting that only stores a number, so it is safe inside the allocator.
 void Vm::pace_collector() {
     const bool is_small = bytes_ < kSmallHeapBytes;
     if (is_small != std::exchange(is_heap_small_, is_small)) lua_gc(lua_, LUA_GCSETPAUSE, is_small ? 400 : 200);
