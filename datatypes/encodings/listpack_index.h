@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// ListpackIndex: speeds up many searches of one listpack within a command, such as SINTER or ZDIFF. The first searches
+// are linear. Once they have cost about as much as hashing every key, a temporary hash table of offsets is built.
+//
+// Invariant: every call passes the same unmodified listpack, whose keys are distinct, and the same `skip`.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "datatypes/encodings/listpack.h"
+
+namespace keel {
+
+class ListpackIndex {
+  public:
+    // The same result as list.find(list.first(), text, skip).
+    [[nodiscard]] ListpackView::Place find(const ListpackView& list, Bytes text, unsigned skip);
+
+  private:
+    void build(const ListpackView& list, unsigned skip);
+
+    std::vector<std::uint32_t> offsets_;  // open addressing, at most a quarter full; 0 is a free slot
+    unsigned searches_ = 0;
+};
+
+}  // namespace keel
