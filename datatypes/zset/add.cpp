@@ -19,8 +19,8 @@ struct Outcome {
     double score = 0;      // INCR: the score then
 };
 
-void add_pair(ZSet& set, const AddOptions& options, const ZSet::Found& found, Bytes member, double score,
-              Outcome& outcome) {
+inline void add_pair(ZSet& set, const AddOptions& options, const ZSet::Found& found, Bytes member, double score,
+                     Outcome& outcome) {
     if (!found.present) {
         if (options.xx) return;
         set.add(found, member, score);
@@ -49,14 +49,18 @@ struct Members {
 // Pairs are walked in small batches: the table's memory for a batch is asked for before the first is looked up.
 Outcome add_pairs(ZSet& set, const AddOptions& options, std::span<const double> scores, const Members& members) {
     constexpr std::size_t kBatch = 8;
-    std::array<std::uint64_t, kBatch> hashes{};
     Outcome outcome;
+    if (scores.size() == 1) {
+        add_pair(set, options, set.find(members[0]), members[0], scores[0], outcome);
+        return outcome;
+    }
+    std::array<std::uint64_t, kBatch> hashes{};
     for (std::size_t from = 0; from < scores.size(); from += kBatch) {
         const std::size_t count = std::min(kBatch, scores.size() - from);
         const bool ahead = set.is_big();
         for (std::size_t i = 0; ahead && i < count; ++i) {
             hashes[i] = hash_bytes(members[from + i]);
-            if (count > 1) set.big().table.prefetch_line(hashes[i]);
+            set.big().table.prefetch_line(hashes[i]);
         }
         for (std::size_t i = 0; i < count; ++i) {
             const Bytes member = members[from + i];

@@ -6,17 +6,20 @@
 //
 // Older servers don't know AGGREGATE COUNT: log and replicas get what it stored, as DEL and ZADD.
 //
-// A set's members have the score 1. Results gather in a table and are sorted once. Inputs of unions and intersections
+// A set's members have the score 1. Results are collected and then sorted once. Inputs of unions and intersections
 // are taken from the smallest on: scores are added in that order, which shows in their last digits, and an intersection
 // is never larger than its smallest input.
 #include <absl/container/inlined_vector.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "datatypes/encodings/listpack_index.h"
+#include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
 
@@ -31,6 +34,7 @@ enum class Aggregate : std::uint8_t { sum, min, max, count };
 struct Input {
     std::optional<ValueRef> value{};
     double weight = 1;
+    mutable ListpackIndex index{};  // of a sorted set in the listpack encoding
 
     [[nodiscard]] std::size_t size() const { return value ? type_ops(value->type).count(*value) : 0; }
     void each(MemberVisitor visit) const {
@@ -40,9 +44,20 @@ struct Input {
     [[nodiscard]] bool same_as(const Input& other) const {
         return value && other.value && value->payload == other.value->payload;
     }
+    // `score` may be null.
     [[nodiscard]] bool find(Bytes member, double* score) const {
-        *score = 1;
-        return value && type_ops(value->type).find(*value, member, score);
+        if (!value) return false;
+        if (value->type != Type::zset || ZSetView{*value}.is_big())
+            return type_ops(value->type).find(*value, member, score);
+        const ListpackView list = ZSetView{*value}.pack();
+        const packed::Place at = index.find(list, member, 1);
+        if (at != nullptr && score != nullptr) *score = packed::score_of(list, at);
+        return at != nullptr;
+    }
+    // The table of a sorted set in the skiplist encoding; otherwise null.
+    [[nodiscard]] const Table<MemberTraits>* table() const {
+        if (!value || value->type != Type::zset || !ZSetView{*value}.is_big()) return nullptr;
+        return &ZSetView{*value}.big().table;
     }
 };
 
@@ -156,18 +171,58 @@ Result<Request> read_request(Context& cx, const CombineDialect& dialect) {
 
 // ---- Combining ----
 
-void join_all(const Request& request, Collector& out) {
-    for (const Input& input : request.inputs) {
-        input.each([&](Bytes member, double score) {
-            const double weighed = no_nan(contribution(request.aggregate, score, input.weight));
-            const std::uint64_t hash = hash_bytes(member);
-            if (Member* present = out.find(member, hash)) {
-                present->set_score(aggregated(request.aggregate, present->score(), weighed));
-            } else {
-                out.add(member, hash, weighed);
-            }
+// A table with more members than this is unlikely to be in the cache.
+constexpr std::size_t kPrefetchedAbove = 4096;
+
+// input.each(visit) for a visitor that looks each member up in `table`. Members are visited in groups, after
+// prefetching what their lookups read.
+template <typename F>
+void each_prefetched(const Input& input, const Table<MemberTraits>& table, F&& visit) {
+    struct Pending {
+        std::string member;  // a copy: the text of an integer member is temporary
+        double score;
+        std::uint64_t hash;
+    };
+    std::array<Pending, 16> group{};
+    std::size_t waiting = 0;
+    const auto visit_group = [&] {
+        const std::span all{group.data(), std::exchange(waiting, 0)};
+        for (const Pending& one : all) table.prefetch_line(one.hash);
+        for (const Pending& one : all) table.prefetch_item(one.hash);
+        return std::all_of(all.begin(), all.end(), [&](const Pending& one) { return visit(one.member, one.score); });
+    };
+    input.each([&](Bytes member, double score) {
+        Pending& one = group[waiting++];
+        one.member.assign(member);
+        one.score = score;
+        one.hash = hash_bytes(member);
+        return waiting < group.size() || visit_group();
+    });
+    visit_group();
+}
+
+// input.each(visit) for a visitor that looks each member up in the other inputs, in their order.
+template <typename F>
+void each_looked_up_in(const Input& input, std::span<const Input> others, F&& visit) {
+    const Table<MemberTraits>* table = others.empty() ? nullptr : others.front().table();
+    if (table != nullptr && table->size() > kPrefetchedAbove)
+        each_prefetched(input, *table, visit);
+    else
+        input.each(visit);
+}
+
+void join_all(std::span<const Input> inputs, Aggregate how, Collector& out) {
+    for (const Input& input : inputs) {
+        const auto join = [&](Bytes member, double score) {
+            const double weighed = no_nan(contribution(how, score, input.weight));
+            if (Member* present = out.find_or_add(member, hash_bytes(member), weighed))
+                present->set_score(aggregated(how, present->score(), weighed));
             return true;
-        });
+        };
+        if (out.table().size() + input.size() > kPrefetchedAbove)
+            each_prefetched(input, out.table(), join);
+        else
+            input.each(join);
     }
 }
 
@@ -176,7 +231,7 @@ template <typename F>
 void each_common(const Request& request, F&& visit) {
     const Input& first = request.inputs[0];
     const auto others = std::span{request.inputs}.subspan(1);
-    first.each([&](Bytes member, double score) {
+    each_looked_up_in(first, others, [&](Bytes member, double score) {
         double all = no_nan(contribution(request.aggregate, score, first.weight));
         for (const Input& other : others) {
             double theirs = score;
@@ -188,8 +243,8 @@ void each_common(const Request& request, F&& visit) {
     });
 }
 
-// The first input without the members of the others: either its members are looked for in all others, or the members of
-// all others are taken away. Whichever touches fewer; the first way stops early, so it counts half.
+// The first input without the members of the others. Its members are looked up either in each of the others or in
+// their union, whichever touches fewer; the first way stops early, so it counts half.
 void differ_all(const Request& request, Collector& out) {
     const Input& first = request.inputs[0];
     const auto others = std::span{request.inputs}.subspan(1);
@@ -198,51 +253,52 @@ void differ_all(const Request& request, Collector& out) {
         if (other.same_as(first)) return;
         sum += other.size();
     }
-    const bool look_up = first.size() <= sum / request.inputs.size() * 2;
-    first.each([&](Bytes member, double score) {
-        double ignored = 0;
-        const bool elsewhere = look_up && std::any_of(others.begin(), others.end(),
-                                                      [&](const Input& other) { return other.find(member, &ignored); });
-        if (!elsewhere) out.add(member, hash_bytes(member), score);
-        return true;
-    });
-    if (look_up) return;
-    for (const Input& other : others) {
-        other.each([&](Bytes member, double) {
-            out.erase(member, hash_bytes(member));
-            return out.size() != 0;
+    if (first.size() <= sum / request.inputs.size() * 2) {
+        return each_looked_up_in(first, others, [&](Bytes member, double score) {
+            const auto has_member = [&](const Input& other) { return other.find(member, nullptr); };
+            if (std::none_of(others.begin(), others.end(), has_member)) out.add(member, score);
+            return true;
         });
     }
+    Collector joined;
+    join_all(others, Aggregate::min, joined);
+    first.each([&](Bytes member, double score) {
+        if (joined.table().find(member, hash_bytes(member)) == nullptr) out.add(member, score);
+        return true;
+    });
 }
 
-Collector combine(const Request& request, Kind kind) {
-    Collector out;
+void combine(const Request& request, Kind kind, Collector& out) {
     switch (kind) {
-        case Kind::join: join_all(request, out); break;
+        case Kind::join: join_all(request.inputs, request.aggregate, out); break;
         case Kind::differ: differ_all(request, out); break;
         case Kind::meet:
             each_common(request, [&out](Bytes member, double score) {
-                out.add(member, hash_bytes(member), score);
+                out.add(member, score);
                 return true;
             });
             break;
     }
-    return out;
 }
 
 // ---- Commands ----
 
 Status combined(Context& cx, Kind kind) {
     KEEL_TRY(const Request request, read_request(cx, {.kind = kind}));
-    const ZSet set = combine(request, kind).finish({0, 0});  // not packed: it is shown once
-    show(cx.reply(), set, set.by_rank({0, set.size()}), request.with_scores);
+    Collector result;
+    combine(request, kind, result);
+    const std::span<Member* const> members = result.sorted();
+    show_header(cx.reply(), members.size(), request.with_scores);
+    for (const Member* member : members) show_member(cx.reply(), member->text(), member->score(), request.with_scores);
     return {};
 }
 
 Status stored(Context& cx, Kind kind, Event event) {
     const Key target = cx.next_key();
     KEEL_TRY(const Request request, read_request(cx, {.kind = kind, .stores = true}));
-    store_result(cx, target, combine(request, kind).finish(limits_of(cx.settings)), event);
+    Collector result;
+    combine(request, kind, result);
+    store_result(cx, target, std::move(result).finish(limits_of(cx.settings)), event);
     if (request.aggregate == Aggregate::count && cx.effects.dirty() != 0)
         replicate_result(cx, target.text, cx.db().peek(target));
     return {};

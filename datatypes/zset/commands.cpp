@@ -16,7 +16,7 @@ namespace keel::zset {
 namespace {
 
 void read_options(Args& args, AddOptions& options) {
-    for (;;) {
+    while (!args.peek().empty() && args.peek().front() >= 'A') {  // most scores begin with a digit or a sign
         if (args.accept("NX"))
             options.nx = true;
         else if (args.accept("XX"))
@@ -42,18 +42,27 @@ Status check_options(const AddOptions& options, std::size_t words) {
     return {};
 }
 
+// Reads a score and skips its member.
+double read_score(Args& args) {
+    const double score = args.next<double>() + 0.0;  // minus zero is zero
+    args.skip(1);
+    return score;
+}
+
 Status add(Context& cx, AddOptions options) {
     const Key key = cx.next_key();
     read_options(cx.args, options);
     KEEL_TRY(check_options(options, cx.args.left()));
-    const std::size_t first = cx.args.position();
-    absl::InlinedVector<double, 16> scores;
-    while (cx.args.more()) {
-        scores.push_back(cx.args.next<double>() + 0.0);  // minus zero is zero
-        cx.args.skip(1);
+    const auto words = cx.args.words().subspan(cx.args.position());
+    if (words.size() == 2) {
+        const double score = read_score(cx.args);
+        KEEL_TRY(cx.args.checked());
+        return add_members(cx, key, options, {&score, 1}, words, 2);
     }
+    absl::InlinedVector<double, 16> scores;
+    while (cx.args.more()) scores.push_back(read_score(cx.args));
     KEEL_TRY(cx.args.done());
-    return add_members(cx, key, options, scores, cx.args.words().subspan(first), 2);
+    return add_members(cx, key, options, scores, words, 2);
 }
 
 // ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]

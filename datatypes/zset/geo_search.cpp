@@ -14,6 +14,7 @@
 #include <optional>
 #include <vector>
 
+#include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/geo_words.h"
 #include "datatypes/zset/store.h"
@@ -351,11 +352,11 @@ void show_hits(Reply& reply, const ZSetView& set, const GeoQuery& query, const s
 }
 
 void store_hits(Context& cx, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits, Event event) {
-    Collector found;
+    Collector found{hits.size()};
     for (const Hit& hit : hits) {
         packed::Scratch scratch;
         const Bytes member = set.text(hit.spot, scratch);
-        found.add(member, hash_bytes(member), query.store_distances ? hit.distance / query.unit : hit.score);
+        found.add(member, query.store_distances ? hit.distance / query.unit : hit.score);
     }
     store_result(cx, *query.target, std::move(found).finish(limits_of(cx.settings)), event);
     if (hits.size() > 1) cx.effects.count(hits.size() - 1);

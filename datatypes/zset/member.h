@@ -25,7 +25,7 @@ class Member {
         auto* raw = static_cast<char*>(small_heap().allocate(head_bytes(text.size()) + kScoreBytes + text.size()));
         char* to = raw + write_head(raw, text.size());
         store(to, score);
-        if (!text.empty()) std::memcpy(to + kScoreBytes, text.data(), text.size());
+        copy_short(to + kScoreBytes, text);
         return reinterpret_cast<Member*>(raw);
     }
     static void release(Member* member) noexcept { small_heap().free(member, member->size()); }

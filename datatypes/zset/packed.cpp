@@ -34,15 +34,19 @@ struct Stored {
     }
 };
 
-// The member before which a pair belongs; the end if behind all.
+// Whether the pair at a place sorts before this one.
+bool precedes(const ListpackView& list, Place at, Bytes member, double score) {
+    const double other = score_of(list, at);
+    Scratch scratch;
+    return other < score || (other == score && list.get(at).as_text(scratch) < member);
+}
+
+// The member before which a pair belongs; the end if behind all. The last pair is tested first, because scores such as
+// timestamps arrive in order.
 Place place_for(const ListpackView& list, Bytes member, double score) {
-    for (Place at = list.first(); at != nullptr; at = next(list, at)) {
-        const double other = score_of(list, at);
-        if (other < score) continue;
-        Scratch scratch;
-        if (other > score || list.get(at).as_text(scratch) > member) return at;
-    }
-    return list.end();
+    const auto before = [&](Place at) { return precedes(list, at, member, score); };
+    if (list.empty() || before(prev(list, list.end()))) return list.end();
+    return skip_sorted(list, {list.first(), 0}, before).at;
 }
 
 void insert_before(Listpack& list, Place before, Bytes member, double score) {
@@ -53,15 +57,13 @@ void insert_before(Listpack& list, Place before, Bytes member, double score) {
 
 }  // namespace
 
-double score_of(const ListpackView& list, Place member) {
-    const ListpackItem item = list.get(list.next(member));
-    if (item.is_integer) return static_cast<double>(item.integer);
+double parse_score(Bytes text) {
     double score = 0;
-    const char* const end = item.text.data() + item.text.size();
-    const auto read = std::from_chars(item.text.data(), end, score);
+    const char* const end = text.data() + text.size();
+    const auto read = std::from_chars(text.data(), end, score);
     if (read.ec == std::errc{} && read.ptr == end) [[likely]]
         return score;
-    return parse_double(item.text).value_or(0);  // a spelling of others that from_chars does not take, or zero
+    return parse_double(text).value_or(0);  // a spelling of others that from_chars does not take, or zero
 }
 
 void insert(Listpack& list, Bytes member, double score) {
@@ -73,11 +75,7 @@ void append(Listpack& list, Bytes member, double score) { insert_before(list, li
 void rescore(Listpack& list, Place at, Bytes member, double score) {
     const Place before = prev(list, at);
     const Place after = next(list, at);
-    Scratch scratch;
-    const auto lies_before = [&](Place a) {
-        const double other = score_of(list, a);
-        return other < score || (other == score && list.get(a).as_text(scratch) < member);
-    };
+    const auto lies_before = [&](Place other) { return precedes(list, other, member, score); };
     if ((before == nullptr || lies_before(before)) && (after == nullptr || !lies_before(after))) {
         Stored{score}.replace(list, list.next(at));
         return;

@@ -37,24 +37,48 @@ using Scratch = std::array<char, 24>;  // where a member that is held as an inte
 [[nodiscard]] inline std::size_t size(const ListpackView& list) { return list.count() / 2; }
 // The member, or null. O(n).
 [[nodiscard]] inline Place find(const ListpackView& list, Bytes member) { return list.find(list.first(), member, 1); }
-[[nodiscard]] double score_of(const ListpackView& list, Place member);
+[[nodiscard]] double parse_score(Bytes text);
+[[nodiscard]] inline double score_of(const ListpackView& list, Place member) {
+    const ListpackItem item = list.get(member + ListpackView::entry_bytes(member));
+    return item.is_integer ? static_cast<double>(item.integer) : parse_score(item.text);
+}
 [[nodiscard]] inline Place at_rank(const ListpackView& list, std::size_t rank) {
     return list.at(static_cast<std::int64_t>(2 * rank));
 }
-[[nodiscard]] inline Place next(const ListpackView& list, Place member) { return list.next(list.next(member)); }
+[[nodiscard]] inline Place next(const ListpackView& list, Place member) {
+    return list.next(member + ListpackView::entry_bytes(member));
+}
 [[nodiscard]] inline Place prev(const ListpackView& list, Place member) {
     const Place score = list.prev(member);
     return score == nullptr ? nullptr : list.prev(score);
 }
 
-// How many pairs come first for which before(score, Place) is true. O(n).
+// A pair and its rank. `at` is null behind the last pair.
+struct Position {
+    Place at;
+    std::size_t rank;
+};
+
+// The first pair from `from` on for which before(Place) is false. O(n).
 template <typename Before>
-[[nodiscard]] std::size_t count_while(const ListpackView& list, Before&& before) {
-    std::size_t n = 0;
-    for (Place at = list.first(); at != nullptr; at = next(list, at), ++n) {
-        if (!before(score_of(list, at), at)) break;
+[[nodiscard]] Position skip_while(const ListpackView& list, Position from, Before&& before) {
+    for (; from.at != nullptr && before(from.at); ++from.rank) from.at = next(list, from.at);
+    return from;
+}
+
+// The same for a condition that follows the order of the list. Decoding a score costs more than passing over a pair, so
+// only every few pairs are tested until one fails.
+template <typename Before>
+[[nodiscard]] Position skip_sorted(const ListpackView& list, Position from, Before&& before) {
+    constexpr std::size_t kStride = 6;
+    if (from.at == nullptr || !before(from.at)) return from;
+    for (const std::size_t pairs = size(list); from.rank + kStride < pairs;) {
+        Place probe = from.at;
+        for (std::size_t i = 0; i < 2 * kStride; ++i) probe += ListpackView::entry_bytes(probe);
+        if (!before(probe)) break;
+        from = {probe, from.rank + kStride};
     }
-    return n;
+    return skip_while(list, {next(list, from.at), from.rank + 1}, before);
 }
 
 // Puts a member that is not there into its place. O(n).

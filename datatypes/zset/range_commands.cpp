@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "datatypes/command/slicer.h"
+#include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
 #include "protocol/base/number.h"
@@ -83,16 +84,14 @@ Status read_bounds(Bytes first, Bytes second, bool logged, RangeQuery& query) {
 }
 
 // The words behind the key.
-Result<RangeQuery> read_query(Args& args, const RangeDialect& dialect) {
-    RangeQuery query;
+[[gnu::always_inline]] inline Status read_query(Args& args, const RangeDialect& dialect, RangeQuery& query) {
     const auto first = args.next<Bytes>();
     const auto second = args.next<Bytes>();
     KEEL_TRY(read_options(args, dialect, query));
-    KEEL_TRY(read_bounds(first, second, args.logged(), query));
-    return query;
+    return read_bounds(first, second, args.logged(), query);
 }
 
-Run run_of(const ZSetView& set, const RangeQuery& query) {
+[[gnu::always_inline]] inline Run run_of(const ZSetView& set, const RangeQuery& query) {
     switch (query.by) {
         case By::score: return set.by_score(query.scores, query.backwards, query.limit);
         case By::text: return set.by_text(query.texts, query.backwards, query.limit);
@@ -103,7 +102,8 @@ Run run_of(const ZSetView& set, const RangeQuery& query) {
 
 Status range(Context& cx, const RangeDialect& dialect) {
     const Key key = cx.next_key();
-    KEEL_TRY(const RangeQuery query, read_query(cx.args, dialect));
+    RangeQuery query;
+    KEEL_TRY(read_query(cx.args, dialect, query));
     const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::zset));
     const ZSetView set = entry == nullptr ? ZSetView{} : ZSetView{entry->value()};
@@ -142,11 +142,13 @@ Status zrevrangebylex(Context& cx) { return range(cx, {.by = By::text, .backward
 Status zrangestore(Context& cx) {
     const Key target = cx.next_key();
     const Key source = cx.next_key();
-    KEEL_TRY(const RangeQuery query, read_query(cx.args, {.stores = true}));
+    RangeQuery query;
+    KEEL_TRY(read_query(cx.args, {.stores = true}, query));
     KEEL_TRY(const ZSetView set, read_set(cx, source));
-    Collector taken;
-    set.each(run_of(set, query), [&taken](Bytes member, double score) {
-        taken.add(member, hash_bytes(member), score);
+    const Run run = run_of(set, query);
+    Collector taken{run.count};
+    set.each(run, [&taken](Bytes member, double score) {
+        taken.add(member, score);
         return true;
     });
     store_result(cx, target, std::move(taken).finish(limits_of(cx.settings)), events::kZRangeStore);

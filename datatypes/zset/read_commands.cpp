@@ -4,9 +4,10 @@
 //
 //     ZCARD ZSCORE ZMSCORE ZRANK ZREVRANK ZRANDMEMBER ZSCAN
 #include <absl/container/btree_set.h>
+#include <absl/container/inlined_vector.h>
 
+#include <algorithm>
 #include <limits>
-#include <vector>
 
 #include "datatypes/command/reply_bound.h"
 #include "datatypes/command/scan_args.h"
@@ -92,6 +93,18 @@ Status draw_again_and_again(Context& cx, const ZSetView& set, std::uint64_t coun
     return bounded.send();
 }
 
+// Knuth's algorithm S. Only the pairs that are taken are decoded.
+void draw_from_listpack(Context& cx, const ListpackView& list, std::uint64_t count, bool with_scores) {
+    std::uint64_t left = packed::size(list);
+    for (packed::Place at = list.first(); count > 0; at = packed::next(list, at)) {
+        if (cx.random.below(left--) >= count) continue;
+        packed::Scratch scratch;
+        const double score = with_scores ? packed::score_of(list, at) : 0;
+        show_member(cx.reply(), list.get(at).as_text(scratch), score, with_scores);
+        --count;
+    }
+}
+
 // So many different members. Each subset is as likely as any other.
 void draw_distinct(Context& cx, const ZSetView& set, std::uint64_t count, bool with_scores) {
     show_header(cx.reply(), count, with_scores);
@@ -100,7 +113,8 @@ void draw_distinct(Context& cx, const ZSetView& set, std::uint64_t count, bool w
         show_member(cx.reply(), member, score, with_scores);
         return true;
     };
-    if (!set.is_big() || count > size / 4) {  // one walk over all, each taken or not (Knuth's algorithm S)
+    if (!set.is_big()) return draw_from_listpack(cx, set.pack(), count, with_scores);
+    if (count > size / 4) {  // one walk over all, each taken or not (Knuth's algorithm S)
         std::uint64_t left = size;
         set.each([&](Bytes member, double score) {
             if (cx.random.below(left--) < count) {
@@ -192,22 +206,23 @@ void scan_packed(Context& cx, const ZSetView& set, const ScanOptions& options) {
 void scan_big(Context& cx, const ZSetView& set, std::uint64_t cursor, const ScanOptions& options) {
     constexpr std::uint64_t kPlacesPerMember = 10;  // where the table is nearly empty
     const auto wanted = static_cast<std::uint64_t>(options.count);
-    std::vector<Pair> found;
-    std::uint64_t looked_at = 0;
+    absl::InlinedVector<const Member*, 32> found;
     std::uint64_t places = 0;
     do {
-        cursor = set.scan(cursor, [&](Bytes member, double score) {
-            ++looked_at;
-            if (options.matches(member)) found.push_back({member, score});
+        cursor = set.big().table.scan(cursor, [&found](const Member* member) {
+            keel::prefetch(member);
+            found.push_back(member);
         });
-    } while (cursor != 0 && looked_at < wanted && ++places / kPlacesPerMember < wanted);
+    } while (cursor != 0 && found.size() < wanted && ++places / kPlacesPerMember < wanted);
+    const auto differs = [&options](const Member* member) { return !options.matches(member->text()); };
+    if (options.pattern) found.erase(std::remove_if(found.begin(), found.end(), differs), found.end());
     reply_cursor(cx.reply(), cursor);
     cx.reply().array((options.no_values ? 1 : 2) * found.size());
-    for (const Pair& pair : found) {
+    for (const Member* member : found) {
         if (options.no_values)
-            cx.reply().bulk(pair.member);
+            cx.reply().bulk(member->text());
         else
-            reply_scanned(cx.reply(), pair.member, pair.score);
+            reply_scanned(cx.reply(), member->text(), member->score());
     }
 }
 

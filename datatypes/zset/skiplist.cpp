@@ -51,19 +51,6 @@ void move_head(Leaf& from, unsigned count, Leaf& to) noexcept {
     close_gap(from, 0, count);
 }
 
-// The first of entries [low, high) for which `before` is false.
-template <typename Before>
-unsigned first_not(unsigned low, unsigned high, Before before) {
-    while (low < high) {
-        const unsigned middle = (low + high) / 2;
-        if (before(middle))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 bool in_order(double a_score, const Member* a, double b_score, const Member* b) noexcept {
     return a_score < b_score || (a_score == b_score && a->text() < b->text());
 }
@@ -71,13 +58,21 @@ bool in_order(double a_score, const Member* a, double b_score, const Member* b) 
 }  // namespace
 
 unsigned TextCut::in(const Leaf& leaf) const noexcept {
-    return first_not(0, static_cast<unsigned>(leaf.count), [&](unsigned i) { return before(0, leaf.member(i)); });
+    return prefix_length(leaf.count, [&](std::size_t i) { return before(0, leaf.member(i)); });
 }
 
 unsigned EntryCut::in(const Leaf& leaf) const noexcept {
     const unsigned low = leaf.below(score);
     if (low == leaf.count || leaf.scores[low] != score) return low;
-    return first_not(low, leaf.up_to(score), [&](unsigned i) { return leaf.member(i)->text() < text; });
+    const bool one_tie = low + 1 == leaf.count || leaf.scores[low + 1] != score;
+    const unsigned ties = one_tie ? 1 : leaf.up_to(score) - low;
+    return low + prefix_length(ties, [&](std::size_t i) { return leaf.member(low + i)->text() < text; });
+}
+
+unsigned MemberCut::in(const Leaf& leaf) const noexcept {
+    unsigned at = leaf.below(score);
+    while (at < leaf.count && leaf.member(at) != member) ++at;
+    return at;
 }
 
 // ---- Nodes ----
@@ -159,30 +154,39 @@ template <typename Cut>
 Leaf* SkipList::descend(const Cut& cut, Path& path) const noexcept {
     void* node = root_;
     for (unsigned level = height_; level > 0; --level) {
-        auto* index = static_cast<Index*>(node);
+        Index* const index = open_index(node, level);
         const unsigned at = child_for(*index, cut);
         path[level - 1] = {index, at};
         node = index->children()[at].node;
     }
-    // What insert and erase read and move.
-    for (unsigned line = 0; line < sizeof(Leaf); line += 64) prefetch(static_cast<const char*>(node) + line);
+    prefetch_leaf(node);  // insert and erase read and move all of it
     return static_cast<Leaf*>(node);
 }
 
 // `rank` is counted from the beginning of the list, and becomes the place in the leaf. It is below size().
 Leaf* SkipList::descend_to_rank(std::size_t& rank, Path& path) const noexcept {
     void* node = root_;
+    std::size_t left = rank;
+    std::size_t total = size_;  // below `node`
     for (unsigned level = height_; level > 0; --level) {
-        auto* index = static_cast<Index*>(node);
-        unsigned at = 0;
-        while (rank >= index->children()[at].count) rank -= index->children()[at++].count;
-        path[level - 1] = {index, at};
-        node = index->children()[at].node;
+        Index* const index = open_index(node, level);
+        const Child* child = index->children();
+        if (left < total / 2) {
+            for (; left >= child->count; ++child) left -= child->count;
+        } else {  // nearer to the end
+            std::size_t behind = total - 1 - left;
+            for (child += index->count - 1; behind >= child->count; --child) behind -= child->count;
+            left = child->count - 1 - behind;
+        }
+        path[level - 1] = {index, static_cast<unsigned>(child - index->children())};
+        total = child->count;
+        node = child->node;
     }
+    rank = left;
     return static_cast<Leaf*>(node);
 }
 
-SkipList::Place SkipList::at(std::size_t rank) const noexcept {
+[[gnu::flatten]] SkipList::Place SkipList::at(std::size_t rank) const noexcept {
     if (rank >= size_) return {};
     Path path;
     const Leaf* leaf = descend_to_rank(rank, path);
@@ -412,7 +416,7 @@ void SkipList::split_index(Path& path, unsigned level) {
 
 void SkipList::erase(const Member* member) {
     Path path;
-    const EntryCut cut{member->score(), member->text()};
+    const MemberCut cut{member};
     Leaf* leaf = descend(cut, path);
     const unsigned at = cut.in(*leaf);
     KEEL_DCHECK(at < leaf->count && leaf->member(at) == member);
@@ -421,7 +425,7 @@ void SkipList::erase(const Member* member) {
 
 void SkipList::replace(const Member* old, Member* fresh) {
     Path path;
-    const EntryCut cut{old->score(), old->text()};
+    const MemberCut cut{old};
     Leaf* leaf = descend(cut, path);
     const unsigned at = cut.in(*leaf);
     KEEL_DCHECK(at < leaf->count && leaf->member(at) == old);
@@ -446,16 +450,19 @@ std::size_t SkipList::compact_leaf(std::size_t rank) {
 
 void SkipList::rescore(Member* member, double score) {
     Path path;
-    const EntryCut cut{member->score(), member->text()};
+    const MemberCut cut{member};
     Leaf* leaf = descend(cut, path);
     const unsigned at = cut.in(*leaf);
     KEEL_DCHECK(at < leaf->count && leaf->member(at) == member);
-    Place before{leaf, at};
-    Place after{leaf, at};
-    before.step_back();
-    after.step();
-    const bool stays = (!before || in_order(before.score(), before.member(), score, member)) &&
-                       (!after || in_order(score, member, after.score(), after.member()));
+    // Only the neighbor in the direction of the change can end up out of order.
+    const bool rises = score > cut.score;
+    Place neighbor{leaf, at};
+    if (rises)
+        neighbor.step();
+    else
+        neighbor.step_back();
+    const bool stays = !neighbor || (rises ? in_order(score, member, neighbor.score(), neighbor.member())
+                                           : in_order(neighbor.score(), neighbor.member(), score, member));
     if (stays) {
         leaf->scores[at] = score;
         if (at == 0) first_changed(path, 0, score, member);

@@ -39,6 +39,19 @@
 
 namespace keel::zset {
 
+// The length of the prefix of [0, count) for which before(i) is true. A binary search with conditional moves: the
+// outcome of each comparison is unpredictable.
+template <typename Before>
+[[nodiscard, gnu::always_inline]] inline unsigned prefix_length(std::size_t count, Before before) noexcept {
+    std::size_t low = 0;
+    for (std::size_t left = count + 1; left > 1;) {
+        const std::size_t half = left / 2;
+        low = before(low + half - 1) ? low + half : low;
+        left -= half;
+    }
+    return static_cast<unsigned>(low);
+}
+
 struct Leaf {
     static constexpr unsigned kRoom = 44;
 
@@ -49,19 +62,15 @@ struct Leaf {
     std::array<std::uint32_t, kRoom> low;  // a member's address: 48 bits, as everywhere
     std::array<std::uint16_t, kRoom> high;
 
-    [[nodiscard]] Member* member(unsigned i) const noexcept {
+    [[nodiscard]] Member* member(std::size_t i) const noexcept {
         return reinterpret_cast<Member*>(std::uintptr_t{high[i]} << 32 | low[i]);
     }
-    // How many entries have a score below (up to) this one. No branches: it is one sweep over the scores.
+    // How many entries have a score below (up to) this one.
     [[nodiscard]] unsigned below(double score) const noexcept {
-        unsigned n = 0;
-        for (unsigned i = 0; i < count; ++i) n += static_cast<unsigned>(scores[i] < score);
-        return n;
+        return prefix_length(count, [&](std::size_t i) { return scores[i] < score; });
     }
     [[nodiscard]] unsigned up_to(double score) const noexcept {
-        unsigned n = 0;
-        for (unsigned i = 0; i < count; ++i) n += static_cast<unsigned>(scores[i] <= score);
-        return n;
+        return prefix_length(count, [&](std::size_t i) { return scores[i] <= score; });
     }
 };
 static_assert(sizeof(Leaf) == 640);  // a size class of its own
@@ -94,6 +103,13 @@ struct EntryCut {
     [[nodiscard]] bool before(double other_score, const Member* other) const noexcept {
         return other_score < score || (other_score == score && other->text() <= text);
     }
+    [[nodiscard]] unsigned in(const Leaf& leaf) const noexcept;
+};
+
+// The cut at a member of the list. Its leaf is searched by address, so members with the same score are not read.
+struct MemberCut : EntryCut {
+    const Member* member;
+    explicit MemberCut(const Member* present) noexcept : EntryCut{present->score(), present->text()}, member(present) {}
     [[nodiscard]] unsigned in(const Leaf& leaf) const noexcept;
 };
 
@@ -149,7 +165,8 @@ class SkipList {
     // Compaction: moves the leaf with the entry of that rank, below size(), into fuller memory. Returns the rank of the
     // first entry behind it. O(log n).
     std::size_t compact_leaf(std::size_t rank);
-    // Takes out `count` entries from that rank on, showing each member, which may be freed then. O(log n + count).
+    // Takes out `count` entries from that rank on, calling visit(std::span<Member* const>) with those of each leaf.
+    // The visitor may free them. O(log n + count).
     template <typename F>
     void erase_ranks(std::size_t from, std::size_t count, F&& visit);
     // Fills an empty list with members that are in order. O(n).
@@ -171,9 +188,7 @@ class SkipList {
     // The first entry behind the cut. O(log n).
     template <typename Cut>
     [[nodiscard]] Place seek(const Cut& cut) const noexcept;
-    [[nodiscard]] std::size_t rank_of(const Member* member) const noexcept {
-        return rank(EntryCut{member->score(), member->text()});
-    }
+    [[nodiscard]] std::size_t rank_of(const Member* member) const noexcept { return rank(MemberCut{member}); }
 
     // visit(const Member&, double score) for `count` entries from a place on, in either direction, as long as it
     // returns true. Members are fetched ahead.
@@ -214,8 +229,21 @@ class SkipList {
     };
 
     void swap(SkipList& other) noexcept;
-    template <typename Cut>
-    [[nodiscard]] static unsigned child_for(const Index& index, const Cut& cut) noexcept;
+    [[nodiscard]] static unsigned child_for(const Index& index, const ScoreCut& cut) noexcept;
+    [[nodiscard]] static unsigned child_for(const Index& index, const TextCut& cut) noexcept;
+    [[nodiscard]] static unsigned child_for(const Index& index, const EntryCut& cut) noexcept;
+    static void prefetch_leaf(const void* leaf) noexcept {
+        for (std::size_t line = 0; line < sizeof(Leaf); line += 64) prefetch(leaf, line);
+    }
+    // The index node at `level`. Those above the leaves of a large list are rarely cached, and each step of a binary
+    // search would wait for a cache miss of its own.
+    [[nodiscard]] Index* open_index(void* node, unsigned level) const noexcept {
+        if (level == 1 && height_ > 1) {
+#pragma GCC unroll 32
+            for (std::size_t line = 0; line < sizeof(Index) + kFanout * sizeof(Child); line += 64) prefetch(node, line);
+        }
+        return static_cast<Index*>(node);
+    }
     static void prefetch_scores(const void* leaf) noexcept {
         for (std::size_t line = 0; line < offsetof(Leaf, low); line += 64)
             prefetch(static_cast<const char*>(leaf) + line);
@@ -275,26 +303,33 @@ class SkipList {
 // ---- Inline parts ----
 
 // The child that the cut runs through: the last one that begins before it.
-template <typename Cut>
-unsigned SkipList::child_for(const Index& index, const Cut& cut) noexcept {
-    const Child* children = index.children();
-    unsigned low = 0;
-    for (unsigned left = index.count; left > 1;) {
-        const unsigned half = left / 2;
-        const Child& middle = children[low + half];
-        if (cut.before(middle.score, middle.member)) low += half;
-        left -= half;
-    }
-    return low;
+inline unsigned SkipList::child_for(const Index& index, const ScoreCut& cut) noexcept {
+    const Child* later = index.children() + 1;
+    if (cut.equal) return prefix_length(index.count - 1, [&](std::size_t i) { return later[i].score <= cut.score; });
+    return prefix_length(index.count - 1, [&](std::size_t i) { return later[i].score < cut.score; });
+}
+
+inline unsigned SkipList::child_for(const Index& index, const TextCut& cut) noexcept {
+    const Child* later = index.children() + 1;
+    return prefix_length(index.count - 1, [&](std::size_t i) { return cut.before(later[i].member->text()); });
+}
+
+// Scores decide, unless a child begins with the score of the cut.
+inline unsigned SkipList::child_for(const Index& index, const EntryCut& cut) noexcept {
+    const Child* later = index.children() + 1;
+    const unsigned last = prefix_length(index.count - 1, [&](std::size_t i) { return later[i].score <= cut.score; });
+    if (index.children()[last].score != cut.score) [[likely]]
+        return last;
+    return prefix_length(last, [&](std::size_t i) { return cut.before(later[i].score, later[i].member); });
 }
 
 template <typename Cut>
 std::size_t SkipList::rank(const Cut& cut) const noexcept {
     if (root_ == nullptr) return 0;
     std::size_t rank = 0;
-    const void* node = root_;
+    void* node = root_;
     for (unsigned level = height_; level > 0; --level) {
-        const auto& index = *static_cast<const Index*>(node);
+        const Index& index = *open_index(node, level);
         const unsigned at = child_for(index, cut);
         for (unsigned i = 0; i < at; ++i) rank += index.children()[i].count;
         node = index.children()[at].node;
@@ -306,9 +341,9 @@ std::size_t SkipList::rank(const Cut& cut) const noexcept {
 template <typename Cut>
 SkipList::Place SkipList::seek(const Cut& cut) const noexcept {
     if (root_ == nullptr) return {};
-    const void* node = root_;
+    void* node = root_;
     for (unsigned level = height_; level > 0; --level) {
-        const auto& index = *static_cast<const Index*>(node);
+        const Index& index = *open_index(node, level);
         node = index.children()[child_for(index, cut)].node;
     }
     prefetch_scores(node);
@@ -319,26 +354,25 @@ SkipList::Place SkipList::seek(const Cut& cut) const noexcept {
 
 template <typename F>
 void SkipList::each(Place from, std::size_t count, bool backwards, F&& visit) const {
-    constexpr unsigned kAhead = 8;
-    Place ahead = from;
-    const auto fetch = [&] {
-        if (!ahead) return;
-        const auto* member = reinterpret_cast<const char*>(ahead.member());
-        prefetch(member);
-        prefetch(member + 31);  // the second line, of those that span two
-        if (backwards)
-            ahead.step_back();
-        else
-            ahead.step();
-    };
-    for (unsigned i = 0; i < kAhead && i < count; ++i) fetch();
-    for (; count > 0 && from; --count) {
-        if (count > kAhead) fetch();
-        if (!visit(std::as_const(*from.member()), from.score())) return;
-        if (backwards)
-            from.step_back();
-        else
-            from.step();
+    const Leaf* leaf = from.leaf;
+    for (std::size_t at = from.at; count > 0 && leaf != nullptr;) {
+        const std::size_t here = std::min<std::size_t>(count, backwards ? at + 1 : leaf->count - at);
+        const std::size_t step = backwards ? ~std::size_t{0} : 1;  // two's complement
+        std::array<const Member*, Leaf::kRoom> members;
+        const auto end = members.begin() + here;
+        for (auto to = members.begin(); to != end; ++to, at += step) {
+            const Member* const member = leaf->member(at);
+            *to = member;
+            prefetch(member);
+            prefetch(member, 31);  // the second line, of those that span two
+        }
+        count -= here;
+        leaf = count == 0 ? nullptr : backwards ? leaf->prev : leaf->next;
+        if (leaf != nullptr) prefetch_leaf(leaf);
+        for (auto one = members.begin(); one != end; ++one) {
+            if (!visit(**one, (*one)->score())) return;
+        }
+        at = backwards && leaf != nullptr ? leaf->count - 1 : 0;
     }
 }
 
@@ -354,9 +388,11 @@ void SkipList::erase_ranks(std::size_t from, std::size_t count, F&& visit) {
         for (unsigned i = 0; i < here; ++i) {
             taken[i] = leaf->member(at + i);
             prefetch(taken[i]);
+            prefetch(taken[i], 31);
         }
+        if (count > here) prefetch_leaf(leaf->next);
         take_from(path, leaf, at, here);
-        for (unsigned i = 0; i < here; ++i) visit(taken[i]);
+        visit(std::span<Member* const>{taken.data(), here});
         count -= here;
     }
 }

@@ -55,10 +55,35 @@ void show_header(Reply& reply, std::size_t members, bool with_scores) {
     reply.array(with_scores && reply.protocol() == 2 ? 2 * members : members);
 }
 
+namespace {
+
+// Flattened and separate, so that the position in the output buffer stays in a register.
+[[gnu::flatten, gnu::noinline]] void show_members(Reply& reply, const SkipList& list, const Run& run) {
+    BulkRun out{reply};
+    list.each(run.in_list, run.count, run.backwards, [&out](const Member& member, double) {
+        out.bulk(member.text());
+        return true;
+    });
+}
+
+// Scores are not decoded.
+void show_members(Reply& reply, const ListpackView& list, const Run& run) {
+    BulkRun out{reply};
+    packed::Place at = run.in_pack;
+    for (std::size_t left = run.count; left > 0; --left) {
+        list.get(at).reply_to(out);
+        at = run.backwards ? packed::prev(list, at) : packed::next(list, at);
+    }
+}
+
+}  // namespace
+
 void show(Reply& reply, const ZSetView& set, const Run& run, bool with_scores) {
     show_header(reply, run.count, with_scores);
-    set.each(run, [&](Bytes member, double score) {
-        show_member(reply, member, score, with_scores);
+    if (!with_scores && set.is_big()) return show_members(reply, set.big().order, run);
+    if (!with_scores) return show_members(reply, set.pack(), run);
+    set.each(run, [&reply](Bytes member, double score) {
+        show_member(reply, member, score, true);
         return true;
     });
 }

@@ -2,9 +2,10 @@
 //
 // What the rest of the server may ask of a sorted set.
 #include <cstdio>
-#include <vector>
+#include <utility>
 
 #include "datatypes/encodings/relocate.h"
+#include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
@@ -24,17 +25,12 @@ ValueRef clone(const ValueRef& value) {
         copy.payload = Listpack::copy_of(from.pack().bytes()).release();
         return copy;
     }
-    auto big = std::make_unique<Big>();
-    std::vector<Member*> members;
-    members.reserve(from.size());
-    from.each([&](Bytes text, double score) {
-        members.push_back(Member::make(text, score));
-        big->table.insert(members.back(), hash_bytes(text));
+    Collector members{from.size()};
+    from.each([&members](Bytes text, double score) {
+        members.add(text, score);
         return true;
     });
-    big->order.build(members);
-    copy.payload = big.release();
-    return copy;
+    return std::move(members).finish({0, 0}).release();
 }
 
 void destroy(const ValueRef& value) noexcept {

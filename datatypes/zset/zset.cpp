@@ -2,17 +2,22 @@
 #include "datatypes/zset/zset.h"
 
 #include <algorithm>
+#include <array>
 #include <vector>
+
+#include "datatypes/encodings/bulk_insert.h"
 
 namespace keel::zset {
 
 namespace {
 
-// How cuts are asked of a pair in a listpack.
-bool lies_before(const ScoreCut& cut, const ListpackView&, double score, packed::Place) { return cut.before(score); }
-bool lies_before(const TextCut& cut, const ListpackView& list, double, packed::Place at) {
+// The first pair of a listpack, from `from` on, that lies behind the cut.
+packed::Position skip_to(const ScoreCut& cut, const ListpackView& list, packed::Position from) {
+    return packed::skip_sorted(list, from, [&](packed::Place at) { return cut.before(packed::score_of(list, at)); });
+}
+packed::Position skip_to(const TextCut& cut, const ListpackView& list, packed::Position from) {
     packed::Scratch scratch;
-    return cut.before(list.get(at).as_text(scratch));
+    return packed::skip_while(list, from, [&](packed::Place at) { return cut.before(list.get(at).as_text(scratch)); });
 }
 
 ScoreCut low_cut(const ScoreRange& range) { return {range.min, range.min_open}; }
@@ -80,9 +85,37 @@ std::uint64_t Big::compact(std::uint64_t cursor) {
     return rank < order.size() ? kLeaves | rank : 0;
 }
 
+// Neighbors in the order are often neighbors in memory, too.
 Big::~Big() {
-    order.clear();
-    table.drain([](Member* member) { Member::release(member); });
+    if (order.size() != table.size()) {  // abandoned while it was loaded
+        table.drain([](Member* member) { Member::release(member); });
+        return;
+    }
+    order.each(order.first(), order.size(), false, [](const Member& member, double) {
+        Member::release(const_cast<Member*>(&member));
+        return true;
+    });
+}
+
+void Big::index(std::span<Member* const> members) {
+    BulkInsert<MemberTraits> bulk{table};
+    bulk.reserve(members.size());
+    for (Member* member : members) bulk.add(member, hash_bytes(member->text()));
+    bulk.flush();
+}
+
+void Big::erase(Ranks ranks) {
+    order.erase_ranks(ranks.from, ranks.count, [this](std::span<Member* const> members) {
+        std::array<std::uint64_t, Leaf::kRoom> hashes;
+        for (std::size_t i = 0; i < members.size(); ++i) {
+            hashes[i] = hash_bytes(members[i]->text());
+            if (members.size() > 1) table.prefetch_line(hashes[i]);
+        }
+        for (std::size_t i = 0; i < members.size(); ++i) {
+            table.erase_item(members[i], hashes[i]);
+            Member::release(members[i]);
+        }
+    });
 }
 
 void Big::add(Bytes text, double score, std::uint64_t hash) {
@@ -118,31 +151,22 @@ std::optional<Ranked> ZSetView::rank(Bytes member) const {
     return std::nullopt;
 }
 
-Run ZSetView::by_rank(Ranks ranks, bool backwards) const {
-    if (raw_ == nullptr || ranks.count == 0) return {};
-    const std::size_t first = backwards ? size() - 1 - ranks.from : ranks.from;
-    Run run{.count = ranks.count, .backwards = backwards};
-    if (is_big())
-        run.in_list = big().order.at(first);
-    else
-        run.in_pack = packed::at_rank(pack(), first);
-    return run;
-}
-
 template <typename Cut>
-std::size_t ZSetView::rank_of_cut(const Cut& cut) const {
-    if (is_big()) return big().order.rank(cut);
-    const ListpackView list = pack();
-    return packed::count_while(list, [&](double score, packed::Place at) { return lies_before(cut, list, score, at); });
+Ranks ZSetView::ranks_inside(const Cut& low, const Cut& high) const {
+    if (is_big()) {
+        const std::size_t from = big().order.rank(low);
+        return {from, std::max(from, big().order.rank(high)) - from};
+    }
+    const packed::Position from = skip_to(low, pack(), {pack().first(), 0});
+    return {from.rank, skip_to(high, pack(), from).rank - from.rank};
 }
 
 template <typename Cut>
 Run ZSetView::between(const Cut& low, const Cut& high, bool backwards, Limit limit) const {
     if (is_big() && is_short(limit)) return walk(big().order, low, high, backwards, limit);
-    const std::size_t from = rank_of_cut(low);
-    const std::size_t until = std::max(from, rank_of_cut(high));
-    const Ranks shown = limited(limit, until - from);
-    return by_rank({backwards ? size() - until + shown.from : from + shown.from, shown.count}, backwards);
+    const Ranks all = ranks_inside(low, high);
+    const Ranks shown = limited(limit, all.count);
+    return by_rank({(backwards ? size() - all.from - all.count : all.from) + shown.from, shown.count}, backwards);
 }
 
 Run ZSetView::by_score(const ScoreRange& range, bool backwards, Limit limit) const {
@@ -157,14 +181,12 @@ Run ZSetView::by_text(const TextRange& range, bool backwards, Limit limit) const
 
 Ranks ZSetView::ranks(const ScoreRange& range) const {
     if (raw_ == nullptr || range.is_empty()) return {};
-    const std::size_t from = rank_of_cut(low_cut(range));
-    return {from, std::max(from, rank_of_cut(high_cut(range))) - from};
+    return ranks_inside(low_cut(range), high_cut(range));
 }
 
 Ranks ZSetView::ranks(const TextRange& range) const {
     if (raw_ == nullptr || range.is_empty()) return {};
-    const std::size_t from = rank_of_cut(low_cut(range));
-    return {from, std::max(from, rank_of_cut(high_cut(range))) - from};
+    return ranks_inside(low_cut(range), high_cut(range));
 }
 
 Pair ZSetView::random(Random& random, packed::Scratch& scratch) const {
@@ -184,40 +206,10 @@ ZSet::ZSet(Limits limits) : limits_(limits) {
     moved();
 }
 
-ZSet::ZSet(std::unique_ptr<Big> big, Limits limits) : limits_(limits) {
-    raw_ = big.release();
-    form_ = Form::skiplist;
-}
-
-ZSet ZSet::open(Entry* entry, Limits limits) {
-    if (entry == nullptr) return ZSet{limits};
-    if (static_cast<Form>(entry->form()) == Form::skiplist) {
-        return ZSet{std::unique_ptr<Big>(static_cast<Big*>(entry->payload())), limits};
-    }
-    ZSet set{nullptr, limits};
-    set.form_ = Form::packed;
-    set.list_.emplace(Listpack::adopt(entry->payload()));
-    set.moved();
-    return set;
-}
-
 ZSet::ZSet(ZSet&& other) noexcept : ZSetView(other), limits_(other.limits_), list_(std::move(other.list_)) {
     other.raw_ = nullptr;
     other.form_ = Form::packed;
     other.list_.reset();
-}
-
-ZSet::~ZSet() {
-    if (is_big()) delete static_cast<Big*>(const_cast<void*>(raw_));
-}
-
-ValueRef ZSet::release() {
-    ValueRef value{.type = Type::zset, .form = static_cast<std::uint8_t>(form_)};
-    value.payload = is_big() ? const_cast<void*>(raw_) : list_->release();
-    list_.reset();
-    raw_ = nullptr;
-    form_ = Form::packed;
-    return value;
 }
 
 ZSet::Found ZSet::find(Bytes member) const { return find(member, is_big() ? hash_bytes(member) : 0); }
@@ -247,11 +239,10 @@ void ZSet::grow_big() {
     std::vector<Member*> members;
     members.reserve(size());
     each([&](Bytes text, double score) {
-        Member* member = Member::make(text, score);
-        members.push_back(member);
-        grown->table.insert(member, hash_bytes(text));
+        members.push_back(Member::make(text, score));
         return true;
     });
+    grown->index(members);
     grown->order.build(members);
     list_.reset();
     raw_ = grown.release();
@@ -309,50 +300,13 @@ bool ZSet::erase(Bytes member) {
 
 void ZSet::erase(Ranks ranks) {
     if (ranks.count == 0) return;
-    if (is_big()) {
-        auto& table = own().table;
-        own().order.erase_ranks(ranks.from, ranks.count, [&table](Member* member) {
-            table.erase_item(member, hash_bytes(member->text()));
-            Member::release(member);
-        });
+    if (is_big() && ranks.count == size()) {  // no member needs to be looked up
+        delete static_cast<const Big*>(std::exchange(raw_, new Big));
         return;
     }
+    if (is_big()) return own().erase(ranks);
     list_->erase(packed::at_rank(*list_, ranks.from), 2 * ranks.count);
     moved();
-}
-
-// ---- Collector ----
-
-void Collector::add(Bytes text, std::uint64_t hash, double score) {
-    big_->table.insert(Member::make(text, score), hash);
-    longest_ = std::max(longest_, text.size());
-}
-
-void Collector::erase(Bytes text, std::uint64_t hash) {
-    if (Member* member = big_->table.erase(text, hash)) Member::release(member);
-}
-
-ZSet Collector::finish(Limits limits) && {
-    struct Scored {
-        double score;
-        Member* member;
-    };
-    std::vector<Scored> scored;
-    scored.reserve(size());
-    big_->table.each([&scored](Member* member) { scored.push_back({member->score(), member}); });
-    std::sort(scored.begin(), scored.end(), [](const Scored& a, const Scored& b) {
-        return a.score < b.score || (a.score == b.score && a.member->text() < b.member->text());
-    });
-    if (size() <= limits.members && longest_ <= limits.member_bytes) {
-        ZSet small{limits};
-        for (const Scored& one : scored) small.append(one.member->text(), one.score);
-        return small;
-    }
-    std::vector<Member*> members;
-    members.reserve(scored.size());
-    for (const Scored& one : scored) members.push_back(one.member);
-    big_->order.build(members);
-    return ZSet{std::move(big_), limits};
 }
 
 }  // namespace keel::zset

@@ -52,6 +52,9 @@ struct Big {
     Big& operator=(const Big&) = delete;
     ~Big();
     void add(Bytes member, double score, std::uint64_t hash);
+    // Inserts members, which it takes over, into the table only.
+    void index(std::span<Member* const> members);
+    void erase(Ranks ranks);
     // See TypeOps::compact.
     std::uint64_t compact(std::uint64_t cursor);
 };
@@ -144,9 +147,6 @@ class ZSetView {
         return pack().get(static_cast<packed::Place>(spot.at)).as_text(scratch);
     }
 
-    // Some members at a time, as Table::scan: visit(Bytes, double). A packed set is shown whole, and 0 returned.
-    template <typename F>
-    [[nodiscard]] std::uint64_t scan(std::uint64_t cursor, F&& visit) const;
     // Evenly drawn; the set is not empty. The member may be written into `scratch`.
     [[nodiscard]] Pair random(Random& random, packed::Scratch& scratch) const;
 
@@ -162,7 +162,7 @@ class ZSetView {
     template <typename Cut>
     [[nodiscard]] Run between(const Cut& low, const Cut& high, bool backwards, Limit limit) const;
     template <typename Cut>
-    [[nodiscard]] std::size_t rank_of_cut(const Cut& cut) const;
+    [[nodiscard]] Ranks ranks_inside(const Cut& low, const Cut& high) const;
 
     const void* raw_ = nullptr;
     Form form_ = Form::packed;
@@ -173,10 +173,14 @@ class ZSet : public ZSetView {
     // Empty.
     explicit ZSet(Limits limits);
     // Takes the entry's value up, which comes back by release(); a null entry: an empty set.
-    static ZSet open(Entry* entry, Limits limits);
+    static ZSet open(Entry* entry, Limits limits) {
+        return entry == nullptr ? ZSet{limits} : ZSet{entry->value(), limits};
+    }
     ZSet(ZSet&& other) noexcept;
     ZSet& operator=(ZSet&&) = delete;
-    ~ZSet();
+    ~ZSet() {
+        if (is_big()) delete &own();
+    }
     // The value, now the caller's.
     [[nodiscard]] ValueRef release();
 
@@ -205,7 +209,10 @@ class ZSet : public ZSetView {
 
   private:
     friend class Collector;
-    ZSet(std::unique_ptr<Big> big, Limits limits);
+    // Takes over the value's payload.
+    ZSet(const ValueRef& value, Limits limits) : ZSetView(value), limits_(limits) {
+        if (!is_big()) list_.emplace(Listpack::adopt(value.payload));
+    }
     [[nodiscard]] Big& own() { return *static_cast<Big*>(const_cast<void*>(raw_)); }
     [[nodiscard]] bool fits(std::size_t member_bytes) const;
     void grow_big();
@@ -215,25 +222,23 @@ class ZSet : public ZSetView {
     std::optional<Listpack> list_;  // while packed
 };
 
-// Members on their way into a set: they come in any order, and are found by name meanwhile.
-class Collector {
-  public:
-    Collector() : big_(std::make_unique<Big>()) {}
-
-    [[nodiscard]] std::size_t size() const { return big_->table.size(); }
-    [[nodiscard]] Member* find(Bytes member, std::uint64_t hash) const { return big_->table.find(member, hash); }
-    // Adds a member that is not there.
-    void add(Bytes member, std::uint64_t hash, double score);
-    void erase(Bytes member, std::uint64_t hash);
-    // Sorts them once and makes the set, in the form that the limits say.
-    [[nodiscard]] ZSet finish(Limits limits) &&;
-
-  private:
-    std::unique_ptr<Big> big_;  // its order is made at the end
-    std::size_t longest_ = 0;
-};
-
 // ---- Inline parts ----
+
+inline Run ZSetView::by_rank(Ranks ranks, bool backwards) const {
+    if (raw_ == nullptr || ranks.count == 0) return {};
+    const std::size_t first = backwards ? size() - 1 - ranks.from : ranks.from;
+    if (is_big()) return {.count = ranks.count, .backwards = backwards, .in_list = big().order.at(first)};
+    return {.count = ranks.count, .backwards = backwards, .in_pack = packed::at_rank(pack(), first)};
+}
+
+inline ValueRef ZSet::release() {
+    ValueRef value{.type = Type::zset, .form = static_cast<std::uint8_t>(form_)};
+    value.payload = is_big() ? const_cast<void*>(raw_) : list_->release();
+    list_.reset();
+    raw_ = nullptr;
+    form_ = Form::packed;
+    return value;
+}
 
 template <typename F>
 void ZSetView::each(const Run& run, F&& visit) const {
@@ -305,19 +310,6 @@ void ZSetView::each_in_pack(std::span<const Interval> intervals, F&& visit) cons
         if (wanted == intervals.end()) return;
         if (score >= wanted->from && !visit(score, Spot{at})) return;
     }
-}
-
-template <typename F>
-std::uint64_t ZSetView::scan(std::uint64_t cursor, F&& visit) const {
-    if (raw_ == nullptr) return 0;
-    if (is_big()) {
-        return big().table.scan(cursor, [&visit](const Member* member) { visit(member->text(), member->score()); });
-    }
-    each([&visit](Bytes member, double score) {
-        visit(member, score);
-        return true;
-    });
-    return 0;
 }
 
 }  // namespace keel::zset

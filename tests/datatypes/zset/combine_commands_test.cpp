@@ -168,3 +168,34 @@ TEST_CASE("zunion and its sisters: refusals") {
     CHECK(keel("ZINTERCARD 1 a LIMIT x") == error("ERR LIMIT can't be negative"));
     CHECK(keel("ZUNION 1 a LIMIT 1") == kSyntaxError);
 }
+
+TEST_CASE("zunion, zinter, zdiff: indexed listpacks and prefetched tables give every member its score") {
+    for (const int size : {100, 5003}) {
+        INFO(size << " members");
+        CommandRunner keel;
+        Strings a{"ZADD", "a"};
+        Strings b{"ZADD", "b"};
+        Strings numbers{"SADD", "numbers"};
+        Strings all;
+        Strings common;
+        Strings alone;
+        for (int i = 0; i < size; ++i) {
+            const std::string member = std::to_string(i);
+            a.insert(a.end(), {member, member});
+            if (i % 2 == 0) b.insert(b.end(), {"0.5", member, "-1", "only-b" + member});
+            if (i < 50) numbers.push_back(member);
+            const std::string sum = i % 2 == 0 ? member + ".5" : member;
+            all.insert(all.end(), {member, sum});
+            Strings& part = i % 2 == 0 ? common : alone;
+            part.insert(part.end(), {member, sum});
+        }
+        for (const Strings& request : {a, b, numbers}) keel.run(request);
+        CHECK(keel("ZINTER 2 a b WITHSCORES") == bulks(common));
+        CHECK(keel("ZDIFF 2 a b WITHSCORES") == bulks(alone));
+        CHECK(keel("ZUNIONSTORE d 2 a b") == integer(size + (size + 1) / 2));
+        CHECK(keel("ZRANGE d 0 +inf BYSCORE WITHSCORES") == bulks(all));
+        CHECK(keel("ZSCORE d 98") == bulk("98.5"));
+        CHECK(keel("ZINTERCARD 2 a b LIMIT 21") == integer(21));
+        CHECK(keel("ZINTERCARD 2 numbers b") == integer(25));  // an intset's members have no lasting text
+    }
+}

@@ -144,7 +144,9 @@ TEST_CASE("skip list: ranges of ranks are erased as one by one") {
         const std::size_t from = random.below(twins.model.size());
         const std::size_t count = random.below(twins.model.size() - from + 1);
         std::vector<Member*> gone;
-        twins.list.erase_ranks(from, count, [&gone](Member* member) { gone.push_back(member); });
+        twins.list.erase_ranks(from, count, [&gone](std::span<Member* const> members) {
+            gone.insert(gone.end(), members.begin(), members.end());
+        });
         REQUIRE(gone.size() == count);
         auto at = std::next(twins.model.begin(), static_cast<std::ptrdiff_t>(from));
         for (Member* member : gone) {

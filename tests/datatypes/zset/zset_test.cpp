@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 
 using namespace keel;
@@ -232,11 +233,12 @@ TEST_CASE("zset: a collector's set is that of single puts, in the form its limit
             const std::string member = "m" + std::to_string(random.below(10'000));
             if (model.contains(member)) continue;
             model[member] = a_score(random);
-            collector.add(member, hash_bytes(member), model[member]);
+            collector.add(member, model[member]);
         }
         const ZSet set = std::move(collector).finish({20, 60});
         CHECK(set.form() == (size <= 20 ? Form::packed : Form::skiplist));
         CHECK(all_of(set) == in_order(model));
+        for (const auto& [member, score] : model) REQUIRE(set.score(member) == score);
     }
 }
 
@@ -266,10 +268,12 @@ TEST_CASE("zset: a scan shows every member, and random draws come from all of it
         ZSet set{limits};
         for (int i = 0; i < 1'000; ++i) set.put("m" + std::to_string(i), i);
         Model seen;
-        std::uint64_t cursor = 0;
-        do {
-            cursor = set.scan(cursor, [&seen](Bytes member, double score) { seen[std::string{member}] = score; });
-        } while (cursor != 0);
+        if (set.is_big()) {
+            const auto note = [&seen](const Member* member) { seen[std::string{member->text()}] = member->score(); };
+            for (std::uint64_t cursor = 0; (cursor = set.big().table.scan(cursor, note)) != 0;) continue;
+        } else {
+            for (const auto& [score, member] : all_of(set)) seen[member] = score;
+        }
         CHECK(in_order(seen) == all_of(set));
         Random random{6};
         Model drawn;
