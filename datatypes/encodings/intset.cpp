@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/encodings/intset.h"
 
+#include <algorithm>
 #include <bit>
 #include <limits>
 
@@ -14,13 +15,6 @@ namespace {
 std::size_t width_of(std::int64_t value) noexcept {
     if (value == static_cast<std::int16_t>(value)) return 2;
     return value == static_cast<std::int32_t>(value) ? 4 : 8;
-}
-
-std::int64_t read(const char* values, std::size_t width, std::size_t index) noexcept {
-    const char* at = values + index * width;
-    if (width == 2) return static_cast<std::int16_t>(load_le<std::uint16_t>(at));
-    if (width == 4) return static_cast<std::int32_t>(load_le<std::uint32_t>(at));
-    return static_cast<std::int64_t>(load_le<std::uint64_t>(at));
 }
 
 void write(char* values, std::size_t width, std::size_t index, std::int64_t value) noexcept {
@@ -37,24 +31,12 @@ void write(char* values, std::size_t width, std::size_t index, std::int64_t valu
 
 // --- Looking ---
 
-std::int64_t IntsetView::at(std::size_t index) const noexcept { return read(raw_ + kHeaderBytes, width(), index); }
-
 std::size_t IntsetView::lower_bound(std::int64_t value) const noexcept {
-    const std::size_t width = this->width();
-    std::size_t from = 0;
-    std::size_t left = count();
-    while (left > 0) {
-        const std::size_t half = left / 2;
-        const bool less = read(raw_ + kHeaderBytes, width, from + half) < value;
-        from = less ? from + half + 1 : from;
-        left = less ? left - half - 1 : half;
-    }
-    return from;
+    return with_values([value](auto values) { return values.lower_bound(value); });
 }
 
 bool IntsetView::has(std::int64_t value) const noexcept {
-    const std::size_t index = lower_bound(value);
-    return index < count() && at(index) == value;
+    return with_values([value](auto values) { return values.has(value); });
 }
 
 bool IntsetView::is_sound(Bytes raw) noexcept {
@@ -82,6 +64,17 @@ Intset Intset::copy_of(Bytes sound) {
     const std::size_t room = SmallHeap::packed_room(sound.size());
     char* raw = static_cast<char*>(small_heap().allocate(room));
     std::memcpy(raw, sound.data(), sound.size());
+    return {raw, room};
+}
+
+Intset Intset::of(std::span<const std::int64_t> ascending) {
+    KEEL_CHECK(ascending.size() <= std::numeric_limits<std::uint32_t>::max());
+    const std::size_t width = ascending.empty() ? 2 : std::max(width_of(ascending.front()), width_of(ascending.back()));
+    const std::size_t room = SmallHeap::packed_room(kHeaderBytes + ascending.size() * width);
+    char* raw = static_cast<char*>(small_heap().allocate(room));
+    store_le<std::uint32_t>(raw, static_cast<std::uint32_t>(width));
+    store_le<std::uint32_t>(raw + 4, static_cast<std::uint32_t>(ascending.size()));
+    for (std::size_t i = 0; i < ascending.size(); ++i) write(raw + kHeaderBytes, width, i, ascending[i]);
     return {raw, room};
 }
 

@@ -16,12 +16,39 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
+#include <type_traits>
 #include <utility>
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/random.h"
 
 namespace keel {
+
+// The values of an intset whose width is that of T.
+template <typename T>
+struct IntsetValues {
+    const char* data;
+    std::size_t count;
+
+    [[nodiscard]] T operator[](std::size_t index) const noexcept {
+        return static_cast<T>(load_le<std::make_unsigned_t<T>>(data + index * sizeof(T)));
+    }
+    // The index of the first value that is not less. A binary search with conditional moves.
+    [[nodiscard]] std::size_t lower_bound(std::int64_t value) const noexcept {
+        std::size_t low = 0;
+        for (std::size_t left = count + 1; left > 1;) {
+            const std::size_t half = left / 2;
+            low = (*this)[low + half - 1] < value ? low + half : low;
+            left -= half;
+        }
+        return low;
+    }
+    [[nodiscard]] bool has(std::int64_t value) const noexcept {
+        const std::size_t index = lower_bound(value);
+        return index < count && (*this)[index] == value;
+    }
+};
 
 // A look at the bytes of an intset that someone else owns, and that are known to be sound.
 class IntsetView {
@@ -32,9 +59,20 @@ class IntsetView {
     [[nodiscard]] std::size_t count() const noexcept { return load_le<std::uint32_t>(raw_ + 4); }
     [[nodiscard]] std::size_t size_bytes() const noexcept { return kHeaderBytes + width() * count(); }
     [[nodiscard]] Bytes bytes() const noexcept { return {raw_, size_bytes()}; }
-    [[nodiscard]] std::int64_t at(std::size_t index) const noexcept;  // index < count()
+    [[nodiscard]] std::int64_t at(std::size_t index) const noexcept {  // index < count()
+        return with_values([index](auto values) -> std::int64_t { return values[index]; });
+    }
     [[nodiscard]] bool has(std::int64_t value) const noexcept;
     [[nodiscard]] std::int64_t random(Random& random) const noexcept { return at(random.below(count())); }
+
+    // Returns use(IntsetValues<T>), so that a loop in `use` tests the width once.
+    template <typename F>
+    std::invoke_result_t<F&, IntsetValues<std::int64_t>> with_values(F&& use) const {
+        const char* const data = raw_ + kHeaderBytes;
+        if (width() == 2) return use(IntsetValues<std::int16_t>{data, count()});
+        if (width() == 4) return use(IntsetValues<std::int32_t>{data, count()});
+        return use(IntsetValues<std::int64_t>{data, count()});
+    }
 
     // Whether bytes from outside are a sound intset: width, count and size agree, and the values ascend. O(n).
     [[nodiscard]] static bool is_sound(Bytes raw) noexcept;
@@ -54,6 +92,7 @@ class Intset : public IntsetView {
     Intset();                                 // empty
     static Intset adopt(void* raw) noexcept;  // takes over what release() gave
     static Intset copy_of(Bytes sound);       // of bytes that is_sound() passed, or of another's bytes()
+    static Intset of(std::span<const std::int64_t> ascending);
     Intset(Intset&& other) noexcept
         : IntsetView(std::exchange(other.raw_, nullptr)), room_(std::exchange(other.room_, 0)) {}
     Intset& operator=(Intset&& other) noexcept;

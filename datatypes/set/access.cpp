@@ -8,8 +8,15 @@ namespace {
 std::size_t add_all(Set& set, std::span<const Bytes> members, const Limits& limits) {
     set.expect(members, limits);
     std::size_t added = 0;
-    for (const Bytes member : members) added += set.add(Member{member}, limits) ? 1 : 0;
+    set.view().each_argument(members, [&](const Member& member) { added += set.add(member, limits) ? 1 : 0; });
     return added;
+}
+
+// The set is opened for modification only if the member is new.
+bool add_one(Context& cx, Entry& entry, const Member& member) {
+    if (SetView{entry.value()}.has(member)) return false;
+    SetEdit{entry}.set.add_new(member, Limits{cx.settings});
+    return true;
 }
 
 }  // namespace
@@ -21,14 +28,15 @@ Result<SetView> read_set(Context& cx, const Key& key) {
 }
 
 std::size_t add_members(Context& cx, const Key& key, Entry* entry, std::span<const Bytes> members) {
-    const Limits limits{cx.settings};
     std::size_t added = 0;
-    if (entry != nullptr) {
+    if (entry != nullptr && members.size() == 1) {
+        added = add_one(cx, *entry, Member{members[0]}) ? 1 : 0;
+    } else if (entry != nullptr) {
         SetEdit edit{*entry};
-        added = add_all(edit.set, members, limits);
+        added = add_all(edit.set, members, Limits{cx.settings});
     } else {
         Set set;
-        added = add_all(set, members, limits);
+        added = add_all(set, members, Limits{cx.settings});
         cx.db().put(key, nullptr, set.release(), kNoDeadline);
         cx.appeared(key.text);
     }
@@ -37,6 +45,13 @@ std::size_t add_members(Context& cx, const Key& key, Entry* entry, std::span<con
         cx.effects.count(added - 1);
     }
     return added;
+}
+
+// Flattened, so that the position in the output buffer stays in a register.
+[[gnu::flatten]] void reply_members(Reply& reply, const SetView& set) {
+    reply.set(set.count());
+    BulkRun out{reply};
+    set.each([&out](const Member& member) { member.write_to(out); });
 }
 
 void tell_removed(Context& cx, const Key& key, Entry& entry, Event event, std::size_t changes) {

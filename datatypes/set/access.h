@@ -32,6 +32,9 @@ class SetEdit {
 // Adds members to the set at the key, which comes to be if there is none, and tells of it. Returns how many are new.
 std::size_t add_members(Context& cx, const Key& key, Entry* entry, std::span<const Bytes> members);
 
+// Replies with all members.
+void reply_members(Reply& reply, const SetView& set);
+
 // Tells of `changes` members gone from the set of the entry, with one event. A set that has become empty goes too.
 void tell_removed(Context& cx, const Key& key, Entry& entry, Event event, std::size_t changes);
 

@@ -36,11 +36,8 @@ Status srem(Context& cx) {
     std::size_t removed = 0;
     if (entry != nullptr) {
         SetEdit edit{*entry};
-        for (const Bytes member : members) {
-            if (!edit.set.remove(Member{member})) continue;
-            ++removed;
-            if (edit.set.count() == 0) break;
-        }
+        const auto remove = [&](const Member& member) { removed += edit.set.remove(member) ? 1 : 0; };
+        edit.set.view().each_argument(members, remove);
     }
     if (removed != 0) tell_removed(cx, key, *entry, events::kSRem, removed);
     cx.reply().integer(static_cast<std::int64_t>(removed));
@@ -91,7 +88,7 @@ Status smismember(Context& cx) {
     const auto members = cx.args.rest();
     KEEL_TRY(const SetView set, read_set(cx, key));
     cx.reply().array(members.size());
-    set.ask(members, [&cx](bool there) { cx.reply().integer(there ? 1 : 0); });
+    set.each_argument(members, [&](const Member& member) { cx.reply().integer(set.has(member) ? 1 : 0); });
     return {};
 }
 
@@ -115,8 +112,7 @@ Status smembers(Context& cx) {
             return each_in_steps(set, [&out](Bytes member) { out.reply.bulk(member); });
         });
     }
-    cx.reply().set(set.count());
-    set.each([&cx](const Member& member) { member.write_to(cx.reply()); });
+    reply_members(cx.reply(), set);
     return {};
 }
 
@@ -146,7 +142,7 @@ Status sscan(Context& cx) {
     std::int64_t places = places_for(options.count);
     std::uint64_t next = cursor;
     do {
-        next = set.scan(next, [&seen](const Member&) { ++seen; });
+        next = set.scan_ahead(next, seen);
     } while (next != 0 && --places > 0 && seen < options.count);
 
     cx.reply().array(2);

@@ -41,8 +41,7 @@ Status pop_one(Context& cx, const Key& key, Entry* entry) {
 void pop_all(Context& cx, const Key& key, Entry* entry) {
     const SetView set{entry->value()};
     const std::size_t count = set.count();
-    cx.reply().set(count);
-    set.each([&cx](const Member& member) { member.write_to(cx.reply()); });
+    reply_members(cx.reply(), set);
     cx.effects.replicate_as(cx.db().index(), {"DEL", key.text});
     cx.changed(key.text, events::kSPop);
     cx.effects.count(count - 1);

@@ -36,7 +36,7 @@ StoredMember* StoredMember::make(Bytes text) {
     std::size_t left = text.size();
     for (; left >= 128; left >>= 7) *to++ = static_cast<char>(left | 128);
     *to++ = static_cast<char>(left);
-    if (!text.empty()) std::memcpy(to, text.data(), text.size());
+    copy_short(to, text);
     return reinterpret_cast<StoredMember*>(raw);
 }
 
@@ -63,6 +63,10 @@ Bytes StoredMember::long_text() const noexcept {
 
 std::size_t StoredMember::allocated_bytes() const noexcept { return SmallHeap::usable(size()); }
 
+MemberTable::~MemberTable() {
+    each_staged(table_, [](Staged& one) { return StoredMember::release(one.stored), true; });
+}
+
 bool MemberTable::add(const Member& member) {
     if (has(member)) return false;
     add_new(member);
@@ -73,13 +77,6 @@ void MemberTable::add_new(const Member& member) {
     StoredMember* stored = StoredMember::make(member.text());
     member_bytes_ += stored->allocated_bytes();
     table_.insert(stored, member.hash());
-}
-
-bool MemberTable::take(StoredMember* stored, std::uint64_t hash) {
-    if (table_.find(stored->text(), hash) != nullptr) return false;
-    member_bytes_ += stored->allocated_bytes();
-    table_.insert(stored, hash);
-    return true;
 }
 
 bool MemberTable::remove(const Member& member) {

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 
 #include "datatypes/encodings/hash.h"
@@ -54,7 +55,8 @@ class Member {
         return hash_;
     }
     // As a bulk; an integer that was never text is written straight into the reply.
-    void write_to(Reply& reply) const {
+    template <typename Out>  // Reply or BulkRun
+    [[gnu::always_inline]] void write_to(Out& reply) const {
         if (has_text_)
             reply.bulk(text_);
         else
@@ -109,13 +111,44 @@ struct MemberTraits {
     static Bytes key(const StoredMember* member) noexcept { return member->text(); }
 };
 
+// A member in the pipeline of each_staged().
+struct Staged {
+    StoredMember* stored;
+    std::uint64_t hash;  // for the stages to set and use
+};
+
+// Calls each stage(Staged&) in turn for every member of a table, until one returns false. Returns whether none did.
+// A stage runs several members behind the one before, so what that one prefetched has arrived. The member itself is
+// prefetched for the first stage.
+template <typename... Stages>
+bool each_staged(const Table<MemberTraits>& table, Stages&&... stages) {
+    constexpr std::size_t kGap = 12;
+    constexpr std::size_t kDepth = kGap * sizeof...(Stages);
+    std::array<Staged, std::bit_ceil(kDepth + 1)> ring{};
+    std::size_t head = 0;
+    bool going = true;
+    const auto advance = [&](StoredMember* stored) {
+        prefetch(stored);
+        ring[head % ring.size()].stored = stored;
+        std::size_t at = head++;
+        const auto run = [&](auto& stage) {
+            Staged& one = ring[(at -= kGap) % ring.size()];
+            return one.stored == nullptr || stage(one);
+        };
+        going = going && (run(stages) && ...);
+    };
+    for (std::uint64_t i = 0; going && i < table.segments(); ++i) table.each_of(i, advance);
+    for (std::size_t i = 0; going && i < kDepth; ++i) advance(nullptr);
+    return going;
+}
+
 // The members of a big set, which it owns.
 class MemberTable {
   public:
     MemberTable() = default;
     MemberTable(const MemberTable&) = delete;
     MemberTable& operator=(const MemberTable&) = delete;
-    ~MemberTable() { table_.drain(StoredMember::release); }
+    ~MemberTable();
 
     [[nodiscard]] const Table<MemberTraits>& table() const noexcept { return table_; }
     [[nodiscard]] std::size_t memory_bytes() const noexcept {
@@ -125,14 +158,13 @@ class MemberTable {
     [[nodiscard]] bool has(const Member& member) const { return table_.find(member.text(), member.hash()) != nullptr; }
     bool add(const Member& member);      // false: was there
     void add_new(const Member& member);  // one that is known not to be there
-    // Takes a member over whose hash is known; false: it was there, and the one handed in stays the caller's.
-    bool take(StoredMember* stored, std::uint64_t hash);
     bool remove(const Member& member);  // false: was not there
     void remove(StoredMember* stored, std::uint64_t hash);
     // See TypeOps::compact; the cursor is a segment of the table.
     std::uint64_t compact(std::uint64_t cursor);
 
   private:
+    friend class SetBuilder;
     void drop(StoredMember* stored) noexcept;
 
     Table<MemberTraits> table_;

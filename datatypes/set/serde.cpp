@@ -8,7 +8,7 @@
 #include "conf/settings/encodings.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
-#include "datatypes/encodings/table_loader.h"
+#include "datatypes/set/builder.h"
 #include "datatypes/set/set.h"
 
 namespace keel::set {
@@ -24,21 +24,13 @@ ValueRef table_value(std::unique_ptr<MemberTable> table) {
 Result<ValueRef> load_members(Loader& in, const Limits& limits) {
     KEEL_TRY(const std::uint64_t count, in.count(1));
     if (count == 0) return kEmptyValue;
-    if (count > std::max(limits.integers, limits.packed)) {
-        TableLoader<MemberTable, &MemberTable::table> loader;
-        for (std::uint64_t i = 0; i < count; ++i) {
-            KEEL_TRY(const Bytes member, in.string());
-            if (!loader.add(StoredMember::make(member), member)) return kTwice;
-        }
-        auto table = loader.finish();
-        if (table == nullptr) return kTwice;
-        return table_value(std::move(table));
-    }
-    Set set;
+    SetBuilder members{limits, count, SetBuilder::Input::may_repeat};
     for (std::uint64_t i = 0; i < count; ++i) {
         KEEL_TRY(const Bytes member, in.string());
-        if (!set.add(Member{member}, limits)) return kTwice;
+        members.add(Member{member});
     }
+    Set set = std::move(members).finish();
+    if (set.count() != count) return kTwice;
     return set.release();
 }
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/set/set.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <array>
-#include <unordered_set>
+#include <bit>
 
 #include "conf/settings/encodings.h"
 #include "protocol/base/number.h"
@@ -42,31 +44,37 @@ bool SetView::has(const Member& member) const {
     return members().has(member);
 }
 
-void SetView::ask(std::span<const Bytes> words, absl::FunctionRef<void(bool there)> answer) const {
+std::uint64_t SetView::scan_ahead(std::uint64_t cursor, std::int64_t& members) const {
     if (form_ != Form::table) {
-        for (const Bytes word : words) answer(has(Member{word}));
-        return;
+        members += static_cast<std::int64_t>(count());
+        return 0;
     }
-    constexpr std::size_t kGroup = 16;  // whose memory is fetched at once
-    std::array<std::uint64_t, kGroup> hashes{};
-    for (std::size_t from = 0; from < words.size(); from += kGroup) {
-        const auto group = words.subspan(from, std::min(kGroup, words.size() - from));
-        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_directory(hashes[i] = hash_bytes(group[i]));
-        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_line(hashes[i]);
-        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_item(hashes[i]);
-        for (std::size_t i = 0; i < group.size(); ++i) answer(table().find(group[i], hashes[i]) != nullptr);
-    }
+    return table().scan(cursor, [&members](const StoredMember* stored) {
+        keel::prefetch(stored);
+        ++members;
+    });
 }
 
 // ---- Chance ----
 
 // From a big set: draws, and draws again for what came before.
 void SetView::draw_few(Random& random, std::size_t wanted, absl::FunctionRef<void(const Member&)> use) const {
-    std::unordered_set<const StoredMember*> drawn;
-    drawn.reserve(wanted);
-    while (drawn.size() < wanted) {
-        const StoredMember* stored = table().random(random);
-        if (drawn.insert(stored).second) use(Member{stored->text()});
+    // The members drawn so far, by open addressing; at most half full.
+    absl::InlinedVector<const StoredMember*, 64> drawn(std::bit_ceil(2 * wanted), nullptr);
+    const std::size_t mask = drawn.size() - 1;
+    constexpr std::size_t kGroup = 16;  // drawn and prefetched before the first is read
+    std::array<const StoredMember*, kGroup> group;
+    while (wanted > 0) {
+        std::size_t size = 0;
+        while (size < std::min(kGroup, wanted)) {
+            const StoredMember* stored = table().random(random);
+            std::size_t at = (reinterpret_cast<std::uintptr_t>(stored) * 0x9e3779b97f4a7c15 >> 32) & mask;
+            while (drawn[at] != nullptr && drawn[at] != stored) at = (at + 1) & mask;
+            if (drawn[at] != nullptr) continue;
+            keel::prefetch(drawn[at] = group[size++] = stored);
+        }
+        for (std::size_t i = 0; i < size; ++i) use(Member{group[i]->text()});
+        wanted -= size;
     }
 }
 
@@ -135,8 +143,20 @@ void Set::expect(std::span<const Bytes> words, const Limits& limits) {
 
 bool Set::add(const Member& member, const Limits& limits) {
     if (auto* table = std::get_if<TablePtr>(&body_)) return (*table)->add(member);
-    if (auto* list = std::get_if<Listpack>(&body_)) return add_to_packed(*list, member, limits);
-    return add_to_integers(std::get<Intset>(body_), member, limits);
+    if (auto* integers = std::get_if<Intset>(&body_)) return add_to_integers(*integers, member, limits);
+    Listpack& list = std::get<Listpack>(body_);
+    if (list.find(list.first(), member.text()) != nullptr) return false;
+    append_to_packed(list, member, limits);
+    return true;
+}
+
+void Set::add_new(const Member& member, const Limits& limits) {
+    if (MemberTable* table = as_table())
+        table->add_new(member);
+    else if (auto* list = std::get_if<Listpack>(&body_))
+        append_to_packed(*list, member, limits);
+    else
+        add_to_integers(std::get<Intset>(body_), member, limits);
 }
 
 bool Set::add_to_integers(Intset& integers, const Member& member, const Limits& limits) {
@@ -152,13 +172,12 @@ bool Set::add_to_integers(Intset& integers, const Member& member, const Limits& 
     return true;
 }
 
-bool Set::add_to_packed(Listpack& list, const Member& member, const Limits& limits) {
+void Set::append_to_packed(Listpack& list, const Member& member, const Limits& limits) {
     const Bytes text = member.text();
-    if (list.find(list.first(), text) != nullptr) return false;
     if (list.count() >= limits.packed || text.size() > limits.packed_bytes || !list.takes(text.size()))
-        return add_as_table(member);
-    list.append(text);
-    return true;
+        add_as_table(member);
+    else
+        list.append(text);
 }
 
 // Of a member that is not there.

@@ -21,9 +21,10 @@
 // Only set.* and type.cpp know that there are three forms. The bytes of the first two are those of RDB files.
 #pragma once
 
-#include <absl/container/inlined_vector.h>
 #include <absl/functional/function_ref.h>
 
+#include <algorithm>
+#include <array>
 #include <memory>
 #include <span>
 #include <type_traits>
@@ -48,6 +49,10 @@ struct Limits {
 
     explicit Limits(const SettingsView& settings) : Limits(settings.encodings) {}
     explicit Limits(const Encodings& settings);
+    static Limits always_table() noexcept { return {}; }
+
+  private:
+    Limits() noexcept : integers(0), packed(0), packed_bytes(0) {}
 };
 
 // A look at a set that someone else owns; good until that changes. By default at none, which has no members.
@@ -59,8 +64,10 @@ class SetView {
     [[nodiscard]] Form form() const noexcept { return form_; }
     [[nodiscard]] std::size_t count() const noexcept;  // O(1); O(n) of a packed set of 65,535 members and more
     [[nodiscard]] bool has(const Member& member) const;
-    // Of each word in turn, whether it is a member.
-    void ask(std::span<const Bytes> words, absl::FunctionRef<void(bool there)> answer) const;
+    // visit(const Member&) for each argument, with the memory prefetched that a lookup in this set reads. The visitor
+    // may modify the set.
+    template <typename F>
+    void each_argument(std::span<const Bytes> arguments, F&& visit) const;
     // The same value in the same place.
     [[nodiscard]] bool is(const SetView& other) const noexcept { return payload_ == other.payload_; }
 
@@ -74,6 +81,8 @@ class SetView {
     // Some of the members: see Table::scan. A small set is shown whole, whatever the cursor.
     template <typename F>
     std::uint64_t scan(std::uint64_t cursor, F&& visit) const;
+    // The cursor that scan() returns. Adds the number of members that it would visit to `members`, and prefetches them.
+    [[nodiscard]] std::uint64_t scan_ahead(std::uint64_t cursor, std::int64_t& members) const;
     // use(const Member&) of a member drawn evenly. The set is not empty.
     template <typename F>
     void draw(Random& random, F&& use) const;
@@ -107,6 +116,8 @@ class Set {
 
     bool add(const Member& member, const Limits& limits);  // false: was there
     bool remove(const Member& member);                     // false: was not there
+    // Adds a member that is known to be absent, without searching for it.
+    void add_new(const Member& member, const Limits& limits);
     // use(const Member&) of a member drawn evenly, which is then removed. The set is not empty.
     template <typename F>
     void pop(Random& random, F&& use);
@@ -115,12 +126,17 @@ class Set {
     [[nodiscard]] std::size_t count() const noexcept { return view().count(); }
 
   private:
+    friend class SetBuilder;
     using TablePtr = std::unique_ptr<MemberTable>;
     using Body = std::variant<Intset, Listpack, TablePtr>;  // in the order of Form
 
     static Body adopt(const ValueRef& value);
+    [[nodiscard]] MemberTable* as_table() noexcept {
+        const TablePtr* table = std::get_if<TablePtr>(&body_);
+        return table == nullptr ? nullptr : table->get();
+    }
     bool add_to_integers(Intset& integers, const Member& member, const Limits& limits);
-    bool add_to_packed(Listpack& list, const Member& member, const Limits& limits);
+    void append_to_packed(Listpack& list, const Member& member, const Limits& limits);
     bool add_as_table(const Member& member);
     void become_packed();
     void become_table();
@@ -151,45 +167,36 @@ bool SetView::each(F&& visit) const {
         }
         return true;
     }
-    if constexpr (kMayEnd) {  // only a scan can end early
-        bool going = true;
-        std::uint64_t cursor = 0;
-        do {
-            cursor = table().scan(cursor, [&](const StoredMember* m) { going = going && show(Member{m->text()}); });
-        } while (going && cursor != 0);
-        return going;
-    } else {
-        table().each([&show](const StoredMember* m) { show(Member{m->text()}); });
-        return true;
-    }
+    return each_staged(table(), [&show](Staged& one) { return show(Member{one.stored->text()}); });
 }
 
 template <typename F>
 bool SetView::each_looked_up_in(const SetView& next, F&& visit) const {
-    if (form_ != Form::table || next.form() != Form::table) return each(visit);
-    constexpr std::size_t kGroup = 16;
-    struct Hashed {
-        const StoredMember* stored;
-        std::uint64_t hash;
-    };
-    absl::InlinedVector<Hashed, kGroup * 2> group;
-    std::uint64_t cursor = 0;
-    do {
-        group.clear();
-        do {
-            cursor = table().scan(cursor, [&group](const StoredMember* stored) {
-                keel::prefetch(stored);
-                group.push_back({stored, 0});
-            });
-        } while (cursor != 0 && group.size() < kGroup);
-        for (Hashed& each : group) next.table().prefetch_directory(each.hash = hash_bytes(each.stored->text()));
-        for (const Hashed& each : group) next.table().prefetch_line(each.hash);
-        for (const Hashed& each : group) next.table().prefetch_item(each.hash);
-        for (const Hashed& each : group) {
-            if (!visit(Member{each.stored->text(), each.hash})) return false;
-        }
-    } while (cursor != 0);
-    return true;
+    constexpr std::size_t kCachedMembers = 2048;  // a smaller table is in the cache after a few lookups
+    if (form_ != Form::table || next.form() != Form::table || next.count() <= kCachedMembers) return each(visit);
+    const Table<MemberTraits>& other = next.table();
+    return each_staged(
+        table(), [&](Staged& one) { return other.prefetch_directory(one.hash = hash_bytes(one.stored->text())), true; },
+        [&](Staged& one) { return other.prefetch_line(one.hash), true; },
+        [&](Staged& one) { return other.prefetch_item(one.hash), true; },
+        [&](Staged& one) { return visit(Member{one.stored->text(), one.hash}); });
+}
+
+template <typename F>
+void SetView::each_argument(std::span<const Bytes> arguments, F&& visit) const {
+    if (form_ != Form::table || arguments.size() == 1) {
+        for (const Bytes argument : arguments) visit(Member{argument});
+        return;
+    }
+    constexpr std::size_t kGroup = 16;  // whose memory is fetched at once
+    std::array<std::uint64_t, kGroup> hashes;
+    for (std::size_t from = 0; from < arguments.size(); from += kGroup) {
+        const auto group = arguments.subspan(from, std::min(kGroup, arguments.size() - from));
+        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_directory(hashes[i] = hash_bytes(group[i]));
+        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_line(hashes[i]);
+        for (std::size_t i = 0; i < group.size(); ++i) table().prefetch_item(hashes[i]);
+        for (std::size_t i = 0; i < group.size(); ++i) visit(Member{group[i], hashes[i]});
+    }
 }
 
 template <typename F>

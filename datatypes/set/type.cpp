@@ -2,9 +2,11 @@
 //
 // Sets, as the rest of the server knows them (core/type.h).
 #include <array>
+#include <utility>
 
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/entry.h"
+#include "datatypes/set/builder.h"
 #include "datatypes/set/set.h"
 
 namespace keel::set {
@@ -23,9 +25,9 @@ ValueRef clone(const ValueRef& value) {
         case Form::integers: copy.payload = Intset::copy_of(set.integers().bytes()).release(); break;
         case Form::packed: copy.payload = Listpack::copy_of(set.packed().bytes()).release(); break;
         case Form::table: {
-            auto table = std::make_unique<MemberTable>();
-            set.each([&table](const Member& member) { table->add_new(member); });
-            copy.payload = table.release();
+            SetBuilder members{Limits::always_table(), set.count()};
+            set.each([&members](const Member& member) { members.add(member); });
+            copy = std::move(members).finish().release();
             break;
         }
     }

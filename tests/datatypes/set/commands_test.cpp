@@ -457,3 +457,31 @@ TEST_CASE("sets: copied, moved and expired like any value") {
     CHECK(keel("SADD c 1") == integer(1));
     CHECK(keel.encoding("c") == "intset");
 }
+
+TEST_CASE("sinterstore, sunionstore, sdiffstore, copy: the result is the set that SADD makes of its members") {
+    for (const std::string prefix : {"", "m"}) {
+        for (const int size : {10, 80, 100, 340, 400, 1030, 3000}) {
+            INFO(size << " members with prefix '" << prefix << "'");
+            CommandRunner keel;
+            keel.run(words_of("SADD", 0, size, prefix));
+            keel("RENAME k a");
+            keel.run(words_of("SADD", size / 2, size / 2 + size, prefix));
+            keel("RENAME k b");
+            const auto check = [&](const char* command, int from, int to) {
+                INFO(command);
+                keel("DEL k d");
+                keel(command);
+                keel.run(words_of("SADD", from, to, prefix));
+                CHECK(keel("OBJECT ENCODING d") == keel("OBJECT ENCODING k"));
+                CHECK(bulks(keel("SMEMBERS d")) == bulks(keel("SMEMBERS k")));
+                keel("RENAME d k");
+                CHECK(keel.run(words_of("SREM", from, to, prefix)) == integer(to - from));
+            };
+            check("SINTERSTORE d a b", size / 2, size);
+            check("SUNIONSTORE d a b", 0, size / 2 + size);
+            check("SUNIONSTORE d a b a b a b", 0, size / 2 + size);
+            check("SDIFFSTORE d a b", 0, size / 2);
+            check("COPY a d", 0, size);
+        }
+    }
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/set/builder.h"
+
+#include <algorithm>
+
+namespace keel::set {
+
+SetBuilder::SetBuilder(const Limits& limits, std::size_t min_count, Input input)
+    : limits_(limits), min_count_(min_count), input_(input) {
+    if (min_count > std::max(limits.integers, limits.packed)) set_.become_table();
+}
+
+SetBuilder::~SetBuilder() {
+    if (bulk_) bulk_->flush();
+}
+
+void SetBuilder::add(const Member& member) {
+    MemberTable* const members = set_.as_table();
+    if (members == nullptr) {
+        if (input_ == Input::distinct || !set_.view().has(member)) set_.add_new(member, limits_);
+        return;
+    }
+    if (!bulk_) {
+        if (input_ == Input::distinct)
+            bulk_.emplace(members->table_);
+        else
+            bulk_.emplace(members->table_, [members](StoredMember* repeated) { members->drop(repeated); });
+        bulk_->reserve(min_count_);
+    }
+    StoredMember* const stored = StoredMember::make(member.text());
+    members->member_bytes_ += stored->allocated_bytes();
+    bulk_->add(stored, member.hash());
+}
+
+Set SetBuilder::finish() && {
+    if (bulk_) bulk_->flush();
+    bulk_.reset();
+    return std::move(set_);
+}
+
+}  // namespace keel::set
