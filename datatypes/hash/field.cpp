@@ -33,7 +33,7 @@ Field* Field::frame(Bytes name, std::uint8_t value_code, std::size_t value_bytes
         store(at, deadline);
         at += 8;
     }
-    if (!name.empty()) std::memcpy(at, name.data(), name.size());
+    copy_short(at, name);
     return field;
 }
 
@@ -42,8 +42,8 @@ Field* Field::make(Bytes name, Bytes value, UnixMs deadline) {
     Field* field = frame(name, code, value.size(), deadline);
     if (code == kBlock)
         store<Block*>(field->value_at(), Block::copy_of(value, value.size()));
-    else if (!value.empty())
-        std::memcpy(field->value_at(), value.data(), value.size());
+    else
+        copy_short(field->value_at(), value);
     return field;
 }
 
@@ -141,13 +141,6 @@ void FieldTable::insert(Bytes name, std::uint64_t hash, Bytes value, UnixMs dead
     Field* field = Field::make(name, value, deadline);
     fields_.insert(field, hash);
     if (deadline != kNoDeadline) enlist(field);
-}
-
-bool FieldTable::take(Field* field, std::uint64_t hash) {
-    if (find(field->name(), hash) != nullptr) return false;
-    fields_.insert(field, hash);
-    if (field->has_deadline()) enlist(field);
-    return true;
 }
 
 void FieldTable::set_value(Field* field, std::uint64_t hash, Bytes value, bool keep_deadline) {

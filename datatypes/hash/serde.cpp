@@ -20,7 +20,7 @@
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/encodings/table_cursor.h"
-#include "datatypes/encodings/table_loader.h"
+#include "datatypes/hash/builder.h"
 #include "datatypes/hash/hash.h"
 
 namespace keel::hash {
@@ -35,26 +35,11 @@ constexpr UnixMs kLatest = (std::int64_t{1} << 48) - 1;
 ValueRef packed_value(Form form, Listpack list) {
     return {.type = Type::hash, .form = static_cast<std::uint8_t>(form), .payload = list.release()};
 }
-ValueRef table_value(std::unique_ptr<FieldTable> table) {
-    return {.type = Type::hash, .form = static_cast<std::uint8_t>(Form::table), .payload = table.release()};
+Result<ValueRef> table_value(FieldTableBuilder& fields) {
+    std::unique_ptr<FieldTable> table = fields.finish();
+    if (table == nullptr) return kTwice;
+    return ValueRef{.type = Type::hash, .form = static_cast<std::uint8_t>(Form::table), .payload = table.release()};
 }
-
-// ---- Many fields ----
-
-class FieldLoader {
-  public:
-    Status add(Bytes name, Bytes value, UnixMs deadline) {
-        return fields_.add(Field::make(name, value, deadline), name) ? Status{} : Status{kTwice};
-    }
-    Result<ValueRef> finish() {
-        auto table = fields_.finish();
-        if (table == nullptr) return kTwice;
-        return table_value(std::move(table));
-    }
-
-  private:
-    TableLoader<FieldTable, &FieldTable::fields> fields_;
-};
 
 // ---- Field by field ----
 
@@ -127,9 +112,9 @@ class FewFields {
     }
     Result<ValueRef> finish(const Encodings& settings) {
         if (longest_ > settings.hash_max_listpack_value_bytes) {
-            FieldLoader table;
-            for (const One& one : fields_) KEEL_TRY(table.add(one.name, one.value, one.deadline));
-            return table.finish();
+            FieldTableBuilder table;
+            for (const One& one : fields_) table.add(one.name, one.value, one.deadline);
+            return table_value(table);
         }
         if (timed_) {  // hash.h, truth 1
             std::stable_sort(fields_.begin(), fields_.end(), [](const One& a, const One& b) {
@@ -162,12 +147,12 @@ Result<ValueRef> load_fields(RdbTag tag, Loader& in, const Encodings& settings) 
     KEEL_TRY(const std::uint64_t count, reader.begin());
     if (count == 0) return kEmptyValue;
     if (count > settings.hash_max_listpack_entries) {
-        FieldLoader table;
+        FieldTableBuilder table;
         for (std::uint64_t i = 0; i < count; ++i) {
             KEEL_TRY(reader.next());
-            KEEL_TRY(table.add(reader.name(), reader.value(), reader.deadline()));
+            table.add(reader.name(), reader.value(), reader.deadline());
         }
-        return table.finish();
+        return table_value(table);
     }
     FewFields few;
     for (std::uint64_t i = 0; i < count; ++i) {
@@ -212,16 +197,14 @@ Result<ValueRef> load_packed(Listpack list, Form form, const Encodings& settings
         if (has_twins(list, unit)) return kTwice;
         return packed_value(form, std::move(list));
     }
-    FieldLoader table;
-    Status added;
+    FieldTableBuilder table;
     HashView{{.type = Type::hash, .form = static_cast<std::uint8_t>(form), .payload = const_cast<char*>(list.data())}}
         .each([&](const Item& name, const Item& value, UnixMs deadline) {
             ItemText name_text;
             ItemText value_text;
-            if (added) added = table.add(name.as_text(name_text), value.as_text(value_text), deadline);
+            table.add(name.as_text(name_text), value.as_text(value_text), deadline);
         });
-    KEEL_TRY(std::move(added));
-    return table.finish();
+    return table_value(table);
 }
 
 Result<ValueRef> load_timed_listpack(RdbTag tag, Loader& in, const Encodings& settings) {

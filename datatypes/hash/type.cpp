@@ -2,6 +2,7 @@
 //
 // What the rest of the server may ask of a hash (datatypes/core/type.h).
 #include "datatypes/encodings/small_heap.h"
+#include "datatypes/hash/builder.h"
 #include "datatypes/hash/hash.h"
 #include "datatypes/keyspace/entry.h"
 
@@ -25,11 +26,9 @@ ValueRef clone(const ValueRef& value) {
         out.payload = Listpack::copy_of(hash.list().bytes()).release();
         return out;
     }
-    auto* copy = new FieldTable;
-    hash.table().fields().each([copy](const Field* field) {
-        copy->insert(field->name(), hash_bytes(field->name()), field->value(), field->deadline());
-    });
-    out.payload = copy;
+    FieldTableBuilder copy;
+    hash.table().fields().each([&](const Field* field) { copy.add(field->name(), field->value(), field->deadline()); });
+    out.payload = copy.finish().release();
     return out;
 }
 

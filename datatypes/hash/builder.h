@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Builds the FieldTable of a new hash from many fields, for COPY and loading.
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "datatypes/encodings/bulk_insert.h"
+#include "datatypes/hash/field.h"
+
+namespace keel::hash {
+
+class FieldTableBuilder {
+  public:
+    FieldTableBuilder() = default;
+    FieldTableBuilder(const FieldTableBuilder&) = delete;
+    FieldTableBuilder& operator=(const FieldTableBuilder&) = delete;
+    ~FieldTableBuilder() {
+        if (table_ != nullptr) fields_.flush();  // the table frees them
+    }
+
+    void add(Bytes name, Bytes value, UnixMs deadline) {
+        Field* const field = Field::make(name, value, deadline);
+        if (field->has_deadline()) table_->enlist(field);
+        fields_.add(field, hash_bytes(name));
+    }
+    // Null if a name was added twice.
+    [[nodiscard]] std::unique_ptr<FieldTable> finish() {
+        fields_.flush();
+        return has_duplicates_ ? nullptr : std::move(table_);
+    }
+
+  private:
+    void discard(Field* field) {
+        has_duplicates_ = true;
+        if (field->has_deadline()) table_->strike(field);
+        Field::release(field);
+    }
+
+    std::unique_ptr<FieldTable> table_ = std::make_unique<FieldTable>();
+    BulkInsert<FieldTraits> fields_{table_->fields_, [this](Field* field) { discard(field); }};
+    bool has_duplicates_ = false;
+};
+
+}  // namespace keel::hash
