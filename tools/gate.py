@@ -51,7 +51,7 @@ COMMANDS: Dict[str, Callable[[int], Request]] = {
 
 
 def encode(words: Request) -> bytes:
-    parts = [str(word).encode() for word in words]
+    parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
     return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
 
 
