@@ -156,8 +156,7 @@ void replicate_trim(Context& cx, Bytes key, const AddOptions& options, const Str
     replicate_forgotten(cx, key, stream, trimmed.chosen);
 }
 
-Result<AddOptions> read_add_options(Context& cx, For command) {
-    AddOptions out;
+Status read_add_options(Context& cx, For command, AddOptions& out) {
     Args& args = cx.args;
     while (args.more() && !(command == For::xadd && args.peek() == "*")) {
         if (args.accept_with_value("MAXLEN")) {
@@ -186,10 +185,9 @@ Result<AddOptions> read_add_options(Context& cx, For command) {
     // Redis and Valkey propagate `~ n LIMIT m` as `= k LIMIT m`, where k already reflects the limit.
     if (out.limited && !out.trim.approximate && out.trim.by != Trim::By::none && args.logged()) {
         out.trim.most = 0;
-        return out;
+        return {};
     }
-    KEEL_TRY(check(out, command, cx.settings));
-    return out;
+    return check(out, command, cx.settings);
 }
 
 void replicate_exactly(Context& cx, Bytes key, const AddOptions& options, const Stream& stream,

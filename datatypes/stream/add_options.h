@@ -28,7 +28,7 @@ struct AddOptions {
 enum class For : std::uint8_t { xadd, xtrim };
 
 // Reads up to XADD's id (taken), or to the end of XTRIM.
-[[nodiscard]] Result<AddOptions> read_add_options(Context& cx, For command);
+[[nodiscard]] Status read_add_options(Context& cx, For command, AddOptions& out);
 
 // Says what was added or trimmed in words that need no clock and no settings, and that old servers know: the id that
 // was given; a trim that names exactly what stays, or, where the groups decided, the ids that went.

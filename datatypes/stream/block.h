@@ -97,8 +97,8 @@ using FieldWords = std::span<const Bytes>;
 [[nodiscard]] void* append_to_block(const BlockView& block, StreamId master, StreamId id, FieldWords words);
 // Marks the entry at this place as deleted; the counters stay.
 void mark_deleted(BlockEntry& entry) noexcept;
-// Moves so many entries from the live to the deleted ones: returns where the block is.
-[[nodiscard]] void* count_deleted(StreamId master, void* raw, std::int64_t entries);
+// Moves so many entries from the live to the deleted ones: returns where the block is. Invalidates the view.
+[[nodiscard]] void* count_deleted(const BlockView& block, std::int64_t entries);
 
 // Bytes of names and values as they came.
 [[nodiscard]] std::size_t bytes_of(FieldWords words) noexcept;

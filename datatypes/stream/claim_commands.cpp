@@ -205,9 +205,10 @@ Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consum
     std::int64_t left = claim.count;
     std::int64_t looks = claim.count * kLooksPerEntry;
     auto at = group.pending().lower_bound(claim.from);
+    Stream::Walk walk{stream, kMinId, kMaxId};
     while (looks-- > 0 && left > 0 && at != group.pending().end()) {
         const StreamId id = at->first;
-        if (!stream.contains(id)) {
+        if (!walk.find(id)) {
             drop_gone(cx, named, id);
             out.gone.push_back(id);
             at = group.pending().lower_bound(id);
@@ -245,7 +246,13 @@ Status xautoclaim(Context& cx) {
     cx.reply().array(3);
     reply_id(cx.reply(), claimed.next);
     cx.reply().array(claimed.ids.size());
-    for (const StreamId id : claimed.ids) reply_claimed(cx.reply(), *stream, id, claim.just_id);
+    Stream::Walk walk{*stream, kMinId, kMaxId};
+    for (const StreamId id : claimed.ids) {
+        if (claim.just_id)
+            reply_id(cx.reply(), id);
+        else if (walk.find(id))
+            reply_entry(cx.reply(), walk);
+    }
     cx.reply().array(claimed.gone.size());
     for (const StreamId id : claimed.gone) reply_id(cx.reply(), id);
     return {};

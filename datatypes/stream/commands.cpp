@@ -59,7 +59,8 @@ std::optional<StreamId> sent_before(Context& cx, const Stream* stream, const Add
 //      [MAXLEN | MINID [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]
 Status xadd(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(AddOptions options, read_add_options(cx, For::xadd));
+    AddOptions options;
+    KEEL_TRY(read_add_options(cx, For::xadd, options));
     const FieldWords words = cx.args.rest();
     if (words.size() < 2 || words.size() % 2 == 1) return errors::wrong_arity(cx.command->name());
     if (options.id_given && options.id.seq_given && options.id.id.is_zero()) return kZeroId;
@@ -80,8 +81,8 @@ Status xadd(Context& cx) {
     const Encodings& limits = cx.settings.encodings;
     stream->append(id, words, {limits.stream_node_max_bytes, limits.stream_node_max_entries});
     cx.changed(key.text, events::kXAdd);
-    Trimmed trimmed;
-    if (options.trim.by != Trim::By::none) trimmed = trim_with(*stream, options.trim, options.references);
+    const bool trims = options.trim.by != Trim::By::none;
+    const Trimmed trimmed = trims ? trim_with(*stream, options.trim, options.references) : Trimmed{};
     if (trimmed.entries != 0) cx.effects.happened(cx.db().index(), key.text, events::kXTrim);
     const bool exact = options.id_given && options.id.seq_given && !options.trim.approximate;
     if (options.producer_at != 0) {
@@ -89,7 +90,7 @@ Status xadd(Context& cx) {
         replicate_entry(cx, key.text, options, id);
         record_message(cx, key.text, *stream, options.producer, options.message, id);
         replicate_trim(cx, key.text, options, *stream, trimmed);
-    } else if (!exact || options.references_given) {
+    } else if (cx.effects.heard() && (!exact || options.references_given)) {
         replicate_exactly(cx, key.text, options, *stream, trimmed);
     }
     reply_id(cx.reply(), id);
@@ -153,7 +154,8 @@ Status xdelex(Context& cx) {
 // XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]
 Status xtrim(Context& cx) {
     const Key key = cx.next_key();
-    KEEL_TRY(const AddOptions options, read_add_options(cx, For::xtrim));
+    AddOptions options;
+    KEEL_TRY(read_add_options(cx, For::xtrim, options));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
     Trimmed trimmed;
     if (stream != nullptr) trimmed = trim_with(*stream, options.trim, options.references);

@@ -17,17 +17,16 @@
 #include <algorithm>
 #include <limits>
 
-#include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
+#include "datatypes/core/serde.h"
+#include "datatypes/stream/block_checker.h"
 #include "datatypes/stream/stream.h"
 
 namespace keel::stream {
 
 namespace {
 
-constexpr ErrorText kDamagedBlock{"a block of a stream is damaged"};
 constexpr ErrorText kBadBlockId{"the id of a stream's block is not 16 bytes"};
-constexpr ErrorText kUnsorted{"the entries of a stream are not in the order of their ids"};
 constexpr ErrorText kBadLength{"a stream's length is not that of its blocks"};
 constexpr ErrorText kBadFacts{"a stream's last id or count of entries contradicts its entries"};
 constexpr ErrorText kGroupTwice{"a stream has two groups of one name"};
@@ -62,92 +61,6 @@ struct RawId {
 
 StreamId id_of(Bytes raw) { return {load_big(raw.data()), load_big(raw.data() + 8)}; }
 
-// ---- A block from outside ----
-
-// Walks the items of a block from outside and is told what must come.
-class BlockChecker {
-  public:
-    explicit BlockChecker(const ListpackView& list) : list_(list), at_(list.first()) {}
-
-    // Fails unless the ids of live entries ascend from `master`. Sets `last` to the highest of them, or to `master`.
-    Status check(StreamId master, StreamId& last) {
-        std::int64_t live = 0;
-        std::int64_t deleted = 0;
-        if (!counter(live) || !counter(deleted) || !integer(fields_) || !skip(fields_)) return kDamagedBlock;
-        std::int64_t mark = -1;
-        if (!integer(mark) || mark != 0 || live > kMost || deleted > kMost) return kDamagedBlock;
-        if (at_ == nullptr) return kDamagedBlock;
-        StreamId before = master;
-        bool any = false;
-        for (; at_ != nullptr;) {
-            Found found;
-            if (!entry(master, found)) return kDamagedBlock;
-            --(found.deleted ? deleted : live);
-            if (found.deleted) continue;
-            if ((any && found.id <= before) || found.id < master) return kUnsorted;
-            before = found.id;
-            any = true;
-        }
-        if (live != 0 || deleted != 0) return kDamagedBlock;
-        last = before;
-        return {};
-    }
-
-  private:
-    static constexpr std::int64_t kMost = std::int64_t{1} << 32;
-    static constexpr std::int64_t kOneByte = 127;
-    struct Found {
-        StreamId id{};
-        bool deleted = false;
-    };
-
-    bool integer(std::int64_t& value) {
-        if (at_ == nullptr) return false;
-        const ListpackItem item = list_.get(at_);
-        if (!item.is_integer) return false;
-        value = item.integer;
-        at_ = list_.next(at_);
-        return true;
-    }
-    // One that is changed in place: a small one is its own tag byte.
-    bool counter(std::int64_t& value) {
-        const ListpackView::Place here = at_;
-        if (!integer(value) || value < 0) return false;
-        return value > kOneByte || ListpackView::entry_bytes(here) == 2;
-    }
-    bool skip(std::int64_t items) {
-        if (items < 0) return false;
-        for (; items > 0; --items) {
-            if (at_ == nullptr) return false;
-            at_ = list_.next(at_);
-        }
-        return true;
-    }
-    bool entry(StreamId master, Found& found) {
-        std::int64_t flags = 0;
-        std::int64_t ms = 0;
-        std::int64_t seq = 0;
-        if (!counter(flags) || flags > 3 || !integer(ms) || !integer(seq)) return false;
-        found.deleted = (flags & 1) != 0;
-        found.id = {master.ms + static_cast<std::uint64_t>(ms), master.seq + static_cast<std::uint64_t>(seq)};
-        std::int64_t items = 3 + fields_;
-        if ((flags & 2) == 0) {
-            std::int64_t fields = 0;
-            if (!integer(fields) || fields < 0 || fields > kMost) return false;
-            items = 4 + 2 * fields;
-            if (!skip(2 * fields)) return false;
-        } else if (!skip(fields_)) {
-            return false;
-        }
-        std::int64_t told = 0;
-        return integer(told) && told == items;
-    }
-
-    const ListpackView& list_;
-    ListpackView::Place at_;
-    std::int64_t fields_ = 0;
-};
-
 // ---- Loading ----
 
 class StreamLoader {
@@ -179,11 +92,9 @@ class StreamLoader {
             if (raw.size() != kIdBytes) return kBadBlockId;
             const StreamId master = id_of(raw);
             if (i != 0 && master <= last_) return kUnsorted;
-            Result<Listpack> loaded = load_listpack(in_, 1);
-            if (!loaded) return loaded.error().is(kEmptyValue) ? Error{kDamagedBlock} : std::move(loaded).error();
-            Listpack list = *std::move(loaded);
-            KEEL_TRY(BlockChecker{list}.check(master, last_));
-            stream_->adopt_block(master, list.release());
+            KEEL_TRY(const Bytes block, in_.string());
+            KEEL_TRY(last_, check_block(block, master));
+            stream_->adopt_block(master, Listpack::copy_of(block).release());
         }
         return {};
     }

@@ -104,7 +104,7 @@ bool Stream::erase(StreamId id) {
         drop_block(at);
     } else {
         mark_deleted(walk.entry_);
-        at->second = count_deleted(at->first, at->second, 1);
+        at->second = count_deleted(walk.block(), 1);
     }
     --length_;
     max_deleted = std::max(max_deleted, id);
@@ -125,11 +125,31 @@ std::uint64_t Stream::trim(const Trim& trim) {
             at = drop_block(at);
             continue;
         }
-        if (!trim.approximate) trim_within(at, first_offset_, trim, [](StreamId) { return true; });
+        if (!trim.approximate && trim_first_block(block, trim)) return before - length_;
         break;
     }
     if (length_ != before) find_first();
     return before - length_;
+}
+
+// Marks entries of the first block as deleted. Returns true if it stopped at a live entry, which is then the first one.
+bool Stream::trim_first_block(const BlockView& block, const Trim& trim) {
+    std::int64_t removed = 0;
+    BlockEntry entry = block.at_offset(first_offset_);
+    for (; entry.at != nullptr; entry = block.next(entry)) {
+        if (trim.by == Trim::By::length ? length_ <= trim.length : entry.id >= trim.id) break;
+        if (entry.deleted) continue;
+        mark_deleted(entry);
+        --length_;
+        ++removed;
+    }
+    const bool is_live = entry.at != nullptr && !entry.deleted;
+    if (is_live) {
+        first_id_ = entry.id;
+        first_offset_ = block.offset_of(entry);
+    }
+    if (removed != 0) blocks_.begin()->second = count_deleted(block, removed);
+    return is_live;
 }
 
 std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_remove) {
@@ -150,8 +170,7 @@ std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_r
 }
 
 // Marks entries from `offset` on as deleted. The block stays, even if it has no live entry left.
-template <typename Filter>
-std::uint64_t Stream::trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, Filter may_remove) {
+std::uint64_t Stream::trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, TrimFilter may_remove) {
     const BlockView block{at->first, at->second};
     std::int64_t removed = 0;
     for (BlockEntry entry = block.at_offset(offset); entry.at != nullptr; entry = block.next(entry)) {
@@ -161,7 +180,7 @@ std::uint64_t Stream::trim_within(Blocks::iterator at, std::size_t offset, const
         --length_;
         ++removed;
     }
-    if (removed != 0) at->second = count_deleted(at->first, at->second, removed);
+    if (removed != 0) at->second = count_deleted(block, removed);
     return static_cast<std::uint64_t>(removed);
 }
 
@@ -260,12 +279,16 @@ std::optional<std::int64_t> Stream::lag(const Group& group) const {
 
 Stream::Walk::Walk(const Stream& stream, StreamId from, StreamId to, Way way)
     : stream_(stream), from_(from), to_(to), way_(way) {
-    const Blocks& blocks = stream.blocks_;
+    seek();
+}
+
+void Stream::Walk::seek() {
+    const Blocks& blocks = stream_.blocks_;
     // The block that may hold the bound from which the walk starts: the last that begins at or before it.
-    at_ = blocks.upper_bound(way == Way::up ? from : to);
+    at_ = blocks.upper_bound(way_ == Way::up ? from_ : to_);
     if (at_ != blocks.begin()) {
         --at_;
-    } else if (way == Way::down) {
+    } else if (way_ == Way::down) {
         at_ = blocks.end();  // all ids are above the range
     }
 }
@@ -305,6 +328,18 @@ bool Stream::Walk::next() {
         if (entry_.id >= from_ && entry_.id <= to_) return true;
     }
     return false;
+}
+
+bool Stream::Walk::find(StreamId id) {
+    from_ = to_ = id;
+    if (entry_.at != nullptr && entry_.id <= id) {
+        if (entry_.id == id) return true;
+        const auto next_block = std::next(at_);
+        if (next_block == stream_.blocks_.end() || id < next_block->first) return next();
+    }
+    seek();
+    started_ = false;
+    return next();
 }
 
 std::uint64_t Stream::compact(std::uint64_t cursor) {

@@ -117,12 +117,16 @@ class Stream {
         Walk(const Stream& stream, StreamId from, StreamId to, Way way = Way::up);
         // Moves on to the next entry; the first call to the first. False: there is none.
         bool next();
+        // Moves an upward walk to the entry with this ID, and ends the range there. Returns false if there is none.
+        // Continues within the current block if it can, so ascending IDs cost one pass.
+        bool find(StreamId id);
         [[nodiscard]] StreamId id() const { return entry_.id; }
         [[nodiscard]] const BlockEntry& entry() const { return entry_; }
         [[nodiscard]] const BlockView& block() const { return *view_; }
 
       private:
         friend class Stream;
+        void seek();
         bool advance();
         bool enter_block();
         const Stream& stream_;
@@ -138,8 +142,8 @@ class Stream {
   private:
     [[nodiscard]] bool is_full(const BlockView& block, std::size_t more, const BlockLimits& limits) const;
     Blocks::iterator drop_block(Blocks::iterator at);
-    template <typename Filter>
-    std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, Filter may_remove);
+    std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, TrimFilter may_remove);
+    bool trim_first_block(const BlockView& block, const Trim& trim);
     void find_first();
 
     Blocks blocks_;

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "datatypes/stream/block_checker.h"
 #include "tests/support/seed.h"
 
 using namespace keel;
@@ -46,9 +47,20 @@ void check_equal(const Stream& stream, const Model& model) {
         REQUIRE(walk.id() == back->first);
     }
     CHECK(back == model.rend());
+    Stream::Walk finder{stream, kMinId, kMaxId};
+    for (const auto& [id, fields] : model) {
+        const StreamId neighbor = id.seq % 2 == 0 ? *id.prev() : *id.next();
+        if (id.seq % 3 == 0) REQUIRE(finder.find(neighbor) == model.contains(neighbor));
+        if (id.seq % 5 == 0) continue;
+        REQUIRE(finder.find(id));
+        REQUIRE(fields_at(finder) == fields);
+    }
+    CHECK_FALSE(finder.find(kMaxId));
+    if (!model.empty()) CHECK(finder.find(model.begin()->first));
     for (const auto& [id, raw] : stream.blocks()) {
         const ListpackView list{raw};
         CHECK(ListpackView::is_sound(list.bytes()));
+        CHECK(check_block(list.bytes(), id));
     }
 }
 
@@ -147,6 +159,33 @@ TEST_CASE("stream: beside a map, thousands of steps", "[stream]") {
     while (!play.model.empty()) play.erase();
     check_equal(play.stream, {});
     CHECK(play.stream.blocks().empty());
+}
+
+TEST_CASE("stream: a modified block passes validation only if it is a valid listpack with readable entries", "[stream]") {
+    const std::uint32_t seed = keel::test_seed();
+    CAPTURE(seed);
+    Play play{seed};
+    play.limits = {.bytes = 0, .entries = 3};
+    for (int i = 0; i < 60; ++i) play.add();
+    for (const auto& [master, raw] : play.stream.blocks()) {
+        const Bytes original = ListpackView{raw}.bytes();
+        for (std::size_t at = 0; at < original.size(); ++at) {
+            CAPTURE(at);
+            std::vector<char> bytes(original.begin(), original.end());
+            bytes[at] = static_cast<char>(bytes[at] ^ static_cast<int>(1 + play.below(255)));
+            const auto last = check_block({bytes.data(), bytes.size()}, master);
+            REQUIRE_FALSE(check_block(original.substr(0, at), master));
+            if (!last) continue;
+            REQUIRE(ListpackView::is_sound({bytes.data(), bytes.size()}));
+            const BlockView block{master, bytes.data()};
+            std::int64_t live = 0;
+            for (BlockEntry entry = block.last(); entry.at != nullptr; entry = block.prev(entry)) {
+                REQUIRE((entry.deleted || entry.id <= *last));
+                live += entry.deleted ? 0 : 1;
+            }
+            REQUIRE(live == block.count());
+        }
+    }
 }
 
 TEST_CASE("stream: a queue that loses its first entry with each new one", "[stream]") {
