@@ -3,6 +3,20 @@
 
 namespace keel::list {
 
+namespace {
+
+void record_removal(Context& cx, const Key& key, Event event, std::size_t taken) {
+    cx.effects.also_changed(cx.db().index(), key.text, event);
+    cx.effects.count(taken);
+}
+
+void erase_emptied(Context& cx, const Key& key, Entry* entry) {
+    cx.db().erase(key, entry);
+    cx.effects.happened(cx.db().index(), key.text, events::kDel);
+}
+
+}  // namespace
+
 Result<End> read_end(Args& args) {
     if (args.accept("LEFT")) return End::head;
     if (args.accept("RIGHT")) return End::tail;
@@ -18,9 +32,9 @@ Result<Ends> read_ends(Args& args) {
 }
 
 std::size_t push_values(Context& cx, const Key& key, Entry* entry, End end, std::span<const Bytes> values) {
-    List list = entry != nullptr ? list_of(cx, entry) : List{limits_of(cx)};
-    list.push(end, values);
+    List list = entry != nullptr ? list_of(cx, entry) : List{limits_of(cx), end, values};
     if (entry != nullptr) {
+        list.push(end, values);
         entry->set_payload(list.form(), list.payload());
     } else {
         cx.db().put(key, nullptr, list.value(), kNoDeadline);
@@ -34,11 +48,8 @@ std::size_t push_values(Context& cx, const Key& key, Entry* entry, End end, std:
 void after_taking(Context& cx, const Key& key, Entry* entry, List& list, Event event, std::size_t taken) {
     list.shrink();
     entry->set_payload(list.form(), list.payload());
-    cx.effects.also_changed(cx.db().index(), key.text, event);
-    cx.effects.count(taken);
-    if (!list.empty()) return;
-    cx.db().erase(key, entry);
-    cx.effects.happened(cx.db().index(), key.text, events::kDel);
+    record_removal(cx, key, event, taken);
+    if (list.empty()) erase_emptied(cx, key, entry);
 }
 
 void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t count, bool as_array) {
@@ -46,16 +57,13 @@ void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t 
     const std::size_t had = list.count();
     count = std::min(count, had);
     if (as_array) cx.reply().array(count);
-    std::size_t left = count;
-    const auto reply_one = [&](const ListpackItem& item) {
-        item.reply_to(cx.reply());
-        return --left > 0;
-    };
-    if (end == End::head)
-        list.visit(0, reply_one);
-    else
-        list.visit_back(had - 1, reply_one);
-    list.erase(end == End::head ? 0 : had - count, count);
+    const auto reply_one = [&cx](const ListpackItem& item) { item.reply_to(cx.reply()); };
+    if (count == had && list.node_count() == 1) {  // the node is freed with the key
+        list.visit_end(end, count, reply_one);
+        record_removal(cx, key, pop_event(end), count);
+        return erase_emptied(cx, key, entry);
+    }
+    list.pop(end, count, reply_one);
     after_taking(cx, key, entry, list, pop_event(end), count);
 }
 

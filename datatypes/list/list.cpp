@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "datatypes/encodings/listpack_batch.h"
 #include "protocol/base/check.h"
 
 namespace keel::list {
@@ -14,7 +15,20 @@ Node empty_pack() { return {.data = Listpack{}.release(), .count = 0, .kind = No
 
 }  // namespace
 
-List::List(Limits limits) : limits_(limits), single_(empty_pack()) {}
+List::List(Limits limits, End end, std::span<const Bytes> values) : limits_(limits) {
+    if (!stays_listpack(ListpackView::kEmptyBytes, values)) [[unlikely]] {
+        chain_ = new Chain;
+        push(end, values);
+        return;
+    }
+    std::size_t bytes = ListpackView::kEmptyBytes;
+    for (const Bytes value : values) bytes += value.size() + 2;  // exact for short strings
+    Listpack pack{bytes};
+    ListpackBatch batch{pack};
+    for (std::size_t i = 0; i < values.size(); ++i) batch.append(values[end == End::head ? values.size() - 1 - i : i]);
+    batch.flush();
+    single_ = {.data = pack.release(), .count = static_cast<std::uint32_t>(values.size())};
+}
 
 List::List(const ValueRef& value, Limits limits) : limits_(limits) {
     if (static_cast<Form>(value.form) == Form::chain) {
@@ -43,7 +57,7 @@ List::Position List::locate(std::size_t index) const {
 // The node at `at`, not squeezed: to be changed.
 Node& List::open(std::size_t at) {
     Node& opened = node(at);
-    unsqueeze(opened);
+    if (opened.squeezed()) unsqueeze(opened);
     return opened;
 }
 
@@ -102,15 +116,16 @@ void List::count(Node& node, std::ptrdiff_t change) {
 }
 
 // A list of one listpack takes whatever keeps it within the limit, and is a chain before it takes more.
-void List::make_room(std::span<const Bytes> values) {
-    if (chain_ != nullptr) return;
-    std::size_t more = 0;
-    bool large = false;
+bool List::stays_listpack(std::size_t pack_bytes, std::span<const Bytes> values) const {
     for (const Bytes value : values) {
-        more += value.size();
-        large = large || limits_.is_large(value.size());
+        if (limits_.is_large(value.size())) return false;
+        pack_bytes += value.size();
     }
-    if (large || limits_.exceeded(single_.pack().size_bytes() + more, single_.count + values.size())) become_chain();
+    return !limits_.exceeded(pack_bytes, single_.count + values.size());
+}
+
+void List::make_room(std::span<const Bytes> values) {
+    if (chain_ == nullptr && !stays_listpack(single_.pack().size_bytes(), values)) become_chain();
 }
 
 // Whether the node at `at` is packed (then it is opened) and has room for the value.
@@ -126,20 +141,20 @@ bool List::takes(std::size_t at, Bytes value) {
 void List::push(End end, std::span<const Bytes> values) {
     make_room(values);
     while (!values.empty()) {
-        if (limits_.is_large(values[0].size())) {
-            insert_node(end == End::head ? 0 : node_count(), plain_node(values[0]));
+        const std::size_t outside = end == End::head ? 0 : node_count();
+        if (limits_.is_large(values[0].size())) [[unlikely]] {
+            insert_node(outside, plain_node(values[0]));
             values = values.subspan(1);
-        } else {
-            values = values.subspan(push_packed(end, values));
+            continue;
         }
+        if (chain_ != nullptr && (chain_->size() == 0 || !takes(end == End::head ? 0 : outside - 1, values[0])))
+            insert_node(outside, empty_pack());
+        values = values.subspan(push_packed(end_node(end), end, values));
     }
 }
 
-// Pushes as many as one node takes; returns how many.
-std::size_t List::push_packed(End end, std::span<const Bytes> values) {
-    const auto edge = [&] { return end == End::head ? 0 : node_count() - 1; };
-    if (node_count() == 0 || !takes(edge(), values[0])) insert_node(end == End::head ? 0 : node_count(), empty_pack());
-    Node& node = open(edge());
+// Pushes as many as the packed node takes, at least one; returns how many.
+std::size_t List::push_packed(Node& node, End end, std::span<const Bytes> values) {
     std::size_t done = 0;
     {
         PackEdit pack{node};
@@ -229,7 +244,7 @@ void List::set(std::size_t index, Bytes value) {
         if (chain_ == nullptr || limits_.fits(left, node.count - 1, value.size())) {
             {
                 PackEdit pack{node};
-                pack->replace(pack->at(static_cast<std::int64_t>(offset)), value);
+                pack->replace(place, value);
             }
             return settle(at);
         }

@@ -36,7 +36,8 @@ enum class End : std::uint8_t { head, tail };
 
 class List {
   public:
-    explicit List(Limits limits);  // new and empty: a payload that must find an entry
+    // A new list to which `values` were pushed. The caller stores its payload in an entry.
+    List(Limits limits, End end, std::span<const Bytes> values);
     List(const ValueRef& value, Limits limits);
 
     [[nodiscard]] std::uint8_t form() const {
@@ -58,6 +59,9 @@ class List {
     void visit(std::size_t from, F&& visit) const;
     template <typename F>
     void visit_back(std::size_t from, F&& visit) const;
+    // visit(const ListpackItem&) for `count` elements from that end on. 1 <= count <= count().
+    template <typename F>
+    void visit_end(End end, std::size_t count, F&& visit) const;
     // visit(const ListpackItem&) for `count` elements from `from` on, one node in each step.
     template <typename F>
     static Steps visit_in_steps(List list, std::size_t from, std::size_t count, F visit);
@@ -74,6 +78,9 @@ class List {
     // Pushes one after the other: at the head the last value comes to stand first.
     void push(End end, std::span<const Bytes> values);
     void push(End end, Bytes value) { push(end, std::span{&value, 1}); }
+    // Calls visit(const ListpackItem&) for `count` elements from that end on, and erases them. 1 <= count <= count().
+    template <typename F>
+    void pop(End end, std::size_t count, F&& visit);
     // `value` becomes the element at `index`, which may be count().
     void insert(std::size_t index, Bytes value);
     void set(std::size_t index, Bytes value);
@@ -94,16 +101,18 @@ class List {
     [[nodiscard]] bool fits(const Node& node, std::size_t pack_bytes, std::size_t text_size) const {
         return chain_ == nullptr || limits_.fits(pack_bytes, node.count, text_size);
     }
+    [[nodiscard]] Node& end_node(End end) { return node(end == End::head ? 0 : node_count() - 1); }
     [[nodiscard]] bool takes(std::size_t at, Bytes value);
     Node& open(std::size_t at);
     void settle(std::size_t at);
     void settle_ends();
+    [[nodiscard]] bool stays_listpack(std::size_t pack_bytes, std::span<const Bytes> values) const;
     void make_room(std::span<const Bytes> values);
     void become_chain();
     void insert_node(std::size_t at, const Node& node);
     void drop_nodes(std::size_t at, std::size_t count);
     void count(Node& node, std::ptrdiff_t change);
-    std::size_t push_packed(End end, std::span<const Bytes> values);
+    std::size_t push_packed(Node& node, End end, std::span<const Bytes> values);
     void split(std::size_t at, std::size_t offset);
     std::size_t remove_in(std::size_t at, Bytes value, std::size_t most, End from);
 
@@ -170,6 +179,45 @@ void List::visit_back(std::size_t from, F&& visit) const {
         }
         if (at.node == 0) return;
     }
+}
+
+template <typename F>
+void List::visit_end(End end, std::size_t count, F&& visit) const {
+    if (chain_ == nullptr && single_.count == 1) {
+        const ListpackView pack = single_.pack();
+        return visit(pack.get(pack.data() + ListpackView::kHeaderBytes));
+    }
+    const auto visit_one = [&](const ListpackItem& item) {
+        visit(item);
+        return --count > 0;
+    };
+    if (end == End::head)
+        this->visit(0, visit_one);
+    else
+        visit_back(this->count() - 1, visit_one);
+}
+
+template <typename F>
+void List::pop(End end, std::size_t count, F&& visit) {
+    Node& node = end_node(end);
+    if (node.kind != NodeKind::packed || count >= node.count) [[unlikely]] {
+        visit_end(end, count, visit);
+        return erase(end == End::head ? 0 : this->count() - count, count);
+    }
+    PackEdit pack{node};
+    ListpackView::Place first = end == End::head ? pack->first() : pack->end();
+    if (end == End::head) {
+        ListpackView::Place place = first;
+        for (std::size_t i = 0; i < count; ++i, place += ListpackView::entry_bytes(place)) visit(pack->get(place));
+        if (chain_ != nullptr) pack->slide();
+    } else {
+        for (std::size_t i = 0; i < count; ++i) {
+            first = pack->prev(first);
+            visit(pack->get(first));
+        }
+    }
+    pack->erase(first, count);
+    this->count(node, -static_cast<std::ptrdiff_t>(count));
 }
 
 }  // namespace keel::list

@@ -90,9 +90,7 @@ void walk(const ValueRef& value, std::size_t skip, bool backwards, MemberVisitor
 }
 
 ValueRef make(std::span<const Bytes> members, const Encodings& settings) {
-    List list{Limits{settings}};
-    list.push(End::tail, members);
-    return list.value();
+    return List{Limits{settings}, End::tail, members}.value();
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ using Model = std::deque<std::string>;
 // A list that owns its value, as an entry does.
 class Owned {
   public:
-    explicit Owned(Limits limits) : list_(limits) {}
+    explicit Owned(Limits limits, End end = End::tail, std::span<const Bytes> values = {}) : list_(limits, end, values) {}
     ~Owned() { kOps.destroy(list_.value()); }
     Owned(const Owned&) = delete;
     Owned& operator=(const Owned&) = delete;
@@ -99,7 +99,7 @@ std::size_t remove(Model& model, const std::string& text, std::size_t most, End 
 void change(List& list, Model& model, std::mt19937& random) {
     const std::string text = some_text(random);
     const std::size_t at = model.empty() ? 0 : random() % model.size();
-    switch (random() % 10) {
+    switch (random() % 12) {
         case 0:
         case 1:
             list.push(End::tail, Bytes{text});
@@ -126,6 +126,18 @@ void change(List& list, Model& model, std::mt19937& random) {
             const std::size_t count = std::min<std::size_t>(random() % 90, model.size() - at);
             list.erase(at, count);
             model.erase(model.begin() + offset(at), model.begin() + offset(at + count));
+            list.shrink();
+            break;
+        }
+        case 8:
+        case 9: {
+            if (model.empty()) break;
+            const End end = random() % 2 == 0 ? End::head : End::tail;
+            const std::size_t count = std::min<std::size_t>(random() % 8 == 0 ? 1 + random() % 9 : 1, model.size());
+            list.pop(end, count, [&](const ListpackItem& item) {
+                REQUIRE(text_of(item) == (end == End::head ? model.front() : model.back()));
+                model.erase(end == End::head ? model.begin() : model.end() - 1);
+            });
             list.shrink();
             break;
         }
@@ -167,6 +179,25 @@ TEST_CASE("list: does what a deque does, whatever the limits") {
                 kOps.destroy(copy);
             }
         }
+    }
+}
+
+TEST_CASE("list: a list created with values equals one to which they were pushed") {
+    INFO("seed " << keel::test_seed());
+    std::mt19937 random{keel::test_seed()};
+    for (int round = 0; round < 300; ++round) {
+        const Limits limits{round % 3 == 0 ? 7 : -1, round % 2};
+        const End end = random() % 2 == 0 ? End::head : End::tail;
+        std::vector<std::string> texts(1 + random() % 40);
+        for (std::string& text : texts) text = some_text(random);
+        const std::vector<Bytes> values(texts.begin(), texts.end());
+        Owned created{limits, end, values};
+        Owned pushed{limits};
+        pushed->push(end, values);
+        REQUIRE(forwards(*created) == forwards(*pushed));
+        REQUIRE(created->form() == pushed->form());
+        REQUIRE(kOps.memory(created->value(), 0) == kOps.memory(pushed->value(), 0));
+        check_nodes(*created, limits);
     }
 }
 
