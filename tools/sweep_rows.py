@@ -196,7 +196,7 @@ def bitmaps(s: Sizes) -> List[Section]:
         s.row("BITFIELD", "BITFIELD key:{k} INCRBY u8 #{e} 1 GET i16 3"),
     ]), large_section("bitmap", data, [
         heavy("BITCOUNT", "BITCOUNT a", 30),
-        heavy("BITCOUNT, range of 64 KB", "BITCOUNT a 3 65538", 1000),
+        s.row("BITCOUNT, range of 64 KB", "BITCOUNT a 3 65538", fraction=0.3),
         heavy("BITPOS 1", "BITPOS zeros 1", 30),
         heavy("BITPOS 0", "BITPOS ones 0", 30),
         heavy("BITOP AND of 2", "BITOP AND tmp a b", 10),

@@ -7,18 +7,13 @@
 
 #include "protocol/base/check.h"
 
-#if defined(__x86_64__)
+#if defined(KEEL_AVX2)
 #include <immintrin.h>
-#define KEEL_AVX2 __attribute__((target("avx2")))
 #endif
 
 namespace keel::string {
 
 namespace {
-
-#if defined(KEEL_AVX2)
-const bool kHasAvx2 = __builtin_cpu_supports("avx2") != 0;
-#endif
 
 std::uint64_t load_big(const char* at) {
     const auto word = load<std::uint64_t>(at);
@@ -40,26 +35,51 @@ std::uint64_t count_words(const char* at, std::size_t size) {
 }
 
 #if defined(KEEL_AVX2)
-// Looks each half of a byte up in a table of 16 counts, 32 bytes at a time.
-KEEL_AVX2 std::uint64_t count_avx2(const char* at, std::size_t size) {
-    constexpr std::size_t kMostRounds = 31;  // each adds up to 8 to a byte
-    const __m256i table = _mm256_setr_epi8(0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4,  //
-                                           0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4);
+KEEL_AVX2 __m256i load_vector(const char* at) { return _mm256_loadu_si256(reinterpret_cast<const __m256i*>(at)); }
+
+// The set bits of each 64-bit lane. Looks each half of a byte up in a table of 16 counts.
+KEEL_AVX2 __m256i count_lanes(__m256i bytes) {
+    const __m256i table = _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4));
     const __m256i half = _mm256_set1_epi8(15);
-    __m256i sums = _mm256_setzero_si256();
-    while (size >= 32) {
-        __m256i counts = _mm256_setzero_si256();
-        const std::size_t rounds = std::min(kMostRounds, size / 32);
-        for (std::size_t i = 0; i < rounds; ++i, at += 32) {
-            const __m256i bytes = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(at));
-            const __m256i low = _mm256_and_si256(bytes, half);
-            const __m256i high = _mm256_and_si256(_mm256_srli_epi16(bytes, 4), half);
-            counts = _mm256_add_epi8(counts, _mm256_shuffle_epi8(table, low));
-            counts = _mm256_add_epi8(counts, _mm256_shuffle_epi8(table, high));
+    const __m256i low = _mm256_shuffle_epi8(table, _mm256_and_si256(bytes, half));
+    const __m256i high = _mm256_shuffle_epi8(table, _mm256_and_si256(_mm256_srli_epi16(bytes, 4), half));
+    return _mm256_sad_epu8(_mm256_add_epi8(low, high), _mm256_setzero_si256());
+}
+
+// A carry-save adder: adds a and b to `sum` in each bit position, and returns the carries.
+KEEL_AVX2 __m256i add_bits(__m256i& sum, __m256i a, __m256i b) {
+    const __m256i odd = _mm256_xor_si256(a, b);
+    const __m256i carries = _mm256_or_si256(_mm256_and_si256(a, b), _mm256_and_si256(odd, sum));
+    sum = _mm256_xor_si256(sum, odd);
+    return carries;
+}
+
+// Adds 128 bytes to `ones` and `twos`, and returns the carries, which have the weight 4.
+KEEL_AVX2 __m256i add_four_vectors(__m256i& ones, __m256i& twos, const char* at) {
+    const __m256i first = add_bits(ones, load_vector(at), load_vector(at + 32));
+    const __m256i second = add_bits(ones, load_vector(at + 64), load_vector(at + 96));
+    return add_bits(twos, first, second);
+}
+
+// The Harley-Seal algorithm: adders reduce eight vectors to one, and only that one is counted.
+constexpr std::size_t kCountStepBytes = 256;
+KEEL_AVX2 std::uint64_t count_avx2(const char* at, std::size_t size) {
+    constexpr std::size_t kPrefetchBytes = 1024;
+    __m256i ones = _mm256_setzero_si256();
+    __m256i twos = ones;
+    __m256i fours = ones;
+    __m256i sums = ones;
+    for (; size >= kCountStepBytes; at += kCountStepBytes, size -= kCountStepBytes) {
+        if (size >= kPrefetchBytes + kCountStepBytes) {
+            for (std::size_t i = 0; i < kCountStepBytes; i += 64) __builtin_prefetch(at + kPrefetchBytes + i);
         }
-        size -= rounds * 32;
-        sums = _mm256_add_epi64(sums, _mm256_sad_epu8(counts, _mm256_setzero_si256()));
+        const __m256i first = add_four_vectors(ones, twos, at);
+        const __m256i second = add_four_vectors(ones, twos, at + 128);
+        sums = _mm256_add_epi64(sums, count_lanes(add_bits(fours, first, second)));
     }
+    sums = _mm256_add_epi64(_mm256_slli_epi64(sums, 1), count_lanes(fours));
+    sums = _mm256_add_epi64(_mm256_slli_epi64(sums, 1), count_lanes(twos));
+    sums = _mm256_add_epi64(_mm256_slli_epi64(sums, 1), count_lanes(ones));
     std::array<std::uint64_t, 4> parts;
     _mm256_storeu_si256(reinterpret_cast<__m256i*>(parts.data()), sums);
     return parts[0] + parts[1] + parts[2] + parts[3] + count_words(at, size);
@@ -80,7 +100,7 @@ std::size_t count_alike(const char* at, std::size_t size, char byte) {
 
 #if defined(KEEL_AVX2)
 KEEL_AVX2 __m256i differing(const char* at, __m256i like) {
-    return _mm256_xor_si256(_mm256_loadu_si256(reinterpret_cast<const __m256i*>(at)), like);
+    return _mm256_xor_si256(load_vector(at), like);
 }
 
 KEEL_AVX2 std::size_t count_alike_avx2(const char* at, std::size_t size, char byte) {
@@ -98,7 +118,7 @@ KEEL_AVX2 std::size_t count_alike_avx2(const char* at, std::size_t size, char by
 
 std::size_t count_alike(Bytes text, char byte, Simd simd) {
 #if defined(KEEL_AVX2)
-    if (simd == Simd::best && kHasAvx2) return count_alike_avx2(text.data(), text.size(), byte);
+    if (uses_avx2(simd)) return count_alike_avx2(text.data(), text.size(), byte);
 #endif
     static_cast<void>(simd);
     return count_alike(text.data(), text.size(), byte);
@@ -138,7 +158,7 @@ constexpr Fold kFoldsAvx2[] = {fold_avx2<kAnd>, fold_avx2<kOr>, fold_avx2<kXor>,
 
 const Fold* folds_for(Simd simd) {
 #if defined(KEEL_AVX2)
-    if (simd == Simd::best && kHasAvx2) return kFoldsAvx2;
+    if (uses_avx2(simd)) return kFoldsAvx2;
 #endif
     static_cast<void>(simd);
     return kFolds;
@@ -214,7 +234,7 @@ class Piece {
 
 std::uint64_t count_ones(Bytes text, Simd simd) {
 #if defined(KEEL_AVX2)
-    if (simd == Simd::best && kHasAvx2 && text.size() >= 64) return count_avx2(text.data(), text.size());
+    if (uses_avx2(simd) && text.size() >= kCountStepBytes) return count_avx2(text.data(), text.size());
 #endif
     static_cast<void>(simd);
     return count_words(text.data(), text.size());

@@ -15,12 +15,10 @@
 #include <optional>
 #include <span>
 
+#include "datatypes/string/simd.h"
 #include "protocol/base/bytes.h"
 
 namespace keel::string {
-
-// Which form of a loop is used; tests compare them.
-enum class Simd : std::uint8_t { portable, best };
 
 [[nodiscard]] inline bool bit_at(Bytes text, std::uint64_t offset) {
     const std::uint64_t byte = offset >> 3;

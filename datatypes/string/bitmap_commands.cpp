@@ -7,7 +7,7 @@
 // Not here: the loops over bits (bitmap.h), numbers of any width (bitfield_commands.cpp).
 #include <algorithm>
 #include <array>
-#include <deque>
+#include <forward_list>
 #include <vector>
 
 #include "datatypes/string/bit_offset.h"
@@ -166,6 +166,15 @@ Result<BitOp> parse_op(Bytes word, std::size_t sources) {
     return named->op;
 }
 
+// The destination's block if the result can overwrite it, which saves the page faults of a new one. Otherwise null.
+Block* reusable_block(Entry* existing, std::span<const Bytes> sources, std::size_t size) {
+    if (existing == nullptr || !existing->is_string() || static_cast<StringForm>(existing->form()) != StringForm::heap)
+        return nullptr;
+    auto* block = static_cast<Block*>(existing->payload());
+    const bool is_source = std::ranges::any_of(sources, [&](Bytes source) { return source.data() == block->data(); });
+    return block->capacity == size && !block->shared() && !is_source ? block : nullptr;
+}
+
 // The combination as a value: a raw string.
 Entry* store_combination(Context& cx, const Key& key, Entry* existing, BitOp op, std::span<const Bytes> sources,
                          std::size_t size) {
@@ -175,7 +184,8 @@ Entry* store_combination(Context& cx, const Key& key, Entry* existing, BitOp op,
         combine(op, sources, room.data(), size);
         return store_value(cx, key, existing, edited({room.data(), size}), kNoDeadline);
     }
-    BlockPtr block{Block::make(size)};
+    Block* const reused = reusable_block(existing, sources, size);
+    BlockPtr block{reused != nullptr ? reused : Block::make(size)};  // an entry keeps a payload that is stored again
     combine(op, sources, block->data(), size);
     block->size = size;
     return store_value(cx, key, existing, value_of(std::move(block)), kNoDeadline);
@@ -196,14 +206,14 @@ Status bitop(Context& cx) {
     KEEL_TRY(const BitOp op, parse_op(name, cx.args.left()));
     std::vector<Bytes> sources;
     sources.reserve(cx.args.left());
-    std::deque<IntegerText> scratch;  // a deque: the texts of integers stay where they are
+    std::forward_list<IntegerText> digits;  // of the sources that are stored as integers
+    IntegerText unused;
     std::size_t size = 0;
     while (cx.args.more()) {
         const Entry* entry = cx.read(cx.next_key());
         KEEL_TRY(expect_type(entry, Type::string));
         const bool integer = entry != nullptr && entry->value().is_integer();
-        if (integer || scratch.empty()) scratch.emplace_back();
-        sources.push_back(entry != nullptr ? entry->text(scratch.back()) : Bytes{});
+        sources.push_back(entry != nullptr ? entry->text(integer ? digits.emplace_front() : unused) : Bytes{});
         size = std::max(size, sources.back().size());
     }
 

@@ -62,6 +62,56 @@ std::optional<Run> run_at(Bytes text, std::size_t at) {
     return Run{0, ((head & 63) << 8 | byte_of(text[at + 1])) + std::size_t{1}, 2};
 }
 
+// What the first byte of a run says.
+struct Opcode {
+    std::uint16_t length;  // without what a second byte adds
+    std::uint8_t rank;
+    std::uint8_t has_second_byte;
+};
+
+constexpr auto kOpcodes = [] {
+    std::array<Opcode, 256> table{};
+    for (unsigned low = 0; low < 64; ++low) {
+        table[low] = {static_cast<std::uint16_t>(low + 1), 0, 0};
+        table[0x40 | low] = {static_cast<std::uint16_t>((low << 8) + 1), 0, 1};
+    }
+    for (unsigned low = 0; low < 128; ++low)
+        table[0x80 | low] = {static_cast<std::uint16_t>((low & 3) + 1), static_cast<std::uint8_t>((low >> 2) + 1), 0};
+    return table;
+}();
+
+// Adds up run lengths byte by byte, without branches: the kind of the next run is not predictable.
+class RunScanner {
+  public:
+    unsigned registers_of(char byte) {
+        const Opcode opcode = kOpcodes[byte_of(byte)];
+        const unsigned length = (byte_of(byte) & second_) | (opcode.length & ~second_);
+        second_ = (0U - opcode.has_second_byte) & ~second_;
+        return length;
+    }
+    [[nodiscard]] bool is_inside_run() const { return second_ != 0; }
+
+  private:
+    unsigned second_ = 0;  // all ones if the next byte is the second of a run
+};
+
+// Moves `at`, a run whose first register is `first`, forward to a run shortly before the one that holds `index`.
+void skip_runs(Bytes text, std::size_t& at, std::size_t& first, std::size_t index) {
+    constexpr std::size_t kStepBytes = 8;
+    for (std::size_t next_at = at, next_first = first; next_at + kStepBytes < text.size();) {
+        const std::size_t step_at = next_at;
+        const std::size_t step_first = next_first;
+        RunScanner scanner;
+        for (std::size_t i = 0; i < kStepBytes; ++i) next_first += scanner.registers_of(text[next_at++]);
+        const std::size_t pending = scanner.is_inside_run() ? 1 : 0;
+        next_first += pending * byte_of(text[next_at]);
+        next_at += pending;
+        if (next_first > index) return;
+        at = step_at;
+        first = step_first;
+    }
+}
+
 // Writes runs one behind the other.
 class Runs {
   public:
@@ -104,33 +154,7 @@ void dense_set(char* registers, std::size_t index, unsigned value) {
     if (shift > 2) at[1] = static_cast<char>((byte_of(at[1]) & ~(63U >> (8 - shift))) | value >> (8 - shift));
 }
 
-// Calls `each` with the index of every fourth register and the four values from there on.
-template <typename Each>
-void every_four(const char* registers, const Each& each) {
-    for (std::size_t index = 0; index < kRegisters; index += 4, registers += 3) {
-        const unsigned bits = byte_of(registers[0]) | static_cast<unsigned>(byte_of(registers[1])) << 8 |
-                              static_cast<unsigned>(byte_of(registers[2])) << 16;
-        each(index, std::array<std::uint8_t, 4>{
-                        static_cast<std::uint8_t>(bits & 63), static_cast<std::uint8_t>(bits >> 6 & 63),
-                        static_cast<std::uint8_t>(bits >> 12 & 63), static_cast<std::uint8_t>(bits >> 18 & 63)});
-    }
-}
-
-void write_dense(char* registers, const std::uint8_t* values) {
-    for (std::size_t index = 0; index < kRegisters; index += 4, registers += 3) {
-        const unsigned bits = values[index] | static_cast<unsigned>(values[index + 1]) << 6 |
-                              static_cast<unsigned>(values[index + 2]) << 12 |
-                              static_cast<unsigned>(values[index + 3]) << 18;
-        registers[0] = static_cast<char>(bits & 255);
-        registers[1] = static_cast<char>(bits >> 8 & 255);
-        registers[2] = static_cast<char>(bits >> 16);
-    }
-}
-
 // ---- The estimate ----
-
-// How many registers have each rank.
-using Histogram = std::array<std::uint32_t, 64>;
 
 // The two series of Otmar Ertl's "New cardinality estimation algorithms for HyperLogLog sketches" (2017), which
 // correct for registers that are still zero and for those that can rise no more.
@@ -167,26 +191,17 @@ std::uint64_t estimate(const Histogram& histogram) {
     return static_cast<std::uint64_t>(std::llround(kAlpha * kM * kM / z));
 }
 
-Histogram histogram_of_dense(const char* registers) {
-    std::array<Histogram, 4> four{};  // one after the other would wait for each other
-    every_four(registers, [&](std::size_t, const std::array<std::uint8_t, 4>& values) {
-        for (std::size_t i = 0; i < 4; ++i) ++four[i][values[i]];
-    });
-    for (std::size_t rank = 0; rank < 64; ++rank) four[0][rank] += four[1][rank] + four[2][rank] + four[3][rank];
-    return four[0];
-}
-
 std::optional<Histogram> histogram_of_sparse(Bytes text) {
     Histogram out{};
+    RunScanner scanner;
     std::size_t registers = 0;
-    for (std::size_t at = kHeader; at < text.size();) {
-        const auto run = run_at(text, at);
-        if (!run || run->length > kRegisters - registers) return std::nullopt;
-        registers += run->length;
-        out[run->rank] += static_cast<std::uint32_t>(run->length);
-        at += run->size;
+    for (const char byte : text.substr(kHeader)) {
+        const unsigned rank = scanner.is_inside_run() ? 0 : kOpcodes[byte_of(byte)].rank;
+        const unsigned length = scanner.registers_of(byte);
+        out[rank] += length;
+        registers += length;
     }
-    return registers == kRegisters ? std::optional{out} : std::nullopt;
+    return registers == kRegisters && !scanner.is_inside_run() ? std::optional{out} : std::nullopt;
 }
 
 }  // namespace
@@ -224,7 +239,10 @@ void forget_count(char* text) {
 }
 
 std::optional<std::uint64_t> count_of(Bytes text) {
-    if (is_dense(text)) return estimate(histogram_of_dense(text.data() + kHeader));
+    if (is_dense(text)) {
+        Registers registers;
+        return registers.merge(text) ? std::optional{registers.count()} : std::nullopt;
+    }
     const auto histogram = histogram_of_sparse(text);
     return histogram ? std::optional{estimate(*histogram)} : std::nullopt;
 }
@@ -243,18 +261,6 @@ bool describe_runs(Bytes text, std::string& out) {
     return true;
 }
 
-std::optional<unsigned> sparse_rank(Bytes text, std::size_t index) {
-    std::size_t end = 0;
-    for (std::size_t at = kHeader; at < text.size();) {
-        const auto run = run_at(text, at);
-        if (!run) return std::nullopt;
-        end += run->length;
-        if (index < end) return run->rank;
-        at += run->size;
-    }
-    return std::nullopt;
-}
-
 bool raise_dense(char* text, Mark mark) {
     if (dense_get(text + kHeader, mark.index) >= mark.rank) return false;
     dense_set(text + kHeader, mark.index, mark.rank);
@@ -271,14 +277,8 @@ bool Registers::raise(Mark mark) {
 
 bool Registers::merge(Bytes text) {
     if (!hll::is_dense(text)) return merge_sparse(text);
-    merge_dense(text.data() + kHeader);
+    merge_packed(values_, text.data() + kHeader);
     return true;
-}
-
-void Registers::merge_dense(const char* registers) {
-    every_four(registers, [&](std::size_t index, const std::array<std::uint8_t, 4>& values) {
-        for (std::size_t i = 0; i < 4; ++i) values_[index + i] = std::max(values_[index + i], values[i]);
-    });
 }
 
 bool Registers::merge_sparse(Bytes text) {
@@ -294,11 +294,7 @@ bool Registers::merge_sparse(Bytes text) {
     return index == kRegisters;
 }
 
-std::uint64_t Registers::count() const {
-    Histogram histogram{};
-    for (const std::uint8_t value : values_) ++histogram[value];
-    return estimate(histogram);
-}
+std::uint64_t Registers::count() const { return estimate(histogram_of(values_)); }
 
 // ---- Drafts ----
 
@@ -326,15 +322,22 @@ bool Draft::make_dense() {
     Registers registers;
     if (!registers.merge(text())) return false;
     bytes_[kEncodingAt] = kDense;
-    write_dense(bytes_.data() + kHeader, registers.values_.data());
+    pack_registers(registers.values_, bytes_.data() + kHeader);
     size_ = kDenseSize;
     return true;
 }
 
 bool Draft::raise_all(const Registers& registers, std::uint64_t sparse_most) {
-    for (std::uint32_t index = 0; index < kRegisters; ++index) {
-        if (registers[index] == 0) continue;
-        if (raise({index, registers[index]}, sparse_most) == Raised::corrupt) return false;
+    for (std::uint32_t group = 0; group < kRegisters && !is_dense(); group += 8) {
+        if (load<std::uint64_t>(&registers.values_[group]) == 0) continue;
+        for (std::uint32_t index = group; index < group + 8; ++index) {
+            if (registers[index] != 0 && raise({index, registers[index]}, sparse_most) == Raised::corrupt) return false;
+        }
+    }
+    if (is_dense()) {
+        alignas(32) Unpacked merged = registers.values_;
+        merge_packed(merged, bytes_.data() + kHeader);
+        pack_registers(merged, bytes_.data() + kHeader);
     }
     return true;
 }
@@ -343,6 +346,7 @@ bool Draft::raise_all(const Registers& registers, std::uint64_t sparse_most) {
 std::optional<Draft::Found> Draft::find_from(std::size_t at, std::size_t first, std::size_t index) const {
     std::optional<std::size_t> before;
     std::size_t before_first = 0;
+    skip_runs(text(), at, first, index);
     while (at < size_) {
         const auto run = run_at(text(), at);
         if (!run) break;

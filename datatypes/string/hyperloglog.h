@@ -25,14 +25,14 @@
 #include <optional>
 #include <string>
 
+#include "datatypes/string/hyperloglog_dense.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/random.h"
 
 namespace keel::string::hll {
 
-inline constexpr std::size_t kRegisters = 1 << 14;
 inline constexpr std::size_t kHeader = 16;
-inline constexpr std::size_t kDenseSize = kHeader + kRegisters * 6 / 8;
+inline constexpr std::size_t kDenseSize = kHeader + kPackedBytes;
 inline constexpr std::size_t kSparseMost = kHeader + 2 * kRegisters;  // at worst two bytes for each register
 inline constexpr std::size_t kCountAt = 8;                            // where the count stands in the header
 inline constexpr unsigned kMostRank = 51;                             // 50 bits of hash, all of them zero
@@ -65,10 +65,9 @@ class Registers {
 
   private:
     friend class Draft;
-    void merge_dense(const char* registers);
     [[nodiscard]] bool merge_sparse(Bytes runs);
 
-    std::array<std::uint8_t, kRegisters> values_{};
+    alignas(32) Unpacked values_{};
 };
 
 // About how many elements a plausible text saw; none if it is corrupt.
@@ -76,9 +75,6 @@ class Registers {
 
 // Writes the runs of a plausible sparse text as PFDEBUG DECODE shows them ("Z:200 v:3,1 z:10"); false if it is corrupt.
 [[nodiscard]] bool describe_runs(Bytes text, std::string& out);
-
-// What a register of a plausible sparse text has; none if it is corrupt up to there. O(runs).
-[[nodiscard]] std::optional<unsigned> sparse_rank(Bytes text, std::size_t index);
 
 // Raises a register of a dense text in place. Whether it was lower.
 bool raise_dense(char* text, Mark mark);

@@ -87,17 +87,6 @@ Result<std::uint64_t> add_in_draft(Context& cx, const Key& key, Entry* existing,
     return raised;
 }
 
-// Goes past the elements at the front that a sparse value has seen, which are most of them. Whether any is left.
-bool skip_seen(Args& args, Bytes sparse) {
-    while (args.more()) {
-        const hll::Mark mark = hll::mark_of(args.peek());
-        const auto rank = hll::sparse_rank(sparse, mark.index);
-        if (!rank || *rank < mark.rank) return true;
-        args.skip(1);
-    }
-    return false;
-}
-
 Result<std::uint64_t> add_elements(Context& cx, const Key& key) {
     Entry* entry = cx.write(key);
     if (entry == nullptr) {
@@ -106,7 +95,6 @@ Result<std::uint64_t> add_elements(Context& cx, const Key& key) {
     }
     KEEL_TRY(const Bytes text, text_of(entry));
     if (hll::is_dense(text)) return add_in_place(cx, dense_text(entry));
-    if (!skip_seen(cx.args, text) && !looks_unopened(*entry, text)) return 0;
     hll::Draft draft{text};
     return add_in_draft(cx, key, entry, draft);
 }

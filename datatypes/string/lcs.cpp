@@ -2,60 +2,54 @@
 #include "datatypes/string/lcs.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 
 namespace keel::string {
 
 namespace {
 
-// One bit for each pair of bytes: the way back leads up.
-class Way {
-  public:
-    Way(std::size_t rows, std::size_t columns) : words_in_row_((columns + 63) / 64), bits_(rows * words_in_row_) {}
-    void lead_up(std::size_t row, std::size_t column) { bits_[at(row, column)] |= std::uint64_t{1} << (column % 64); }
-    [[nodiscard]] bool leads_up(std::size_t row, std::size_t column) const {
-        return (bits_[at(row, column)] >> (column % 64) & 1) != 0;
-    }
+constexpr std::size_t kStripColumns = 64;
 
-  private:
-    [[nodiscard]] std::size_t at(std::size_t row, std::size_t column) const {
-        return row * words_in_row_ + column / 64;
-    }
-
-    std::size_t words_in_row_;
-    std::vector<std::uint64_t> bits_;
-};
-
-// Fills the table row by row. `lengths` is one row, with a zero in front; way(i, j) is called where the way leads up.
+// Computes the table in strips of 64 columns, and returns the length. For each strip and row, it calls visit(steps) with
+// a bit for each column in which the length is greater than to the left.
 template <typename F>
-std::uint32_t fill(Bytes a, Bytes b, F&& lead_up) {
-    std::vector<std::uint32_t> lengths(b.size() + 1, 0);
-    for (std::size_t i = 0; i < a.size(); ++i) {
-        std::uint32_t diagonal = 0;  // of the row above, one to the left
-        for (std::size_t j = 0; j < b.size(); ++j) {
-            const std::uint32_t above = lengths[j + 1];
-            const std::uint32_t left = lengths[j];
-            if (a[i] == b[j]) {
-                lengths[j + 1] = diagonal + 1;
-            } else if (above > left) {
-                lead_up(i, j);
-            } else {
-                lengths[j + 1] = left;
-            }
-            diagonal = above;
+std::uint32_t fill_strips(Bytes a, Bytes b, F&& visit) {
+    std::vector<std::uint8_t> carries(a.size());  // of each row, from the previous strip
+    std::array<std::uint64_t, 256> columns_of{};  // where each byte occurs in the strip
+    std::uint32_t length = 0;
+    for (std::size_t first = 0; first < b.size(); first += kStripColumns) {
+        const Bytes strip = b.substr(first, kStripColumns);
+        for (std::size_t j = 0; j < strip.size(); ++j)
+            columns_of[static_cast<std::uint8_t>(strip[j])] |= std::uint64_t{1} << j;
+        std::uint64_t flat = ~std::uint64_t{0};  // the complement of `steps`
+        for (std::size_t i = 0; i < a.size(); ++i) {
+            const std::uint64_t matches = flat & columns_of[static_cast<std::uint8_t>(a[i])];
+            const std::uint64_t partial = flat + matches;
+            const std::uint64_t sum = partial + carries[i];
+            carries[i] = static_cast<std::uint8_t>(int{partial < flat} | int{sum < partial});
+            flat = sum | (flat - matches);
+            visit(~flat);
         }
+        length += static_cast<std::uint32_t>(std::popcount(~flat));
+        for (const char byte : strip) columns_of[static_cast<std::uint8_t>(byte)] = 0;
     }
-    return lengths.back();
+    return length;
 }
 
 }  // namespace
 
 std::uint32_t lcs_length(Bytes a, Bytes b) {
-    return fill(a, b, [](std::size_t, std::size_t) {});
+    return fill_strips(a, b, [](std::uint64_t) {});
 }
 
 std::vector<SharedRange> lcs_ranges(Bytes a, Bytes b) {
-    Way way{a.size(), b.size()};
-    fill(a, b, [&way](std::size_t i, std::size_t j) { way.lead_up(i, j); });
+    std::vector<std::uint64_t> steps((b.size() + kStripColumns - 1) / kStripColumns * a.size());
+    fill_strips(a, b, [next = steps.begin()](std::uint64_t row) mutable { *next++ = row; });
+    // Where the bytes differ, a length that is greater than the one to the left comes from above.
+    const auto leads_up = [&](std::size_t row, std::size_t column) {
+        return (steps[column / kStripColumns * a.size() + row] >> (column % kStripColumns) & 1) != 0;
+    };
 
     std::vector<SharedRange> out;
     bool open = false;  // the last range may still grow at its front
@@ -70,7 +64,7 @@ std::vector<SharedRange> lcs_ranges(Bytes a, Bytes b) {
                 out.push_back({i, i, j, j});
             open = true;
         } else {
-            --(way.leads_up(i - 1, j - 1) ? i : j);
+            --(leads_up(i - 1, j - 1) ? i : j);
             open = false;
         }
     }

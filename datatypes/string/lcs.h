@@ -4,8 +4,9 @@
 //
 //     ohmytext, mynewtext  ->  mytext, in two ranges: my (2-3, 0-1) and text (4-7, 5-8)
 //
-// The classic table of lengths, of which only two rows are kept; for the way back through it one bit a cell tells
-// where to go. So the memory is a 32nd of the table's.
+// The table of lengths is stored as one bit per cell: whether the length is greater than the one to the left. One
+// addition computes 64 cells (Crochemore et al., "A fast and practical bit-vector algorithm for the longest common
+// subsequence problem", 2001). The same bits give the way back through the table.
 //
 //              b
 //        . . . . . .
@@ -28,10 +29,10 @@ struct SharedRange {
     [[nodiscard]] std::uint32_t size() const { return a_last - a_first + 1; }
 };
 
-// The length alone. O(a * b) time, O(b) memory. Both texts must be shorter than 2^32 - 1.
+// The length alone. O(a * b / 64) time, O(a) memory. Both texts must be shorter than 2^32 - 1.
 [[nodiscard]] std::uint32_t lcs_length(Bytes a, Bytes b);
 
-// The ranges of one longest subsequence, the last first. O(a * b) time, a * b / 8 bytes. Where several are as long,
+// The ranges of one longest subsequence, the last first. O(a * b / 64) time, a * b / 8 bytes. Where several are as long,
 // the one that Redis gives.
 [[nodiscard]] std::vector<SharedRange> lcs_ranges(Bytes a, Bytes b);
 

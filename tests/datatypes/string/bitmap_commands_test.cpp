@@ -197,6 +197,20 @@ TEST_CASE("bitop: long strings") {
     CHECK(keel("BITOP AND d d d") == ":40000\r\n");
 }
 
+TEST_CASE("bitop: a long destination of the same length is replaced, also if it is a source") {
+    CommandRunner keel;
+    const auto filled = [](char byte) { return std::string(40'000, byte); };
+    keel.run({"MSET", "a", filled('\x0f'), "b", filled('\x3c')});
+    keel("BITOP OR d a b");
+    keel("EXPIRE d 100");
+    CHECK(keel("BITOP AND d a b") == ":40000\r\n");
+    CHECK(keel.events() == Strings{"set d"});
+    CHECK(keel.deadline("d") == kNoDeadline);
+    CHECK((keel("GET d") == bulk(filled('\x0c'))));
+    keel("BITOP XOR d a d");
+    CHECK((keel("GET d") == bulk(filled('\x03'))));
+}
+
 TEST_CASE("bitop: what it refuses") {
     CommandRunner keel;
     keel("SET a 1");

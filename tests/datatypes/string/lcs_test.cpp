@@ -38,6 +38,23 @@ std::string random_text(Random& random, std::size_t most) {
     return out;
 }
 
+// The positions in both texts that the full table of lengths yields, the last first.
+std::vector<std::pair<std::size_t, std::size_t>> matches_by_table(const std::string& a, const std::string& b) {
+    std::vector lengths(a.size() + 1, std::vector<unsigned>(b.size() + 1));
+    for (std::size_t i = 0; i < a.size(); ++i) {
+        for (std::size_t j = 0; j < b.size(); ++j)
+            lengths[i + 1][j + 1] = a[i] == b[j] ? lengths[i][j] + 1 : std::max(lengths[i][j + 1], lengths[i + 1][j]);
+    }
+    std::vector<std::pair<std::size_t, std::size_t>> out;
+    for (std::size_t i = a.size(), j = b.size(); i > 0 && j > 0;) {
+        if (a[i - 1] == b[j - 1])
+            out.emplace_back(--i, --j);
+        else
+            --(lengths[i - 1][j] > lengths[i][j - 1] ? i : j);
+    }
+    return out;
+}
+
 }  // namespace
 
 TEST_CASE("lcs: ranges are runs of equal bytes, from the last to the first, and as long as can be") {
@@ -60,6 +77,22 @@ TEST_CASE("lcs: ranges are runs of equal bytes, from the last to the first, and 
         }
         REQUIRE(sum == length_by_trying(a, b));
         REQUIRE(string::lcs_length(a, b) == sum);
+    }
+}
+
+TEST_CASE("lcs: the bit-parallel algorithm chooses the same subsequence as the full table") {
+    Random random{11};
+    for (int round = 0; round < 200; ++round) {
+        const std::string a = random_text(random, 200);
+        // A carry must pass through a strip without matches.
+        const std::string b = random_text(random, 150) + std::string(round % 2 == 0 ? 0 : 130, '\xff') + random_text(random, 70);
+        CAPTURE(a, b);
+        std::vector<std::pair<std::size_t, std::size_t>> matches;
+        for (const string::SharedRange& range : string::lcs_ranges(a, b)) {
+            for (std::size_t k = 0; k < range.size(); ++k) matches.emplace_back(range.a_last - k, range.b_last - k);
+        }
+        REQUIRE((matches == matches_by_table(a, b)));
+        REQUIRE(string::lcs_length(a, b) == matches.size());
     }
 }
 
