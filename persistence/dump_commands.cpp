@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "persistence/dump_commands.h"
 
+#include "conf/settings/snapshot.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "persistence/rdb/dump.h"
+#include "persistence/rdb/snapshot_stream.h"
+#include "persistence/rdb/writer.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
@@ -85,6 +88,49 @@ void replicate_moment(Context& cx, UnixMs deadline, std::span<const Bytes> words
     cx.effects.replicate_as(cx.db().index(), std::move(told));
 }
 
+// Collects a payload in a block that the reply can share.
+class BlockSink final : public rdb::ByteSink {
+  public:
+    explicit BlockSink(std::size_t capacity) : block_(Block::make(capacity)) {}
+
+    Status write(Bytes bytes) override {
+        const std::size_t size = block_->size + bytes.size();
+        if (size > block_->capacity) resize(size + size / 2);
+        std::memcpy(block_->data() + block_->size, bytes.data(), bytes.size());
+        block_->size = size;
+        return {};
+    }
+
+    Block& finish() {
+        resize(block_->size);
+        return *block_;
+    }
+
+  private:
+    void resize(std::size_t capacity) { block_.reset(Block::resized(block_.release(), capacity)); }
+
+    BlockPtr block_;
+};
+
+// The payload of a large value goes into a block, which is sent without another copy.
+Status reply_payload(Context& cx, const ValueRef& value) {
+    constexpr std::size_t kLargeValueBytes = 256 * 1024;
+    const TypeOps& ops = type_ops(value.type);
+    if (value.payload == nullptr || ops.memory(value, 5) < kLargeValueBytes) {
+        KEEL_TRY(const std::string payload, rdb::dump_value(value, cx.settings));
+        cx.reply().bulk(payload);
+        return {};
+    }
+    const RdbDialect dialect = rdb::dialect_for(cx.settings.snapshot.compatible_with, value);
+    KEEL_TRY(const RdbTag tag, ops.tag(value, dialect));
+    BlockSink sink{kLargeValueBytes};
+    rdb::Writer out{{.squeeze = cx.settings.snapshot.compression, .checksum = true}, sink};
+    rdb::write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
+    out.flush();
+    cx.reply().bulk(sink.finish());
+    return {};
+}
+
 }  // namespace
 
 // DUMP key
@@ -94,9 +140,8 @@ Status DumpCommands::dump(Context& cx) {
         cx.reply().null();
         return {};
     }
-    Result<std::string> payload = rdb::dump_value(entry->value(), cx.settings);
-    if (!payload) return Error{std::string{"ERR "}.append(payload.error().text())};
-    cx.reply().bulk(*payload);
+    const Status replied = reply_payload(cx, entry->value());
+    if (!replied) return Error{std::string{"ERR "}.append(replied.error().text())};
     return {};
 }
 

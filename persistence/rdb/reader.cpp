@@ -25,6 +25,42 @@ std::uint64_t big(const char* at, unsigned bytes) {
     return value;
 }
 
+struct LzfString {
+    Bytes compressed;
+    std::size_t size;
+};
+
+Result<LzfString> read_lzf_string(Reader& in) {
+    KEEL_TRY(const std::uint64_t compressed, in.length());
+    KEEL_TRY(const std::uint64_t size, in.length());
+    constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::uint32_t>::max();
+    if (compressed > in.left()) return kCutShort;
+    if (compressed > kMaxBytes || size > kMaxBytes || size == 0) return kBadLzf;
+    if (!may_unfold_to(static_cast<std::size_t>(compressed), size)) return kBadLzf;
+    KEEL_TRY(const Bytes bytes, in.raw(static_cast<std::size_t>(compressed)));
+    return LzfString{bytes, static_cast<std::size_t>(size)};
+}
+
+Result<Loader::Text> decompress_to_block(const LzfString& text) {
+    BlockPtr block{Block::make(text.size)};
+    if (!lzf_unfold(text.compressed, block->data(), text.size, text.size)) return kBadLzf;
+    block->size = text.size;
+    const Bytes view = block->bytes();
+    return Loader::Text{view, std::move(block)};
+}
+
+// Reuses `buffer`, but does not keep one above `max_idle_room` for a small string.
+Result<Bytes> decompress_to_buffer(const LzfString& text, std::unique_ptr<char[]>& buffer, std::size_t& room,
+                                   std::size_t max_idle_room) {
+    const std::size_t needed = text.size + 64;  // lets lzf_unfold write more than asked
+    if (needed > room || (room > max_idle_room && needed <= max_idle_room)) {
+        room = std::max<std::size_t>(needed, 4096);
+        buffer = std::make_unique_for_overwrite<char[]>(room);
+    }
+    if (!lzf_unfold(text.compressed, buffer.get(), text.size, room)) return kBadLzf;
+    return Bytes{buffer.get(), text.size};
+}
+
 }  // namespace
 
 Reader::Reader(Bytes memory)
@@ -165,6 +201,12 @@ Result<Loader::Text> Reader::text(std::size_t most) {
         const Bytes view = block->bytes();
         return Text{view, std::move(block)};
     }
+    if (head.encoded && head.value == kLzf) {
+        KEEL_TRY(const LzfString text, read_lzf_string(*this));
+        if (text.size > most) return decompress_to_block(text);
+        KEEL_TRY(const Bytes view, decompress_to_buffer(text, unfolded_, unfolded_room_, kRoom));
+        return Text{view, nullptr};
+    }
     KEEL_TRY(const Bytes view, head.encoded ? encoded(head.value) : take(head.value));
     if (view.size() <= most) return Text{view, nullptr};
     BlockPtr block{Block::copy_of(view, view.size())};
@@ -185,20 +227,8 @@ Result<Bytes> Reader::encoded(std::uint64_t code) {
 }
 
 Result<Bytes> Reader::unfold() {
-    KEEL_TRY(const std::uint64_t squeezed, length());
-    KEEL_TRY(const std::uint64_t bytes, length());
-    constexpr std::uint64_t kMost = std::numeric_limits<std::uint32_t>::max();
-    if (squeezed > left()) return kCutShort;
-    if (squeezed > kMost || bytes > kMost || bytes == 0) return kBadLzf;
-    if (!may_unfold_to(static_cast<std::size_t>(squeezed), bytes)) return kBadLzf;
-    KEEL_TRY(const Bytes from, take(squeezed));
-    constexpr std::size_t kSpare = 64;  // lets lzf_unfold write more than asked
-    if (bytes + kSpare > unfolded_room_ || (unfolded_room_ > kRoom && bytes + kSpare <= kRoom)) {
-        unfolded_room_ = std::max<std::size_t>(static_cast<std::size_t>(bytes) + kSpare, 4096);
-        unfolded_ = std::make_unique_for_overwrite<char[]>(unfolded_room_);
-    }
-    if (!lzf_unfold(from, unfolded_.get(), static_cast<std::size_t>(bytes), unfolded_room_)) return kBadLzf;
-    return Bytes{unfolded_.get(), static_cast<std::size_t>(bytes)};
+    KEEL_TRY(const LzfString text, read_lzf_string(*this));
+    return decompress_to_buffer(text, unfolded_, unfolded_room_, kRoom);
 }
 
 }  // namespace keel::rdb
