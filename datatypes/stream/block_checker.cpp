@@ -20,7 +20,8 @@ bool has_listpack_frame(Bytes raw) {
 // A method returns false if an item is missing, corrupt or of another kind; the reader is then unusable.
 class ItemReader {
   public:
-    explicit ItemReader(Bytes raw) : list_(raw.data()), at_(raw.data() + ListpackView::kHeaderBytes), end_(&raw.back()) {}
+    explicit ItemReader(Bytes raw)
+        : list_(raw.data()), at_(raw.data() + ListpackView::kHeaderBytes), end_(&raw.back()) {}
 
     [[nodiscard]] bool at_end() const { return at_ == end_; }
     [[nodiscard]] bool has_counted_all() const {

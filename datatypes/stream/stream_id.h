@@ -20,7 +20,10 @@ struct StreamId {
     std::uint64_t ms = 0;
     std::uint64_t seq = 0;
 
-    auto operator<=>(const StreamId&) const = default;
+    bool operator==(const StreamId&) const = default;
+    [[gnu::always_inline]] constexpr std::strong_ordering operator<=>(const StreamId& other) const {
+        return ms != other.ms ? ms <=> other.ms : seq <=> other.seq;
+    }
     [[nodiscard]] bool is_zero() const { return ms == 0 && seq == 0; }
 
     // The neighbours; none beyond the ends.

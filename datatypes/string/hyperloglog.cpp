@@ -322,7 +322,7 @@ bool Draft::make_dense() {
     Registers registers;
     if (!registers.merge(text())) return false;
     bytes_[kEncodingAt] = kDense;
-    pack_registers(registers.values_, bytes_.data() + kHeader);
+    registers.store_dense(bytes_.data());
     size_ = kDenseSize;
     return true;
 }

@@ -60,6 +60,8 @@ class Registers {
     bool raise(Mark mark);
     // Raises every register to that of a plausible text at least; false if it is corrupt (then to some of them).
     [[nodiscard]] bool merge(Bytes text);
+    // Replaces the registers of a dense text.
+    void store_dense(char* text) const { pack_registers(values_, text + kHeader); }
     // About how many elements they saw.
     [[nodiscard]] std::uint64_t count() const;
 

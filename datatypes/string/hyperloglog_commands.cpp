@@ -159,6 +159,12 @@ Status pfcount(Context& cx) {
 Status store_merged(Context& cx, const Key& key, const hll::Registers& registers, bool dense) {
     Entry* entry = cx.write(key);
     KEEL_TRY(const Bytes text, entry != nullptr ? text_of(entry) : Result<Bytes>{Bytes{}});
+    if (entry != nullptr && hll::is_dense(text)) {
+        char* const in_place = dense_text(entry);
+        registers.store_dense(in_place);
+        hll::forget_count(in_place);
+        return {};
+    }
     hll::Draft draft = entry != nullptr ? hll::Draft{text} : hll::Draft{};
     if (dense && !draft.make_dense()) return errors::kCorruptHyperLogLog;
     if (!draft.raise_all(registers, cx.settings.encodings.hll_sparse_max_bytes)) return errors::kCorruptHyperLogLog;

@@ -50,14 +50,17 @@ KEEL_AVX2 __m256i load_registers(const Unpacked& registers, std::size_t index) {
 
 KEEL_AVX2 void merge_avx2(Unpacked& registers, const char* packed) {
     // Each 16-bit lane receives the 12 bits of two registers: in bits 0 to 11 (even lanes) or 4 to 15 (odd lanes).
-    const __m256i spread = _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11));
+    const __m256i spread =
+        _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11));
+#pragma GCC unroll 4
     for (std::size_t index = 0; index < kVectorRegisters; index += 32, packed += 24) {
-        const __m256i bytes = _mm256_shuffle_epi8(
-            _mm256_loadu2_m128i(reinterpret_cast<const __m128i*>(packed + 12), reinterpret_cast<const __m128i*>(packed)),
-            spread);
+        const __m256i bytes = _mm256_shuffle_epi8(_mm256_loadu2_m128i(reinterpret_cast<const __m128i*>(packed + 12),
+                                                                      reinterpret_cast<const __m128i*>(packed)),
+                                                  spread);
         const __m256i pairs = _mm256_blend_epi16(bytes, _mm256_srli_epi16(bytes, 4), 0xAA);
-        const __m256i values = _mm256_or_si256(_mm256_and_si256(pairs, _mm256_set1_epi16(0x003F)),
-                                               _mm256_and_si256(_mm256_slli_epi16(pairs, 2), _mm256_set1_epi16(0x3F00)));
+        const __m256i values =
+            _mm256_or_si256(_mm256_and_si256(pairs, _mm256_set1_epi16(0x003F)),
+                            _mm256_and_si256(_mm256_slli_epi16(pairs, 2), _mm256_set1_epi16(0x3F00)));
         _mm256_storeu_si256(reinterpret_cast<__m256i*>(&registers[index]),
                             _mm256_max_epu8(values, load_registers(registers, index)));
     }

@@ -11,8 +11,8 @@ namespace {
 
 constexpr std::size_t kStripColumns = 64;
 
-// Computes the table in strips of 64 columns, and returns the length. For each strip and row, it calls visit(steps) with
-// a bit for each column in which the length is greater than to the left.
+// Computes the table in strips of 64 columns, and returns the length. For each strip and row, it calls visit(steps)
+// with a bit for each column in which the length is greater than to the left.
 template <typename F>
 std::uint32_t fill_strips(Bytes a, Bytes b, F&& visit) {
     std::vector<std::uint8_t> carries(a.size());  // of each row, from the previous strip

@@ -32,8 +32,8 @@ struct SharedRange {
 // The length alone. O(a * b / 64) time, O(a) memory. Both texts must be shorter than 2^32 - 1.
 [[nodiscard]] std::uint32_t lcs_length(Bytes a, Bytes b);
 
-// The ranges of one longest subsequence, the last first. O(a * b / 64) time, a * b / 8 bytes. Where several are as long,
-// the one that Redis gives.
+// The ranges of one longest subsequence, the last first. O(a * b / 64) time, a * b / 8 bytes. Where several are as
+// long, the one that Redis gives.
 [[nodiscard]] std::vector<SharedRange> lcs_ranges(Bytes a, Bytes b);
 
 }  // namespace keel::string

@@ -20,7 +20,8 @@ using Model = std::deque<std::string>;
 // A list that owns its value, as an entry does.
 class Owned {
   public:
-    explicit Owned(Limits limits, End end = End::tail, std::span<const Bytes> values = {}) : list_(limits, end, values) {}
+    explicit Owned(Limits limits, End end = End::tail, std::span<const Bytes> values = {})
+        : list_(limits, end, values) {}
     ~Owned() { kOps.destroy(list_.value()); }
     Owned(const Owned&) = delete;
     Owned& operator=(const Owned&) = delete;

@@ -161,7 +161,7 @@ TEST_CASE("stream: beside a map, thousands of steps", "[stream]") {
     CHECK(play.stream.blocks().empty());
 }
 
-TEST_CASE("stream: a modified block passes validation only if it is a valid listpack with readable entries", "[stream]") {
+TEST_CASE("stream: a modified block passes validation only if its listpack and entries are valid", "[stream]") {
     const std::uint32_t seed = keel::test_seed();
     CAPTURE(seed);
     Play play{seed};

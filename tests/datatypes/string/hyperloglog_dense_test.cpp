@@ -32,8 +32,8 @@ std::vector<char> packed_bit_by_bit(const Unpacked& registers) {
 
 TEST_CASE("hyperloglog: every variant packs, merges and counts registers like the model") {
     const Simd simd = GENERATE(Simd::portable, Simd::best);
-    const auto [lowest, values] =
-        GENERATE(table<std::uint64_t, std::uint64_t>({{0, 64}, {0, 1}, {63, 1}, {3, 2}, {7, 13}, {58, 6}}));
+    const std::uint64_t lowest = GENERATE(0U, 3U, 58U, 63U);
+    const std::uint64_t values = std::min<std::uint64_t>(GENERATE(1U, 6U, 64U), 64 - lowest);
     CAPTURE(test_seed(), simd, lowest, values);
     Random random{test_seed()};
     Unpacked registers = random_registers(random, lowest, values);

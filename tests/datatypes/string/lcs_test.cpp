@@ -85,7 +85,8 @@ TEST_CASE("lcs: the bit-parallel algorithm chooses the same subsequence as the f
     for (int round = 0; round < 200; ++round) {
         const std::string a = random_text(random, 200);
         // A carry must pass through a strip without matches.
-        const std::string b = random_text(random, 150) + std::string(round % 2 == 0 ? 0 : 130, '\xff') + random_text(random, 70);
+        const std::string gap(round % 2 == 0 ? 0 : 130, '\xff');
+        const std::string b = random_text(random, 150) + gap + random_text(random, 70);
         CAPTURE(a, b);
         std::vector<std::pair<std::size_t, std::size_t>> matches;
         for (const string::SharedRange& range : string::lcs_ranges(a, b)) {
