@@ -8,7 +8,7 @@
 //     batch.append(value);
 //     batch.flush();
 //
-// Integers of 16 bits and strings below 64 bytes are encoded into a buffer. Other entries flush it, and are appended directly.
+// Integers of 16 bits and strings below 64 bytes are encoded into a buffer. Others are appended directly.
 //
 // Invariants:
 //   1. The listpack is complete only after flush(), and is not modified otherwise until then.

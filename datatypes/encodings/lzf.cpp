@@ -32,6 +32,37 @@ void repeat(char* to, std::size_t back, std::size_t bytes) {
     }
 }
 
+// Decodes while the longest item and its wide copies fit into both buffers, so that it need not check lengths.
+bool decode_bulk(const char*& input, const char* end, const char* to, char*& output, const char* out_end) {
+    constexpr std::ptrdiff_t kMaxItemInput = 1 + 2 * kWide;
+    constexpr std::ptrdiff_t kMaxItemOutput = 264 + kWide;
+    const char* at = input;
+    char* out = output;
+    while (end - at >= kMaxItemInput && out_end - out >= kMaxItemOutput) {
+        const auto first = static_cast<std::uint8_t>(*at++);
+        if (first < 32) {
+            std::memcpy(out, at, 2 * kWide);
+            at += first + 1;
+            out += first + 1;
+            continue;
+        }
+        std::size_t length = (first >> 5) + std::size_t{2};
+        if (length == 9) length += static_cast<std::uint8_t>(*at++);
+        const std::size_t back = (std::size_t{first & 31U} << 8 | static_cast<std::uint8_t>(*at++)) + 1;
+        if (back > static_cast<std::size_t>(out - to)) return false;
+        if (length <= std::min(back, kWide))
+            std::memmove(out, out - back, kWide);
+        else if (back >= kWide)
+            copy_wide(out, out - back, length);
+        else
+            repeat(out, back, length);
+        out += length;
+    }
+    input = at;
+    output = out;
+    return true;
+}
+
 }  // namespace
 
 bool lzf_unfold(Bytes squeezed, char* const to, std::size_t bytes, std::size_t room) noexcept {
@@ -40,6 +71,7 @@ bool lzf_unfold(Bytes squeezed, char* const to, std::size_t bytes, std::size_t r
     char* out = to;
     char* const out_end = to + bytes;
     const char* const out_room = to + room;
+    if (!decode_bulk(at, end, to, out, out_end)) return false;
     while (at < end) {
         const auto first = static_cast<std::uint8_t>(*at++);
         std::size_t length = first >> 5;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Files and payloads both ways between keel and redis-server 7.0: what one writes, the other reads, and all is equal."""
+import random
 import shutil
 
 import pytest
@@ -69,6 +70,20 @@ def test_a_file_of_keel_loads_in_redis(start, peer, config):
         c("SADD", "set:big", "new"), c("ZADD", "zset:big", "1", "new"), c("HSET", "hash:big", "new", "1")
         c("RPUSH", "list:long", "new"), c("XADD", "stream", "*", "f", "new")
         assert c("DEBUG", "RELOAD") == "OK"
+
+
+def test_large_dump_payloads_both_ways(start, peer):
+    """keel writes the payload of a large value in parts, and decompresses a long string directly into its value."""
+    noise = random.Random(1).randbytes(400_000)
+    with start().client() as a, peer().client() as b:
+        a("MSET", "incompressible", noise, "compressible", noise.hex())
+        a("RPUSH", "list", *(noise[i:i + 20].hex() for i in range(0, len(noise), 20)))
+        a("SADD", "set", *(noise[i:i + 40].hex() * 3 for i in range(0, 80_000, 40)))
+        for name in ("incompressible", "compressible", "list", "set"):
+            expected = a("DEBUG", "DIGEST-VALUE", name)
+            for source, target in ((a, b), (b, a)):
+                assert target("RESTORE", name, "0", source("DUMP", name), "REPLACE") == "OK", name
+                assert target("DEBUG", "DIGEST-VALUE", name) == expected, name
 
 
 def test_payloads_of_dump_both_ways(start, peer):
