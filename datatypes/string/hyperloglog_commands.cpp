@@ -87,17 +87,6 @@ Result<std::uint64_t> add_in_draft(Context& cx, const Key& key, Entry* existing,
     return raised;
 }
 
-// Goes past the elements at the front that a sparse value has seen, which are most of them. Whether any is left.
-bool skip_seen(Args& args, Bytes sparse) {
-    while (args.more()) {
-        const hll::Mark mark = hll::mark_of(args.peek());
-        const auto rank = hll::sparse_rank(sparse, mark.index);
-        if (!rank || *rank < mark.rank) return true;
-        args.skip(1);
-    }
-    return false;
-}
-
 Result<std::uint64_t> add_elements(Context& cx, const Key& key) {
     Entry* entry = cx.write(key);
     if (entry == nullptr) {
@@ -106,7 +95,6 @@ Result<std::uint64_t> add_elements(Context& cx, const Key& key) {
     }
     KEEL_TRY(const Bytes text, text_of(entry));
     if (hll::is_dense(text)) return add_in_place(cx, dense_text(entry));
-    if (!skip_seen(cx.args, text) && !looks_unopened(*entry, text)) return 0;
     hll::Draft draft{text};
     return add_in_draft(cx, key, entry, draft);
 }
@@ -171,6 +159,12 @@ Status pfcount(Context& cx) {
 Status store_merged(Context& cx, const Key& key, const hll::Registers& registers, bool dense) {
     Entry* entry = cx.write(key);
     KEEL_TRY(const Bytes text, entry != nullptr ? text_of(entry) : Result<Bytes>{Bytes{}});
+    if (entry != nullptr && hll::is_dense(text)) {
+        char* const in_place = dense_text(entry);
+        registers.store_dense(in_place);
+        hll::forget_count(in_place);
+        return {};
+    }
     hll::Draft draft = entry != nullptr ? hll::Draft{text} : hll::Draft{};
     if (dense && !draft.make_dense()) return errors::kCorruptHyperLogLog;
     if (!draft.raise_all(registers, cx.settings.encodings.hll_sparse_max_bytes)) return errors::kCorruptHyperLogLog;
