@@ -33,7 +33,11 @@ Status getrange(Context& cx) {
     const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::string));
     IntegerText scratch;
-    cx.reply().bulk(entry == nullptr ? Bytes{} : part_of(entry->text(scratch), start, end));
+    const Bytes part = entry == nullptr ? Bytes{} : part_of(entry->text(scratch), start, end);
+    if (part.size() > kInlineTextMax)
+        cx.reply().bulk(*static_cast<Block*>(entry->value().payload), part);
+    else
+        cx.reply().bulk(part);
     return {};
 }
 

@@ -35,6 +35,13 @@ void Reply::shared_bulk(Block& block) {
     out_->append_block(block, block.size + 2);
 }
 
+void Reply::bulk(Block& block, Bytes part) {
+    if (muted_ || part.size() < OutputBuffer::kLarge || part.size() < block.size / 2) return bulk(part);
+    long_header('$', static_cast<std::int64_t>(part.size()));
+    out_->append_block(block, part.size(), static_cast<std::size_t>(part.data() - block.data()));
+    out_->append("\r\n");
+}
+
 // prefix, length, CRLF, `before`, `bytes`, CRLF. `before` is short.
 void Reply::long_bulk(char prefix, Bytes before, Bytes bytes) {
     if (muted_) return;

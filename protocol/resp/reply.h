@@ -90,6 +90,8 @@ class Reply {
         if (block.size < OutputBuffer::kLarge) return bulk(block.bytes());
         shared_bulk(block);
     }
+    // The same for a part of the block, if that is at least half of it: a write meanwhile has to copy the whole block.
+    void bulk(Block& block, Bytes part);
     template <std::integral T>
     requires(!std::same_as<T, bool>) void bulk(T value) {  // its decimal digits as a bulk
         bulk_digits(static_cast<std::int64_t>(value));

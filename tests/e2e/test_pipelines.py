@@ -60,3 +60,11 @@ def test_session_state_changes_inside_a_pipeline(c):
     c.send_raw(b"".join(encode(*words) for words in commands))
     replies = [c.read() for _ in range(6)]
     assert replies[:2] == [1, 3] and isinstance(replies[3], Error) and replies[5] == 4
+
+
+def test_a_large_range_is_not_changed_by_the_writes_behind_it(c):
+    value = bytes(range(256)) * 400
+    c("SET", "k", value)
+    replies = c.pipeline([("GETRANGE", "k", 7, -9), ("GETRANGE", "k", 5, 20_000), ("SETRANGE", "k", 100, "changed"),
+                          ("GETRANGE", "k", 100, -1), ("DEL", "k")])
+    assert replies == [value[7:-8], value[5:20_001], len(value), b"changed" + value[107:], 1]
