@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // BulkInsert: inserts many items into a new Table, for COPY, the STORE commands and loading. Items wait with their
-// hashes until flush(), which prefetches each item's line several inserts ahead.
+// hashes until flush(), which sizes the table once and prefetches each item's line several inserts ahead.
 //
 // Invariants:
-//   1. add() flushes at kMaxWaiting items, which bounds the temporary memory.
+//   1. add() flushes at kMaxWaiting items, which bounds the temporary memory. The table grows as usual from there.
 //   2. The caller calls flush() before it reads or destroys the table.
 #pragma once
 
@@ -43,6 +43,7 @@ class BulkInsert {
 
     void flush() {
         constexpr std::size_t kAhead = 24;
+        if (items_.size() > 2 * table_.size()) resize_table();
         for (std::size_t i = 0; i < items_.size(); ++i) {
             if (i + kAhead < items_.size()) table_.prefetch_line(hashes_[i + kAhead]);
             if (discard_ && contains(items_[i], hashes_[i]))
@@ -57,6 +58,14 @@ class BulkInsert {
   private:
     static constexpr std::size_t kMaxWaiting = std::size_t{1} << 20;
 
+    // Only an empty table can be sized, so its items wait again.
+    void resize_table() {
+        table_.drain([this](Item* item) {
+            items_.push_back(item);
+            hashes_.push_back(Table<Traits>::hash_of(item));
+        });
+        table_.expect(hashes_);
+    }
     // Reads `item` only if another has the same mark and tag.
     [[nodiscard]] bool contains(const Item* item, std::uint64_t hash) const {
         const auto same_key = [item](const Item* other) { return Traits::key(other) == Traits::key(item); };

@@ -6,6 +6,7 @@
 #include <bit>
 #include <cstdlib>
 #include <cstring>
+#include <vector>
 
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/prefetch.h"
@@ -86,6 +87,19 @@ Segment TableCore::compact_lines(std::uint32_t index) {
     void* const at = line_heap().compact(segment.at(), segment.lines());
     *word = Segment::of(static_cast<Line*>(at), segment.lines(), segment.count()).word;
     return {*word};
+}
+
+void TableCore::expect(std::span<const std::uint64_t> hashes) {
+    constexpr std::uint8_t kMaxCount = 255;  // a corrupt file can repeat one key any number of times
+    KEEL_CHECK(empty());
+    clear_structure();
+    while (hashes.size() > segments() * kSplitAbove) grow_directory();
+    std::vector<std::uint8_t> counts(segments());
+    for (const std::uint64_t hash : hashes) {
+        std::uint8_t& count = counts[where(spread(hash)).index];
+        if (count < kMaxCount) ++count;
+    }
+    for (std::uint32_t i = 0; i < counts.size(); ++i) *word_at(i) = new_segment(counts[i]).with_count(0).word;
 }
 
 void TableCore::insert_item(const void* item, std::uint64_t hash, Rehash rehash) {

@@ -7,6 +7,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <utility>
 
 #include "datatypes/encodings/table_line.h"
@@ -48,6 +49,10 @@ class TableCore {
     [[nodiscard]] std::size_t memory_bytes() const noexcept;
     // Items over slots, 0..1.
     [[nodiscard]] double fill() const noexcept;
+
+    // Gives an empty table the segments and lines that items with these hashes need, so that inserting them moves no
+    // item. The caller inserts them next. O(hashes).
+    void expect(std::span<const std::uint64_t> hashes);
 
     // Forgets every item (they stay as they are: their owner ends them) and frees all memory. O(segments).
     void clear_structure() noexcept;
