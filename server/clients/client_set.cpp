@@ -27,7 +27,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
       limits_({*this, by_id_, settings, stats, clock}),
       held_({*this, by_id_, write_queue_, stats, clock, [this] { completions_.finish_all(); },
              [this](Connection& connection) { writer_.write(connection); }}),
-      offload_({sockets_, write_queue_, limits_, held_, dispatcher, settings}),
+      offload_({sockets_, write_queue_, limits_, held_, dispatcher, settings, clock}),
       writer_({*this, sockets_, write_queue_, run_queue_, budget_, limits_, held_, offload_, stats}),
       batch_({*this, dispatcher, run_queue_, write_queue_, budget_, limits_, settings, stats, clock}),
       reader_({*this, sockets_, run_queue_, write_queue_, budget_, limits_, offload_, batch_, settings, stats}),

@@ -9,6 +9,7 @@
 #include "datatypes/encodings/prefetch.h"
 #include "server/clients/input_reader.h"
 #include "server/clients/io_offload.h"
+#include "server/clients/io_threads.h"
 #include "server/clients/output_writer.h"
 #include "server/clients/request_batch.h"
 #include "server/clients/run_queue.h"
@@ -19,6 +20,16 @@
 namespace keel {
 
 namespace {
+
+// Another core wrote the results. Fetching them together overlaps the cache misses.
+void prefetch_job(const IoJob& job) {
+    constexpr std::size_t kMaxCalls = 64;  // one batch
+    for (const IoSend& sent : job.sends) prefetch(&sent);
+    if (job.receives.empty()) return;
+    prefetch_between(job.receives.data(), job.receives.data() + job.receives.size());
+    if (job.calls.empty()) return;
+    prefetch_between(job.calls.data(), job.calls.data() + std::min(job.calls.size(), kMaxCalls));
+}
 
 // Includes the header of the first output chunk, which precedes the bytes and is about to be freed.
 void prefetch_operation(const IoSend& sent) {
@@ -41,6 +52,7 @@ std::size_t IoCompletions::collect() {
     std::size_t count = 0;
     while (IoJob* const job = deps_.offload.take_finished()) {
         count += job->sends.size();
+        prefetch_job(*job);
         for (std::size_t i = 0; i < std::min(job->sends.size(), IoOffload::kPrefetchDistance); ++i)
             prefetch_operation(job->sends[i]);
         for (std::size_t i = 0; i < std::min(job->receives.size(), IoOffload::kPrefetchDistance); ++i)

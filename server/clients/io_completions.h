@@ -15,17 +15,19 @@
 #include <cstddef>
 #include <vector>
 
-#include "server/clients/io_threads.h"
-
 namespace keel {
 
 class InputReader;
+class IoJob;
 class IoOffload;
 class OutputWriter;
 class RequestBatch;
 class RunQueue;
 class TurnBudget;
 class WriteQueue;
+struct Connection;
+struct IoReceive;
+struct IoSend;
 struct Stats;
 
 class IoCompletions {

@@ -7,11 +7,16 @@
 #include <utility>
 
 #include "conf/settings/clients.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/log.h"
 #include "server/clients/client_limits.h"
 #include "server/clients/client_sockets.h"
 #include "server/clients/held_output.h"
+#include "server/clients/io_threads.h"
+#include "server/clients/offload_policy.h"
 #include "server/clients/turn_budget.h"
 #include "server/clients/write_queue.h"
+#include "server/clients/yield_budget.h"
 #include "server/net/tls_channel.h"
 #include "server/request/dispatch.h"
 
@@ -26,7 +31,13 @@ bool gets_unrequested_output(const Session& session) {
 
 }  // namespace
 
+IoOffload::IoOffload(const Dependencies& deps) : deps_(deps) {}
+
+IoOffload::~IoOffload() = default;
+
 // ---- The threads ----
+
+void IoOffload::join_threads() { threads_.reset(); }
 
 void IoOffload::resize() {
     thread_setting_ = deps_.settings.network.io_threads;
@@ -40,6 +51,8 @@ void IoOffload::resize() {
                                            [&dispatcher = deps_.dispatcher](Call& call) { dispatcher.resolve(call); });
     if (threads_->count() == 0) return threads_.reset();
     deps_.sockets.add_threads_wakeup(threads_->bell());
+    policy_ = std::make_unique<OffloadPolicy>(deps_.clock.steady_us(), threads_->cpu_us());
+    yields_ = std::make_unique<YieldBudget>();
 }
 
 void IoOffload::cron() {
@@ -49,12 +62,12 @@ void IoOffload::cron() {
 // A few large iterations cost the event loop less than many small ones. So while many clients are served, it waits for
 // the threads before it checks the sockets.
 void IoOffload::wait(int timeout_ms, bool has_closed, bool has_results) {
+    if (active_ || policy_->suspended()) update_policy();
     const bool many = active_ && timeout_ms != 0;
     if (many && in_flight_ > 0) {
-        deps_.sockets.wait_for_threads(*threads_);
+        wait_for_jobs();
     } else if (many) {
-        sched_yield();
-        deps_.sockets.wait(0);
+        poll_after_yield();
     }
     if (deps_.sockets.ready().empty() && !(many && in_flight_ > 0)) {
         const bool any = deferred_writes_ > 0 || has_closed;
@@ -65,11 +78,49 @@ void IoOffload::wait(int timeout_ms, bool has_closed, bool has_results) {
     deps_.sockets.drop_threads_wakeup();
 }
 
+void IoOffload::update_policy() {
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (!policy_->needs_update(now_us)) return;
+    policy_->update(now_us, threads_->cpu_us());
+    if (policy_->suspended())
+        log_verbose("I/O threads are suspended for lack of CPU time; provide more cores or set io-threads to 1");
+}
+
+void IoOffload::wait_for_jobs() {
+    const std::int64_t started_us = deps_.clock.steady_us();
+    threads_->set_yields(yields_->allows(started_us));
+    deps_.sockets.wait_for_threads(*threads_);
+    const std::int64_t now_us = deps_.clock.steady_us();
+    const std::int64_t yielded_us = threads_->take_yielded_us();
+    if (yielded_us > 0) yields_->note_yield(now_us, yielded_us, deps_.sockets.ready().size());
+    policy_->note_wait(now_us - started_us, yielded_us);
+    if (threads_->has_finished() || threads_->has_long_jobs()) policy_->end_wait();
+}
+
+void IoOffload::poll_after_yield() {
+    const std::int64_t started_us = deps_.clock.steady_us();
+    if (!yields_->allows(started_us)) return deps_.sockets.wait(0);
+    sched_yield();
+    deps_.sockets.wait(0);
+    const std::int64_t now_us = deps_.clock.steady_us();
+    yields_->note_yield(now_us, now_us - started_us, deps_.sockets.ready().size());
+    policy_->note_wait(now_us - started_us, now_us - started_us);
+    policy_->end_wait();
+}
+
 // ---- Submitting ----
+
+bool IoOffload::is_worthwhile(std::size_t operations) const {
+    if (deps_.settings.network.io_threads_always_active) return true;
+    return operations + in_flight_ >= kMinOperations && !policy_->suspended();
+}
 
 void IoOffload::begin_turn(std::span<const epoll_event> ready) {
     for (std::size_t i = 0; i < std::min(ready.size(), kPrefetchDistance); ++i) prefetch_connection(ready[i]);
-    active_ = deps_.settings.network.io_threads_always_active || ready.size() + in_flight_ >= kMinOperations;
+    active_ = is_worthwhile(ready.size());
+    // One connection stands for all: a wrong guess costs one yield, or saves it.
+    if (const Connection* const sample = ready.empty() ? nullptr : connection_of(ready[0]))
+        yields_->set_local_clients(sample->loopback || sample->unix_socket);
     job_size_ = std::clamp(ready.size() / threads_->count(), kMinJobSize, IoJob::kMostReceives);
 }
 
@@ -100,6 +151,7 @@ bool IoOffload::offload_read(Connection& connection) {
                                       .tells = connection.unix_socket,
                                       .parses = connection.authenticated && connection.parser.at_start(),
                                       .tls = connection.tls.get()});
+    if (connection.tls != nullptr && !connection.tls->established()) job->handshakes = true;
     connection.reading = true;
     ++in_flight_;
     if (job->receives.size() >= job_size_) submit(receives_);
@@ -118,9 +170,7 @@ void IoOffload::defer_write(Connection& connection) {
 }
 
 void IoOffload::offload_writes() {
-    const bool worthwhile =
-        !paused_ && !stopped_ &&
-        (deps_.settings.network.io_threads_always_active || deps_.write_queue.size() + in_flight_ >= kMinOperations);
+    const bool worthwhile = !paused_ && !stopped_ && is_worthwhile(deps_.write_queue.size());
     const auto stays = [&](Connection& connection) {
         return connection.buried || (may_write(connection) && !(worthwhile && offload_write(connection)));
     };
@@ -170,6 +220,10 @@ void IoOffload::finish_all() {
     threads_->wake();
     threads_->finish_all();
 }
+
+IoJob* IoOffload::take_finished() { return threads_->take_finished(); }
+
+void IoOffload::free_job(IoJob* job) { threads_->free_job(job); }
 
 void IoOffload::end_receive(Connection& connection) {
     connection.reading = false;

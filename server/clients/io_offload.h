@@ -16,6 +16,7 @@
 //   4. An offloaded send takes a few chunks, whereas the event loop writes up to TurnBudget::kConnectionBytes. Short
 //      output is therefore offloaded only if one send takes all of it, since its completion does not wake the loop.
 //      Long output is offloaded only for clients that requested it: others would fall behind what is pushed to them.
+//   5. Nothing is offloaded while the threads are short of CPU time (offload_policy.h).
 #pragma once
 
 #include <sys/epoll.h>
@@ -28,15 +29,19 @@
 #include "conf/settings/network.h"
 #include "conf/settings_view.h"
 #include "server/clients/connection.h"
-#include "server/clients/io_threads.h"
 
 namespace keel {
 
 class ClientLimits;
 class ClientSockets;
+class Clock;
 class Dispatcher;
 class HeldOutput;
+class IoJob;
+class IoThreads;
+class OffloadPolicy;
 class WriteQueue;
+class YieldBudget;
 
 class IoOffload {
   public:
@@ -50,18 +55,20 @@ class IoOffload {
         HeldOutput& held;
         Dispatcher& dispatcher;
         SettingsView settings;
+        const Clock& clock;
     };
-    explicit IoOffload(const Dependencies& deps) : deps_(deps) {}
+    explicit IoOffload(const Dependencies& deps);
+    ~IoOffload();
 
     // ---- The threads ----
 
     [[nodiscard]] bool has_threads() const { return threads_ != nullptr; }
-    // Whether the load is high enough that ready sockets are offloaded.
+    // Whether ready sockets are offloaded: the load is high enough, and offloading is not suspended.
     [[nodiscard]] bool active() const { return active_; }
     [[nodiscard]] bool needs_resize() const { return thread_setting_ != deps_.settings.network.io_threads; }
     // Applies io-threads. Call between iterations, with no job in flight.
     void resize();
-    void join_threads() { threads_.reset(); }
+    void join_threads();
     void set_paused(bool paused) { paused_ = paused; }
     void stop() { stopped_ = true; }
     void cron();
@@ -83,8 +90,8 @@ class IoOffload {
 
     // Submits what is pending and waits until all jobs are finished.
     void finish_all();
-    [[nodiscard]] IoJob* take_finished() { return threads_->take_finished(); }
-    void free_job(IoJob* job) { threads_->free_job(job); }
+    [[nodiscard]] IoJob* take_finished();
+    void free_job(IoJob* job);
     void end_receive(Connection& connection);
     void end_send(Connection& connection);
     // Returns whether a write waited for the completed operation.
@@ -94,6 +101,10 @@ class IoOffload {
     static constexpr std::size_t kMinOperations = 8;  // for fewer, the system calls take no longer than a wake-up
     static constexpr std::size_t kMinJobSize = 8;
 
+    void update_policy();
+    void wait_for_jobs();
+    void poll_after_yield();
+    [[nodiscard]] bool is_worthwhile(std::size_t operations) const;
     IoJob* job_to_fill(IoJob*& job);
     void submit(IoJob*& job);
     [[nodiscard]] bool offload_write(Connection& connection);
@@ -101,6 +112,8 @@ class IoOffload {
 
     const Dependencies deps_;
     std::unique_ptr<IoThreads> threads_;  // null: the event loop does all I/O
+    std::unique_ptr<OffloadPolicy> policy_;
+    std::unique_ptr<YieldBudget> yields_;
     std::int32_t thread_setting_ = 1;     // the value of io-threads that threads_ was made for
     bool active_ = false;
     bool paused_ = false;

@@ -14,12 +14,14 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <system_error>
 #include <utility>
 
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/memory_use.h"
+#include "server/metrics/cycle_clock.h"
 #include "server/net/tls_channel.h"
 
 namespace keel {
@@ -46,6 +48,12 @@ class SignalsHeldBack {
   private:
     sigset_t before_{};
 };
+
+std::int64_t cpu_clock_us(clockid_t clock) {
+    timespec used{};
+    clock_gettime(clock, &used);
+    return used.tv_sec * 1'000'000 + used.tv_nsec / 1000;
+}
 
 int or_errno(ssize_t result) { return result < 0 ? -errno : static_cast<int>(result); }
 
@@ -144,7 +152,7 @@ void IoThreads::free_job(IoJob* job) {
     job->calls.clear();
     job->requests_.clear();
     job->words_.clear();
-    job->large = false;
+    job->large = job->handshakes = false;
     job->rings = true;
     free_.push_back(job);
 }
@@ -158,6 +166,7 @@ void IoThreads::rest() {
 void IoThreads::submit(IoJob* job) {
     had_jobs_ = true;
     ++submitted_;
+    if (job->large || job->handshakes) ++long_jobs_;
     ++open_;
     (job->large ? large_ : short_).add(job);
     ++posted_;
@@ -184,23 +193,36 @@ IoJob* IoThreads::take_finished() {
     if (first_ready_ == nullptr) return nullptr;
     --submitted_;
     --ready_;
+    if (first_ready_->large || first_ready_->handshakes) --long_jobs_;
     return std::exchange(first_ready_, first_ready_->next_);
 }
 
+// A job is among the finished ones before it stops counting as open. The state is set before that count is read, and a
+// thread does the reverse, so one of the two sees the other.
 void IoThreads::finish_all() {
-    for (gather_finished(); ready_ < submitted_; gather_finished()) std::this_thread::yield();
+    for (nap_ = kFinishes; open_.load() > 0; nap_ = kFinishes)
+        syscall(SYS_futex, &nap_, FUTEX_WAIT_PRIVATE, kFinishes, nullptr, nullptr, 0);
+    nap_ = kAwake;
+}
+
+std::int64_t IoThreads::cpu_us() {
+    std::int64_t sum = cpu_clock_us(CLOCK_THREAD_CPUTIME_ID);
+    for (std::thread& thread : threads_) {
+        if (clockid_t clock{}; pthread_getcpuclockid(thread.native_handle(), &clock) == 0) sum += cpu_clock_us(clock);
+    }
+    return sum;
 }
 
 bool IoThreads::begin_sleep(bool any) {
     if (submitted_ == 0) return true;
     sleeps_.store(any ? Sleep::until_any : Sleep::until_it_matters);
-    if (first_ready_ == nullptr && finished_.load() == nullptr) return true;
+    if (!has_finished()) return true;
     end_sleep();
     return false;
 }
 
 int IoThreads::nap(int epoll, std::span<epoll_event> ready) {
-    if (first_ready_ != nullptr || finished_.load() != nullptr) return -1;
+    if (has_finished()) return -1;
     constexpr timespec kMost{0, 1'000'000};
     epoll_ = epoll;
     events_ = ready;
@@ -361,11 +383,18 @@ void IoThreads::finish(IoJob* job) {
     [[maybe_unused]] const ssize_t written = ::write(bell_, &one, sizeof(one));
 }
 
-// Where others want this processor, clients among them, they go first: what they send comes into the same turn.
 void IoThreads::end_nap() {
+    if (std::uint32_t finishes = kFinishes; nap_.compare_exchange_strong(finishes, kAwake)) {
+        syscall(SYS_futex, &nap_, FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);
+        return;
+    }
     std::uint32_t naps = kNaps;
     if (!nap_.compare_exchange_strong(naps, kIsAsked)) return;
-    sched_yield();
+    if (yields_) {
+        const std::uint64_t started_ns = CycleClock::monotonic_ns();
+        sched_yield();
+        yielded_us_ = static_cast<std::int64_t>((CycleClock::monotonic_ns() - started_ns) / 1000);
+    }
     event_count_ = epoll_wait(epoll_, events_.data(), static_cast<int>(events_.size()), 0);
     nap_ = kAwake;
     syscall(SYS_futex, &nap_, FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);

@@ -30,6 +30,7 @@
 #include <memory>
 #include <span>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "protocol/base/mapped_bytes.h"
@@ -59,7 +60,8 @@ struct IoReceive {
     std::uint32_t call_count = 0;
 };
 
-struct IoSend {
+// A send of one piece uses only the first cache line.
+struct alignas(64) IoSend {
     // Leaves the pieces as they are: zeroing them costs the loop more than filling in the one that most replies have.
     IoSend(Connection* of, int socket, TlsChannel* channel) : connection(of), fd(socket), tls(channel) {}
 
@@ -85,8 +87,9 @@ class IoJob {
     // stands behind the last one.
     std::vector<Call> calls;
     bool io_uring = true;
-    bool large = false;  // see 4
-    bool rings = true;   // the loop goes on as soon as it is done
+    bool large = false;       // see 4
+    bool handshakes = false;  // it has TLS handshakes, which can take milliseconds
+    bool rings = true;        // the loop goes on as soon as it is done
     std::size_t max_bulk_bytes = 0;
 
   private:
@@ -134,10 +137,16 @@ class IoThreads {
         if (!short_.empty() || !large_.empty()) wake_one();
     }
     [[nodiscard]] std::size_t submitted() const { return submitted_; }  // and not taken yet
+    // Whether one of those is large or has handshakes, so that a long wait is normal.
+    [[nodiscard]] bool has_long_jobs() const { return long_jobs_ > 0; }
+    [[nodiscard]] bool has_finished() const { return first_ready_ != nullptr || finished_.load() != nullptr; }
+
+    // The CPU time of the threads and the caller.
+    [[nodiscard]] std::int64_t cpu_us();
 
     // What is finished, in that order, until there is nothing (null).
     IoJob* take_finished();
-    // Waits until all that was submitted is finished.
+    // Waits until all that was submitted is finished. Call wake() first.
     void finish_all();
 
     // Readable once the loop slept and a job was done: a bell, never to be read.
@@ -150,6 +159,9 @@ class IoThreads {
     // thread asks the epoll set what is ready, so that the loop need not. Returns the number of events; -1: it was not
     // asked, be it because a job is finished already.
     int nap(int epoll, std::span<epoll_event> ready);
+    // Whether that thread yields its core first (yield_budget.h), and how long this took in the last nap.
+    void set_yields(bool yields) { yields_ = yields; }
+    [[nodiscard]] std::int64_t take_yielded_us() { return std::exchange(yielded_us_, 0); }
 
   private:
     // One side adds, many take.
@@ -165,7 +177,8 @@ class IoThreads {
         alignas(64) std::atomic<std::uint64_t> taken_{0};
     };
     enum class Sleep : std::uint8_t { no, until_it_matters, until_any };
-    enum Nap : std::uint32_t { kAwake, kNaps, kIsAsked };  // the last: a thread asks for the loop
+    // kIsAsked: a thread polls the epoll set for the loop. kFinishes: the loop is in finish_all().
+    enum Nap : std::uint32_t { kAwake, kNaps, kIsAsked, kFinishes };
 
     void gather_finished();
     void work(std::size_t number) noexcept;
@@ -184,6 +197,7 @@ class IoThreads {
     std::vector<std::unique_ptr<IoJob>> jobs_;
     std::vector<IoJob*> free_;
     std::size_t submitted_ = 0;
+    std::size_t long_jobs_ = 0;
     bool had_jobs_ = false;
     // Finished ones that were not taken yet.
     IoJob* first_ready_ = nullptr;
@@ -193,6 +207,8 @@ class IoThreads {
     int epoll_ = -1;
     std::span<epoll_event> events_;
     int event_count_ = -1;
+    bool yields_ = false;
+    std::int64_t yielded_us_ = 0;
 
     Queue short_;
     Queue large_;

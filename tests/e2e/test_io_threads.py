@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """`io-threads`: other threads receive, parse and send. KEEL_TEST_THREADS has the other files run with them, too."""
+import itertools
 import os
 import threading
+import time
 
 import pytest
 
@@ -26,6 +28,16 @@ def figures(server):
     return {name: int(server.info("stats")["io_threaded_%s_processed" % name]) for name in ("reads", "writes")}
 
 
+def offloaded_in_burst(server, clients, meanwhile=lambda: None):
+    before = figures(server)
+    with stopped(server):
+        for i, c in enumerate(clients):
+            c.send("ECHO", i)
+    meanwhile()
+    assert [c.read() for c in clients] == [b"%d" % i for i in range(len(clients))]
+    return {name: count - before[name] for name, count in figures(server).items()}
+
+
 def test_single_requests_wake_no_thread(server):
     with server.client() as c:
         for i in range(50):
@@ -42,7 +54,22 @@ def test_many_at_once_are_theirs(server):
                 c.send_raw(encode("SET", "k%d" % i, "%d" % turn) + encode("GET", "k%d" % i) + encode("ECHO", "x" * i))
         for i, c in enumerate(clients):
             assert [c.read(), c.read(), c.read()] == ["OK", b"%d" % turn, b"x" * i]
-    assert figures(server)["reads"] >= 100 and figures(server)["writes"] >= 100
+    # On a loaded machine, offloading may have been suspended meanwhile.
+    wait_for(lambda: min(offloaded_in_burst(server, clients).values()) >= 50, 30, what="offloaded reads and writes")
+
+
+def test_offloading_is_suspended_while_the_server_is_throttled(server):
+    """SIGSTOP in the middle of a burst acts like a CPU quota. The rule has its tests in offload_policy_test.cpp."""
+    clients = connected(server, 200)
+    delays = itertools.cycle([0.0001, 0.0003, 0.001, 0.003])
+
+    def throttle():
+        time.sleep(next(delays))
+        with stopped(server):
+            time.sleep(0.05)
+
+    wait_for(lambda: offloaded_in_burst(server, clients, throttle) == {"reads": 0, "writes": 0}, 60, 0, "the suspension")
+    wait_for(lambda: offloaded_in_burst(server, clients)["reads"] > 0, 30, 0.1, "offloading to resume")
 
 
 def test_half_requests_and_mistakes_among_many(server):

@@ -160,8 +160,10 @@ TEST_CASE("io threads: whatever is given to them comes back once") {
         threads.wake();
         if (random.below(2) == 0) {
             std::array<epoll_event, 4> events{};
+            threads.set_yields(round % 2 == 0);
             CHECK(threads.nap(epoll, events) <= 1);
         }
+        if (random.below(2) == 0) threads.finish_all();
         std::size_t back = 0;
         while (threads.submitted() > 0) {
             IoJob* job = threads.take_finished();
@@ -203,6 +205,20 @@ TEST_CASE("io threads: the loop does not sleep on what is finished, and the bell
     }
     threads.finish_all();
     CHECK(threads.take_finished() == job);
+}
+
+TEST_CASE("io threads: a long job is reported from its submission until it is taken") {
+    IoThreads threads{1, note_words};
+    for (const int kind : {0, 1, 2, 0}) {
+        IoJob* const job = threads.new_job();
+        if (kind == 1) job->handshakes = true;
+        if (kind == 2) job->large = true;
+        threads.submit(job);
+        CHECK(threads.has_long_jobs() == (kind != 0));
+        REQUIRE(next_finished(threads) == job);
+        CHECK_FALSE(threads.has_long_jobs());
+        threads.free_job(job);
+    }
 }
 
 TEST_CASE("io threads: what was submitted is done before they end") {
