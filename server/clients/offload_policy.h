@@ -70,7 +70,7 @@ class OffloadPolicy {
     static constexpr std::int64_t kNormalWaitUs = 1000;       // a job of short operations takes less
     static constexpr std::int64_t kThrottledWaitUs = 10'000;  // longer than the time slice of a competing process
     // Percentages of the window. Clients on the same cores cause short stalls too, so the limit for those is high.
-    static constexpr std::int64_t kMaxStalledPercent = 40;
+    static constexpr std::int64_t kMaxStalledPercent = 30;
     static constexpr std::int64_t kMaxThrottledPercent = 10;
     static constexpr std::int64_t kParallelCpuPercent = 130;
 
