@@ -88,13 +88,14 @@ void IoOffload::update_policy() {
 
 void IoOffload::wait_for_jobs() {
     const std::int64_t started_us = deps_.clock.steady_us();
-    threads_->set_yields(yields_->allows(started_us));
+    const bool yields = yields_->allows(started_us);
+    threads_->set_yields(yields);
     deps_.sockets.wait_for_threads(*threads_);
     const std::int64_t now_us = deps_.clock.steady_us();
     const std::int64_t yielded_us = threads_->take_yielded_us();
     if (yielded_us > 0) yields_->note_yield(now_us, yielded_us, deps_.sockets.ready().size());
     policy_->note_wait(now_us - started_us, yielded_us);
-    if (threads_->has_finished() || threads_->has_long_jobs()) policy_->end_wait();
+    if (threads_->has_finished() || threads_->has_long_jobs()) policy_->end_wait(yields);
 }
 
 void IoOffload::poll_after_yield() {
@@ -105,7 +106,7 @@ void IoOffload::poll_after_yield() {
     const std::int64_t now_us = deps_.clock.steady_us();
     yields_->note_yield(now_us, now_us - started_us, deps_.sockets.ready().size());
     policy_->note_wait(now_us - started_us, now_us - started_us);
-    policy_->end_wait();
+    policy_->end_wait(true);
 }
 
 // ---- Submitting ----

@@ -114,7 +114,7 @@ class IoOffload {
     std::unique_ptr<IoThreads> threads_;  // null: the event loop does all I/O
     std::unique_ptr<OffloadPolicy> policy_;
     std::unique_ptr<YieldBudget> yields_;
-    std::int32_t thread_setting_ = 1;     // the value of io-threads that threads_ was made for
+    std::int32_t thread_setting_ = 1;  // the value of io-threads that threads_ was made for
     bool active_ = false;
     bool paused_ = false;
     bool stopped_ = false;

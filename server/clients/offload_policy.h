@@ -38,9 +38,11 @@ class OffloadPolicy {
         yielded_us_ += yielded_us;
     }
 
-    // The waits since the last call were for the same jobs, and count as one.
-    void end_wait() {
-        stalled_us_ += std::max<std::int64_t>(waited_us_ - yielded_us_ - kNormalWaitUs, 0);
+    // The waits since the last call were for the same jobs, and count as one. `beside_clients`: the server shares its
+    // cores with its own clients. Their time is not lost, so a stall then counts half.
+    void end_wait(bool beside_clients) {
+        const std::int64_t stall_us = std::max<std::int64_t>(waited_us_ - yielded_us_ - kNormalWaitUs, 0);
+        stalled_us_ += beside_clients ? stall_us / 2 : stall_us;
         if (waited_us_ >= kThrottledWaitUs) throttled_us_ += waited_us_;
         waited_us_ = yielded_us_ = 0;
     }
@@ -69,8 +71,8 @@ class OffloadPolicy {
   private:
     static constexpr std::int64_t kNormalWaitUs = 1000;       // a job of short operations takes less
     static constexpr std::int64_t kThrottledWaitUs = 10'000;  // longer than the time slice of a competing process
-    // Percentages of the window. Clients on the same cores cause short stalls too, so the limit for those is high.
-    static constexpr std::int64_t kMaxStalledPercent = 30;
+    // Percentages of the window.
+    static constexpr std::int64_t kMaxStalledPercent = 15;
     static constexpr std::int64_t kMaxThrottledPercent = 10;
     static constexpr std::int64_t kParallelCpuPercent = 130;
 

@@ -14,6 +14,7 @@ struct OffloadWindow {
     std::int64_t waited_us;
     std::int64_t yielded_us = 0;
     std::int64_t cpu_percent = 50;
+    bool beside_clients = true;
 };
 
 constexpr OffloadWindow kIdleCores{.waits = 200, .waited_us = 900};
@@ -28,7 +29,7 @@ struct OffloadHost {
             REQUIRE_FALSE(policy.suspended());
             for (int i = 0; i < window.waits; ++i) {
                 for (int nap = 0; nap < window.naps; ++nap) policy.note_wait(window.waited_us, window.yielded_us);
-                policy.end_wait();
+                policy.end_wait(window.beside_clients);
             }
             now_us += OffloadPolicy::kWindowUs;
             cpu_us += OffloadPolicy::kWindowUs * window.cpu_percent / 100;
@@ -80,6 +81,11 @@ TEST_CASE("offload policy: isolated slow windows do not suspend offloading") {
 TEST_CASE("offload policy: a yield is no stall, unless it is as long as throttling") {
     CHECK_FALSE(OffloadHost{}.run({.waits = 45, .waited_us = 4000, .yielded_us = 3000}, 10));
     CHECK(OffloadHost{}.run({.waits = 2, .waited_us = 40'000, .yielded_us = 39'500}, 2));
+}
+
+TEST_CASE("offload policy: stalls beside the server's own clients count half") {
+    CHECK_FALSE(OffloadHost{}.run({.waits = 20, .waited_us = 3000, .beside_clients = true}, 10));
+    CHECK(OffloadHost{}.run({.waits = 20, .waited_us = 3000, .beside_clients = false}, 2));
 }
 
 TEST_CASE("offload policy: threads that get two cores stay in use although they are throttled") {
