@@ -12,7 +12,8 @@ ListpackView::Place ListpackIndex::find(const ListpackView& list, Bytes text, un
     constexpr unsigned kLinearSearches = 4;
     constexpr std::size_t kMinEntries = 24;
     if (offsets_.empty()) {
-        if (++searches_ <= kLinearSearches || list.count() < kMinEntries) return list.find(list.first(), text, skip);
+        if (!is_allowed_ || ++searches_ <= kLinearSearches || list.count() < kMinEntries)
+            return list.find(list.first(), text, skip);
         build(list, skip);
     }
     const std::size_t mask = offsets_.size() - 1;

@@ -35,7 +35,7 @@ namespace {
 // A set that is searched many times.
 class Source : public SetView {
   public:
-    explicit Source(const SetView& set) : SetView(set) {}
+    Source(const SetView& set, std::size_t operand) : SetView(set), index_(operand) {}
     [[nodiscard]] bool contains(const Member& member) const {
         return form() == Form::packed ? index_.find(packed(), member.text(), 0) != nullptr : has(member);
     }
@@ -55,7 +55,7 @@ Result<Sources> read_sources(Context& cx, std::size_t keys) {
     sources.reserve(keys);
     for (; keys != 0; --keys) {
         KEEL_TRY(const SetView set, read_set(cx, cx.next_key()));
-        sources.emplace_back(set);
+        sources.emplace_back(set, sources.size());
     }
     return sources;
 }
@@ -163,7 +163,7 @@ struct Difference {
         std::sort(others.begin(), others.end(), more_members);
         if (joining_pays(first, others)) {
             const Set joined = join(others, limits);
-            each_without(first, std::array{Source{joined.view()}}, visit);
+            each_without(first, std::array{Source{joined.view(), 0}}, visit);
         } else {
             each_without(first, others, visit);
         }

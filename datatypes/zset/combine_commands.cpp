@@ -106,6 +106,7 @@ Status read_inputs(Context& cx, Request& out) {
         if (entry == nullptr) continue;
         if (entry->type() != Type::zset && entry->type() != Type::set) return errors::kWrongType;
         input.value = entry->value();
+        input.index = ListpackIndex{static_cast<std::size_t>(i)};
     }
     return {};
 }
@@ -192,6 +193,8 @@ void each_prefetched(const Input& input, const Table<MemberTraits>& table, F&& v
         return std::all_of(all.begin(), all.end(), [&](const Pending& one) { return visit(one.member, one.score); });
     };
     input.each([&](Bytes member, double score) {
+        constexpr std::size_t kMaxCopiedBytes = 1024;
+        if (member.size() > kMaxCopiedBytes) return visit_group() && visit(member, score);
         Pending& one = group[waiting++];
         one.member.assign(member);
         one.score = score;
@@ -243,8 +246,24 @@ void each_common(const Request& request, F&& visit) {
     });
 }
 
-// The first input without the members of the others. Its members are looked up either in each of the others or in
-// their union, whichever touches fewer; the first way stops early, so it counts half.
+// Copies the first input, and marks the members of the others in that copy. No stored score is NaN.
+void differ_by_marking(const Input& first, std::span<const Input> others, Collector& out) {
+    Collector copy;
+    join_all({&first, 1}, Aggregate::min, copy);
+    for (const Input& other : others) {
+        other.each([&copy](Bytes member, double) {
+            if (Member* const common = copy.table().find(member, hash_bytes(member))) common->set_score(std::nan(""));
+            return true;
+        });
+    }
+    first.each([&](Bytes member, double score) {
+        if (!std::isnan(copy.table().find(member, hash_bytes(member))->score())) out.add(member, score);
+        return true;
+    });
+}
+
+// The first input without the members of the others. Its members are looked up in each of the others if that touches
+// fewer than a walk of all inputs; it stops early, so it counts half. Otherwise the smaller side is copied.
 void differ_all(const Request& request, Collector& out) {
     const Input& first = request.inputs[0];
     const auto others = std::span{request.inputs}.subspan(1);
@@ -260,6 +279,7 @@ void differ_all(const Request& request, Collector& out) {
             return true;
         });
     }
+    if (sum > 2 * first.size()) return differ_by_marking(first, others, out);
     Collector joined;
     join_all(others, Aggregate::min, joined);
     first.each([&](Bytes member, double score) {

@@ -265,3 +265,23 @@ def test_hexadecimal_numbers_and_blanks_are_refused(c):
     c("ZADD", "z", "5", "m")
     for least in ("0x1", " 1", "( 1"):
         assert getattr(c("ZRANGEBYSCORE", "z", least, "20"), "code", None) == "ERR", least
+
+
+@pytest.mark.parametrize("others, each", [(3, 20), (100, 40), (20, 2000)])
+def test_difference_of_many_inputs_with_long_members(c, others, each):
+    """The others hold fewer members than the first input, or more; there are more small ones than get an index."""
+    draw = random.Random(others)
+    first = {b"m%d" % i + b"x" * (2000 if i % 500 == 0 else 0): i for i in range(3 * each + 5000)}
+    add_many(c, "first", [(score, member) for member, score in first.items()])
+    candidates = list(first) + [b"absent%d" % i for i in range(len(first))]
+    keys, left = ["other%d" % i for i in range(others)], dict(first)
+    for key in keys:
+        members = draw.sample(candidates, each)
+        add_many(c, key, [(1, member) for member in members])
+        for member in members:
+            left.pop(member, None)
+    expected = [word for member, score in left.items() for word in (member, b"%d" % score)]
+    assert c("ZDIFF", 1 + others, "first", *keys, "WITHSCORES") == expected
+    few = list(first)[:20]
+    add_many(c, "few", [(first[member], member) for member in few])
+    assert c("ZDIFF", 1 + others, "few", *keys) == [member for member in few if member in left]
