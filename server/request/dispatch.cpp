@@ -254,10 +254,11 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
     return ran;
 }
 
-// Beyond admission, this rules out what execute_checked() and run() handle and execute_simple() does not.
+// Beyond admission, this rules out what execute_checked() and run() handle and execute_simple() does not. NO-TOUCH is
+// among it, because TOUCH overrides that until the next set_session().
 [[gnu::always_inline]] inline bool Dispatcher::allows_simple_run(const Session& session) const {
     return admission_.admits_simple_commands(session) && session.reply_mode == ReplyMode::on && !session.holds_reply &&
-           !session.is_obeyed && !session.tracker && !replaying_ && !server_.monitors.any() &&
+           !session.is_obeyed && !session.tracker && !session.no_touch && !replaying_ && !server_.monitors.any() &&
            !server_.role.is_replica && !server_.settings.process.import_mode;
 }
 

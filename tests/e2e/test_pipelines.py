@@ -68,3 +68,12 @@ def test_a_large_range_is_not_changed_by_the_writes_behind_it(c):
     replies = c.pipeline([("GETRANGE", "k", 7, -9), ("GETRANGE", "k", 5, 20_000), ("SETRANGE", "k", 100, "changed"),
                           ("GETRANGE", "k", 100, -1), ("DEL", "k")])
     assert replies == [value[7:-8], value[5:20_001], len(value), b"changed" + value[107:], 1]
+
+
+def test_no_touch_holds_after_touch(c):
+    c("SET", "k", "v")
+    for key in "ab":
+        c("RESTORE", key, 0, c("DUMP", "k"), "IDLETIME", 5000)
+    c("CLIENT", "NO-TOUCH", "ON")
+    *_, touched, read = c.pipeline([("TOUCH", "a"), ("GET", "b"), ("OBJECT", "IDLETIME", "a"), ("OBJECT", "IDLETIME", "b")])
+    assert touched < 5000 <= read
