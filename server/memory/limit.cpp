@@ -19,7 +19,7 @@ Room MemoryLimit::ask() {
         return closing_holes_() ? Room::coming : Room::enough;
     // Most of the work is for the end of the turn: the time of commands is that of all clients.
     const std::int64_t left_us = evictor_.slice_us() / 10 - spent_us_;
-    const bool is_small = evictor_.slice_us() != 0 && waiting_.empty() &&
+    const bool is_small = spent_us_ < evictor_.slice_us() && waiting_.empty() &&
                           evictor_.excess_bytes() <= kSmallExcessBytes && !closing_holes_();
     if (left_us <= 0 && !is_small) return room_ == Room::none || !evictor_.may_evict() ? Room::none : Room::coming;
     const std::int64_t started_us = clock_.steady_us();

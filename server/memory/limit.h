@@ -12,8 +12,8 @@
 //
 // Always true:
 //   1. Commands of one turn evict for a tenth of a slice together, the end of the turn for a quarter of one: a client that
-//      takes no memory waits for no more than that. Beyond it, a command may evict up to 16 keys for itself while memory
-//      is at most 16 KiB above the limit and no client waits.
+//      takes no memory waits for no more than that. The exception is memory that is at most 16 KiB above the limit while
+//      no client waits: then each command may evict up to 16 keys, until the commands have used a whole slice.
 //   2. A client waits only while room is coming. Its request runs, or is refused, as soon as that has ended.
 //   3. Clients go on in the order in which they began to wait; one that finds no room again waits behind the others.
 //

@@ -79,19 +79,29 @@ TEST_CASE_METHOD(Cache, "memory limit: commands wait until slices have made room
 }
 
 TEST_CASE_METHOD(Cache, "memory limit: a command evicts a few keys for itself after the iteration's time is spent") {
-    settings.max_bytes = used();
-    for (int write = 0; write < 50; ++write) {
-        settings.max_bytes -= 300;
-        REQUIRE(limit.ask() == Room::enough);
-        REQUIRE(used() == settings.max_bytes);
-    }
+    settings.max_bytes = used() - 100;
+    REQUIRE(limit.ask() == Room::enough);  // takes more than a tenth of a slice on this clock
     const std::size_t keys = keyspace.keys();
-    settings.max_bytes -= 5'000;
-    CHECK(limit.ask() == Room::coming);
-    CHECK(keyspace.keys() == keys - 16);
-    limit.wait(1);
-    CHECK(limit.ask() == Room::coming);  // it does not pass a client that waits
-    CHECK(keyspace.keys() == keys - 16);
+    SECTION("until a whole slice is spent") {
+        int writes = 0;
+        for (; writes < 50; ++writes) {
+            settings.max_bytes -= 300;
+            if (limit.ask() != Room::enough) break;
+        }
+        CHECK(writes == 2);
+        CHECK(keyspace.keys() == keys - 6);
+    }
+    SECTION("but at most 16") {
+        settings.max_bytes -= 5'000;
+        CHECK(limit.ask() == Room::coming);
+        CHECK(keyspace.keys() == keys - 16);
+    }
+    SECTION("but not ahead of a client that waits") {
+        settings.max_bytes -= 300;
+        limit.wait(1);
+        CHECK(limit.ask() == Room::coming);
+        CHECK(keyspace.keys() == keys);
+    }
 }
 
 TEST_CASE_METHOD(Cache, "memory limit: of few keys each goes once") {
