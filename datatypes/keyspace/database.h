@@ -12,7 +12,7 @@
 //      under DueKeys::hide (keyspace.h), where a write over a due key replaces it and announces nothing.
 //   5. Every insertion, change and removal first passes the before-write hook (read_views.h). Only write() and modify()
 //      return an entry that may be changed.
-//   6. `expected_` is null or an entry of this database, and version() changes whenever an entry leaves it or moves.
+//   6. `expected` is invalidated whenever an entry leaves the database or moves.
 //
 // Not here: when due keys are removed, and the inline look-ups (keyspace.h, which users include); what is announced
 // to whom (server/request/after_command).
@@ -26,6 +26,7 @@
 #include <span>
 
 #include "datatypes/keyspace/entry.h"
+#include "datatypes/keyspace/expected_entry.h"
 #include "datatypes/keyspace/key_table.h"
 #include "datatypes/keyspace/read_views.h"
 
@@ -91,13 +92,8 @@ class Database {
         return const_cast<Entry*>(entry);
     }
 
-    // ---- Reusing a prefetch (keys_ahead.h) ----
-
-    // Unique among all databases of the keyspace, and never 0.
-    [[nodiscard]] std::uint64_t version() const { return version_; }
-    // Lookups compare their key with this entry's before they search the table. It is null or any entry that was in
-    // a database at `version`, and is ignored unless that is still this one's.
-    void expect(Entry* entry, std::uint64_t version) { expected_ = version == version_ ? entry : nullptr; }
+    // Lookups compare their key with this entry's before they search the table.
+    ExpectedEntry expected;
 
     // ---- Readers of an earlier moment (read_views.h) ----
 
@@ -196,13 +192,6 @@ class Database {
   private:
     friend class Keyspace;
     __extension__ using Sum = __int128;
-    [[nodiscard, gnu::always_inline]] Entry* find(const Key& key) const {
-        if (expected_ != nullptr && equal_short(expected_->key(), key.text)) return expected_;
-        return search(key);
-    }
-    [[nodiscard]] Entry* search(const Key& key) const;
-    void change_version();
-    void remove_for_write(const Key& key, const Entry* entry);
     void enlist(Entry* entry);        // into the deadline index
     void strike(const Entry* entry);  // out of it
     // Of the members.
@@ -219,8 +208,6 @@ class Database {
     Keyspace& home_;
     int index_;
     ReadViews* views_ = nullptr;  // null while there are no readers
-    Entry* expected_ = nullptr;
-    std::uint64_t version_ = 0;
     KeyTable table_;
     std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
     std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines_;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Prefetches what the look-ups of several keys will read, and remembers the entries for Database::expect(). Each step
+// Prefetches what the look-ups of several keys will read, and remembers the entries for ExpectedEntry. Each step
 // needs the memory of the step before, so it is taken for all keys before the next one begins:
 //
 //     add: the word of the table's directory  ─>  fetch: the line, then the entry

@@ -46,12 +46,11 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 // ---- Database ----
 
 Database::Database(Keyspace& home, int index)
-    : home_(home),
+    : expected(home.last_version_),
+      home_(home),
       index_(index),
       deadlines_(std::make_unique<KeyDeadlines<EntryTraits>>()),
-      member_deadlines_(std::make_unique<KeyDeadlines<MemberDeadlineTraits>>()) {
-    change_version();
-}
+      member_deadlines_(std::make_unique<KeyDeadlines<MemberDeadlineTraits>>()) {}
 
 Database::~Database() { clear(false); }
 
@@ -85,20 +84,6 @@ std::size_t Database::overhead_bytes() const {
 
 std::size_t Database::deadline_bytes_each() const {
     return deadlines_->empty() ? 0 : deadlines_->memory_bytes() / deadlines_->size();
-}
-
-Entry* Database::search(const Key& key) const { return table_.find(key.text, key.hash); }
-
-void Database::change_version() {
-    expected_ = nullptr;
-    version_ = ++home_.last_version_;
-}
-
-void Database::remove_for_write(const Key& key, const Entry* entry) {
-    if (home_.due_keys == DueKeys::remove)
-        remove_due_entry(key, entry);
-    else
-        erase(key, entry, home_.lazy_expire);
 }
 
 std::shared_ptr<ReadViews> Database::read_views() {
@@ -183,7 +168,7 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     Entry* entry = Entry::make(key.text, deadline, value);
     entry->set_age(existing->age());
     table_.replace(existing, entry, key.hash);
-    change_version();
+    expected.invalidate();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {
         deadlines_->replace(existing, entry);
     } else {
@@ -218,7 +203,7 @@ void Database::detach(const Key& key, Entry* entry) {
     if (views_ != nullptr) [[unlikely]]
         views_->before_change(key.hash);
     table_.erase_item(entry, key.hash);
-    change_version();
+    expected.invalidate();
     if (entry->has_deadline()) strike(entry);
     strike_members(entry);
 }
@@ -259,7 +244,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 void Database::clear(bool lazily) {
     if (table_.size() == 0 && views_ == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
-    change_version();
+    expected.invalidate();
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
     home_.expiry_tree_.invalidate(index_);
@@ -345,7 +330,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
 Entry* Database::compacted(Entry* entry) {
     Entry* const fresh = entry->copy_if_sparse();
     if (fresh == nullptr) return entry;
-    change_version();
+    expected.invalidate();
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
     Entry::release_moved(entry);

@@ -127,7 +127,7 @@ class Keyspace {
 
     std::unique_ptr<SlotFilter> hidden_slots_;
     std::uint64_t flushes_ = 0;
-    std::uint64_t last_version_ = 0;  // Database::version()
+    std::uint64_t last_version_ = 0;  // ExpectedEntry::version()
 
     LazyFree& lazy_free_;
     KeyspaceListener& listener_;
@@ -145,14 +145,14 @@ inline bool Database::due(const Entry& entry) const {
 inline bool Database::is_hidden(Bytes key) const { return home_.is_hidden(key); }
 
 inline const Entry* Database::peek(const Key& key) const {
-    Entry* entry = find(key);
+    Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]]
         return nullptr;
     return entry;
 }
 
 inline const Entry* Database::look(const Key& key) {
-    Entry* entry = find(key);
+    Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]] {
         if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry);
         entry = nullptr;
@@ -168,10 +168,13 @@ inline const Entry* Database::read(const Key& key) {
 }
 
 inline Entry* Database::write(const Key& key) {
-    Entry* entry = find(key);
+    Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry == nullptr) return nullptr;
     if (due(*entry)) [[unlikely]] {
-        remove_for_write(key, entry);
+        if (home_.due_keys == DueKeys::remove)
+            remove_due_entry(key, entry);
+        else
+            erase(key, entry, home_.lazy_expire);
         return nullptr;
     }
     if (views_ != nullptr) [[unlikely]]

@@ -45,9 +45,9 @@ bool each_key(Context& cx, KeyWords keys, F&& visit) {
             ahead.add(count, db.table(), hashes[count]);
         }
         ahead.fetch(count, [&entries](std::size_t i, Entry* entry) { entries[i] = entry; });
-        const std::uint64_t version = db.version();
+        const std::uint64_t version = db.expected.version();
         for (std::size_t i = 0; i < count; ++i, at += keys.step) {
-            db.expect(entries[i], version);
+            db.expected.set(entries[i], version);
             if (!visit(Key{words[at], hashes[i]}, at)) return false;
         }
     }

@@ -80,7 +80,7 @@ namespace {
     cx.first_key_hash = call.first_key_hash;
     cx.list = call.list;
     cx.first_word = call.first_word;
-    cx.database->expect(call.entry, call.entry_version);
+    cx.database->expected.set(call.entry, call.entry_version);
 }
 
 [[gnu::always_inline]] inline void set_session(Context& cx, Session& session) {

@@ -29,7 +29,7 @@ class Prefetcher {
         [[gnu::always_inline]] void add(Call& call, const Session& session) {
             if (call.first_key_at == 0) return;
             const Database& db = prefetcher_.keyspace_.db(session.db_index);
-            call.entry_version = db.version();
+            call.entry_version = db.expected.version();
             prefetcher_.calls_[count_] = &call;
             prefetcher_.keys_.add(count_++, db.table(), call.first_key_hash);
             has_collections_ |= call.command->has_collection();

@@ -21,7 +21,7 @@ struct Call {
     std::uint64_t first_key_hash = 0;
     std::uint32_t first_key_at = 0;  // word of the first key, 0 for none
     bool is_simple = false;          // Command::is_simple_call()
-    // From the prefetch of the first key, for Database::expect(), which knows whether the entry is still valid.
+    // From the prefetch of the first key, for ExpectedEntry, which knows whether the entry is still valid.
     Entry* entry = nullptr;
     std::uint64_t entry_version = 0;
     std::size_t request_bytes = 0;  // as it was sent; 0: it came otherwise than from a client just now

@@ -58,7 +58,7 @@ TEST_CASE_METHOD(PrefetchedKeys, "keys ahead: an expected entry serves only its 
     Database& db = keyspace.db(0);
     Entry* const a = put(db, "a", "1");
     const Entry* const b = put(db, "b", "2");
-    db.expect(a, db.version());
+    db.expected.set(a, db.expected.version());
     CHECK(db.read(Key{"a"}) == a);
     CHECK(db.read(Key{"b"}) == b);
     CHECK(db.read(Key{"c"}) == nullptr);
@@ -80,11 +80,11 @@ TEST_CASE_METHOD(PrefetchedKeys, "keys ahead: an entry that has left its databas
             CAPTURE(name, expects_first);
             keyspace.clear(false);
             Entry* const entry = put(keyspace.db(0), key.text, "value");
-            const std::uint64_t version = keyspace.db(0).version();
-            if (expects_first) keyspace.db(0).expect(entry, version);
+            const std::uint64_t version = keyspace.db(0).expected.version();
+            if (expects_first) keyspace.db(0).expected.set(entry, version);
             change(keyspace.db(0), entry);
             Database& db = keyspace.db(0);
-            if (!expects_first) db.expect(entry, version);
+            if (!expects_first) db.expected.set(entry, version);
             const Entry* const present = db.table().find(key.text, key.hash);
             REQUIRE(present != entry);
             CHECK(db.peek(key) == present);
