@@ -323,7 +323,7 @@ template <typename Traits>
 std::uint32_t DeadlineIndex<Traits>::find(Leaf leaf, Word word) noexcept {
     const Word* words = leaf.words();
     const std::uint32_t count = leaf.count();
-    // The C library has a vectorized search for 32 bits. Either half of a word may match by chance.
+    // The C library has a vectorized search for 32 bits. A match in one half of a word may be a false positive.
     static_assert(sizeof(wchar_t) * 2 == sizeof(Word));
     const auto* const halves = reinterpret_cast<const wchar_t*>(words);
     for (std::size_t from = 0;;) {

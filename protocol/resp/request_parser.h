@@ -152,7 +152,7 @@ class RequestParser {
         std::size_t filled = 0;  // of the last adopted block, CRLF included
     };
 
-    static constexpr std::size_t kMostPlain = 9999;
+    static constexpr std::size_t kMaxPlainNumber = 9999;
     template <char kPrefix>
     static const char* plain_header(const char* p, const char* end, std::size_t& value);
     bool parse_plain(Bytes input, ArgumentList& out);
@@ -209,7 +209,7 @@ template <char kPrefix>
 
 template <typename Take>
 [[gnu::always_inline]] inline std::size_t RequestParser::each_plain(Bytes input, ArgumentList& out, Take&& take) const {
-    if (limits_.max_bulk_bytes < kMostPlain) return 0;
+    if (limits_.max_bulk_bytes < kMaxPlainNumber) return 0;
     const std::size_t most = limits_.authenticated ? limits_.max_arguments : kUnauthenticatedArguments;
     const char* const end = input.data() + input.size();
     const char* start = input.data();
