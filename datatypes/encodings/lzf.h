@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Unfolding LZF, what strings of RDB files and inner nodes of lists are squeezed with. (Squeezing is the library's,
-// whose choice of what to refer back to decides how small things get.)
+// Unfolding LZF, what strings of RDB files and inner nodes of lists are squeezed with. Compression is in
+// lzf_encoder.h.
 //
 // The format is that of liblzf 3: a byte says what comes.
 //     000lllll                      l + 1 bytes follow as they are

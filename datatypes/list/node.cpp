@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/list/node.h"
 
-#include <liblzf/lzf.h>
-
 #include <limits>
 
 #include "datatypes/encodings/lzf.h"
+#include "datatypes/encodings/lzf_encoder.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/check.h"
 
@@ -88,8 +87,7 @@ void squeeze(Node& node) {
     if (raw.size() < kLeastSqueezed || raw.size() > std::numeric_limits<std::uint32_t>::max() / 2) return;
     const std::size_t most = raw.size() - kLeastSaved - 1;
     const auto scratch = std::make_unique_for_overwrite<char[]>(most);
-    const unsigned squeezed =
-        lzf_compress(raw.data(), static_cast<unsigned>(raw.size()), scratch.get(), static_cast<unsigned>(most));
+    const std::size_t squeezed = lzf_encode(raw, scratch.get(), most);
     if (squeezed == 0) return;
     auto* fresh = static_cast<char*>(small_heap().allocate(kHeader + squeezed));
     store_le(fresh, static_cast<std::uint32_t>(raw.size()));

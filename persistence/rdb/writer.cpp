@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "persistence/rdb/writer.h"
 
-#include <liblzf/lzf.h>
-
 #include <algorithm>
 #include <limits>
 
 #include "datatypes/encodings/listpack.h"
+#include "datatypes/encodings/lzf_encoder.h"
 #include "persistence/crc64.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
@@ -134,8 +133,7 @@ bool Writer::put_squeezed(Bytes text) {
         squeezed_room_ = std::max<std::size_t>(most, 4096);
         squeezed_ = std::make_unique_for_overwrite<char[]>(squeezed_room_);
     }
-    const unsigned bytes =
-        lzf_compress(text.data(), static_cast<unsigned>(text.size()), squeezed_.get(), static_cast<unsigned>(most));
+    const std::size_t bytes = lzf_encode(text, squeezed_.get(), most);
     if (bytes == 0) return false;
     squeezed_string({squeezed_.get(), bytes}, text.size());
     if (squeezed_room_ > kRoom) {  // not kept for one large string

@@ -40,7 +40,9 @@ struct Words16 {
     const std::size_t n = from.size();
     const char* const at = from.data();
     if (n > 32) {
-        std::memcpy(to, at, n);
+        std::size_t unbounded = n;
+        asm("" : "+r"(unbounded));  // for a size with a known bound, GCC emits `rep movs`, which is slow to start
+        std::memcpy(to, at, unbounded);
     } else if (n > 16) {
         const auto last = load<Words16>(at + n - 16);
         store(to, load<Words16>(at));
