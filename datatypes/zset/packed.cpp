@@ -58,6 +58,7 @@ void insert_before(Listpack& list, Place before, Bytes member, double score) {
 }  // namespace
 
 double parse_score(Bytes text) {
+    if (const auto decimal = parse_short_decimal(text)) return *decimal;
     double score = 0;
     const char* const end = text.data() + text.size();
     const auto read = std::from_chars(text.data(), end, score);

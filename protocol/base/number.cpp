@@ -124,6 +124,24 @@ std::optional<std::int64_t> parse_integer(Bytes text) noexcept {
 
 std::optional<std::uint64_t> parse_unsigned(Bytes text) noexcept { return parse_magnitude(text); }
 
+std::optional<double> parse_short_decimal(Bytes text) noexcept {
+    constexpr std::size_t kMaxChars = 16;  // 15 digits are exact, and so is the power of ten: the quotient rounds once
+    const bool negative = text.starts_with('-');
+    if (negative) text.remove_prefix(1);
+    if (text.size() > kMaxChars) return std::nullopt;
+    std::int64_t digits = 0;
+    std::size_t at = 0;
+    for (; at < text.size() && is_digit(text[at]); ++at) digits = digits * 10 + (text[at] - '0');
+    if (at == 0 || at + 1 >= text.size() || text[at] != '.') return std::nullopt;
+    std::int64_t scale = 1;
+    for (++at; at < text.size(); ++at, scale *= 10) {
+        if (!is_digit(text[at])) return std::nullopt;
+        digits = digits * 10 + (text[at] - '0');
+    }
+    const double value = static_cast<double>(digits) / static_cast<double>(scale);
+    return negative ? -value : value;
+}
+
 std::optional<double> parse_double(Bytes text) {
     // Integers of up to 15 digits are exact.
     if (text.size() <= 15) {
@@ -211,6 +229,22 @@ std::size_t lay_out(char* out, Bytes digits, int last) {
     return static_cast<std::size_t>(at - out);
 }
 
+// Writes a positive number below 10^9 with one to six decimals, or returns 0. No two decimal numbers of up to 15 digits
+// have the same double, so one that converts to `value` is its shortest form.
+std::size_t write_short_decimal(char* out, double value) noexcept {
+    constexpr std::uint64_t kScale = 1'000'000;
+    if (!(value > 0 && value < 1e9)) return 0;
+    const auto scaled = static_cast<std::uint64_t>(static_cast<std::int64_t>(value * (2 * kScale)) + 1) / 2;
+    if (static_cast<double>(scaled) / kScale != value) return 0;
+    std::size_t size = write_unsigned(out, scaled / kScale);
+    std::array<char, 8> decimals;
+    write_eight(decimals.data(), scaled % kScale);
+    out[size] = '.';
+    std::memcpy(out + size + 1, decimals.data() + 2, 6);
+    for (size += 7; out[size - 1] == '0';) --size;
+    return size;
+}
+
 }  // namespace
 
 std::size_t write_double(char* out, double value) noexcept {
@@ -219,6 +253,7 @@ std::size_t write_double(char* out, double value) noexcept {
         const auto whole = static_cast<std::int64_t>(value);
         if (static_cast<double>(whole) == value) return write_integer(out, whole);
     }
+    if (const std::size_t size = write_short_decimal(out, value); size != 0) return size;
     if (std::isnan(value)) return Bytes{"nan"}.copy(out, 3);  // without the sign that printf shows
     if (std::signbit(value)) {
         *out = '-';

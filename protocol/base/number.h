@@ -34,7 +34,10 @@ inline constexpr std::size_t kDoubleChars = 32;
 // See truth 2. The long form (INCRBYFLOAT) refuses texts of 5,120 bytes and more, as Redis does.
 [[nodiscard]] std::optional<double> parse_double(Bytes text);
 [[nodiscard]] std::optional<long double> parse_long_double(Bytes text);
-// Whether a number that the two above take is spelled like 0x1F, which the newest servers refuse as a score.
+// Faster, but only for digits with a point between them and an optional minus sign, up to 15 digits in all.
+[[nodiscard]] std::optional<double> parse_short_decimal(Bytes text) noexcept;
+// Whether a number that parse_double and parse_long_double take is spelled like 0x1F, which the newest servers refuse
+// as a score.
 [[nodiscard]] bool is_hexadecimal(Bytes number) noexcept;
 
 // Write the digits to `out`, which has room for kIntegerChars (kDoubleChars), and return how many. No NUL follows.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "protocol/base/number.h"
 
+#include <array>
 #include <bit>
 #include <catch2/catch.hpp>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -179,6 +181,34 @@ TEST_CASE("number: any double reads back from its text") {
         REQUIRE(back);
         REQUIRE(std::bit_cast<std::uint64_t>(*back) == std::bit_cast<std::uint64_t>(value));
     }
+}
+
+TEST_CASE("number: short decimals and their neighbours convert as in the standard library") {
+    Random random{12};
+    const auto digits = [&random](std::uint64_t count) {
+        std::string text;
+        while (text.size() < count) text += static_cast<char>('0' + random.next() % 10);
+        return text;
+    };
+    for (int i = 0; i < 50000; ++i) {
+        const std::string magnitude = digits(1 + random.next() % 10) + '.' + digits(1 + random.next() % 8);
+        const std::string text = (i % 2 == 0 ? "-" : "") + magnitude;
+        const double value = std::strtod(text.c_str(), nullptr);
+        const auto parsed = parse_short_decimal(text);
+        REQUIRE(parsed.has_value() == (magnitude.size() <= 16));
+        REQUIRE(std::bit_cast<std::uint64_t>(parsed.value_or(value)) == std::bit_cast<std::uint64_t>(value));
+        if (std::abs(value) < 0.001) continue;  // these may get an exponent
+        for (const double near : {value, std::nextafter(value, 0.0)}) {
+            std::array<char, 64> expected{};
+            const auto written = std::to_chars(expected.begin(), expected.end(), near, std::chars_format::fixed);
+            const std::string printed = double_text(near);
+            if (printed.find('e') == std::string::npos) REQUIRE(printed == Bytes{expected.begin(), written.ptr});
+        }
+    }
+    CHECK(double_text(0.000001) == "0.000001");
+    CHECK(double_text(999999999.999999) == "999999999.999999");
+    for (const Bytes other : {"", "-", ".", "1.", ".5", "12", "1.5e3", "1.2.3", "+1.5", "--1.5", "inf"})
+        CHECK_FALSE(parse_short_decimal(other).has_value());
 }
 
 TEST_CASE("number: long doubles print as INCRBYFLOAT does") {
