@@ -145,7 +145,7 @@ class Table : public table::TableCore {
     // visit(Item*) for every item, in no order that means anything.
     template <typename F>
     void each(F&& visit) const {
-        for (std::uint64_t i = 0; i < segments(); ++i) each_in(segment_at(static_cast<std::uint32_t>(i)), visit);
+        for (std::uint64_t i = 0; i < segments(); ++i) each_of(i, visit);
     }
     // visit(Item*) for every item, which may end it; the table is empty from the start.
     template <typename F>
@@ -172,8 +172,11 @@ class Table : public table::TableCore {
     template <typename F>
     void each_of(std::uint64_t index, F&& visit) const {
         const table::Segment segment = segment_at(static_cast<std::uint32_t>(index));
+        constexpr unsigned kAhead = 3;  // lines
+        if (index + 1 < segments()) prefetch_lines(segment_at(static_cast<std::uint32_t>(index + 1)));
+        for (unsigned k = 0; k < kAhead; ++k) prefetch_items(segment, k);
         for (unsigned k = 0; k < segment.lines(); ++k) {
-            prefetch_items(segment, k + 1);
+            prefetch_items(segment, k + kAhead);
             for (const std::uint64_t slot : segment.at()[k].slots) {
                 if (slot != 0) visit(as_item(slot));
             }
@@ -249,7 +252,13 @@ class Table : public table::TableCore {
 
     static void prefetch_items(table::Segment segment, unsigned line) noexcept {
         if (line >= segment.lines()) return;
-        for (const std::uint64_t slot : segment.at()[line].slots) prefetch(table::item_of(slot));
+        for (const std::uint64_t slot : segment.at()[line].slots) {
+            // An empty slot would prefetch address 0, which costs a page walk each time.
+            prefetch(slot != 0 ? table::item_of(slot) : segment.at());
+        }
+    }
+    static void prefetch_lines(table::Segment segment) noexcept {
+        for (unsigned k = 0; k < segment.lines(); ++k) prefetch(segment.at() + k);
     }
     [[nodiscard]] static Item* as_item(std::uint64_t slot) noexcept { return static_cast<Item*>(table::item_of(slot)); }
     [[nodiscard]] static std::uint64_t rehash(const void* item) { return hash_of(static_cast<const Item*>(item)); }
@@ -287,20 +296,6 @@ class Table : public table::TableCore {
         Item* item = as_item(found.line->slots[found.slot]);
         erase_slot(hash, found.line, found.slot);
         return item;
-    }
-
-    // The items of the next line are fetched while those of this one are visited.
-    template <typename F>
-    static void each_in(table::Segment segment, F&& visit) {
-        const unsigned lines = segment.lines();
-        for (unsigned k = 0; k < lines; ++k) {
-            if (k + 1 < lines) {
-                for (const std::uint64_t slot : segment.at()[k + 1].slots) prefetch(table::item_of(slot));
-            }
-            for (const std::uint64_t slot : segment.at()[k].slots) {
-                if (slot != 0) visit(as_item(slot));
-            }
-        }
     }
 
     // Items with marks of [from, until), all at home in line k: those lie there or in the lines they spilled to.
