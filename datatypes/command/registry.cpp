@@ -164,6 +164,10 @@ Command::Command(const CommandSpec& spec, void* self, Command* parent, std::uint
 void Command::derive_shortcuts() {
     has_collection_ = spec_->group != Group::string && spec_->group != Group::generic;
     names_members_ = spec_->syntax.find(spec_->group == Group::hash ? "field" : "member") != Bytes::npos;
+    if (const auto keys = spec_->keys.all(); !has_collection_ && !keys.empty()) {
+        may_change_ttl_ = has(keys.front().use, Use::erase) || spec_->syntax.find("seconds") != Bytes::npos;
+        reads_string_ = has(keys.front().use, Use::access) && spec_->group == Group::string;
+    }
     // A handler that is bound to no object and has keys belongs to a data type, and sees only its Context.
     const bool is_simple = spec_->run.plain() != nullptr && parent_ == nullptr && spec_->subcommands.empty() && first_key_ != 0 &&
                            is(Flag::write | Flag::readonly) &&

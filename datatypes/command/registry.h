@@ -61,6 +61,9 @@ class Command {
     [[nodiscard]] bool has_collection() const { return has_collection_; }
     // Whether its arguments name members of the first key: first a field of a hash, or last a member of a set.
     [[nodiscard]] bool names_members() const { return names_members_; }
+    // Hints for prefetching, if the first key holds a string.
+    [[nodiscard]] bool may_change_ttl() const { return may_change_ttl_; }
+    [[nodiscard]] bool reads_string() const { return reads_string_; }
     Status run(Context& cx) const { return spec_->run(cx, self_); }
     Status run_simple(Context& cx) const { return simple_handler_(cx); }
 
@@ -93,6 +96,8 @@ class Command {
     int key_step_ = 0;
     bool has_collection_ = false;
     bool names_members_ = false;
+    bool may_change_ttl_ = false;
+    bool reads_string_ = false;
     std::size_t simple_words_ = 0;  // the least; 0: it is not simple
     std::size_t simple_more_words_ = 0;
     Handler::Plain simple_handler_ = nullptr;

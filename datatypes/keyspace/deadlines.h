@@ -47,6 +47,7 @@
 #include <utility>
 #include <vector>
 
+#include "datatypes/encodings/prefetch.h"
 #include "protocol/base/check.h"
 #include "protocol/base/clock.h"
 
@@ -95,6 +96,13 @@ class DeadlineIndex {
     // The item is in the index, inserted with this deadline. It is not read, so it may be gone already.
     void erase(const Item* item, UnixMs deadline);
     void erase(const Item* item) { erase(item, Traits::deadline(item)); }
+
+    // Prefetches what erase(item) will search. The item need not be in the index.
+    void prefetch_leaf(const Item* item) const {
+        if (leaves_.empty()) return;
+        const Leaf leaf = std::prev(leaves_.upper_bound(position_of(item, Traits::deadline(item))))->second;
+        prefetch_between(leaf.words(), leaf.words() + std::min(leaf.count(), kFullLeaf));
+    }
 
     // `fresh` takes the place of `old` (which is not read) and has the same deadline.
     void replace(const Item* old, Item* fresh);

@@ -21,6 +21,7 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     using Index::front;
     using Index::insert;
     using Index::memory_bytes;
+    using Index::prefetch_leaf;
     using Index::verify;
 
     void erase(const Item* item, UnixMs deadline) {

@@ -30,7 +30,8 @@ struct KeyWords {
 };
 
 // Calls visit(key, place of its word) for each key in turn, until it returns false. False if it did.
-template <typename F>
+// `kReadsValues`: also prefetches the values.
+template <bool kReadsValues = false, typename F>
 bool each_key(Context& cx, KeyWords keys, F&& visit) {
     constexpr std::size_t kBatch = 16;
     const std::span<const Bytes> words = cx.args.words();
@@ -45,6 +46,9 @@ bool each_key(Context& cx, KeyWords keys, F&& visit) {
             ahead.add(count, db.table(), hashes[count]);
         }
         ahead.fetch(count, [&entries](std::size_t i, Entry* entry) { entries[i] = entry; });
+        for (std::size_t i = 0; kReadsValues && i < count; ++i) {
+            if (entries[i] != nullptr) prefetch_text(*entries[i]);
+        }
         const std::uint64_t version = db.expected.version();
         for (std::size_t i = 0; i < count; ++i, at += keys.step) {
             db.expected.set(entries[i], version);
@@ -58,7 +62,7 @@ bool each_key(Context& cx, KeyWords keys, F&& visit) {
 [[gnu::flatten]] Status mget(Context& cx) {
     const KeyWords keys{1, cx.args.words().size(), 1};
     cx.reply().array(keys.end - keys.first);
-    each_key(cx, keys, [&cx](const Key& key, std::size_t) {
+    each_key<true>(cx, keys, [&cx](const Key& key, std::size_t) {
         const Entry* entry = cx.read(key);
         if (entry == nullptr || !entry->is_string())
             cx.reply().null();

@@ -10,7 +10,10 @@
 //      writable_block, or makes another.
 #pragma once
 
+#include <algorithm>
+
 #include "datatypes/core/type.h"
+#include "datatypes/encodings/prefetch.h"
 #include "datatypes/keyspace/entry.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/reply.h"
@@ -65,6 +68,18 @@ inline void reply_text(Reply& reply, const Entry& entry) {
         return reply.bulk(entry.inline_text());
     if (entry.is_integer()) return reply.bulk(entry.integer());
     reply.bulk(*static_cast<Block*>(const_cast<Entry&>(entry).payload()));
+}
+
+// Prefetches the text of a string beyond what EntryTraits::prefetch covers. Of a long one, only the start.
+inline void prefetch_text(const Entry& entry) {
+    if (entry.has_inline_text()) [[likely]] {
+        const Bytes text = entry.inline_text();
+        const char* const covered = reinterpret_cast<const char*>(&entry) + 64;
+        if (text.data() + text.size() > covered) prefetch_between(std::max(covered, text.data()), text.data() + text.size());
+    } else if (entry.is_string() && !entry.is_integer()) {
+        const auto* const block = static_cast<const char*>(entry.payload());
+        prefetch_between(block, block + kInlineTextMax);
+    }
 }
 
 // Length of the string as text. O(1).

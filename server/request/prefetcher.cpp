@@ -3,10 +3,23 @@
 
 #include "datatypes/encodings/hash.h"
 #include "datatypes/encodings/prefetch.h"
+#include "datatypes/keyspace/key_deadlines.h"
+#include "datatypes/string/string_value.h"
 
 namespace keel {
 
 namespace {
+constexpr std::size_t kManyDeadlines = 16'384;  // a smaller expiry index stays in the processor's cache
+constexpr std::size_t kShortEntryBytes = 128;
+
+bool is_in_large_expiry_index(const Entry& entry, const Database& db) {
+    return entry.has_deadline() && db.deadline_count() >= kManyDeadlines;
+}
+
+bool is_short_string(const Entry& entry) {
+    return entry.is_integer() || (entry.has_inline_text() && entry.size() <= kShortEntryBytes);
+}
+
 // For a packed value that is read whole: the hardware prefetcher starts only after some misses.
 void prefetch_behind(const void* value) {
     constexpr std::size_t kLine = 64;
@@ -15,13 +28,16 @@ void prefetch_behind(const void* value) {
 }
 }  // namespace
 
-void Prefetcher::fetch(std::size_t count, bool has_collections) {
+// The first entry stands for the others: reading all of them here would wait for all of them.
+void Prefetcher::fetch(std::size_t count, bool has_collections, const Database& db) {
     keys_.fetch(count, [this](std::size_t i, Entry* entry) { calls_[i]->entry = entry; });
-    if (has_collections) fetch_values(count);
+    const Entry* const sample = calls_[0]->entry;
+    if (has_collections || (sample != nullptr && (!is_short_string(*sample) || is_in_large_expiry_index(*sample, db))))
+        fetch_values(count, db);
 }
 
-// An entry may be that of another key, of any type. That only wastes a prefetch.
-[[gnu::noinline]] void Prefetcher::fetch_values(std::size_t count) {
+// An entry may be that of another key, of any type, or of another database. That only wastes a prefetch.
+[[gnu::noinline]] void Prefetcher::fetch_values(std::size_t count, const Database& db) {
     struct Member {
         const table::TableCore* table;
         std::uint64_t hash;
@@ -30,7 +46,13 @@ void Prefetcher::fetch(std::size_t count, bool has_collections) {
     std::size_t members = 0;
     for (const Call* call : std::span{calls_.data(), count}) {
         const Entry* const entry = call->entry;
-        if (entry == nullptr || entry->is_string()) continue;
+        if (entry == nullptr) continue;
+        if (entry->is_string()) {
+            if (call->command->reads_string()) string::prefetch_text(*entry);
+            if (call->command->may_change_ttl() && is_in_large_expiry_index(*entry, db))
+                db.deadlines().prefetch_leaf(entry);
+            continue;
+        }
         const void* const payload = entry->payload();
         prefetch(payload);
         const bool is_hash = entry->type() == Type::hash;

@@ -33,18 +33,22 @@ class Prefetcher {
             prefetcher_.calls_[count_] = &call;
             prefetcher_.keys_.add(count_++, db.table(), call.first_key_hash);
             has_collections_ |= call.command->has_collection();
+            db_ = &db;
         }
-        void fetch() const { prefetcher_.fetch(count_, has_collections_); }
+        void fetch() const {
+            if (count_ != 0) prefetcher_.fetch(count_, has_collections_, *db_);
+        }
 
       private:
         Prefetcher& prefetcher_;
         std::size_t count_ = 0;
         bool has_collections_ = false;
+        const Database* db_ = nullptr;  // of the last call
     };
 
   private:
-    void fetch(std::size_t count, bool has_collections);
-    void fetch_values(std::size_t count);
+    void fetch(std::size_t count, bool has_collections, const Database& db);
+    void fetch_values(std::size_t count, const Database& db);
 
     Keyspace& keyspace_;
     std::array<Call*, kMaxCalls> calls_{};
