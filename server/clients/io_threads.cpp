@@ -176,7 +176,7 @@ void IoThreads::submit(IoJob* job) {
 void IoThreads::gather_finished() {
     IoJob* first = nullptr;
     IoJob* last = nullptr;
-    for (IoJob* job = finished_.exchange(nullptr, std::memory_order_acquire); job != nullptr; ++ready_) {
+    for (IoJob* job = finished_.exchange(nullptr, std::memory_order_acquire); job != nullptr;) {
         IoJob* const before = job->next_;
         job->next_ = first;
         first = job;
@@ -192,7 +192,6 @@ IoJob* IoThreads::take_finished() {
     if (first_ready_ == nullptr) gather_finished();
     if (first_ready_ == nullptr) return nullptr;
     --submitted_;
-    --ready_;
     if (first_ready_->large || first_ready_->handshakes) --long_jobs_;
     return std::exchange(first_ready_, first_ready_->next_);
 }

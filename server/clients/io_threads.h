@@ -202,7 +202,6 @@ class IoThreads {
     // Finished ones that were not taken yet.
     IoJob* first_ready_ = nullptr;
     IoJob* last_ready_ = nullptr;
-    std::size_t ready_ = 0;
     // Lent to the thread that ends a nap.
     int epoll_ = -1;
     std::span<epoll_event> events_;

@@ -4,7 +4,7 @@
 // UNBLOCK), and client-side caching (client_tracking.cpp).
 //
 // Not here: the text of a client's line (server/session/client_info.h), which clients CLIENT LIST and KILL select
-// (server/session/client_filter.h), how a pause holds requests back (server/request/dispatch.cpp).
+// (server/session/client_filter.h), how a pause holds requests back (server/request/admission.cpp).
 #pragma once
 
 #include "datatypes/command/context.h"
