@@ -454,7 +454,29 @@ def generic(s: Sizes) -> List[Section]:
     ])]
 
 
+def scripts(s: Sizes) -> List[Section]:
+    keys = s.each_key("SET key:{k} value")
+    library = "#!lua name=sweep\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)"
+    read_list = "return #redis.call('LRANGE', KEYS[1], 0, -1)"
+    write_keys = "for i = 1, tonumber(ARGV[1]) do redis.call('HSET', KEYS[1], i, i) end"
+    return [Section("small script", [
+        s.row("EVAL", "EVAL return(redis.call('GET',KEYS[1])) 1 key:{k}", setup=keys),
+        s.row("FCALL", "FCALL get 1 key:{k}", setup=keys),
+    ], lambda: [("FUNCTION", "LOAD", "REPLACE", library)]), large_section("script", s.build("RPUSH big", "member:{i}"), [
+        Row("one large reply", lambda: [("EVAL", read_list, 1, "big")]),
+        Row("many calls", lambda: [("EVAL", write_keys, 1, "tmp", s.elements // 5)]),
+    ])]
+
+
+def channels(s: Sizes) -> List[Section]:
+    """`tools/bench throughput` measures delivery to subscribers."""
+    return [Section("small pub/sub", [
+        s.row("PUBLISH", "PUBLISH channel:{k} message"),
+        s.row("SUBSCRIBE, UNSUBSCRIBE", "SUBSCRIBE channel:{k}", "UNSUBSCRIBE channel:{k}"),
+    ])]
+
+
 def sections(scale: float) -> List[Section]:
     sizes = Sizes(scale)
-    families = (strings, bitmaps, hyperloglogs, hashes, lists, sets, sorted_sets, geo, streams, generic)
+    families = (strings, bitmaps, hyperloglogs, hashes, lists, sets, sorted_sets, geo, streams, generic, scripts, channels)
     return [section for family in families for section in family(sizes)]
