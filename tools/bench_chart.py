@@ -34,9 +34,9 @@ def draw(rows: list[Row]) -> str:
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{bottom + 32}" font-family="Helvetica, Arial, sans-serif">',
         '<rect width="100%" height="100%" fill="#ffffff"/>',
-        text(16, 28, "CPU time per request: keel relative to the best of Redis 7.0, Redis 8.0 and Valkey 9.1", size=16, bold=True),
+        text(16, 28, "CPU time per request: keel relative to the better of Redis 8.8 and Valkey 9.1", size=16, bold=True),
         text(16, 48, "Default settings, 50 clients, one core for the server. Shorter is better.", color=MUTED),
-        text(LEFT + PIXELS_PER_UNIT, TOP - 10, "best of the three", anchor="middle", color=MUTED, size=12),
+        text(LEFT + PIXELS_PER_UNIT, TOP - 10, "better peer", anchor="middle", color=MUTED, size=12),
     ]
     for tick in (0, 0.25, 0.5, 0.75, 1):
         x = LEFT + tick * PIXELS_PER_UNIT
