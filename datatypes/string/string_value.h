@@ -75,7 +75,8 @@ inline void prefetch_text(const Entry& entry) {
     if (entry.has_inline_text()) [[likely]] {
         const Bytes text = entry.inline_text();
         const char* const covered = reinterpret_cast<const char*>(&entry) + 64;
-        if (text.data() + text.size() > covered) prefetch_between(std::max(covered, text.data()), text.data() + text.size());
+        if (text.data() + text.size() > covered)
+            prefetch_between(std::max(covered, text.data()), text.data() + text.size());
     } else if (entry.is_string() && !entry.is_integer()) {
         const auto* const block = static_cast<const char*>(entry.payload());
         prefetch_between(block, block + kInlineTextMax);
