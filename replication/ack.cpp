@@ -15,6 +15,7 @@ std::string Ack::request() const {
     const std::string offset_text = std::to_string(offset);
     const std::string on_disk_text = std::to_string(on_disk.value_or(0));
     const std::string epoch_text = std::to_string(epoch);
+    const std::string archived_text = archived_ms == 0 ? std::string{} : std::to_string(archived_ms);
     absl::InlinedVector<Bytes, 13> words{"REPLCONF", "ACK", offset_text};
     const auto add = [&words](Bytes name, Bytes value) {
         words.push_back(name);
@@ -24,6 +25,7 @@ std::string Ack::request() const {
     if (epoch != 0) add("EPOCH", epoch_text);
     if (promises_lease) add("LEASE", "1");
     if (wants_heartbeat) add("HEARTBEAT", "1");
+    if (archived_ms != 0) add("keel-archived", archived_text);
     if (!echo_requests.empty()) add("ECHO", echo_requests);
     std::string out;
     append_request(out, std::span<const Bytes>{words.data(), words.size()});
@@ -46,6 +48,8 @@ std::optional<Ack> Ack::parse(std::span<const Bytes> arguments) {
             ack.promises_lease = number == 1;
         else if (equal_nocase(name, "heartbeat"))
             ack.wants_heartbeat = number == 1;
+        else if (equal_nocase(name, "keel-archived"))
+            ack.archived_ms = static_cast<std::int64_t>(number);
         else if (equal_nocase(name, "echo"))
             add_echo_requests(ack.echo_requests, arguments[i + 1]);
     }

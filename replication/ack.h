@@ -3,6 +3,7 @@
 // A replica's acknowledgement. Redis, Valkey and older releases ignore the pairs that they do not know.
 //
 //     REPLCONF ACK <offset> [FACK <offset>] [EPOCH <epoch>] [LEASE 1] [HEARTBEAT 1] [ECHO <requests>]
+//     REPLCONF ACK 0 keel-archived <unix ms>                 from a backup
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,7 @@ struct Ack {
     bool promises_lease = false;             // lease_promise.h
     bool wants_heartbeat = false;            // `consistency-election-timeout`
     std::string echo_requests{};             // freshness.h
+    std::int64_t archived_ms = 0;            // the newest time that a backup can restore; 0: none
 
     // The whole command.
     [[nodiscard]] std::string request() const;

@@ -48,7 +48,7 @@ const Replica* Failover::find_requested() const {
     const Replica* found = nullptr;
     for (const auto& replica : node_.replicas().all()) {
         const bool matches = Address{replica->host, replica->port} == request_.to;
-        if (matches && (found == nullptr || replica->is_online())) found = replica.get();
+        if (matches && (found == nullptr || replica->is_online())) found = replica;
     }
     return found;
 }

@@ -38,7 +38,7 @@ void Node::follow(const Address& primary, bool takes_over) {
     voters_.election().cancel();
     static_cast<void>(consistency_.group());  // a former primary keeps its group
     promote_when_idle_ = transfer_requested_ = fetches_ = false;
-    is_replica_ = true;
+    if (!std::exchange(is_replica_, true)) replicas_.on_demoted();
     if (!takes_over) redirected_.clear();
     link_.follow(primary, takes_over);
     if (takes_over) link_.tick();  // at once: clients wait
@@ -85,6 +85,7 @@ void Node::become_primary(std::uint64_t epoch) {
 }
 
 void Node::write_epoch_record() {
+    replicas_.time_records().on_epoch_record();
     write_record(fmt::format("epoch {:x} {:x} {}", history_.epoch(), history_.first(), history_.id()));
 }
 
@@ -104,6 +105,8 @@ void Node::on_record(Bytes text) {
         is_id(text)) {
         history_.note_part(std::string{text}, epoch, first);
         host_.on_new_id();
+    } else if (kind == "time") {
+        replicas_.time_records().on_record(text);
     } else if (kind == "voters") {
         voters_.on_list(text);
         consistency_.on_list(text);
@@ -177,7 +180,10 @@ void Node::restore(const Place& place, bool leads) {
     history_ = place.history;
     has_history_ = true;
     reader_.begin(place.db);
-    if (leads && !voters_.has_list()) history_.branch(host_.new_id(), history_.epoch() + 1);
+    if (leads && !voters_.has_list()) {
+        history_.branch(host_.new_id(), history_.epoch() + 1);
+        replicas_.time_records().on_restart();
+    }
     begin_backlog();
 }
 
@@ -320,7 +326,7 @@ void Node::tick() {
     replicas_.tick(!is_replica_);
     if (!is_replica_) diverged_from_.clear();  // a primary can start from the files of a diverged replica
     const std::int64_t now_us = clock_.steady_us();
-    if (replicas_.count() > 0) no_replicas_since_us_ = now_us;
+    if (replicas_.count_with_backups() > 0) no_replicas_since_us_ = now_us;
     const std::int64_t ttl_us = settings_.replication.backlog_ttl_s * 1'000'000;
     if (is_replica_ || !backlog_.active() || ttl_us == 0 || now_us - no_replicas_since_us_ <= ttl_us) return;
     if (voters_.has_list()) return;  // this server could not say any more where its data ends

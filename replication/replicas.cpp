@@ -31,6 +31,8 @@ constexpr std::size_t kMaxSnapshotAhead = 4 << 20;
 constexpr std::size_t kWorthLending = 4096;
 // A replica that reads nothing may hold up a snapshot that others get, too, for so long.
 constexpr std::int64_t kMaxHoldUpUs = 5 * kSecondUs;
+// The time that a backup has between +FULLRESYNC and the PSYNC of its stream connection.
+constexpr std::int64_t kMaxReservationUs = 5 * kSecondUs;
 
 std::string random_mark(Random& random) {
     std::string out;
@@ -48,6 +50,13 @@ bool is_valkey9(const Replica& replica) {
     return parse_integer(version.substr(0, version.find('.'))).value_or(0) >= 9;
 }
 
+// Whether any of them has waited so long for a snapshot.
+bool has_waited(const std::vector<Replica*>& replicas, std::int64_t now_us, std::int64_t duration_us) {
+    return std::any_of(replicas.begin(), replicas.end(), [&](const Replica* replica) {
+        return replica->state == Replica::State::waiting && now_us - replica->since_us >= duration_us;
+    });
+}
+
 void pass(ReplicaOutput& output, Block& block, std::size_t at, std::size_t size) {
     if (size < kWorthLending)
         output.write({block.data() + at, size});
@@ -58,6 +67,8 @@ void pass(ReplicaOutput& output, Block& block, std::size_t at, std::size_t size)
 }  // namespace
 
 std::string Replica::name() const { return fmt::format("{}:{}", host.empty() ? "?" : host, port); }
+
+std::string Replica::label() const { return is_backup ? "backup " + host : "replica " + name(); }
 
 // ---- Connections
 
@@ -73,6 +84,7 @@ Replica& Replicas::at(std::uint64_t session, ReplicaOutput& output) {
     made.session = session;
     made.output = &output;
     made.progress_us = made.connected_us = clock_.steady_us();
+    without_backups_.push_back(&made);
     return made;
 }
 
@@ -82,7 +94,8 @@ void Replicas::remove(std::uint64_t session) {
     if (found == replicas_.end()) return;
     const bool is_done = (*found)->settling && (*found)->wants_only_snapshot;
     if ((*found)->state != Replica::State::greeting && !is_done)
-        log_notice("Connection with replica {} lost.", (*found)->name());
+        log_notice("Connection with {} lost.", (*found)->label());
+    std::erase(without_backups_, found->get());
     replicas_.erase(found);
     const bool anyone_receives = std::any_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
         return replica->state == Replica::State::receiving && !replica->settling;
@@ -116,9 +129,9 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
     if (!history_.contains(position)) {
         const History::Part* const before = history_.previous();
         return fmt::format(
-            "Partial resynchronization not accepted: replica {} is at {}:{}, which is not in this server's history "
+            "Partial resynchronization not accepted: {} is at {}:{}, which is not in this server's history "
             "({}:{}, before that {} up to {})",
-            replica.name(), position.id, position.offset, history_.id(), history_.offset(),
+            replica.label(), position.id, position.offset, history_.id(), history_.offset(),
             before == nullptr ? "none" : before->id, before == nullptr ? 0 : history_.first());
     }
     if (position.offset < field_ttls_end_ && !supports_field_ttls(replica))
@@ -128,9 +141,9 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
             replica.name());
     if (backlog_.can_read(position.offset)) return std::nullopt;
     return fmt::format(
-        "Unable to partial resync with replica {} for lack of backlog: it lacks {} bytes, and the backlog has the last "
+        "Unable to partial resync with {} for lack of backlog: it lacks {} bytes, and the backlog has the last "
         "{}. A larger repl-backlog-size avoids this.",
-        replica.name(), history_.offset() - position.offset, backlog_.end() - backlog_.first());
+        replica.label(), history_.offset() - position.offset, backlog_.end() - backlog_.first());
 }
 
 // ---- What a replica can read
@@ -140,6 +153,7 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
 Snapshot::CompatibleWith Replicas::form_for(const Replica& replica) const {
     using Form = Snapshot::CompatibleWith;
     const Form configured = settings_.snapshot.compatible_with;
+    if (replica.is_backup) return Form::oldest;
     if (replica.supports_frames) return replica.loads_rdb14 ? Form::oldest : Form::oldest_up_to_redis86;
     if (configured == Form::redis88 && replica.version.empty()) return configured;
     if (replica.is_redis8 || replica.first_session != 0) return Form::redis74;
@@ -204,22 +218,27 @@ Status Replicas::sync(Replica& replica, const Position& position) {
     detect_field_ttls();
     if (refuses(replica, position)) return refuse(replica);
     const auto why_all = position.id.empty() ? std::string{} : obstacle(replica, position);
-    log_notice("Replica {} asks for synchronization", replica.name());
+    const std::string name = replica.is_backup ? replica.label() : replica.name();
+    const std::uint64_t counted = replica.is_backup ? 0 : 1;
+    if (replica.is_backup)
+        time_records_.start();
+    else
+        log_notice("Replica {} asks for synchronization", name);
     if (!why_all) {
         log_notice(
             "Partial resynchronization request from {} accepted. Sending {} bytes of backlog starting from offset {}.",
-            replica.name(), history_.offset() - position.offset, position.offset + 1);
-        ++figures_.partial;
+            name, history_.offset() - position.offset, position.offset + 1);
+        figures_.partial += counted;
         resume(replica, position.offset);
         return {};
     }
     if (!position.id.empty()) {
-        ++figures_.refused;
+        figures_.refused += counted;
         log_notice("{}", *why_all);
     }
     if (offers_second(replica)) return {};
-    ++figures_.full;
-    log_notice("Full resync requested by replica {}", replica.name());
+    figures_.full += counted;
+    log_notice("Full resync requested by {}", replica.label());
     replica.state = Replica::State::waiting;
     replica.since_us = replica.progress_us = clock_.steady_us();
     return {};
@@ -264,6 +283,7 @@ bool Replicas::has_second(const Replica& first) const {
 
 void Replicas::resume(Replica& replica, std::uint64_t offset) {
     KEEL_CHECK(offset <= history_.offset() && backlog_.can_read(offset));
+    if (replica.is_backup && reserved_offset_ == offset) reserved_offset_.reset();
     replica.stores_stream = replica.offered_us != 0;
     Replica* const second = replica.second_session == 0 ? nullptr : find(replica.second_session);
     if (second != nullptr && second->is_second && second->host == replica.host) second->is_only_snapshot = true;
@@ -301,6 +321,8 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");
+        replica.is_backup = replica.is_backup || equal_nocase(value, "keel-backup");
+        if (replica.is_backup) std::erase(without_backups_, &replica);
         if (value.starts_with(kNode) && value.size() > kNode.size()) replica.node = value.substr(kNode.size(), 64);
         if (value.starts_with(kVoter) && is_id(value.substr(kVoter.size())))
             replica.voter = value.substr(kVoter.size());
@@ -342,6 +364,7 @@ std::int64_t Replicas::lag_us(const Replica& replica) const {
 }
 
 void Replicas::on_ack(Replica& replica, const Ack& ack) {
+    if (replica.is_backup && replica.is_online()) backup_lag_.on_report(ack.archived_ms, replica.connected_us);
     replica.acked = std::min(std::max(replica.acked, ack.offset), history_.offset());
     replica.on_disk = std::min(std::max(replica.on_disk, ack.on_disk.value_or(0)), replica.acked);
     replica.has_aof = ack.on_disk.has_value();
@@ -361,7 +384,7 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
     if (!replica.settling || replica.wants_only_snapshot) return;
     replica.settling = false;
     replica.state = Replica::State::online;
-    log_notice("Synchronization with replica {} succeeded", replica.name());
+    log_notice("Synchronization with {} succeeded", replica.label());
 }
 
 // ---- The snapshot
@@ -369,20 +392,39 @@ void Replicas::on_ack(Replica& replica, const Ack& ack) {
 SnapshotRequest Replicas::snapshot_request_of(const Replica& replica) const {
     return {.sized = !replica.supports_eof && !replica.supports_frames,
             .filter = replica.filter,
-            .form = form_for(replica)};
+            .form = form_for(replica),
+            .for_backup = replica.is_backup};
+}
+
+// Replicas go before backups.
+void Replicas::maybe_begin_snapshot(std::int64_t now_us) {
+    const Replication& settings = settings_.replication;
+    const auto waits = [](const auto& replica) { return replica->state == Replica::State::waiting; };
+    const auto first = std::find_if(all().begin(), all().end(), waits);
+    if (first == all().end()) {
+        const auto backup = std::find_if(replicas_.begin(), replicas_.end(), waits);
+        if (backup != replicas_.end()) begin_snapshot(snapshot_request_of(**backup));
+        return;
+    }
+    const auto waiting = std::count_if(first, all().end(), waits);
+    const bool enough = settings.diskless_sync_max_replicas > 0 && waiting >= settings.diskless_sync_max_replicas;
+    if (enough || has_waited(all(), now_us, settings.diskless_sync_delay_s * kSecondUs))
+        begin_snapshot(snapshot_request_of(**first));
 }
 
 // One snapshot for all who wait for the same kind.
-void Replicas::begin_snapshot() {
+void Replicas::begin_snapshot(const SnapshotRequest& wish) {
     KEEL_CHECK(!sends_snapshot_);
-    const auto first = std::find_if(replicas_.begin(), replicas_.end(),
-                                    [](const auto& replica) { return replica->state == Replica::State::waiting; });
-    const SnapshotRequest wish = snapshot_request_of(**first);
     if (!host_.begin_snapshot(wish)) return;
     sends_snapshot_ = true;
     snapshot_bytes_ = 0;
     full_since_us_ = 0;
     mark_ = random_mark(random_);
+    if (wish.for_backup) {
+        time_records_.start();
+        reserved_offset_ = history_.offset();
+        reserved_us_ = clock_.steady_us();
+    }
     for (const auto& replica : replicas_) {
         if (replica->state == Replica::State::waiting && snapshot_request_of(*replica) == wish)
             begin_full_resync(*replica);
@@ -454,7 +496,7 @@ void Replicas::end_snapshot(Replica& replica) {
         replica.output->write(mark_);
         replica.settling = true;
     }
-    log_notice("Snapshot sent to replica {}: {} bytes", replica.name(), snapshot_bytes_);
+    log_notice("Snapshot sent to {}: {} bytes", replica.label(), snapshot_bytes_);
     if (replica.wants_only_snapshot) {
         replica.settling = true;
         return replica.output->close_when_sent();
@@ -477,9 +519,9 @@ bool Replicas::needs_stream(const Replica& replica) {
            (replica.state == Replica::State::receiving && !replica.is_only_snapshot);
 }
 
-void Replicas::feed(Replica& replica) {
+void Replicas::feed(Replica& replica, std::size_t max_unsent) {
     const bool framed = replica.state == Replica::State::receiving;
-    while (replica.offset < backlog_.end() && replica.output->unsent() < kMaxAhead) {
+    while (replica.offset < backlog_.end() && replica.output->unsent() < max_unsent) {
         const Backlog::Piece piece = backlog_.piece(replica.offset, kMaxAhead);
         if (framed) write_frame(*replica.output, FrameKind::stream, piece.size);
         pass(*replica.output, *piece.block, piece.at, piece.size);
@@ -493,9 +535,15 @@ void Replicas::send() {
         if (replica->state == Replica::State::online && replica->offset < field_ttls_end_ &&
             !supports_field_ttls(*replica))
             drop(*replica, refuse(*replica).text());
-        if (reads_stream(*replica)) feed(*replica);
+        if (reads_stream(*replica)) feed(*replica, kMaxAhead);
     }
     if (backlog_.active()) limit_backlog();
+}
+
+void Replicas::flush_backups() {
+    for (const auto& replica : replicas_) {
+        if (replica->is_backup && replica->is_online()) feed(*replica, std::numeric_limits<std::size_t>::max());
+    }
 }
 
 bool Replicas::has_more() const {
@@ -538,12 +586,17 @@ void Replicas::limit_backlog() {
         });
         drop(**slowest,
              fmt::format("it is {} bytes behind, more than `client-output-buffer-limit replica` allows", behind));
+        if ((*slowest)->is_backup) soft_since_us_ = 0;  // its time over the limit does not count against replicas
     }
-    backlog_.drop_before(std::min(end - std::min(end, size), lowest_offset()));
+    if (reserved_offset_) {
+        const bool is_too_far = limit.hard_bytes != 0 && end - *reserved_offset_ > limit.hard_bytes;
+        if (is_too_far || now_us - reserved_us_ > kMaxReservationUs) reserved_offset_.reset();
+    }
+    backlog_.drop_before(std::min({end - std::min(end, size), lowest_offset(), reserved_offset_.value_or(end)}));
 }
 
 void Replicas::drop(Replica& replica, Bytes why) {
-    log_warning("Disconnecting replica {}: {}", replica.name(), why);
+    log_warning("Disconnecting {}: {}", replica.label(), why);
     replica.state = Replica::State::greeting;  // it holds nothing up any more
     replica.output->close();
 }
@@ -584,10 +637,15 @@ void Replicas::drop_slowest_reader(std::int64_t now_us) {
         return replica->state == Replica::State::receiving && !replica->settling;
     };
     const auto is_full = [](const auto& replica) { return replica->output->unsent() >= kMaxSnapshotAhead; };
+    for (const auto& one : replicas_) {
+        if (one->is_backup && receives(one) && is_full(one) && has_waited(all(), now_us, kSecondUs))
+            drop(*one, "it reads its snapshot too slowly, which delays the full resynchronization of a replica");
+    }
     const bool one_is_full =
         std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& one) { return receives(one) && is_full(one); });
     const bool another_waits = std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& one) {
-        return one->state == Replica::State::waiting || (receives(one) && one->output->unsent() == 0);
+        return (one->state == Replica::State::waiting && !one->is_backup) ||
+               (receives(one) && one->output->unsent() == 0);
     });
     if (!one_is_full || !another_waits) {
         full_since_us_ = 0;
@@ -618,26 +676,22 @@ void Replicas::tick(bool leads) {
         }
     }
     if (sends_snapshot_) drop_slowest_reader(now_us);
-    if (leads && count() > 0 && now_us - pinged_us_ >= settings.ping_period_s * kSecondUs) {
+    time_records_.tick(!leads || count_with_backups() > count());
+    if (leads && count_with_backups() > 0 && now_us - pinged_us_ >= settings.ping_period_s * kSecondUs) {
         pinged_us_ = now_us;
         std::string ping;
         append_request(ping, {"PING"});
         host_.tell_replicas(ping);
     }
-    if (sends_snapshot_) return;
-    std::int64_t waits_since_us = std::numeric_limits<std::int64_t>::max();
-    std::int32_t waiting = 0;
-    for (const auto& replica : replicas_) {
-        if (replica->state != Replica::State::waiting) continue;
-        ++waiting;
-        waits_since_us = std::min(waits_since_us, replica->since_us);
-    }
-    if (waiting == 0) return;
-    const bool enough = settings.diskless_sync_max_replicas > 0 && waiting >= settings.diskless_sync_max_replicas;
-    if (enough || now_us - waits_since_us >= settings.diskless_sync_delay_s * kSecondUs) begin_snapshot();
+    if (!sends_snapshot_) maybe_begin_snapshot(now_us);
 }
 
 std::size_t Replicas::count() const {
+    return static_cast<std::size_t>(std::count_if(
+        all().begin(), all().end(), [](const Replica* replica) { return replica->state != Replica::State::greeting; }));
+}
+
+std::size_t Replicas::count_with_backups() const {
     return static_cast<std::size_t>(std::count_if(replicas_.begin(), replicas_.end(), [](const auto& replica) {
         return replica->state != Replica::State::greeting;
     }));
@@ -646,14 +700,14 @@ std::size_t Replicas::count() const {
 std::int64_t Replicas::count_acked(std::uint64_t offset, bool on_disk) const {
     // A write from before the stream began has offset 0. A replica has it once it has acknowledged its snapshot.
     offset = std::max<std::uint64_t>(offset, 1);
-    return std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
+    return std::count_if(all().begin(), all().end(), [&](const auto& replica) {
         return replica->is_online() && (on_disk ? replica->on_disk : replica->acked) >= offset;
     });
 }
 
 std::size_t Replicas::count_good() const {
     const std::int64_t now_us = clock_.steady_us();
-    return static_cast<std::size_t>(std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
+    return static_cast<std::size_t>(std::count_if(all().begin(), all().end(), [&](const auto& replica) {
         return replica->is_online() &&
                (now_us - replica->acked_us) / kSecondUs <= settings_.replication.min_replicas_max_lag_s;
     }));

@@ -23,6 +23,7 @@
 //   3. A replica goes on without a snapshot only if its position is in our history and the backlog has the rest.
 //
 //   4. Deadlines of hash fields never reach a replica that may not know them (supports_field_ttls()).
+//   5. A backup (capa keel-backup) is served like a replica, but is in neither all() nor any count of replicas.
 //
 // Not here: sockets (Output), making a snapshot (Host).
 #pragma once
@@ -41,8 +42,10 @@
 #include "protocol/base/result.h"
 #include "replication/ack.h"
 #include "replication/backlog.h"
+#include "replication/backup_lag.h"
 #include "replication/history.h"
 #include "replication/stream_times.h"
+#include "replication/time_records.h"
 
 namespace keel::repl {
 
@@ -92,6 +95,7 @@ struct Replica {
     bool supports_psync2 = false;      // capa psync2: +CONTINUE may name a new id
     bool wants_no_reply = false;       // SYNC: the snapshot is all the answer
     bool wants_only_snapshot = false;  // rdb-only: a backup tool
+    bool is_backup = false;            // capa keel-backup
     bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
     bool knows_levels = false;         // capa keel-levels: fsyncs on request
     SnapshotFilter filter = SnapshotFilter::none;
@@ -123,13 +127,15 @@ struct Replica {
 
     // Has the data, and follows.
     [[nodiscard]] bool is_online() const { return state == State::online && !stores_stream; }
-    [[nodiscard]] std::string name() const;  // "host:port", for the log
+    [[nodiscard]] std::string name() const;   // "host:port", for the log
+    [[nodiscard]] std::string label() const;  // "replica host:port" or "backup host"
 };
 
 struct SnapshotRequest {
     bool sized = false;  // snapshot_size() comes first
     SnapshotFilter filter = SnapshotFilter::none;
     Snapshot::CompatibleWith form = Snapshot::CompatibleWith::oldest;
+    bool for_backup = false;  // not shared with replicas, which would get it at the pace of the backup
     bool operator==(const SnapshotRequest&) const = default;
 };
 
@@ -195,12 +201,26 @@ class Replicas {
 
     // At the end of each turn: hands out what the backlog has.
     void send();
+    // At shutdown, which does not wait for backups: queues the rest of the stream for them.
+    void flush_backups();
     // Something can be sent that was held back when outputs were full.
     [[nodiscard]] bool has_more() const;
     // Several times a second. `leads`: the stream is our own, so that we may put pings into it.
     void tick(bool leads);
 
-    [[nodiscard]] const std::vector<std::unique_ptr<Replica>>& all() const { return replicas_; }
+    // ---- Backups
+
+    // Of replicas and backups.
+    [[nodiscard]] const std::vector<std::unique_ptr<Replica>>& connections() const { return replicas_; }
+    // Connections of replicas and backups that have sent PSYNC or SYNC.
+    [[nodiscard]] std::size_t count_with_backups() const;
+    [[nodiscard]] TimeRecords& time_records() { return time_records_; }
+    [[nodiscard]] const BackupLag& backup_lag() const { return backup_lag_; }
+    void on_demoted() { backup_lag_.on_demoted(); }
+
+    // ---- Replicas, without backups
+
+    [[nodiscard]] const std::vector<Replica*>& all() const { return without_backups_; }
     // Those that asked for the stream.
     [[nodiscard]] std::size_t count() const;
     // Online replicas whose lag, in whole seconds, is at most min-replicas-max-lag.
@@ -233,10 +253,11 @@ class Replicas {
     void detect_field_ttls();
     Error refuse(const Replica& replica);
     [[nodiscard]] SnapshotRequest snapshot_request_of(const Replica& replica) const;
-    void begin_snapshot();
+    void maybe_begin_snapshot(std::int64_t now_us);
+    void begin_snapshot(const SnapshotRequest& wish);
     void begin_full_resync(Replica& replica);
     void end_snapshot(Replica& replica);
-    void feed(Replica& replica);
+    void feed(Replica& replica, std::size_t max_unsent);
     [[nodiscard]] static bool reads_stream(const Replica& replica);
     [[nodiscard]] static bool needs_stream(const Replica& replica);
     [[nodiscard]] std::uint64_t lowest_offset() const;
@@ -252,7 +273,13 @@ class Replicas {
     const Clock& clock_;
     Random& random_;
     std::vector<std::unique_ptr<Replica>> replicas_;
+    std::vector<Replica*> without_backups_;
     StreamTimes times_;
+    TimeRecords time_records_{clock_};
+    BackupLag backup_lag_{clock_};
+    // The offset of a backup's snapshot. The backlog keeps it until the backup's stream connection asks for it.
+    std::optional<std::uint64_t> reserved_offset_;
+    std::int64_t reserved_us_ = 0;
     bool sends_snapshot_ = false;
     std::uint64_t snapshot_bytes_ = 0;
     std::string mark_;                // ends the snapshot for those who take marks

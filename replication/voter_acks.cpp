@@ -53,7 +53,7 @@ const Replica* VoterAcks::find(const Voter& voter) const {
     if (has_left(voter)) return nullptr;
     const bool has_duplicate =
         std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_duplicate(**found, *other); });
-    return has_duplicate ? nullptr : found->get();
+    return has_duplicate ? nullptr : *found;
 }
 
 const Replica* VoterAcks::find_responsive(const Voter& voter) const {
@@ -106,7 +106,7 @@ std::vector<const Replica*> VoterAcks::synced_replicas(std::uint64_t end_offset)
                                replica->acked + kMaxLagBytes >= end_offset;
         if (!is_synced || replica->voter.empty() || replica->port == 0 || replica->host.empty()) continue;
         std::erase_if(out, [&](const Replica* older) { return older->voter == replica->voter; });
-        out.push_back(replica.get());
+        out.push_back(replica);
     }
     return out;
 }

@@ -205,6 +205,7 @@ void Shutdown::stop() {
 bool Shutdown::finish() {
     constexpr std::int64_t kLastWordsUs = 200'000;
     server_.replicator.send();
+    server_.replicator.node().replicas().flush_backups();
     notify_supervisor(server_.settings.process, "STOPPING=1\n");
     if (!server_.settings.network.unix_socket.empty()) log_notice("Removing the unix socket file.");
     server_.listeners.reset();

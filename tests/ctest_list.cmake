@@ -198,7 +198,7 @@ set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_clu
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_slot_migration test_slot_migration_faults test_slot_migration_peers
+set(e2e_plain test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
@@ -208,7 +208,7 @@ set(e2e_plain test_slot_migration test_slot_migration_faults test_slot_migration
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
-               test_replication_peers test_setting_effects test_stream_state)
+               test_replication_peers test_setting_effects test_stream_state test_backup_connection)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log

@@ -58,6 +58,24 @@ groups:
           summary: "{{ $labels.instance }} keeps serving full resyncs."
           remedy: "Raise repl-backlog-size, and the replica class of client-output-buffer-limit."
 
+      # An idle server is archived once a minute.
+      - alert: KeelBackupStale
+        expr: keel_backup_lag_seconds > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest backup of {{ $labels.instance }} is older than 5 minutes."
+          remedy: "Check that keel-backup runs and can write to its archive: journalctl -u keel-backup."
+
+      # A restart resets the lag to -1.
+      - alert: KeelBackupMissing
+        expr: keel_backup_lag_seconds < 0 and max_over_time(keel_backup_lag_seconds[1d]) >= 0 unless on (job, instance) redis_slave_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} had a backup in the last day, but none since it restarted or became primary."
+          remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."
+
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0
         for: 5m

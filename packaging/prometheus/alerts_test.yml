@@ -156,3 +156,36 @@ tests:
             exp_annotations:
               summary: "a has had migrating or importing slots for an hour."
               remedy: "If no reshard is running, finish it with redis-cli --cluster fix."
+
+  - name: a backup stops, while that of an idle server reports once a minute
+    interval: 1m
+    input_series:
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="a"}', values: "5+60x10"}
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="b"}', values: "65x10"}
+    alert_rule_test:
+      - {alertname: KeelBackupStale, eval_time: 4m}
+      - alertname: KeelBackupStale
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "The newest backup of a is older than 5 minutes."
+              remedy: "Check that keel-backup runs and can write to its archive: journalctl -u keel-backup."
+
+  - name: a backup does not return after a restart; b never had one, c became a replica, and that of d returns
+    interval: 1m
+    input_series:
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="a"}', values: "0 stale -1x10"}
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="b"}', values: "-1x12"}
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="c"}', values: "5 -1x11"}
+      - {series: 'redis_slave_info{job="keel", instance="c", master_host="d"}', values: "_ 1x11"}
+      - {series: 'keel_backup_lag_seconds{job="keel", instance="d"}', values: "5 -1 -1 5x9"}
+    alert_rule_test:
+      - {alertname: KeelBackupMissing, eval_time: 6m}
+      - alertname: KeelBackupMissing
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a had a backup in the last day, but none since it restarted or became primary."
+              remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."

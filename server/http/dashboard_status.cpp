@@ -46,7 +46,8 @@ void write_totals(const Server& server, JsonWriter& json) {
         json.member("policy", eviction_policy_name(server));
     });
     json.key("clients").object([&] {
-        const std::size_t replicas = std::min(server.replicator.node().replicas().count(), server.clients.count());
+        const std::size_t replicas =
+            std::min(server.replicator.node().replicas().count_with_backups(), server.clients.count());
         json.member("connected", server.clients.count() - replicas);
         json.member("blocked", server.waiters.count());
         json.member("max", server.settings.clients.max_clients);

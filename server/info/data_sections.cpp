@@ -189,6 +189,13 @@ void write_replicas(const Server& server, MetricSink& out) {
     }
 }
 
+void write_backups(const repl::Replicas& replicas, MetricSink& out) {
+    const auto& connections = replicas.connections();
+    out.field("connected_backups", std::count_if(connections.begin(), connections.end(),
+                                                 [](const auto& one) { return one->is_backup && one->is_online(); }));
+    out.field("backup_lag_seconds", replicas.backup_lag().seconds().value_or(-1));
+}
+
 // The primary knows of each voter whether it confirms.
 std::string voter_connection(const repl::Node& node, const repl::Voter& voter) {
     if (voter.id == node.voters().record().id) return ",self=1";
@@ -235,6 +242,7 @@ void replication(const Server& server, MetricSink& out) {
         out.field("consistency_max_level", level_name(server.replicator.max_level()));
     }
     write_replicas(server, out);
+    write_backups(node.replicas(), out);
     if (const std::string& refusal = server.replicator.node().replicas().last_refusal(); !refusal.empty())
         out.field("replica_last_refused", one_line(refusal));
     const auto& replicas = node.replicas().all();

@@ -83,6 +83,7 @@ struct Replicator::Parts final : repl::Node::Host {
         needs_stream = needed;
         owner.role_.feeds_replicas = needed && !node.follows();
         owner.check_activity();
+        deps.stream.set_time_records(needed ? &node.replicas().time_records() : nullptr);
         deps.stream.look_for_readers();
     }
     void on_became_primary() override;

@@ -115,7 +115,9 @@ bool SnapshotSender::running() const { return deps_.source.running(id_); }
 Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     Pipe data;
     Pipe last_word;
-    by_file_ = wish.sized || !deps_.settings.replication.diskless_sync;
+    // A forkless snapshot delays writes while its reader is slow, which a backup must not cause.
+    const bool may_delay_writes = wish.for_backup && deps_.settings.snapshot.method == Snapshot::Method::forkless;
+    by_file_ = wish.sized || may_delay_writes || !deps_.settings.replication.diskless_sync;
     KEEL_TRY(by_file_ ? open_nameless(deps_.settings.process.directory, data) : data.open());
     if (Status opened = last_word.open(); !opened) {
         ::close(data.from), ::close(data.to);
@@ -203,7 +205,7 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
 }
 
 void SnapshotSender::pace_output(const repl::Replicas& replicas) const {
-    for (const auto& replica : replicas.all()) {
+    for (const auto& replica : replicas.connections()) {
         Session* const session = deps_.clients.find(replica->session);
         if (session != nullptr && replica->state == repl::Replica::State::receiving)
             session->paced_until = session->output_end();

@@ -6,6 +6,7 @@
 
 #include "datatypes/command/effects.h"
 #include "protocol/resp/request_writer.h"
+#include "replication/time_records.h"
 #include "server/core/role.h"
 #include "server/storage/append_log.h"
 #include "server/storage/dependencies.h"
@@ -61,6 +62,18 @@ void CommandStream::end(Session& session, std::uint64_t reply_at) {
     if (said_) deps_.append_log.bind(session, reply_at);
 }
 
+inline void CommandStream::begin_write() {
+    if (time_records_ != nullptr && time_records_->is_active()) [[unlikely]]
+        write_time_record();
+    stream_.begin();
+}
+
+// A transaction or script has the time of its first write.
+[[gnu::noinline]] void CommandStream::write_time_record() {
+    if (!deps_.role.feeds_replicas || in_unit()) return;
+    if (const auto record = time_records_->take_record()) tell_replicas(*record);
+}
+
 void CommandStream::note(const Effects& effects, const Call* call, int db) {
     if (effects.for_replicas()) [[unlikely]] {
         if (!deps_.role.feeds_replicas || call == nullptr) return;
@@ -75,7 +88,7 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     }
     const auto tell = [this](const Rewrite& what) {
         words_.assign(what.words.begin(), what.words.end());
-        stream_.begin();
+        begin_write();
         stream_.command(what.db, words_);
         stream_.end();
         if (tap_) [[unlikely]]
@@ -95,7 +108,7 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
 
 // In the client's words.
 void CommandStream::add(const Call& call, int db) {
-    stream_.begin();
+    begin_write();
     if (deps_.has_renames) {
         const Command& named = call.command->parent() != nullptr ? *call.command->parent() : *call.command;
         words_.assign(call.words.begin(), call.words.end());

@@ -29,6 +29,9 @@ struct Call;
 class Effects;
 class Session;
 struct StorageDependencies;
+namespace repl {
+class TimeRecords;
+}
 
 class CommandStream {
   public:
@@ -55,6 +58,8 @@ class CommandStream {
     // Also shows each write to `tap` as it happens, for a slot migration. Empty: no longer. Only between commands.
     using Tap = std::function<void(int db, std::span<const Bytes> words)>;
     void set_tap(Tap tap);
+    // The source of the records that precede writes in the replication stream. Null: there is no backlog.
+    void set_time_records(repl::TimeRecords* records) { time_records_ = records; }
     // Gives them all that was done so far.
     void hand_over() {
         if (!stream_.bytes().empty()) hand_over_all();
@@ -79,11 +84,14 @@ class CommandStream {
 
   private:
     void hand_over_all();
+    void begin_write();
+    void write_time_record();
     void add(const Call& call, int db);
 
     const StorageDependencies& deps_;
     EffectStream stream_;
     Tap tap_;
+    repl::TimeRecords* time_records_ = nullptr;
     std::uint64_t handed_over_ = 0;
     bool on_ = false;
     int depth_ = 0;

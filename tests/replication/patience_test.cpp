@@ -186,6 +186,22 @@ TEST_CASE("replicas: a replica on a slow line has time to receive the end of its
     CHECK(peer.closed);
 }
 
+TEST_CASE("replicas: the backlog keeps the offset of a backup's snapshot for five seconds") {
+    Primary primary;
+    Peer peer;
+    Replica& backup = primary.greet(peer, {{"capa", "eof"}, {"capa", "keel-backup"}, {"rdb-only", "1"}});
+    REQUIRE(primary.replicas.sync(backup, {}));
+    primary.pass(1);
+    const std::uint64_t offset = backup.offset;
+    primary.replicas.snapshot_ended(true);
+    primary.replicas.remove(backup.session);
+    primary.append(std::string(1 << 20, 'w'));
+    primary.pass(5);
+    CHECK(primary.backlog.can_read(offset));
+    primary.pass(1);
+    CHECK(!primary.backlog.can_read(offset));
+}
+
 TEST_CASE("replicas: nobody is given up because this process stood still") {
     Primary primary;
     Peer peer;

@@ -35,6 +35,11 @@ inline constexpr Metric kReplication[] = {
     describe("With voters: the same for a replica that Sentinel must not discover, because it could be promoted "
              "without an election (Redis, Valkey, or an earlier keel release without voters)"),
     info_only("nonvoting_slave<n>"),
+    describe("Instances of `keel-backup` that receive the replication stream. They do not count as replicas"),
+    gauge("connected_backups", "keel_connected_backups"),
+    describe("Age of the newest restorable time that `keel-backup` has reported. It keeps growing after a disconnect; "
+             "-1 if there was no report since the server started or became a replica"),
+    gauge("backup_lag_seconds", "keel_backup_lag_seconds"),
     describe("Second connections of a dual-channel full resync"),
     gauge("replicas_waiting_psync", "keel_replicas_waiting_psync"),
     describe("Why this server last refused a replica. Only after a refusal"),
