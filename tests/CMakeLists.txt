@@ -4,12 +4,18 @@
 find_package(Catch2 REQUIRED)
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS *_test.cpp support/*.cpp)
 set(tool_sources commands_page.cpp configuration_page.cpp metrics_page.cpp check_aof/checker.cpp check_rdb/checker.cpp check_rdb/inventory.cpp
-                 client/address.cpp client/connection_options.cpp cluster_tool/layout.cpp cluster_tool/options.cpp
+                 cluster_tool/layout.cpp cluster_tool/options.cpp
                  cluster_tool/plan_file.cpp cluster_tool/planner.cpp cluster_tool/slots.cpp cluster_tool/view.cpp
                  cluster_tool/watch_policy.cpp)
+if(TARGET keel_backup)
+  set(tool_libraries keel_backup)  # includes tools/client
+else()
+  list(APPEND tool_sources client/address.cpp client/connection_options.cpp)
+  list(FILTER unit_sources EXCLUDE REGEX "/tests/tools/backup/")
+endif()
 list(TRANSFORM tool_sources PREPEND ${PROJECT_SOURCE_DIR}/tools/)
 add_executable(keel_unit_tests unit_main.cpp sim/model_data.cpp ${unit_sources} ${tool_sources})
-target_link_libraries(keel_unit_tests PRIVATE ${KEEL_LEFT})
+target_link_libraries(keel_unit_tests PRIVATE ${tool_libraries} ${KEEL_LEFT})
 if(Catch2_VERSION VERSION_LESS 3)
   target_link_libraries(keel_unit_tests PRIVATE Catch2::Catch2)
 else()
@@ -32,6 +38,9 @@ set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION 
 
 # Fuzz targets: one program for each fuzz/*_fuzz.cpp.
 file(GLOB fuzz_sources CONFIGURE_DEPENDS fuzz/*_fuzz.cpp)
+if(NOT TARGET keel_backup)
+  list(FILTER fuzz_sources EXCLUDE REGEX "/backup_[^/]*$")
+endif()
 if(KEEL_FUZZ)
   add_custom_target(keel_fuzz_targets)
   foreach(source ${fuzz_sources})
@@ -39,6 +48,9 @@ if(KEEL_FUZZ)
     add_executable(${name} EXCLUDE_FROM_ALL ${source})
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
     target_link_libraries(${name} PRIVATE ${KEEL_LEFT})
+    if(name MATCHES "^backup_")
+      target_link_libraries(${name} PRIVATE keel_backup)
+    endif()
     add_dependencies(keel_fuzz_targets ${name})
   endforeach()
   target_sources(aof_fuzz PRIVATE support/fake_disk.cpp)

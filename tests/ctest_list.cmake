@@ -50,7 +50,7 @@ set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_seed}
-               "background*,block*,child process*,cpu lists*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
+               "background*,backup*,block*,child process*,cpu lists*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
   set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
 
@@ -428,6 +428,9 @@ if(extended)
   set_tests_properties(check PROPERTIES LABELS "check;extended" TIMEOUT 3600 SKIP_RETURN_CODE 77 COST 1500)
   add_cpu_test(dead_code ${KEEL_PYTHON} ${PROJECT_SOURCE_DIR}/tools/dead_code.py --compiler ${CMAKE_CXX_COMPILER})
   set_tests_properties(dead_code PROPERTIES LABELS "check;extended" TIMEOUT 3600 COST 500)
+  if(NOT TARGET keel-backup)
+    set_tests_properties(dead_code PROPERTIES DISABLED ON)  # it needs all programs
+  endif()
   if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
     add_test(NAME gate COMMAND ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
     # Alone: the event loop polls its timers every millisecond, which adds up to 20 instructions to a request in a slow run.

@@ -43,6 +43,12 @@ BUILD_NEEDS=(
     "Lua 5.1, built as C++     | has_header lua5.1/lua.hpp              | liblua5.1-0-dev"
     "Catch2                    | has_header catch2/catch.hpp catch2/catch_all.hpp | catch2"
 )
+# Only keel-backup needs these.
+BACKUP_NEEDS=(
+    "libcurl (keel-backup)     | has_header curl/curl.h                 | libcurl4-openssl-dev"
+    "zstd (keel-backup)        | has_header zstd.h                      | libzstd-dev"
+    "pugixml (keel-backup)     | has_header pugixml.hpp                 | libpugixml-dev"
+)
 TEST_NEEDS=(
     "redis-cli, redis-benchmark and the server to compare with | has_peer   | redis-tools"
     "python3 of the system     | has_python sys                         | python3"
@@ -119,6 +125,7 @@ has_cmake() {
     version=$(cmake --version 2>/dev/null | sed -n '1s/[^0-9]*//p')
     [ -n "$version" ] && [ "$(printf '%s\n3.22\n' "$version" | sort -V | head -1)" = 3.22 ]
 }
+has_backup_libraries() { pkg-config --exists libcurl 'libzstd >= 1.4.0' pugixml; }
 has_compiler() { find_compiler >/dev/null; }
 has_fuzzer()   { find_fuzzer >/dev/null; }
 
