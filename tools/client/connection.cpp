@@ -8,12 +8,14 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "protocol/resp/request_writer.h"
 
@@ -150,17 +152,28 @@ Status Connection::read_more() {
         return tls_ != nullptr ? SSL_read(tls_, buffer, sizeof buffer) : ::recv(socket_, buffer, sizeof buffer, 0);
     };
     KEEL_TRY(const std::size_t size, retry_on_signal(read_some));
+    input_.erase(0, std::exchange(consumed_, 0));
     input_.append(buffer, size);
     return {};
+}
+
+bool Connection::wait_readable(int timeout_ms) const {
+    if (tls_ != nullptr && SSL_pending(tls_) > 0) return true;
+    pollfd wanted{.fd = socket_, .events = POLLIN, .revents = 0};
+    return ::poll(&wanted, 1, timeout_ms) > 0;
 }
 
 Result<ReplyValue> Connection::send(const Command& command) {
     std::string request;
     append_request(request, std::vector<Bytes>{command.begin(), command.end()});
     KEEL_TRY(write(request));
+    return receive();
+}
+
+Result<ReplyValue> Connection::receive() {
     while (true) {
-        const ReplyReader::Outcome outcome = reader_.next(input_);
-        input_.erase(0, reader_.consumed());
+        const ReplyReader::Outcome outcome = reader_.next(input());
+        consume(reader_.consumed());
         if (outcome == ReplyReader::Outcome::complete) return reader_.take();
         if (outcome == ReplyReader::Outcome::error) return Error{"invalid reply: " + reader_.error()};
         KEEL_TRY(read_more());

@@ -44,18 +44,28 @@ class Connection {
     // The server's IP address.
     [[nodiscard]] const std::string& ip() const { return ip_; }
 
+    // ---- For pipelines, and for data that must not be held in memory as a whole
+
+    [[nodiscard]] Status write(Bytes bytes);
+    [[nodiscard]] Result<ReplyValue> receive();
+    // What has been received and not consumed. Valid until the next read.
+    [[nodiscard]] Bytes input() const { return Bytes{input_}.substr(consumed_); }
+    void consume(std::size_t bytes) { consumed_ += bytes; }
+    [[nodiscard]] Status read_more();
+    // Whether read_more() has something to read or to report within this time.
+    [[nodiscard]] bool wait_readable(int timeout_ms) const;
+
   private:
     template <typename Operation>
     Result<std::size_t> retry_on_signal(Operation operation);
     [[nodiscard]] Error io_error(int error_number) const;
-    Status write(Bytes bytes);
-    Status read_more();
 
     int socket_;
     std::string ip_;
     ssl_st* tls_ = nullptr;
     ReplyReader reader_;
     std::string input_;
+    std::size_t consumed_ = 0;  // of input_
 };
 
 class Connector {
