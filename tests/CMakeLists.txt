@@ -5,12 +5,12 @@ find_package(Catch2 REQUIRED)
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS *_test.cpp support/*.cpp)
 set(tool_sources commands_page.cpp configuration_page.cpp metrics_page.cpp check_aof/checker.cpp check_rdb/checker.cpp check_rdb/inventory.cpp
                  cluster_tool/layout.cpp cluster_tool/options.cpp
-                 cluster_tool/plan_file.cpp cluster_tool/planner.cpp cluster_tool/slots.cpp cluster_tool/view.cpp
+                 cluster_tool/plan_file.cpp cluster_tool/planner.cpp
                  cluster_tool/watch_policy.cpp)
 if(TARGET keel_backup)
   set(tool_libraries keel_backup)  # includes tools/client
 else()
-  list(APPEND tool_sources client/address.cpp client/connection_options.cpp)
+  list(APPEND tool_sources client/address.cpp client/connection_options.cpp cluster_tool/slots.cpp cluster_tool/view.cpp)
   list(FILTER unit_sources EXCLUDE REGEX "/tests/tools/backup/")
 endif()
 list(TRANSFORM tool_sources PREPEND ${PROJECT_SOURCE_DIR}/tools/)

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/archive/catalog.h"
+
+#include <algorithm>
+
+namespace keel::backup {
+
+Result<Catalog> Catalog::load(const Archive& archive) {
+    Catalog catalog{archive};
+    KEEL_TRY(archive.store().list([&catalog](const ObjectStore::Entry& entry) {
+        if (const auto name = ObjectName::parse(entry.name)) catalog.add_name(*name).stored_bytes += entry.size;
+    }));
+    KEEL_TRY(catalog.refresh());
+    return catalog;
+}
+
+Timeline& Catalog::add_name(const ObjectName& name) {
+    Timeline& timeline = timelines_[name.timeline];
+    timeline.number = name.timeline;
+    if (name.kind == ObjectName::Kind::log)
+        timeline.logs.insert(name.number);
+    else
+        timeline.base_parts[name.number].insert(name.part);
+    return timeline;
+}
+
+// Also asks for names that were not listed: a listing can miss an object that is created while it runs.
+Result<const Header*> Catalog::header(const ObjectName& name) {
+    if (timelines_.at(name.timeline).defects.contains(name)) return nullptr;
+    if (const auto cached = headers_.find(name); cached != headers_.end()) return &cached->second;
+    KEEL_TRY(Archive::Reading reading, archive_.read_header(name));
+    if (const Defect* const defect = std::get_if<Defect>(&reading)) {
+        record_defect(name, *defect);
+        return nullptr;
+    }
+    add_name(name);
+    return &(headers_[name] = std::get<Header>(std::move(reading)));
+}
+
+Status Catalog::check_last_base(std::int64_t timeline, const Header& log) {
+    const auto& bases = timelines_.at(timeline).base_parts;
+    if (bases.empty() || log.last_base < bases.begin()->first) return {};  // it has expired
+    KEEL_TRY(header(ObjectName::base(timeline, log.last_base)));
+    return {};
+}
+
+void Catalog::record_defect(const ObjectName& name, const Defect& defect) {
+    timelines_.at(name.timeline).defects.emplace(name, defect);
+}
+
+Status Catalog::refresh() {
+    for (auto& [number, timeline] : timelines_) {
+        std::size_t known_defects = 0;
+        std::int64_t known_last_log = 0;
+        do {
+            known_defects = timeline.defects.size();
+            known_last_log = timeline.logs.last();
+            KEEL_TRY(analyze(timeline));
+        } while (timeline.defects.size() != known_defects || timeline.logs.last() != known_last_log);
+    }
+    return {};
+}
+
+Status Catalog::analyze(Timeline& timeline) {
+    timeline.spans.clear();
+    timeline.head = timeline.tail = std::nullopt;
+    if (timeline.logs.last() != 0) {
+        KEEL_TRY(const Header* const head, header(ObjectName::log(timeline.number, timeline.logs.first())));
+        KEEL_TRY(const Header* const tail, header(ObjectName::log(timeline.number, timeline.logs.last())));
+        if (head != nullptr) timeline.head = *head;
+        if (tail != nullptr) {
+            timeline.tail = *tail;
+            KEEL_TRY(check_last_base(timeline.number, *tail));
+        }
+    }
+    for (const auto& [number, parts] : timeline.base_parts) {
+        KEEL_TRY(const Header* const base, complete_base(timeline, number));
+        if (base == nullptr) continue;
+        KEEL_TRY(const std::int64_t last, last_usable_log(timeline, *base));
+        if (last == 0) continue;
+        const ObjectName last_log = ObjectName::log(timeline.number, last);
+        if (headers_.at(last_log).end_offset < base->end_offset) {
+            KEEL_TRY(header(ObjectName::log(timeline.number, last + 1)));  // uploaded before the closing object
+            continue;
+        }
+        if (timeline.spans.empty() || timeline.spans.back().last_log != last_log)
+            timeline.spans.push_back({{}, last_log, headers_.at(last_log), {}, {}});
+        timeline.spans.back().bases.push_back({ObjectName::base(timeline.number, number), *base});
+    }
+    for (Span& span : timeline.spans) {
+        KEEL_TRY(read_exclusions(span));
+    }
+    return {};
+}
+
+Result<const Header*> Catalog::complete_base(Timeline& timeline, std::int64_t number) {
+    const NumberSet& parts = timeline.base_parts.at(number);
+    if (!parts.contains(0)) return nullptr;
+    KEEL_TRY(const Header* const base, header(ObjectName::base(timeline.number, number)));
+    if (base == nullptr) return nullptr;
+    for (std::int64_t part = 1; part <= base->parts; ++part) {
+        const ObjectName name = ObjectName::base(timeline.number, number, part);
+        if (!parts.contains(part)) {
+            KEEL_TRY(header(name));
+        }
+        if (timeline.defects.contains(name)) return nullptr;
+    }
+    return base;
+}
+
+Result<bool> Catalog::is_usable_log(const ObjectName& name, const Header& base) {
+    KEEL_TRY(const Header* const log, header(name));
+    if (log == nullptr) return false;
+    if (log->timeline_id != base.timeline_id) record_defect(name, foreign_object());
+    return log->timeline_id == base.timeline_id;
+}
+
+// 0 if there is none.
+Result<std::int64_t> Catalog::last_usable_log(Timeline& timeline, const Header& base) {
+    const ObjectName first = ObjectName::log(timeline.number, base.first_log);
+    KEEL_TRY(const bool has_first, is_usable_log(first, base));
+    if (!has_first) return 0;
+    std::int64_t end = timeline.logs.next_absent(first.number);
+    for (; end < timeline.logs.last(); end = timeline.logs.next_absent(end)) {
+        KEEL_TRY(const Header* const unlisted, header(ObjectName::log(timeline.number, end)));
+        if (unlisted == nullptr) break;
+    }
+    if (const auto defect = timeline.defects.lower_bound(first); defect != timeline.defects.end())
+        end = std::min(end, defect->first.number);
+    // Usually the first probe succeeds. Without the newest key, thousands of logs at the end are unusable.
+    std::int64_t usable = first.number;
+    for (std::int64_t probe = end - 1; probe > usable; probe = (usable + end) / 2) {
+        KEEL_TRY(const bool is_usable, is_usable_log(ObjectName::log(timeline.number, probe), base));
+        (is_usable ? usable : end) = probe;
+    }
+    return usable;
+}
+
+Status Catalog::read_exclusions(Span& span) {
+    const std::int64_t first = span.bases.front().header.first_log;
+    for (ObjectName name = span.last_log;;) {
+        KEEL_TRY(const Header* const log, header(name));
+        if (log == nullptr) return {};  // refresh() starts over
+        span.exclusions.insert(span.exclusions.end(), log->exclusions.begin(), log->exclusions.end());
+        span.slots.emplace(log->begin_ms + 1, log->slots);
+        if (name.number <= first) return {};
+        name.number = std::max(log->previous_exclusion_log, first);
+    }
+}
+
+}  // namespace keel::backup

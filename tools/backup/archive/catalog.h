@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What an archive contains, derived from a listing and a few headers. There is no index that could disagree with it.
+//
+//     timeline   base A          base B                        base C
+//                log 1 | log 2 | log 3 | log 4 | (missing) | log 6 | log 7
+//                `------------ span ----------´             `--- span ---´
+//
+// Invariants:
+//   1. A span has at least one complete base, and unbroken logs from that base's offset on.
+//   2. After refresh(), no span includes an object with a known defect. Payloads are checked only when they are read,
+//      so spans can shrink during a restore.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "tools/backup/archive/archive.h"
+#include "tools/backup/archive/number_set.h"
+
+namespace keel::backup {
+
+struct Base {
+    ObjectName name;
+    Header header;
+};
+
+struct Span {
+    std::vector<Base> bases;  // oldest first
+    ObjectName last_log;
+    Header last;
+    std::vector<Exclusion> exclusions;
+    std::map<UnixMs, SlotMap> slots;  // by the time from which they apply
+
+    [[nodiscard]] TimeRange times() const { return {bases.front().header.end_ms, last.end_ms}; }
+    [[nodiscard]] bool has_offset(std::int64_t offset) const {
+        return bases.front().header.end_offset <= offset && offset <= last.end_offset;
+    }
+};
+
+struct Timeline {
+    std::int64_t number = 0;
+    std::uint64_t stored_bytes = 0;
+    NumberSet logs;
+    std::map<std::int64_t, NumberSet> base_parts;  // by base; part 0 is the closing object
+    std::map<ObjectName, Defect> defects;
+    std::optional<Header> head;  // of the first and the last log, if those are usable
+    std::optional<Header> tail;
+    std::vector<Span> spans;  // oldest first
+
+    // Whether a log at or beyond that end of `logs` is missing or unusable.
+    [[nodiscard]] bool has_lost_start() const {
+        const auto first = defects.lower_bound(ObjectName::log(number, 0));
+        return first != defects.end() && (logs.first() == 0 || first->first.number <= logs.first());
+    }
+    [[nodiscard]] bool has_lost_end() const {
+        return defects.lower_bound(ObjectName::log(number, logs.last())) != defects.end();
+    }
+    // The span that reaches the last log, or null.
+    [[nodiscard]] const Span* current_span() const {
+        return !spans.empty() && spans.back().last_log.number == logs.last() ? &spans.back() : nullptr;
+    }
+};
+
+[[nodiscard]] inline Defect foreign_object() { return {Defect::Kind::corrupt, "belongs to another backup"}; }
+
+class Catalog {
+  public:
+    [[nodiscard]] static Result<Catalog> load(const Archive& archive);
+
+    [[nodiscard]] const Archive& archive() const { return archive_; }
+    [[nodiscard]] const std::map<std::int64_t, Timeline>& timelines() const { return timelines_; }
+
+    // Null if the object has a defect, which is then recorded.
+    [[nodiscard]] Result<const Header*> header(const ObjectName& name);
+    // Records a defect if the base that this log reports as complete has lost its closing object.
+    [[nodiscard]] Status check_last_base(std::int64_t timeline, const Header& log);
+    void record_defect(const ObjectName& name, const Defect& defect);
+    // Computes the spans again.
+    [[nodiscard]] Status refresh();
+
+  private:
+    explicit Catalog(const Archive& archive) : archive_(archive) {}
+
+    Timeline& add_name(const ObjectName& name);
+    Status analyze(Timeline& timeline);
+    Result<const Header*> complete_base(Timeline& timeline, std::int64_t number);
+    Result<bool> is_usable_log(const ObjectName& name, const Header& base);
+    Result<std::int64_t> last_usable_log(Timeline& timeline, const Header& base);
+    Status read_exclusions(Span& span);
+
+    const Archive& archive_;
+    std::map<std::int64_t, Timeline> timelines_;
+    std::map<ObjectName, Header> headers_;
+};
+
+}  // namespace keel::backup

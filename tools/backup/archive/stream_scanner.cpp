@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/archive/stream_scanner.h"
+
+#include <algorithm>
+
+#include "persistence/rdb/format.h"
+#include "protocol/base/number.h"
+
+namespace keel::backup {
+
+namespace {
+
+constexpr ErrorText kInvalidStream{"the replication stream is not a sequence of commands"};
+
+StreamItem classify_ping(Bytes text) {
+    using Kind = StreamItem::Kind;
+    constexpr Bytes kTime = "keel1 time ";
+    if (text.starts_with(kTime))
+        return {Kind::time_record, std::max<std::int64_t>(parse_integer(text.substr(kTime.size())).value_or(0), 0)};
+    if (text.starts_with("keel1 epoch ")) return {Kind::time_record, 0};  // the new primary may not record times
+    if (text.starts_with(rdb::kSlotMigrationPrefix)) return {.kind = Kind::bookkeeping, .is_migration = true};
+    return {Kind::transient};
+}
+
+StreamItem classify_cluster_command(Bytes subcommand) {
+    using Kind = StreamItem::Kind;
+    if (equal_nocase(subcommand, "setslot")) return {.kind = Kind::transient, .is_migration = true};
+    if (equal_nocase(subcommand, "syncslots")) return {.kind = Kind::bookkeeping, .is_migration = true};
+    return {equal_nocase(subcommand, "failover") ? Kind::transient : Kind::write};
+}
+
+}  // namespace
+
+Result<StreamItem> StreamScanner::scan(Bytes& input) {
+    if (state_ == State::start && (input.starts_with('\n') || input.starts_with('\r'))) {
+        input.remove_prefix(1);
+        return StreamItem{StreamItem::Kind::line_end};
+    }
+    const std::size_t available = input.size();
+    bool is_complete = false;
+    while (!is_complete && !input.empty()) {
+        KEEL_TRY(is_complete, advance(input));
+    }
+    item_bytes_ += static_cast<std::int64_t>(available - input.size());
+    if (!is_complete) return StreamItem{};
+    const std::int64_t bytes = std::exchange(item_bytes_, 0);
+    if (std::exchange(state_, State::start) == State::mark) return StreamItem{StreamItem::Kind::time_mark, number_};
+    StreamItem item = classify();
+    item.stream_bytes = bytes;
+    return item;
+}
+
+// True at the end of an item.
+Result<bool> StreamScanner::advance(Bytes& input) {
+    if (state_ == State::argument) return scan_argument(input);
+    if (state_ == State::start || state_ == State::dollar) {
+        const char type = input.front();
+        if (state_ == State::start ? type != '*' && type != '#' : type != '$') return kInvalidStream;
+        state_ = type == '$' ? State::length : type == '*' ? State::count : State::mark;
+        number_ = 0;
+        input.remove_prefix(1);
+    }
+    KEEL_TRY(const bool has_number, scan_number(input));
+    if (!has_number || state_ == State::mark) return has_number;
+    if (state_ == State::length) {
+        number_ += 2;
+        state_ = State::argument;
+        return scan_argument(input);
+    }
+    if (number_ == 0) return kInvalidStream;
+    argument_count_ = static_cast<std::size_t>(number_);
+    argument_index_ = 0;
+    for (std::string& word : words_) word.clear();
+    state_ = State::dollar;
+    return false;
+}
+
+Result<bool> StreamScanner::scan_number(Bytes& input) {
+    while (!input.empty()) {
+        const char c = input.front();
+        input.remove_prefix(1);
+        if (c == '\n') return true;
+        if (c == '\r') continue;
+        if (c < '0' || c > '9' || number_ > std::int64_t{1} << 50) return kInvalidStream;
+        number_ = number_ * 10 + (c - '0');
+    }
+    return false;
+}
+
+bool StreamScanner::scan_argument(Bytes& input) {
+    constexpr std::size_t kKeptBytes = 26;
+    const auto remaining = static_cast<std::size_t>(number_);
+    const std::size_t size = std::min(remaining, input.size());
+    if (argument_index_ < words_.size() && remaining > 2) {
+        std::string& word = words_[argument_index_];
+        word.append(input.data(), std::min({size, remaining - 2, kKeptBytes - word.size()}));
+    }
+    input.remove_prefix(size);
+    number_ -= static_cast<std::int64_t>(size);
+    if (number_ > 0) return false;
+    state_ = State::dollar;
+    return ++argument_index_ == argument_count_;
+}
+
+StreamItem StreamScanner::classify() {
+    using Kind = StreamItem::Kind;
+    const auto is = [name = Bytes{words_[0]}](Bytes command) { return equal_nocase(name, command); };
+    if (is("ping")) return classify_ping(words_[1]);
+    if (is("select"))
+        return {Kind::select, std::clamp<std::int64_t>(parse_integer(words_[1]).value_or(0), 0, INT32_MAX)};
+    if (is("multi") || is("exec")) {
+        in_transaction_ = is("multi");
+        return {Kind::bookkeeping};
+    }
+    if (is("replconf") || is("publish") || is("spublish")) return {Kind::transient};
+    if (is("flushall")) return {Kind::flushall};
+    if (is("flushdb")) return {Kind::flushdb};
+    if (is("cluster")) return classify_cluster_command(words_[1]);
+    return {.kind = Kind::write, .is_migration = is("restore-asking") || is("trimslots")};
+}
+
+}  // namespace keel::backup

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The commands of keel-backup. An error means exit status 1.
+#pragma once
+
+#include "tools/backup/archive/catalog.h"
+#include "tools/backup/options.h"
+
+namespace keel::backup {
+
+[[nodiscard]] Status run_backup(const Options& options);
+[[nodiscard]] Status list_archive(Catalog& catalog);
+[[nodiscard]] Status report_status(const Options& options, const Catalog& catalog);
+[[nodiscard]] Status restore_archive(const Options& options, Catalog& catalog);
+[[nodiscard]] Status verify_archive(const Options& options, Catalog& catalog);
+
+// The summary of list and verify.
+void print_coverage(const Catalog& catalog);
+[[nodiscard]] Status check_for_defects(const Catalog& catalog);
+
+}  // namespace keel::backup

@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/options.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+
+#include "persistence/posix_file_system.h"
+#include "protocol/base/number.h"
+#include "protocol/base/words.h"
+#include "tools/backup/server_url.h"
+#include "tools/backup/time_text.h"
+
+namespace keel::backup {
+
+namespace {
+
+constexpr Bytes kUsage = R"(usage: keel-backup COMMAND ARCHIVE [OPTION...]
+
+Continuous backup and point-in-time restore for keel, Redis and Valkey.
+ARCHIVE is a directory or s3://BUCKET/PREFIX. ADDRESS is HOST:PORT or redis[s]://[USER:PASSWORD@]HOST[:PORT].
+
+run: archive snapshots and all writes, until SIGTERM or SIGINT
+  --server ADDRESS         a server; repeat it for each member of a replication group
+  --sentinel ADDRESS       or a Sentinel; may be repeated
+  --name NAME              the name under which the Sentinels monitor the primary
+  --sentinel-user NAME, --sentinel-pass PASSWORD
+  --cluster ADDRESS        or a node of a cluster; may be repeated
+  --interval DURATION      how often writes are uploaded (5s); the units are ms, s, m, h and d
+  --base-interval DURATION how often a new snapshot is taken (1d)
+  --keep DURATION          how far back a restore stays possible (7d)
+  --spool-size SIZE        how much data may wait for its upload (1gb)
+
+list: show the restorable times, gaps and flushes
+
+restore: restore the newest state, or the one selected by
+  --at TIME                such as 2026-03-05T14:32:10+01:00, 2026-03-05T13:32:10.250Z or @1772717530
+  --before-flush           just before the last FLUSHALL or FLUSHDB
+  --offset N               a replication offset
+  --timeline N             use only this timeline; in a cluster, that is one shard
+ to one of
+  --dir DIRECTORY          a new or empty directory, which receives an AOF
+  --into ADDRESS           a running server or cluster
+  --db N, --match PATTERN  with --into: only these keys
+  --replace                with --into: overwrite keys that exist
+
+verify: check every object
+  --load                   also load the newest state into a temporary server
+
+status: fail if the newest restorable time is too old
+  --max-age DURATION       the limit (2m)
+
+General options:
+  --config FILE            read lines of the form "option value", and "archive ARCHIVE"
+  --key-file FILE          encrypt with the first key in the file, and decrypt with any
+  --spool-dir DIRECTORY    for temporary files ($TMPDIR, or /var/tmp)
+  --server-program FILE    the keel-server for --into and --load (next to keel-backup, or on the PATH)
+  --endpoint URL           the S3 service, if it is not AWS
+  --region NAME            the S3 region
+  --credentials-file FILE  S3 credentials in the format of ~/.aws/credentials, instead of the AWS_* variables
+  --s3-cacert FILE         the CA certificate that verifies the S3 service
+  --help, --version
+
+)";
+
+constexpr Bytes kActionNames[] = {"run", "list", "restore", "verify", "status"};
+
+template <typename Field>
+Status set_text(Field& field, Bytes value) {
+    if (value.empty()) return Error{"the value is empty"};
+    field = std::string{value};
+    return {};
+}
+
+Status set_flag(bool& field) {
+    field = true;
+    return {};
+}
+
+Status set_duration(std::int64_t& field, Bytes value) {
+    field = parse_duration(value).value_or(0);
+    if (field < 10) return Error{fmt::format("{} is not a duration of 10ms or more, such as 5s or 7d", quoted(value))};
+    return {};
+}
+
+Status set_number(std::optional<std::int64_t>& field, Bytes value) {
+    field = parse_integer(value);
+    if (field.value_or(-1) < 0) return Error{fmt::format("{} is not an integer of 0 or more", quoted(value))};
+    return {};
+}
+
+Status set_time(Options& options, Bytes value) {
+    options.target.time = parse_time(value);
+    if (options.target.time) return {};
+    return Error{fmt::format("{} is not a time with a time zone, such as 2026-03-05T14:32:10Z", quoted(value))};
+}
+
+Status set_spool_size(Options& options, Bytes value) {
+    options.spool_bytes = parse_memory(value).value_or(0);
+    if (options.spool_bytes < 1'000'000) return Error{fmt::format("{} is not a size of 1mb or more", quoted(value))};
+    return {};
+}
+
+Status set_address(client::Address& address, Options& options, Bytes value, bool is_sentinel = false) {
+    KEEL_TRY(const ServerUrl url, parse_server_url(value, is_sentinel ? 26379 : 6379));
+    address = url.address;
+    options.connection.tls = options.connection.tls || url.tls;
+    if (!url.password) return {};
+    (is_sentinel ? options.sentinel_user : options.connection.user) = url.user;
+    (is_sentinel ? options.sentinel_password : options.connection.password) = url.password;
+    return {};
+}
+
+struct OptionSpec {
+    Bytes name;
+    std::optional<Action> only_for;
+    Status (*apply)(Options& options, Bytes value);
+    bool is_flag = false;
+};
+
+constexpr OptionSpec kOptionSpecs[] = {
+    {"--archive", {}, [](Options& o, Bytes v) { return set_text(o.store.location, v); }},
+    {"--key-file", {}, [](Options& o, Bytes v) { return set_text(o.key_file, v); }},
+    {"--spool-dir", {}, [](Options& o, Bytes v) { return set_text(o.spool_directory, v); }},
+    {"--server-program", {}, [](Options& o, Bytes v) { return set_text(o.server_program, v); }},
+    {"--endpoint", {}, [](Options& o, Bytes v) { return set_text(o.store.endpoint, v); }},
+    {"--region", {}, [](Options& o, Bytes v) { return set_text(o.store.region, v); }},
+    {"--credentials-file", {}, [](Options& o, Bytes v) { return set_text(o.store.credentials_file, v); }},
+    {"--s3-cacert", {}, [](Options& o, Bytes v) { return set_text(o.store.ca_file, v); }},
+    {"--server", Action::run, [](Options& o, Bytes v) { return set_address(o.servers.emplace_back(), o, v); }},
+    {"--sentinel", Action::run,
+     [](Options& o, Bytes v) { return set_address(o.sentinels.emplace_back(), o, v, true); }},
+    {"--cluster", Action::run, [](Options& o, Bytes v) { return set_address(o.cluster_nodes.emplace_back(), o, v); }},
+    {"--name", Action::run, [](Options& o, Bytes v) { return set_text(o.primary_name, v); }},
+    {"--sentinel-user", Action::run, [](Options& o, Bytes v) { return set_text(o.sentinel_user, v); }},
+    {"--sentinel-pass", Action::run, [](Options& o, Bytes v) { return set_text(o.sentinel_password, v); }},
+    {"--interval", Action::run, [](Options& o, Bytes v) { return set_duration(o.interval_ms, v); }},
+    {"--base-interval", Action::run, [](Options& o, Bytes v) { return set_duration(o.base_interval_ms, v); }},
+    {"--keep", Action::run, [](Options& o, Bytes v) { return set_duration(o.keep_ms, v); }},
+    {"--spool-size", Action::run, set_spool_size},
+    {"--at", Action::restore, set_time},
+    {"--before-flush", Action::restore, [](Options& o, Bytes) { return set_flag(o.target.before_flush); }, true},
+    {"--offset", Action::restore, [](Options& o, Bytes v) { return set_number(o.target.offset, v); }},
+    {"--timeline", Action::restore, [](Options& o, Bytes v) { return set_number(o.target.timeline, v); }},
+    {"--dir", Action::restore, [](Options& o, Bytes v) { return set_text(o.directory, v); }},
+    {"--into", Action::restore, [](Options& o, Bytes v) { return set_address(o.into.emplace(), o, v); }},
+    {"--db", Action::restore, [](Options& o, Bytes v) { return set_number(o.database, v); }},
+    {"--match", Action::restore, [](Options& o, Bytes v) { return set_text(o.pattern, v); }},
+    {"--replace", Action::restore, [](Options& o, Bytes) { return set_flag(o.replace); }, true},
+    {"--load", Action::verify, [](Options& o, Bytes) { return set_flag(o.load); }, true},
+    {"--max-age", Action::status, [](Options& o, Bytes v) { return set_duration(o.max_age_ms, v); }},
+};
+
+struct Setting {
+    std::string name;  // with dashes
+    std::string value;
+};
+
+const OptionSpec* find_spec(Bytes name) {
+    const auto* const found = std::ranges::find(kOptionSpecs, name, &OptionSpec::name);
+    return found == std::end(kOptionSpecs) ? nullptr : found;
+}
+
+Result<bool> takes_value(Bytes name) {
+    if (const OptionSpec* const spec = find_spec(name)) return !spec->is_flag;
+    client::ConnectionOptions scratch;
+    const int arguments = client::parse_connection_option(name, "1", scratch).value_or(0);
+    if (arguments == 0) return Error{"unknown option " + quoted(name.substr(0, name.find('=')))};
+    return arguments == 2;
+}
+
+bool applies_to(Bytes name, Action action) {
+    const OptionSpec* const spec = find_spec(name);
+    return spec == nullptr || spec->only_for.value_or(action) == action;
+}
+
+Status apply_setting(const Setting& setting, Options& options) {
+    const OptionSpec* const spec = find_spec(setting.name);
+    if (spec == nullptr) {
+        KEEL_TRY(client::parse_connection_option(setting.name, setting.value, options.connection));
+        return {};
+    }
+    const Status applied = spec->apply(options, setting.value);
+    return applied ? Status{} : Error{fmt::format("{}: {}", setting.name, applied.error().text())};
+}
+
+// A comment may follow the value, and the value itself may begin with '#'.
+Result<std::vector<std::string>> split_config_line(Bytes line) {
+    std::vector<std::string> words;
+    if (line.size() > 8192) return Error{"the line is longer than 8192 bytes"};
+    for (std::size_t at = line.find('#', 1); at != Bytes::npos; at = line.find('#', at + 1)) {
+        const bool follows_blank = line[at - 1] == ' ' || line[at - 1] == '\t';
+        if (follows_blank && split_words(line.substr(0, at), words) && words.size() == 2) return words;
+    }
+    if (!split_words(line, words) || words.empty()) return Error{"unbalanced quotes"};
+    return words;
+}
+
+Status apply_config_line(Bytes line, const std::set<std::string>& overridden, Options& options) {
+    const std::size_t first = line.find_first_not_of(" \t\r");
+    if (first == Bytes::npos || line[first] == '#') return {};
+    KEEL_TRY(const std::vector<std::string> words, split_config_line(line));
+    const Setting setting{(words[0].size() == 1 ? "-" : "--") + lower(words[0]), words.back()};
+    KEEL_TRY(const bool has_value, takes_value(setting.name));
+    if (has_value && words.size() != 2) return Error{words[0] + " needs one value; quote it if it has spaces"};
+    if (!has_value && words.size() > 1) {
+        if (words.size() == 2 && equal_nocase(words[1], "no")) return {};
+        if (words.size() > 2 || !equal_nocase(words[1], "yes")) return Error{words[0] + " must be yes or no"};
+    }
+    if (overridden.contains(setting.name) || !applies_to(setting.name, options.action)) return {};
+    return apply_setting(setting, options);
+}
+
+Status apply_config_file(const std::string& path, const std::set<std::string>& overridden, Options& options) {
+    KEEL_TRY(const std::string content, read_file(system_files(), path, 1U << 20U));
+    Bytes rest = content;
+    if (rest.find('\0') != Bytes::npos) return Error{path + " is not a text file in UTF-8"};
+    if (rest.starts_with("\xEF\xBB\xBF")) rest.remove_prefix(3);
+    const char line_end = rest.find('\n') == Bytes::npos ? '\r' : '\n';
+    for (int number = 1; !rest.empty(); ++number) {
+        const Bytes line = rest.substr(0, rest.find(line_end));
+        rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+        if (const Status applied = apply_config_line(line, overridden, options); !applied)
+            return Error{fmt::format("{}, line {}: {}", path, number, applied.error().text())};
+    }
+    return {};
+}
+
+Result<std::vector<Setting>> split_arguments(std::span<const std::string> arguments) {
+    std::vector<Setting> settings;
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const std::string& argument = arguments[i];
+        if (!argument.starts_with('-')) {
+            settings.push_back({"--archive", argument});
+            continue;
+        }
+        const std::size_t equals = argument.find('=');
+        Setting& setting = settings.emplace_back(Setting{argument.substr(0, equals), ""});
+        KEEL_TRY(const bool has_value, setting.name == "--config" ? Result<bool>{true} : takes_value(setting.name));
+        if (equals != std::string::npos) {
+            if (!has_value) return Error{setting.name + " takes no value"};
+            setting.value = argument.substr(equals + 1);
+        } else if (has_value) {
+            if (++i == arguments.size()) return Error{setting.name + " needs a value"};
+            setting.value = arguments[i];
+        }
+    }
+    return settings;
+}
+
+Status apply_settings(const std::vector<Setting>& settings, Options& options) {
+    const std::set<std::string> sources{"--server", "--sentinel", "--cluster"};
+    std::set<std::string> given;
+    for (const auto& [name, value] : settings) {
+        if (!applies_to(name, options.action))
+            return Error{
+                fmt::format("{} is not an option of '{}'", name, kActionNames[static_cast<int>(options.action)])};
+        if (sources.contains(name))
+            given.insert(sources.begin(), sources.end());
+        else if (!given.insert(name).second)
+            return Error{(name == "--archive" ? "the archive" : name) + " is given twice"};
+    }
+    if (const auto file = std::ranges::find(settings, "--config", &Setting::name); file != settings.end()) {
+        KEEL_TRY(apply_config_file(file->value, given, options));
+    }
+    for (const Setting& setting : settings) {
+        if (setting.name == "--config") continue;
+        KEEL_TRY(apply_setting(setting, options));
+    }
+    return {};
+}
+
+Status check_combination(const Options& options) {
+    if (options.store.location.empty()) return Error{"the archive is missing: name a directory or s3://BUCKET/PREFIX"};
+    if (options.action == Action::run) {
+        if (!options.servers.empty() + !options.sentinels.empty() + !options.cluster_nodes.empty() != 1)
+            return Error{"'run' needs exactly one of --server, --sentinel and --cluster"};
+        if (options.sentinels.empty() != options.primary_name.empty())
+            return Error{"--sentinel and --name need each other"};
+        if (options.sentinel_password && options.sentinels.empty()) return Error{"--sentinel-pass needs --sentinel"};
+        if (!options.sentinel_user.empty() && !options.sentinel_password)
+            return Error{"--sentinel-user needs --sentinel-pass"};
+    } else if (options.action == Action::restore) {
+        const Target& target = options.target;
+        if (options.directory.empty() != options.into.has_value())
+            return Error{"'restore' needs exactly one of --dir and --into"};
+        if (target.time.has_value() + target.offset.has_value() + target.before_flush > 1)
+            return Error{"--at, --offset and --before-flush exclude each other"};
+        if (!options.into && (options.database || options.pattern || options.replace))
+            return Error{"--db, --match and --replace need --into"};
+    }
+    return {};
+}
+
+}  // namespace
+
+std::string usage_text() {
+    return fmt::format("{}{}\nThe exit status is 1 after a failure, and 2 for invalid options.\n", kUsage,
+                       client::kConnectionUsage);
+}
+
+Result<Options> parse_options(std::span<const std::string> arguments) {
+    Options options;
+    if (arguments.empty()) return Error{"the command is missing"};
+    const auto is_help = [](Bytes argument) { return argument == "--help" || argument == "-h"; };
+    if (arguments[0] == "help" || std::ranges::any_of(arguments, is_help)) return options;
+    if (arguments[0] == "--version" || arguments[0] == "-v") {
+        options.action = Action::version;
+        return options;
+    }
+    const auto* const action = std::ranges::find(kActionNames, Bytes{arguments[0]});
+    if (action == std::end(kActionNames))
+        return Error{"the first argument must be run, list, restore, verify or status"};
+    options.action = static_cast<Action>(action - std::begin(kActionNames));
+    const char* const temporary = std::getenv("TMPDIR");
+    options.spool_directory = temporary != nullptr && *temporary != '\0' ? temporary : "/var/tmp";
+
+    KEEL_TRY(const auto settings, split_arguments(arguments.subspan(1)));
+    KEEL_TRY(apply_settings(settings, options));
+    KEEL_TRY(check_combination(options));
+    if (options.action == Action::run || options.into) {
+        KEEL_TRY(client::complete_connection_options(options.connection));
+    }
+    return options;
+}
+
+}  // namespace keel::backup

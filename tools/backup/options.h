@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The command line of keel-backup, and its configuration file, which has the same options without their dashes.
+// The command line takes precedence. Options in the file that belong to other commands are skipped.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "tools/backup/archive/target.h"
+#include "tools/backup/store/object_store.h"
+#include "tools/client/address.h"
+#include "tools/client/connection_options.h"
+
+namespace keel::backup {
+
+enum class Action : std::uint8_t { run, list, restore, verify, status, help, version };
+
+struct Options {
+    Action action = Action::help;
+    StoreOptions store;
+    std::string key_file;
+    std::string spool_directory;
+    client::ConnectionOptions connection;
+
+    // run
+    std::vector<client::Address> servers;
+    std::vector<client::Address> sentinels;
+    std::vector<client::Address> cluster_nodes;
+    std::string primary_name;
+    std::string sentinel_user;
+    std::optional<std::string> sentinel_password;
+    std::int64_t interval_ms = 5000;
+    std::int64_t base_interval_ms = 86'400'000;
+    std::int64_t keep_ms = 7 * 86'400'000;
+    std::uint64_t spool_bytes = 1U << 30U;
+
+    // restore
+    Target target;
+    std::string directory;
+    std::optional<client::Address> into;
+    std::optional<std::int64_t> database;
+    std::optional<std::string> pattern;
+    bool replace = false;
+    std::string server_program;
+
+    bool load = false;                  // verify
+    std::int64_t max_age_ms = 120'000;  // status
+};
+
+[[nodiscard]] std::string usage_text();
+[[nodiscard]] Result<Options> parse_options(std::span<const std::string> arguments);
+
+}  // namespace keel::backup

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/restore/destination.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "datatypes/keyspace/slot.h"
+#include "tools/backup/requests.h"
+
+namespace keel::backup {
+
+Result<Destination> Destination::inspect(const client::ConnectionOptions& options, const client::Address& address) {
+    Destination destination;
+    KEEL_TRY(destination.connector_, client::Connector::create(options));
+    if (const Status read = destination.read_topology(address); !read)
+        return Error{fmt::format("cannot restore into {}: {}", address.text(), read.error().text())};
+    return destination;
+}
+
+Status Destination::read_topology(const client::Address& address) {
+    KEEL_TRY(const auto connection, connector_.connect(address));
+    KEEL_TRY(const client::InfoFields info, read_info(*connection, "default"));
+    if (!info.values.contains("keel_version") && std::strtol(info.text("valkey_version").c_str(), nullptr, 10) >= 9)
+        dump_format_ = "valkey-9";
+    if (info.text("cluster_enabled") != "1") {
+        if (info.text("role").empty()) return Error{"it is not a data server"};
+        if (info.text("role") != "master")
+            return Error{fmt::format("it is a replica of {}:{}", info.text("master_host"), info.text("master_port"))};
+        primaries_ = {address};
+        return {};
+    }
+    KEEL_TRY(const cluster_tool::View view, read_cluster_view(*connection, address));
+    for (const cluster_tool::NodeLine& line : view.nodes) {
+        for (const unsigned slot : cluster_tool::slots_in(line.slots)) move_slot(slot, line.address);
+    }
+    return primaries_.empty() ? Error{"its cluster has no assigned slots"} : Status{};
+}
+
+const client::Address& Destination::primary_of(Bytes key) const {
+    return primaries_[slot_owners_.empty() ? 0 : slot_owners_[slot_of(key)]];
+}
+
+void Destination::move_slot(std::size_t slot, const client::Address& primary) {
+    const auto index = static_cast<std::size_t>(std::ranges::find(primaries_, primary) - primaries_.begin());
+    if (index == primaries_.size()) primaries_.push_back(primary);
+    slot_owners_.resize(kSlotCount);
+    slot_owners_[slot] = index;
+}
+
+Result<Destination::Node*> Destination::node(const client::Address& address, std::int64_t database) {
+    Node& node = nodes_[{address.port, address.host}];
+    if (!node.connection) {
+        auto connection = connector_.connect(address);
+        if (!connection)
+            return Error{fmt::format("cannot connect to {}: {}", address.text(), connection.error().text())};
+        node = {address, *std::move(connection)};
+    }
+    if (node.database != database) {
+        if (const auto selected = request(*node.connection, {"SELECT", integer_text(database)}); !selected)
+            return Error{fmt::format("cannot restore database {} into {}: {}", database, address.text(),
+                                     selected.error().text())};
+        node.database = database;
+    }
+    return &node;
+}
+
+}  // namespace keel::backup

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/restore/scratch_server.h"
+
+#include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+
+#include "persistence/posix_file_system.h"
+#include "protocol/base/words.h"
+#include "tools/backup/progress.h"
+#include "tools/backup/requests.h"
+
+namespace keel::backup {
+
+Result<std::string> find_server_program(const std::string& configured) {
+    namespace fs = std::filesystem;
+    std::error_code ignored;
+    std::vector<fs::path> candidates{configured};
+    if (configured.empty()) {
+        const fs::path own = fs::read_symlink("/proc/self/exe", ignored).parent_path();
+        candidates = {own / "keel-server"};
+        if (own.filename() == "tools") candidates.push_back(own.parent_path() / "keel-server");  // a build directory
+        const char* const path = std::getenv("PATH");
+        for (const Bytes directory : client::split(path != nullptr ? path : "", ":"))
+            candidates.push_back(fs::path{directory} / "keel-server");
+    }
+    for (const fs::path& candidate : candidates) {
+        if (fs::is_regular_file(candidate, ignored) && ::access(candidate.c_str(), X_OK) == 0)
+            return fs::absolute(candidate, ignored).string();
+    }
+    if (!configured.empty()) return Error{fmt::format("--server-program: {} is not an executable file", configured)};
+    return Error{"this needs the program keel-server: install it, or name it with --server-program"};
+}
+
+ScratchServer::~ScratchServer() {
+    if (pid_ <= 0) return;
+    ::kill(pid_, SIGKILL);
+    ::waitpid(pid_, nullptr, 0);
+}
+
+// The archive does not know the server's `databases`, and each database costs memory.
+Status ScratchServer::load() {
+    for (int databases = 1 << 10;; databases <<= 5) {
+        KEEL_TRY(spawn(databases));
+        Status loaded = await_loading();
+        if (loaded || pid_ != 0 || databases >= 1 << 20 || loaded.error().text().find("database") == Bytes::npos)
+            return loaded;
+    }
+}
+
+Status ScratchServer::spawn(int databases) {
+    constexpr Bytes kSettings =
+        "--port 0 --unixsocket socket --appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0 "
+        "--aof-load-truncated no --propagation-error-behavior panic --proto-max-bulk-len 1024gb --loglevel warning";
+    std::vector<std::string> arguments{program_, "--save", "", "--databases", std::to_string(databases)};
+    for (const Bytes word : client::split(kSettings, " ")) arguments.emplace_back(word);
+    std::vector<char*> pointers(arguments.size() + 1);
+    std::ranges::transform(arguments, pointers.begin(), [](std::string& argument) { return argument.data(); });
+    const pid_t parent = ::getpid();
+    pid_ = ::fork();
+    if (pid_ < 0) return io_error("cannot start", program_, errno);
+    if (pid_ > 0) return {};
+
+    if (::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent || ::chdir(directory_.c_str()) != 0)
+        ::_exit(127);
+    // If memory runs out, the kernel should end this server and not a live one on the same machine.
+    const int score = ::open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    [[maybe_unused]] const ssize_t written = ::write(score, "1000", 4);
+    const int log = ::open("log", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (::dup2(log, STDOUT_FILENO) >= 0 && ::dup2(log, STDERR_FILENO) >= 0) ::execv(pointers[0], pointers.data());
+    ::_exit(127);
+}
+
+// Through a descriptor, because the directory's path may be too long for a socket address.
+void ScratchServer::try_connect() {
+    const int directory = ::open(directory_.c_str(), O_PATH | O_CLOEXEC);
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    fmt::format("/proc/self/fd/{}/socket", directory).copy(address.sun_path, sizeof address.sun_path - 1);
+    const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    connection_ = std::make_unique<client::Connection>(socket, "");
+    if (::connect(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) connection_.reset();
+    ::close(directory);
+}
+
+Status ScratchServer::await_loading() {
+    Progress progress{"Loading into a temporary server"};
+    for (std::int64_t reached_ms = steady_ms(); sleep_unless(g_interrupted, 20);) {
+        if (int status = 0; ::waitpid(pid_, &status, WNOHANG) == pid_) {
+            pid_ = 0;
+            return describe_exit(status);
+        }
+        if (steady_ms() - reached_ms > 60'000) return Error{"the temporary server accepts no connection"};
+        try_connect();
+        if (!connection_) continue;
+        const auto info = read_info(*connection_, "persistence");
+        reached_ms = steady_ms();
+        if (!info) continue;
+        if (info->text("loading") == "0") return {};
+        KEEL_TRY(progress.update(static_cast<std::int64_t>(info->number("loading_loaded_perc")), 100));
+    }
+    return kInterrupted;
+}
+
+Error ScratchServer::describe_exit(int status) const {
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
+        return Error{"the temporary server was killed; it needs memory for all data of the server or shard"};
+    const std::string log = read_file(system_files(), join_path(directory_, "log"), 16U << 20U).value_or("");
+    std::vector<Bytes> lines = client::split(log, "\n");
+    if (lines.size() > 2) lines.erase(lines.begin(), lines.end() - 2);
+    return Error{fmt::format("{} cannot load the restored data: {}", program_, joined(lines, " "))};
+}
+
+Result<std::map<std::int64_t, std::int64_t>> ScratchServer::count_keys() {
+    KEEL_TRY(const client::InfoFields info, read_info(*connection_, "keyspace"));
+    std::map<std::int64_t, std::int64_t> counts;
+    for (const auto& [name, value] : info.values) {
+        const auto database = name.starts_with("db") ? parse_integer(name.substr(2)) : std::nullopt;
+        if (database) counts[*database] = parse_integer(client::InfoFields{value, ",", '='}.text("keys")).value_or(0);
+    }
+    return counts;
+}
+
+}  // namespace keel::backup

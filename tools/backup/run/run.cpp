@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// keel-backup run: keeps one Follower for each primary, and applies the retention period.
+#include <sys/resource.h>
+
+#include <list>
+
+#include "protocol/base/random.h"
+#include "tools/backup/commands.h"
+#include "tools/backup/interrupt.h"
+#include "tools/backup/run/discovery.h"
+#include "tools/backup/run/follower.h"
+#include "tools/backup/run/retention.h"
+
+namespace keel::backup {
+
+namespace {
+
+// Every spooled object is an open file.
+void raise_file_limit() {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+Status probe_store(const Archive& archive) {
+    const std::string name = "probe-" + secret_hex(16);
+    KEEL_TRY(TempFile content, archive.create_temp_file());
+    KEEL_TRY(content.append("keel-backup tests its permissions with this object\n"));
+    KEEL_TRY(archive.store().create(name, content));
+    KEEL_TRY(const bool has_overwritten, archive.store().create(name, content));
+    if (has_overwritten)
+        log_warning(
+            "The storage service ignores If-None-Match: make sure that only one keel-backup writes to this archive");
+    if (const Status removed = archive.store().remove(name); !removed)
+        log_warning("Cannot delete objects, so --keep will have no effect: {}", single_line(removed.error().text()));
+    return {};
+}
+
+Result<std::unique_ptr<Timelines>> load_timelines(const Archive& archive) {
+    KEEL_TRY(const Catalog catalog, Catalog::load(archive));
+    for (auto entry = catalog.timelines().rbegin(); entry != catalog.timelines().rend() && !entry->second.tail;
+         ++entry) {
+        for (const auto& [name, defect] : entry->second.defects) {
+            if (defect.kind == Defect::Kind::wrong_key || defect.kind == Defect::Kind::newer_format)
+                return Error{fmt::format("cannot continue the archive: {} {}", name.text(), defect.text)};
+        }
+    }
+    return std::make_unique<Timelines>(catalog);
+}
+
+void retain_periodically(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
+    const std::int64_t keep_ms = context.options.keep_ms;
+    do {
+        const Status applied = apply_retention(archive, context.timelines, keep_ms);
+        if (!applied && !aborted && !g_interrupted)
+            log_warning("Cannot delete expired objects: {}", single_line(applied.error().text()));
+    } while (sleep_unless(aborted, std::clamp<std::int64_t>(keep_ms / 10, 200, 3'600'000)));
+}
+
+// A former primary's follower ends first, so that the successor can continue its timeline.
+void update_followers(RunContext& context, std::list<Follower>& followers,
+                      const std::vector<client::Address>& primaries) {
+    const auto is_former = [&](const Follower& one) {
+        return std::ranges::find(primaries, one.address()) == primaries.end();
+    };
+    for (Follower& follower : followers) {
+        if (is_former(follower)) follower.stop();
+    }
+    followers.remove_if(is_former);
+    for (const client::Address& primary : primaries) {
+        if (std::ranges::find(followers, primary, &Follower::address) == followers.end())
+            followers.emplace_back(context, primary);
+    }
+}
+
+void follow_primaries(RunContext& context, Discovery& discovery, const std::atomic<bool>& aborted) {
+    std::list<Follower> followers;
+    RepeatedWarning warning;
+    do {
+        if (const auto primaries = discovery.primaries()) {
+            warning.clear();
+            update_followers(context, followers, *primaries);
+        } else if (!g_interrupted) {
+            warning.report("Cannot find the primary; retrying", primaries.error());
+        }
+    } while (!aborted && sleep_unless(g_interrupted, context.poll_period_ms()));
+    update_followers(context, followers, {});
+}
+
+Status finish_uploads(const RunContext& context, const std::atomic<bool>& aborted) {
+    const std::int64_t end_ms = steady_ms() + 30'000;
+    while (context.logs.spooled_objects() > 0 && steady_ms() < end_ms && sleep_unless(aborted, 20)) continue;
+    KEEL_TRY(context.logs.status());
+    KEEL_TRY(context.bases.status());
+    if (const std::size_t count = context.logs.spooled_objects(); count > 0)
+        return Error{fmt::format("stopped with {} objects that could not be uploaded", count)};
+    log_notice("Stopped; all received writes are archived");
+    return {};
+}
+
+}  // namespace
+
+Status run_backup(const Options& options) {
+    log_role('B');
+    raise_file_limit();
+    std::atomic<bool> aborted{false};
+    StoreOptions store = options.store;
+    store.for_writing = true;
+    store.cancelled = &aborted;
+    KEEL_TRY(const client::Connector connector, client::Connector::create(options.connection));
+    KEEL_TRY(const auto discovery, Discovery::create(options));
+    KEEL_TRY(const Archive archive, Archive::open(store, options.key_file, options.spool_directory));
+    KEEL_TRY(const auto timelines, load_timelines(archive));
+    KEEL_TRY(probe_store(archive));
+    log_notice("Backing up to {}, {}", single_line(store.location),
+               options.key_file.empty() ? "not encrypted" : "encrypted");
+
+    Uploader logs{archive, aborted};
+    Uploader bases{archive, aborted};
+    RunContext context{options, connector, *timelines, logs, bases};
+    const std::jthread retention{[&] { retain_periodically(archive, context, aborted); }};
+    follow_primaries(context, *discovery, aborted);
+    Status finished = finish_uploads(context, aborted);
+    aborted = true;
+    return finished;
+}
+
+}  // namespace keel::backup

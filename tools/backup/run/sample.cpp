@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/backup/run/sample.h"
+
+#include <algorithm>
+
+#include "tools/backup/requests.h"
+#include "tools/backup/time_text.h"
+
+namespace keel::backup {
+
+namespace {
+
+Result<UnixMs> read_server_time(client::Connection& connection) {
+    KEEL_TRY(const ReplyValue reply, request(connection, {"TIME"}));
+    if (reply.elements.size() == 2) {
+        const auto seconds = parse_time("@" + reply.elements[0].text);
+        const auto microseconds = parse_integer(reply.elements[1].text);
+        if (seconds && microseconds) return *seconds + *microseconds / 1000 % 1000;
+    }
+    return Error{"invalid reply to TIME"};
+}
+
+Result<bool> has_atomic_migration(client::Connection& connection) {
+    KEEL_TRY(const ReplyValue jobs, connection.send({"CLUSTER", "GETSLOTMIGRATIONS"}));
+    if (!jobs.is_error()) {
+        return std::ranges::any_of(jobs.elements, [](const ReplyValue& job) {
+            const std::string& state = client::field(job, "state").text;
+            return state != "success" && state != "failed" && state != "cancelled";
+        });
+    }
+    if (!jobs.text.starts_with("ERR")) return Error{"CLUSTER GETSLOTMIGRATIONS failed: " + jobs.text};
+    KEEL_TRY(const ReplyValue reply, request(connection, {"CLUSTER", "INFO"}));  // Redis
+    const client::InfoFields info{reply.text};
+    return info.number("cluster_slot_migration_active_tasks") > 0;
+}
+
+Status sample_slots(client::Connection& connection, Sample& sample) {
+    KEEL_TRY(const bool is_atomic, has_atomic_migration(connection));
+    KEEL_TRY(const cluster_tool::View view, read_cluster_view(connection, {}));
+    sample.slots.owned = cluster_tool::ranges_text(view.self().slots);
+    sample.slots.assigned = static_cast<std::int64_t>(view.assigned_slots().count());
+    sample.is_migrating = is_atomic || view.self().open_slots.any();
+    return {};
+}
+
+}  // namespace
+
+// The requests are not pipelined: the offset may lack writes of the event-loop iteration in which it is read.
+Result<Sample> take_sample(client::Connection& connection, bool is_cluster) {
+    Sample sample;
+    KEEL_TRY(sample.time, read_server_time(connection));
+    KEEL_TRY(const client::InfoFields info, read_info(connection, "replication"));
+    sample.offset = parse_integer(info.text("master_repl_offset")).value_or(-1);
+    if (sample.offset < 0) return Error{"INFO has no master_repl_offset"};
+    sample.is_primary = info.text("role") == "master";
+    sample.supports_backups = info.values.contains("connected_backups");
+    sample.replication_id = info.text("master_replid");
+    sample.previous_replication_id = info.text("master_replid2");
+    sample.backlog_bytes = parse_integer(info.text("repl_backlog_size")).value_or(0);
+    if (is_cluster) {
+        KEEL_TRY(sample_slots(connection, sample));
+    }
+    KEEL_TRY(sample.finished_ms, read_server_time(connection));
+    return sample;
+}
+
+}  // namespace keel::backup
