@@ -1,5 +1,6 @@
 # What `cmake --install` puts where: programs, man pages, completion, documentation, and what a service needs.
 include(GNUInstallDirs)
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME keel)
 
 # Names of parameters for the completion: lines of conf/keel.conf that begin with one. In an example ("# name value") the
 # name must also have a row in the tables, which tells it from the first word of a sentence.
@@ -47,5 +48,16 @@ install(CODE "
   set(KEEL_MADE_FILES \"${CMAKE_CURRENT_BINARY_DIR}/service\")
   set(KEEL_BINDIR \"${CMAKE_INSTALL_BINDIR}\")
   set(KEEL_DOCDIR \"${CMAKE_INSTALL_DOCDIR}\")
-  set(KEEL_SYSCONFDIR \"${CMAKE_INSTALL_SYSCONFDIR}\")")
+  set(KEEL_SYSCONFDIR \"${CMAKE_INSTALL_SYSCONFDIR}\")" ALL_COMPONENTS)
 install(SCRIPT install_service.cmake)
+
+# A component of its own, so that the server's package does not depend on libcurl.
+if(TARGET keel-backup)
+  set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME keel-backup)
+  install(TARGETS keel-backup RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+  install(FILES man/keel-backup.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+  install(FILES copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/keel-backup)
+  install(FILES completion/keel-backup.bash RENAME keel-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+  install(FILES completion/keel-backup.zsh RENAME _keel-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
+  install(SCRIPT install_backup_service.cmake)
+endif()

@@ -1,27 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# Part of `cmake --install`: fills paths into the service's files and installs them. With the prefix /usr the configuration
-# goes to /etc, with any other prefix to PREFIX/etc. Configuration files that exist already are kept.
-cmake_policy(VERSION 3.22)
-
-foreach(name KEEL_BINDIR KEEL_DOCDIR KEEL_SYSCONFDIR)
-  if(NOT IS_ABSOLUTE "${${name}}")
-    if(name STREQUAL "KEEL_SYSCONFDIR" AND CMAKE_INSTALL_PREFIX STREQUAL "/usr")
-      set(${name} "/${${name}}")
-    else()
-      set(${name} "${CMAKE_INSTALL_PREFIX}/${${name}}")
-    endif()
-  endif()
-endforeach()
-
-function(install_filled file folder mode)
-  configure_file("${KEEL_SERVICE_FILES}/${file}.in" "${KEEL_MADE_FILES}/${file}" @ONLY)
-  if(mode STREQUAL "keep" AND EXISTS "$ENV{DESTDIR}${folder}/${file}")
-    message(STATUS "Keeping: $ENV{DESTDIR}${folder}/${file}")
-  else()
-    file(INSTALL "${KEEL_MADE_FILES}/${file}" DESTINATION "${folder}")
-  endif()
-endfunction()
+# Part of `cmake --install`: the units and the configuration of the server and of Sentinel.
+include("${CMAKE_CURRENT_LIST_DIR}/install_filled.cmake" NO_POLICY_SCOPE)
 
 install_filled(keel.conf "${KEEL_SYSCONFDIR}/keel" keep)
 install_filled(sentinel.conf "${KEEL_SYSCONFDIR}/keel" keep)

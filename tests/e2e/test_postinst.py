@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The Debian package's postinst, run on a scratch directory. tests/packaging/debian installs the real package."""
+"""The Debian packages' scripts, run on a scratch directory. tests/packaging/debian installs the real package."""
 import os
 import pathlib
 import re
@@ -23,11 +23,15 @@ def root(tmp_path):
     return tmp_path
 
 
-def configure(root, previous_version):
-    script = pathlib.Path(ROOT, "packaging/debian/postinst").read_text()
+def run_script(root, name, *arguments):
+    script = pathlib.Path(ROOT, "packaging/debian", name).read_text()
     script = re.sub(r"(?<=[ =])(?=/(etc|var|usr|run)/)", str(root), script).replace("keel:keel", str(NOBODY))
     mocks = "alias adduser=true deb-systemd-helper=true dpkg-statoverride=false\n"
-    subprocess.run(["sh", "-c", mocks + script, "postinst", "configure", previous_version], check=True, timeout=60)
+    subprocess.run(["sh", "-c", mocks + script, name, *arguments], check=True, timeout=60)
+
+
+def configure(root, previous_version):
+    run_script(root, "postinst", "configure", previous_version)
 
 
 def owner_and_mode(path):
@@ -61,3 +65,26 @@ def test_upgrade_keeps_the_changes_of_the_administrator(root):
     configure(root, UPGRADE)
     assert not (root / "missing").exists()
     assert owner_and_mode(root / "var/lib/keel") == (NOBODY, 0o700)
+
+
+def test_the_backup_service_can_read_its_configuration(root):
+    (root / "etc/keel/keel.conf").rename(root / "etc/keel/backup.conf")
+    run_script(root, "backup/postinst", "configure", INSTALL)
+    assert owner_and_mode(root / "etc/keel/backup.conf") == (NOBODY, 0o640)
+
+
+@pytest.mark.parametrize("link", [os.symlink, os.link])
+def test_the_backup_package_follows_no_link(root, link):
+    link(root / "secret", root / "etc/keel/backup.conf")
+    run_script(root, "backup/postinst", "configure", INSTALL)
+    assert owner_and_mode(root / "secret") == (0, 0o600)
+
+
+@pytest.mark.parametrize("script", ["postrm", "backup/postrm"])
+def test_a_purge_keeps_the_archive_and_its_key(root, script):
+    kept = [root / "var/lib/keel-backup/archive/object", root / "etc/keel/backup.key"]
+    for path in kept:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    run_script(root, script, "purge")
+    assert all(path.exists() for path in kept)
