@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Fixtures. `server`: one server per test file, emptied and with its settings put back between tests; `c`: a fresh
 connection to it; `start`: a factory for servers of a test's own; `start_for_file`: for servers that a file's tests share."""
+import contextlib
 import os
 import random
 import resource
@@ -11,6 +12,7 @@ sys.dont_write_bytecode = True
 
 import pytest  # noqa: E402
 
+import backups  # noqa: E402
 import keel  # noqa: E402
 import peers  # noqa: E402
 import surroundings  # noqa: E402
@@ -136,3 +138,15 @@ def c(server):
 def c3(server):
     with server.client(resp=3) as client:
         yield client
+
+
+@pytest.fixture
+def new_archive(start, tmp_path_factory):
+    """A factory for backups.Archive. It depends on `start`, so that keel-backup ends before the servers."""
+    with contextlib.ExitStack() as archives:
+        yield lambda: archives.enter_context(contextlib.closing(backups.Archive(tmp_path_factory.mktemp("backup"))))
+
+
+@pytest.fixture
+def archive(new_archive):
+    return new_archive()

@@ -34,7 +34,7 @@ def _stream(entries):
         ["XREADGROUP", "GROUP", "g", "bob", "COUNT", 1, "STREAMS", None, ">"], ["XACK", None, "g", "1-1"]]
 
 
-def _templates(field_ttls):
+def initial_values(field_ttls):
     """For each command group, the commands that create its initial values. None stands for the key."""
     long = "m" * 70  # too long for the compact encodings
     fields = ["HSET", None, "a", 1, "b", 2, "c", "2.5", "7", "text"]
@@ -70,7 +70,7 @@ class Workload:
     def run(self):
         """The server must have a replica: its replication offset shows which commands changed data."""
         with self._server.client(timeout=60) as self._client:
-            self._templates = _templates(self._field_ttls)
+            self._templates = initial_values(self._field_ttls)
             self._run_global_commands()
             self._create_templates()
             self._grammars = self._read_grammars()
