@@ -190,13 +190,15 @@ set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
 # Files that keep a core busy.
 set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test_hashes test_limits test_memory_kept test_scan
-                  test_scripts test_sorted_sets test_unauthenticated)
+                  test_scripts test_sorted_sets test_unauthenticated test_backup_faults test_backup_moments)
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
              test_sentinel_operations test_voters test_voters_membership test_consistency_clients)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
+# These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
+list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
 set(e2e_plain test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
@@ -206,12 +208,13 @@ set(e2e_plain test_backup_connection test_slot_migration test_slot_migration_fau
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
               test_voters_membership test_consistency_clients)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
+set(e2e_newest test_backup_moments
+               test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
-             test_links test_audit_log
+             test_links test_audit_log test_backup_s3
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
@@ -231,7 +234,7 @@ set(e2e_extended test_dashboard)
 function(add_e2e prefix server label)
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
-    if((prefix STREQUAL "tls.e2e" AND name IN_LIST e2e_plain)
+    if((prefix STREQUAL "tls.e2e" AND (name IN_LIST e2e_plain OR name MATCHES "^test_backup"))
        OR (prefix STREQUAL "tsan.e2e" AND name IN_LIST e2e_without_tsan)
        OR (prefix STREQUAL "asan.e2e" AND NOT name IN_LIST e2e_asan AND NOT long)
        OR (name IN_LIST e2e_long AND NOT (long AND prefix STREQUAL "e2e"))

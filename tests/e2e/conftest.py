@@ -19,7 +19,7 @@ import surroundings  # noqa: E402
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "newest_peers: needs a server that tools/newest_peers installs")
+    config.addinivalue_line("markers", "newest_peers: needs a server that tools/newest_peers or tools/seaweedfs installs")
     config.addinivalue_line("markers", "timing: has a wall-time limit, which `tools/bench timing` enforces")
     # Some tests open more connections than the usual soft limit of 1024 allows.
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
