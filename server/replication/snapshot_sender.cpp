@@ -11,6 +11,7 @@
 #include <memory>
 #include <utility>
 
+#include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
@@ -115,9 +116,11 @@ bool SnapshotSender::running() const { return deps_.source.running(id_); }
 Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     Pipe data;
     Pipe last_word;
-    // A forkless snapshot delays writes while its reader is slow, which a backup must not cause.
-    const bool may_delay_writes = wish.for_backup && deps_.settings.snapshot.method == Snapshot::Method::forkless;
-    by_file_ = wish.sized || may_delay_writes || !deps_.settings.replication.diskless_sync;
+    // A slow backup must not delay writes, as it would with a forkless snapshot, or hold the child that saving needs.
+    const Snapshot& snapshot = deps_.settings.snapshot;
+    const bool saves = !snapshot.save.empty() || deps_.settings.aof.enabled;
+    const bool must_not_wait = wish.for_backup && (saves || snapshot.method == Snapshot::Method::forkless);
+    by_file_ = wish.sized || must_not_wait || !deps_.settings.replication.diskless_sync;
     KEEL_TRY(by_file_ ? open_nameless(deps_.settings.process.directory, data) : data.open());
     if (Status opened = last_word.open(); !opened) {
         ::close(data.from), ::close(data.to);
