@@ -22,7 +22,7 @@ def source(start):
 def archive_one_write(archive, source, new_base=False):
     """Runs keel-backup for one write. The long interval keeps the number of objects small."""
     base_interval = "10ms" if new_base and archive.objects() else "1d"
-    writer = archive.run(source, "--interval", "1h", "--base-interval", base_interval, wait=False)
+    writer = archive.run(source, "--interval", "1m", "--base-interval", base_interval, wait=False)
     writer.wait_log("Archiving ")
     if new_base:
         writer.wait_for_bases()

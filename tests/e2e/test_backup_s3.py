@@ -33,7 +33,7 @@ def s3(archive):
 def back_up(archive, source):
     """Creates an archive of a few objects, and returns a moment in it."""
     write(source, ["SET", "in the base", random.randbytes(10000)])
-    writer = archive.run(source, "--interval", "1h", wait=False)
+    writer = archive.run(source, "--interval", "1m", wait=False)
     writer.wait_for_bases()
     moment = write(source)
     writer.stop()
@@ -176,7 +176,7 @@ def test_a_service_that_ignores_conditions_and_ranges(archive, source, s3):
     s3.ignored_headers, s3.page_size = ["if-none-match", "range"], 1000
     archive.run(source).stop()
     moment = write(source, ["SET", "large", random.randbytes(100000)])
-    writer = archive.run(source, "--interval", "1h", wait=False)
+    writer = archive.run(source, "--interval", "1m", wait=False)
     writer.wait_log("Archiving ")
     writer.stop()
     assert "ignores If-None-Match" in writer.log()

@@ -13,6 +13,7 @@
 namespace keel::backup {
 
 inline std::atomic<bool> g_interrupted{false};
+inline std::atomic<bool> g_snapshot_requested{false};  // SIGUSR1
 inline constexpr ErrorText kInterrupted{"interrupted"};
 
 // False if `cancelled` ended the sleep.

@@ -91,17 +91,18 @@ Status list_archive(Catalog& catalog) {
 
 Status report_status(const Options& options, const Catalog& catalog) {
     const Coverage coverage{catalog};
-    if (coverage.ranges().empty()) return Error{"nothing is restorable: " + coverage.explain(wall_ms())};
-    const UnixMs newest = coverage.ranges().back().last;
-    const std::int64_t age_ms = std::max<std::int64_t>(wall_ms() - newest, 0);
+    if (!coverage.newest()) return Error{"nothing is restorable: " + coverage.explain(wall_ms())};
+    const UnixMs newest = *coverage.newest();
+    const auto shards = coverage.select(newest);
+    const Header& last = shards.front()->span->last;
+    const std::int64_t age_ms =
+        std::abs(wall_ms() - last.local_ms + last.end_ms - newest);  // whatever the server's clock says
     fmt::print("oldest: {}\nnewest: {}\nage: {} s\n", time_text(coverage.ranges().front().first), time_text(newest),
                age_ms / 1000);
-    const auto shards = coverage.select(newest);
     if (shards.front()->slot_map.is_cluster())
         fmt::print("shards: {}\n", shards.size());
     else
-        fmt::print("timeline: {}\noffset: {}\n", shards.front()->span->last_log.timeline,
-                   shards.front()->span->last.end_offset);
+        fmt::print("timeline: {}\noffset: {}\n", shards.front()->span->last_log.timeline, last.end_offset);
     if (age_ms <= options.max_age_ms) return {};
     return Error{"the newest restorable time is older than --max-age: " +
                  coverage.obstacle(newest + 1).value_or("check the log of 'keel-backup run'")};

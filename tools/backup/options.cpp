@@ -22,13 +22,13 @@ constexpr Bytes kUsage = R"(usage: keel-backup COMMAND ARCHIVE [OPTION...]
 Continuous backup and point-in-time restore for keel, Redis and Valkey.
 ARCHIVE is a directory or s3://BUCKET/PREFIX. ADDRESS is HOST:PORT or redis[s]://[USER:PASSWORD@]HOST[:PORT].
 
-run: archive snapshots and all writes, until SIGTERM or SIGINT
+run: archive snapshots and all writes, until SIGTERM or SIGINT; SIGUSR1 requests a new snapshot
   --server ADDRESS         a server; repeat it for each member of a replication group
   --sentinel ADDRESS       or a Sentinel; may be repeated
   --name NAME              the name under which the Sentinels monitor the primary
   --sentinel-user NAME, --sentinel-pass PASSWORD
   --cluster ADDRESS        or a node of a cluster; may be repeated
-  --interval DURATION      how often writes are uploaded (5s); the units are ms, s, m, h and d
+  --interval DURATION      how often writes are uploaded (5s, at most 1m); the units are ms, s, m, h and d
   --base-interval DURATION how often a new snapshot is taken (1d)
   --keep DURATION          how far back a restore stays possible (7d)
   --spool-size SIZE        how much data may wait for its upload (1gb)
@@ -81,7 +81,8 @@ Status set_flag(bool& field) {
 
 Status set_duration(std::int64_t& field, Bytes value) {
     field = parse_duration(value).value_or(0);
-    if (field < 10) return Error{fmt::format("{} is not a duration of 10ms or more, such as 5s or 7d", quoted(value))};
+    if (field < 10)
+        return Error{fmt::format("{} is not a duration of 10ms or more, in ms, s, m (minutes), h or d", quoted(value))};
     return {};
 }
 
@@ -115,42 +116,42 @@ Status set_address(client::Address& address, Options& options, Bytes value, bool
 
 struct OptionSpec {
     Bytes name;
-    std::optional<Action> only_for;
     Status (*apply)(Options& options, Bytes value);
+    std::optional<Action> only_for{};
     bool is_flag = false;
 };
 
 constexpr OptionSpec kOptionSpecs[] = {
-    {"--archive", {}, [](Options& o, Bytes v) { return set_text(o.store.location, v); }},
-    {"--key-file", {}, [](Options& o, Bytes v) { return set_text(o.key_file, v); }},
-    {"--spool-dir", {}, [](Options& o, Bytes v) { return set_text(o.spool_directory, v); }},
-    {"--server-program", {}, [](Options& o, Bytes v) { return set_text(o.server_program, v); }},
-    {"--endpoint", {}, [](Options& o, Bytes v) { return set_text(o.store.endpoint, v); }},
-    {"--region", {}, [](Options& o, Bytes v) { return set_text(o.store.region, v); }},
-    {"--credentials-file", {}, [](Options& o, Bytes v) { return set_text(o.store.credentials_file, v); }},
-    {"--s3-cacert", {}, [](Options& o, Bytes v) { return set_text(o.store.ca_file, v); }},
-    {"--server", Action::run, [](Options& o, Bytes v) { return set_address(o.servers.emplace_back(), o, v); }},
-    {"--sentinel", Action::run,
-     [](Options& o, Bytes v) { return set_address(o.sentinels.emplace_back(), o, v, true); }},
-    {"--cluster", Action::run, [](Options& o, Bytes v) { return set_address(o.cluster_nodes.emplace_back(), o, v); }},
-    {"--name", Action::run, [](Options& o, Bytes v) { return set_text(o.primary_name, v); }},
-    {"--sentinel-user", Action::run, [](Options& o, Bytes v) { return set_text(o.sentinel_user, v); }},
-    {"--sentinel-pass", Action::run, [](Options& o, Bytes v) { return set_text(o.sentinel_password, v); }},
-    {"--interval", Action::run, [](Options& o, Bytes v) { return set_duration(o.interval_ms, v); }},
-    {"--base-interval", Action::run, [](Options& o, Bytes v) { return set_duration(o.base_interval_ms, v); }},
-    {"--keep", Action::run, [](Options& o, Bytes v) { return set_duration(o.keep_ms, v); }},
-    {"--spool-size", Action::run, set_spool_size},
-    {"--at", Action::restore, set_time},
-    {"--before-flush", Action::restore, [](Options& o, Bytes) { return set_flag(o.target.before_flush); }, true},
-    {"--offset", Action::restore, [](Options& o, Bytes v) { return set_number(o.target.offset, v); }},
-    {"--timeline", Action::restore, [](Options& o, Bytes v) { return set_number(o.target.timeline, v); }},
-    {"--dir", Action::restore, [](Options& o, Bytes v) { return set_text(o.directory, v); }},
-    {"--into", Action::restore, [](Options& o, Bytes v) { return set_address(o.into.emplace(), o, v); }},
-    {"--db", Action::restore, [](Options& o, Bytes v) { return set_number(o.database, v); }},
-    {"--match", Action::restore, [](Options& o, Bytes v) { return set_text(o.pattern, v); }},
-    {"--replace", Action::restore, [](Options& o, Bytes) { return set_flag(o.replace); }, true},
-    {"--load", Action::verify, [](Options& o, Bytes) { return set_flag(o.load); }, true},
-    {"--max-age", Action::status, [](Options& o, Bytes v) { return set_duration(o.max_age_ms, v); }},
+    {"--archive", [](Options& o, Bytes v) { return set_text(o.store.location, v); }},
+    {"--key-file", [](Options& o, Bytes v) { return set_text(o.key_file, v); }},
+    {"--spool-dir", [](Options& o, Bytes v) { return set_text(o.spool_directory, v); }},
+    {"--server-program", [](Options& o, Bytes v) { return set_text(o.server_program, v); }},
+    {"--endpoint", [](Options& o, Bytes v) { return set_text(o.store.endpoint, v); }},
+    {"--region", [](Options& o, Bytes v) { return set_text(o.store.region, v); }},
+    {"--credentials-file", [](Options& o, Bytes v) { return set_text(o.store.credentials_file, v); }},
+    {"--s3-cacert", [](Options& o, Bytes v) { return set_text(o.store.ca_file, v); }},
+    {"--server", [](Options& o, Bytes v) { return set_address(o.servers.emplace_back(), o, v); }, Action::run},
+    {"--sentinel", [](Options& o, Bytes v) { return set_address(o.sentinels.emplace_back(), o, v, true); },
+     Action::run},
+    {"--cluster", [](Options& o, Bytes v) { return set_address(o.cluster_nodes.emplace_back(), o, v); }, Action::run},
+    {"--name", [](Options& o, Bytes v) { return set_text(o.primary_name, v); }, Action::run},
+    {"--sentinel-user", [](Options& o, Bytes v) { return set_text(o.sentinel_user, v); }, Action::run},
+    {"--sentinel-pass", [](Options& o, Bytes v) { return set_text(o.sentinel_password, v); }, Action::run},
+    {"--interval", [](Options& o, Bytes v) { return set_duration(o.interval_ms, v); }, Action::run},
+    {"--base-interval", [](Options& o, Bytes v) { return set_duration(o.base_interval_ms, v); }, Action::run},
+    {"--keep", [](Options& o, Bytes v) { return set_duration(o.keep_ms, v); }, Action::run},
+    {"--spool-size", set_spool_size, Action::run},
+    {"--at", set_time, Action::restore},
+    {"--before-flush", [](Options& o, Bytes) { return set_flag(o.target.before_flush); }, Action::restore, true},
+    {"--offset", [](Options& o, Bytes v) { return set_number(o.target.offset, v); }, Action::restore},
+    {"--timeline", [](Options& o, Bytes v) { return set_number(o.target.timeline, v); }, Action::restore},
+    {"--dir", [](Options& o, Bytes v) { return set_text(o.directory, v); }, Action::restore},
+    {"--into", [](Options& o, Bytes v) { return set_address(o.into.emplace(), o, v); }, Action::restore},
+    {"--db", [](Options& o, Bytes v) { return set_number(o.database, v); }, Action::restore},
+    {"--match", [](Options& o, Bytes v) { return set_text(o.pattern, v); }, Action::restore},
+    {"--replace", [](Options& o, Bytes) { return set_flag(o.replace); }, Action::restore, true},
+    {"--load", [](Options& o, Bytes) { return set_flag(o.load); }, Action::verify, true},
+    {"--max-age", [](Options& o, Bytes v) { return set_duration(o.max_age_ms, v); }, Action::status},
 };
 
 struct Setting {
@@ -277,6 +278,7 @@ Status check_combination(const Options& options) {
     if (options.action == Action::run) {
         if (!options.servers.empty() + !options.sentinels.empty() + !options.cluster_nodes.empty() != 1)
             return Error{"'run' needs exactly one of --server, --sentinel and --cluster"};
+        if (options.interval_ms > 60'000) return Error{"--interval must be at most 1m"};
         if (options.sentinels.empty() != options.primary_name.empty())
             return Error{"--sentinel and --name need each other"};
         if (options.sentinel_password && options.sentinels.empty()) return Error{"--sentinel-pass needs --sentinel"};
@@ -304,8 +306,8 @@ std::string usage_text() {
 Result<Options> parse_options(std::span<const std::string> arguments) {
     Options options;
     if (arguments.empty()) return Error{"the command is missing"};
-    const auto is_help = [](Bytes argument) { return argument == "--help" || argument == "-h"; };
-    if (arguments[0] == "help" || std::ranges::any_of(arguments, is_help)) return options;
+    if (arguments[0] == "help" || arguments.back() == "-h" || std::ranges::count(arguments, "--help") > 0)
+        return options;
     if (arguments[0] == "--version" || arguments[0] == "-v") {
         options.action = Action::version;
         return options;

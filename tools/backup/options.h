@@ -4,6 +4,7 @@
 // The command line takes precedence. Options in the file that belong to other commands are skipped.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <span>
 #include <string>
@@ -48,6 +49,13 @@ struct Options {
 
     bool load = false;                  // verify
     std::int64_t max_age_ms = 120'000;  // status
+
+    // For requests that are repeated every second, so that an unreachable server does not delay finding its successor.
+    [[nodiscard]] client::ConnectionOptions polling_connection() const {
+        client::ConnectionOptions polling = connection;
+        polling.timeout_s = std::min(polling.timeout_s, 3.0);
+        return polling;
+    }
 };
 
 [[nodiscard]] std::string usage_text();

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 
 #include "tools/backup/interrupt.h"
@@ -20,7 +21,7 @@ class Progress {
     Progress(const Progress&) = delete;
     Progress& operator=(const Progress&) = delete;
     ~Progress() {
-        if (is_terminal_) std::fputs("\r\033[K", stderr);
+        if (is_terminal_ && has_printed_) std::fputs("\r\033[K", stderr);
     }
 
     // An error if the user has interrupted the program.
@@ -30,12 +31,19 @@ class Progress {
         next_ms_ = steady_ms() + (is_terminal_ ? 200 : 5000);
         const std::int64_t percent = total > 0 ? std::clamp<std::int64_t>(done, 0, total) * 100 / total : 0;
         fmt::print(stderr, "{}: {} %{}", activity_, percent, is_terminal_ ? "\033[K\r" : "\n");
+        has_printed_ = true;
         return {};
     }
 
   private:
+    static bool can_update_line() {
+        const char* const terminal = std::getenv("TERM");
+        return ::isatty(STDERR_FILENO) != 0 && terminal != nullptr && Bytes{terminal} != "dumb";
+    }
+
     std::string activity_;
-    bool is_terminal_ = ::isatty(STDERR_FILENO) != 0;
+    bool is_terminal_ = can_update_line();
+    bool has_printed_ = false;
     std::int64_t next_ms_ = steady_ms() + 1000;
 };
 

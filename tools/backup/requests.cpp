@@ -25,12 +25,12 @@ Result<cluster_tool::View> read_cluster_view(client::Connection& connection, con
     return view;
 }
 
-Status await_input(client::Connection& connection, const std::atomic<bool>& cancelled) {
-    for (int attempt = 0; attempt < 600; ++attempt) {
+Status await_input(client::Connection& connection, const std::atomic<bool>& cancelled, int timeout_s) {
+    for (int attempt = 0; attempt < timeout_s * 10; ++attempt) {
         if (cancelled) return kInterrupted;
         if (connection.wait_readable(100)) return connection.read_more();
     }
-    return Error{"the server has sent nothing for 60 s"};
+    return Error{fmt::format("the server has sent nothing for {} s", timeout_s)};
 }
 
 Result<std::string> await_line(client::Connection& connection, const std::atomic<bool>& cancelled) {

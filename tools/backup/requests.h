@@ -19,7 +19,8 @@ namespace keel::backup {
                                                            const client::Address& address);
 
 // These wait for up to a minute, the default of repl-timeout, because the server may be forking or saving a large key.
-[[nodiscard]] Status await_input(client::Connection& connection, const std::atomic<bool>& cancelled);
+[[nodiscard]] Status await_input(client::Connection& connection, const std::atomic<bool>& cancelled,
+                                 int timeout_s = 60);
 // Skips empty lines, which a primary sends while it prepares a snapshot.
 [[nodiscard]] Result<std::string> await_line(client::Connection& connection, const std::atomic<bool>& cancelled);
 

@@ -71,7 +71,7 @@ std::optional<std::int64_t> parse_duration(Bytes text) {
     const std::int64_t count = parse_integer(take_digits(text)).value_or(0);
     if (count <= 0 || count > 1'000'000'000) return std::nullopt;
     for (const auto& [unit, milliseconds] : kUnits) {
-        if (equal_nocase(text, unit)) return count * milliseconds;
+        if (text == unit) return count * milliseconds;  // "6M" could mean months
     }
     return std::nullopt;
 }

@@ -139,7 +139,10 @@ Status verify_archive(const Options& options, Catalog& catalog) {
         for (const auto& [name, defect] : timeline.defects) fmt::print("{} {}\n", name.text(), defect.text);
     }
     print_coverage(current);
-    KEEL_TRY(check_for_defects(current));
+    if (const Status intact = check_for_defects(current); !intact)
+        return Error{
+            fmt::format("{}. If the newest times are affected, send SIGUSR1 to 'keel-backup run' for a new snapshot",
+                        intact.error().text())};
     if (const Coverage coverage{current}; coverage.ranges().empty())
         return Error{"nothing is restorable: " + coverage.explain(wall_ms())};
     fmt::print("All {} objects are intact\n", objects);

@@ -52,6 +52,8 @@ TEST_CASE("backup options: no option is silently without effect") {
         {"run a --server s --cluster c", "exactly one of"},
         {"run a --server s --name n", "need each other"},
         {"run a --server s --keep 7", "not a duration"},
+        {"run a --server s --keep 6M", "not a duration"},
+        {"restore a --dir d -h host", "unknown option"},
         {"list a --keep 7d", "not an option of 'list'"},
         {"list a b", "given twice"},
         {"restore a --dir d --match x", "need --into"},

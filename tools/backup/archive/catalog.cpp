@@ -7,11 +7,28 @@ namespace keel::backup {
 
 Result<Catalog> Catalog::load(const Archive& archive) {
     Catalog catalog{archive};
-    KEEL_TRY(archive.store().list([&catalog](const ObjectStore::Entry& entry) {
-        if (const auto name = ObjectName::parse(entry.name)) catalog.add_name(*name).stored_bytes += entry.size;
-    }));
-    KEEL_TRY(catalog.refresh());
+    KEEL_TRY(catalog.reload());
     return catalog;
+}
+
+Status Catalog::reload() {
+    timelines_.clear();
+    expired_.clear();
+    headers_.clear();
+    std::vector<std::int64_t> marked;
+    KEEL_TRY(archive_.store().list([&](const ObjectStore::Entry& entry) {
+        if (const auto name = ObjectName::parse(entry.name)) {
+            add_name(*name).stored_bytes += entry.size;
+        } else if (const auto number = std::strtoll(entry.name.c_str(), nullptr, 10);
+                   entry.name == expiry_marker_name(number)) {
+            marked.push_back(number);
+        }
+    }));
+    for (const std::int64_t number : marked) {
+        expired_.emplace_back(std::move(timelines_[number])).number = number;
+        timelines_.erase(number);
+    }
+    return refresh();
 }
 
 Timeline& Catalog::add_name(const ObjectName& name) {
@@ -39,7 +56,8 @@ Result<const Header*> Catalog::header(const ObjectName& name) {
 
 Status Catalog::check_last_base(std::int64_t timeline, const Header& log) {
     const auto& bases = timelines_.at(timeline).base_parts;
-    if (bases.empty() || log.last_base < bases.begin()->first) return {};  // it has expired
+    const bool has_expired = !bases.empty() && log.last_base < bases.begin()->first;
+    if (log.last_base == 0 || has_expired) return {};
     KEEL_TRY(header(ObjectName::base(timeline, log.last_base)));
     return {};
 }

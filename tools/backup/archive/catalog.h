@@ -71,11 +71,16 @@ class Catalog {
     [[nodiscard]] const Archive& archive() const { return archive_; }
     [[nodiscard]] const std::map<std::int64_t, Timeline>& timelines() const { return timelines_; }
 
+    // Timelines whose deletion has begun. Only their names are known.
+    [[nodiscard]] const std::vector<Timeline>& expired() const { return expired_; }
+
     // Null if the object has a defect, which is then recorded.
     [[nodiscard]] Result<const Header*> header(const ObjectName& name);
     // Records a defect if the base that this log reports as complete has lost its closing object.
     [[nodiscard]] Status check_last_base(std::int64_t timeline, const Header& log);
     void record_defect(const ObjectName& name, const Defect& defect);
+    // Lists the archive again.
+    [[nodiscard]] Status reload();
     // Computes the spans again.
     [[nodiscard]] Status refresh();
 
@@ -91,6 +96,7 @@ class Catalog {
 
     const Archive& archive_;
     std::map<std::int64_t, Timeline> timelines_;
+    std::vector<Timeline> expired_;
     std::map<ObjectName, Header> headers_;
 };
 

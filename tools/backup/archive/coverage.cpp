@@ -66,7 +66,8 @@ void Coverage::add_windows(const Span& span) {
             auto entry = span.slots.upper_bound(from);
             if (entry != span.slots.begin()) --entry;
             const SlotMap map = is_whole_archive_ ? entry->second : SlotMap{};
-            windows_.push_back({&span, {from, gap.first - 1}, map, owned_slots(map)});
+            windows_.push_back(
+                {&span, {from, gap.first - 1}, map, map.is_cluster() ? owned_slots(map) : ~cluster_tool::Slots{}});
         }
         from = std::max(from, gap.last + 1);
     }
@@ -89,8 +90,7 @@ std::vector<const Coverage::Window*> Coverage::select(UnixMs time) const {
     std::int64_t assigned = 0;
     for (const Window& window : windows_) {
         if (!window.times.contains(time)) continue;
-        if (!window.slot_map.is_cluster() && selected.empty()) return {&window};
-        if ((window.slots & ~covered).none()) continue;
+        if (window.slots.none()) continue;
         if ((window.slots & covered).any()) return {};
         covered |= window.slots;
         assigned = std::max(assigned, window.slot_map.assigned);
@@ -130,7 +130,31 @@ bool Coverage::is_superseded(const Timeline& timeline, UnixMs time) const {
     });
 }
 
+std::optional<UnixMs> Coverage::newest() const {
+    constexpr std::int64_t kMaxSkewMs = 60'000;
+    const Header* last = nullptr;
+    for (const Window& window : windows_) {
+        if (last == nullptr || window.span->last.local_ms > last->local_ms) last = &window.span->last;
+    }
+    return last == nullptr ? std::nullopt : latest_until(last->end_ms + kMaxSkewMs);
+}
+
+std::optional<std::string> Coverage::find_overlap(UnixMs time) const {
+    std::vector<const Window*> seen;
+    for (const Window& window : windows_) {
+        if (!window.times.contains(time)) continue;
+        for (const Window* const other : seen) {
+            if ((window.slots & other->slots).any())
+                return fmt::format("timelines {} and {} overlap (--timeline selects one)",
+                                   window.span->last_log.timeline, other->span->last_log.timeline);
+        }
+        seen.push_back(&window);
+    }
+    return std::nullopt;
+}
+
 std::optional<std::string> Coverage::obstacle(UnixMs time) const {
+    if (auto overlap = find_overlap(time)) return overlap;
     for (const Timeline* const timeline : timelines_) {
         if (auto reason = explain_timeline(*timeline, time)) return reason;
     }

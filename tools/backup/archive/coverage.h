@@ -3,7 +3,7 @@
 // The times that an archive can restore, and why it cannot restore others. It points into the catalog's spans.
 //
 // The archive has no notion of a shard. A cluster is restorable at a time when the timelines that cover that time own
-// all assigned slots, each slot once. Where two timelines cover the same data, the newer one applies.
+// all assigned slots, each slot once. A time at which two timelines cover the same data is ambiguous, and refused.
 #pragma once
 
 #include "tools/backup/archive/catalog.h"
@@ -22,7 +22,7 @@ class Coverage {
         const Span* span;
         TimeRange times;
         SlotMap slot_map;
-        cluster_tool::Slots slots;
+        cluster_tool::Slots slots;  // all, without a cluster
     };
 
     // With `only_timeline`, that timeline is treated as a standalone server.
@@ -33,6 +33,8 @@ class Coverage {
     // Sorted, and not adjacent.
     [[nodiscard]] const std::vector<TimeRange>& ranges() const { return ranges_; }
     [[nodiscard]] std::optional<UnixMs> latest_until(UnixMs time) const;
+    // Ignores times in the future that a wrong clock of the server has left in an older timeline.
+    [[nodiscard]] std::optional<UnixMs> newest() const;
     // Why a timeline that was being written at this time cannot restore it.
     [[nodiscard]] std::optional<std::string> obstacle(UnixMs time) const;
     // For any time that is not restorable.
@@ -46,6 +48,7 @@ class Coverage {
     }
     void add_windows(const Span& span);
     void compute_ranges();
+    [[nodiscard]] std::optional<std::string> find_overlap(UnixMs time) const;
     [[nodiscard]] bool is_superseded(const Timeline& timeline, UnixMs time) const;
     [[nodiscard]] std::optional<std::string> explain_timeline(const Timeline& timeline, UnixMs time) const;
 

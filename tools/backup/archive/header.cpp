@@ -33,6 +33,7 @@ void visit_fields(SomeHeader& header, Visitor visit) {
     visit("begin-offset", header.begin_offset);
     visit("begin-time", header.begin_ms);
     visit("write-time", header.write_ms);
+    visit("local-time", header.local_ms);
     visit("last-base", header.last_base);
     visit("slots", header.slots.owned);
     visit("cluster-slots", header.slots.assigned);
@@ -96,6 +97,8 @@ std::string ObjectName::text() const {
     if (kind == Kind::log) return fmt::format("{:06}/log-{:010}", timeline, number);
     return fmt::format("{:06}/base-{:013}{}", timeline, number, part == 0 ? "" : fmt::format("-{:06}", part));
 }
+
+std::string expiry_marker_name(std::int64_t timeline) { return fmt::format("{:06}/expired", timeline); }
 
 std::string Flush::text() const {
     const std::string command = database < 0 ? "FLUSHALL" : fmt::format("FLUSHDB of database {}", database);

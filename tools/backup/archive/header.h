@@ -41,6 +41,9 @@ struct ObjectName {
     std::strong_ordering operator<=>(const ObjectName&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
+// Retention creates this empty object before it deletes a whole timeline, so that the rest does not look corrupt.
+[[nodiscard]] std::string expiry_marker_name(std::int64_t timeline);
+
 struct TimeRange {
     UnixMs first = 0;
     UnixMs last = 0;  // inclusive
@@ -93,6 +96,7 @@ struct Header {
     std::int64_t begin_offset = 0;
     UnixMs begin_ms = 0;  // end_ms of the previous log
     UnixMs write_ms = 0;  // the latest time of a write so far
+    UnixMs local_ms = 0;  // end_ms by the clock of the machine that runs keel-backup
     std::int64_t last_base = 0;
     SlotMap slots;
     std::vector<Flush> flushes;

@@ -21,6 +21,10 @@ Result<Destination> Destination::inspect(const client::ConnectionOptions& option
 Status Destination::read_topology(const client::Address& address) {
     KEEL_TRY(const auto connection, connector_.connect(address));
     KEEL_TRY(const client::InfoFields info, read_info(*connection, "default"));
+    // The payload is invalid, so this changes nothing.
+    KEEL_TRY(const ReplyValue probe, connection->send({"RESTORE", "keel-backup-probe", "0", ""}));
+    if (probe.text.starts_with("NOPERM") && probe.text.find("'restore'") != std::string::npos)
+        return Error{probe.text + "; choose another user with --user and --askpass"};
     if (!info.values.contains("keel_version") && std::strtol(info.text("valkey_version").c_str(), nullptr, 10) >= 9)
         dump_format_ = "valkey-9";
     if (info.text("cluster_enabled") != "1") {

@@ -14,6 +14,7 @@ namespace keel::backup {
 namespace {
 
 constexpr UnixMs kEndOfTime = std::numeric_limits<UnixMs>::max();
+constexpr Bytes kLastFlush = "the state before the last flush";
 // A cluster is flushed node by node. Flushes this close to the last one count as the same.
 constexpr std::int64_t kClusterFlushMs = 60'000;
 
@@ -84,6 +85,7 @@ class RestorePlanner {
         const Timeline& timeline = *timelines_.front();
         const Span* const span = timeline.current_span();
         if (span == nullptr || timeline.has_lost_end()) return refuse(kWhat, describe_defects(timeline), kEndOfTime);
+        KEEL_TRY(check_order(kWhat));
         const Header& last = span->last;
         return Plan{fmt::format("{}: {}, offset {} of timeline {}", kWhat,
                                 time_text(std::max(last.end_ms, last.write_ms)), last.end_offset, timeline.number),
@@ -93,11 +95,23 @@ class RestorePlanner {
     Result<Plan> before_flush(bool only_flushed) {
         KEEL_TRY(const std::vector<FoundFlush> flushes, find_last_flushes());
         const Flush& first = flushes.back().flush;
+        KEEL_TRY(is_cluster_ ? check_no_later_flush(flushes.back()) : check_order(kLastFlush));
+        cluster_tool::Slots flushed;
+        for (const FoundFlush& found : flushes) flushed |= owned_slots(found.slots);
+        const bool is_partial = static_cast<std::int64_t>(flushed.count()) < flushes.back().slots.assigned;
         Plan plan;
-        if (is_cluster_ && !only_flushed) {
+        if (is_cluster_ &&
+            (!only_flushed || is_partial)) {  // the archive must know that the other shards were not flushed
             KEEL_TRY(plan, at_time(first.time - 1));
+            const std::size_t shards = plan.shards.size();
+            if (only_flushed) plan = {};
+            if (is_partial)
+                plan.notes.push_back(fmt::format("only {} of {} shards were flushed", flushes.size(), shards));
         }
         plan.description = "the state before the " + first.text();
+        if (const auto& earlier = flushes.back().earlier; earlier && first.time - earlier->time < 3'600'000)
+            plan.notes.push_back(fmt::format("there was also a {}. For the state before that, use {}", earlier->text(),
+                                             selector(*flushes.back().timeline, *earlier)));
         for (const FoundFlush& found : flushes) {
             auto shard = plan_at_offset(*found.timeline, found.flush.offset);
             if (!shard) return refuse(plan.description, describe_defects(*found.timeline), found.flush.time - 1);
@@ -119,7 +133,56 @@ class RestorePlanner {
         const Timeline* timeline;
         Flush flush;
         SlotMap slots;
+        std::optional<Flush> earlier;
     };
+
+    std::string selector(const Timeline& timeline, const Flush& flush) const {
+        if (is_cluster_) return "--at " + time_text(flush.time - 1);
+        return fmt::format("--timeline {} --offset {}", timeline.number, flush.offset);
+    }
+
+    Error refuse_gap(const FoundFlush& found, const Timeline& later) const {
+        return refuse(
+            kLastFlush,
+            fmt::format(
+                "a flush could be in the gap before timeline {}. The last archived one is the {}, for which use {}",
+                later.number, found.flush.text(), selector(*found.timeline, found.flush)),
+            later.head.value_or(Header{}).begin_ms);
+    }
+
+    // The timeline with the highest number is the current one, unless two programs wrote to the archive.
+    Status check_order(Bytes what) const {
+        const std::optional<Header>& last = timelines_.front()->tail;
+        for (const Timeline* const other : timelines_) {
+            if (!last || !other->tail || other->tail->end_ms <= last->end_ms || other->tail->local_ms <= last->local_ms)
+                continue;
+            return refuse(what,
+                          fmt::format("timeline {} ends after timeline {} (--timeline selects one)", other->number,
+                                      timelines_.front()->number),
+                          kEndOfTime);
+        }
+        return {};
+    }
+
+    // In a cluster: no shard has had a gap since this flush, or has an unusable end.
+    Status check_no_later_flush(const FoundFlush& found) const {
+        const auto shards = coverage_.select(found.flush.time - 1);
+        for (const Timeline* const timeline : timelines_) {
+            const auto& head = timeline->head;
+            if (head && head->begin_ms >= found.flush.time && !head->slots.owned.empty())
+                return refuse_gap(found, *timeline);
+            const auto is_newer = [timeline](const Coverage::Window* shard) {
+                return shard->span->last_log.timeline > timeline->number;
+            };
+            const auto is_same = [timeline](const Coverage::Window* shard) {
+                return shard->span->last_log.timeline == timeline->number;
+            };
+            const bool is_obsolete = std::ranges::any_of(shards, is_newer) && std::ranges::none_of(shards, is_same);
+            if (timeline->has_lost_end() && !is_obsolete)
+                return refuse(kLastFlush, describe_defects(*timeline), kEndOfTime);
+        }
+        return {};
+    }
 
     Error refuse(Bytes what, Bytes reason, UnixMs near) const {
         return Error{fmt::format("cannot restore {}: {}; {}", what, reason, coverage_.nearest_text(near))};
@@ -146,7 +209,7 @@ class RestorePlanner {
     }
 
     Result<Plan> newest_of_cluster(Bytes what) const {
-        const UnixMs time = coverage_.latest_until(kEndOfTime).value_or(0);
+        const UnixMs time = coverage_.newest().value_or(0);
         if (time == 0) return refuse(what, coverage_.explain(timelines_.front()->tail.value_or(Header{}).end_ms), time);
         if (const auto obstacle = coverage_.obstacle(time + 1)) return refuse(what, *obstacle, time);
         return at_time(time);
@@ -160,20 +223,31 @@ class RestorePlanner {
             KEEL_TRY(log, catalog_.header(ObjectName::log(timeline.number, number)));
         }
         if (timeline.has_lost_end() || log == nullptr || log->flushes.empty())
-            return refuse("the state before the last flush", describe_defects(timeline), kEndOfTime);
-        return {FoundFlush{&timeline, log->flushes.back(), log->slots}};
+            return refuse(kLastFlush, describe_defects(timeline), kEndOfTime);
+        FoundFlush found{&timeline, log->flushes.back(), log->slots, {}};
+        if (log->flushes.size() > 1) {
+            found.earlier = log->flushes.end()[-2];
+        } else if (timeline.logs.contains(log->previous_flush_log)) {
+            KEEL_TRY(log, catalog_.header(ObjectName::log(timeline.number, log->previous_flush_log)));
+            if (log != nullptr && !log->flushes.empty()) found.earlier = log->flushes.back();
+        }
+        return {found};
     }
 
     // One for each flushed shard, the latest first.
     Result<std::vector<FoundFlush>> find_last_flushes() {
         std::vector<FoundFlush> all;
         for (const Timeline* const timeline : timelines_) {
+            if (is_cluster_ && timeline->has_lost_end()) continue;  // see check_no_later_flush()
             KEEL_TRY(const auto found, find_last_flush(*timeline));
             if (found) all.push_back(*found);
-            if (found && !is_cluster_) return all;
+            if (!found || is_cluster_) continue;
+            if (timeline != timelines_.front()) return refuse_gap(*found, *timelines_.front());
+            return all;
         }
-        if (all.empty())
-            return refuse("the state before the last flush", "the archive has no FLUSHALL or FLUSHDB", kEndOfTime);
+        const auto lost = std::ranges::find_if(timelines_, &Timeline::has_lost_end);
+        if (all.empty() && lost != timelines_.end()) return refuse(kLastFlush, describe_defects(**lost), kEndOfTime);
+        if (all.empty()) return refuse(kLastFlush, "the archive has no FLUSHALL or FLUSHDB", kEndOfTime);
         std::ranges::sort(all, std::greater<>{}, [](const FoundFlush& found) { return found.flush.time; });
         std::vector<FoundFlush> last;
         cluster_tool::Slots covered;
@@ -195,6 +269,7 @@ class RestorePlanner {
 }  // namespace
 
 Result<Plan> plan_restore(Catalog& catalog, const Target& target, bool only_flushed) {
+    if (catalog.timelines().empty()) return Error{"the archive is empty"};
     if (target.timeline && !catalog.timelines().contains(*target.timeline))
         return Error{fmt::format("the archive has no timeline {}; see 'keel-backup list'", *target.timeline)};
     RestorePlanner planner{catalog, target.timeline};

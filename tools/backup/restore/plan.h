@@ -2,8 +2,8 @@
 //
 // Resolves the user's target into a base and a range of logs for each shard, or explains why there are none.
 //
-// Invariant: it never substitutes another state. The newest state and the last flush are refused if an unusable object
-// could hide a later one.
+// Invariant: it never substitutes another state. The newest state and the last flush are refused if an unusable object,
+// a gap or a second writer could hide a later one.
 #pragma once
 
 #include "tools/backup/archive/coverage.h"
@@ -24,6 +24,7 @@ struct Plan {
     std::string description;
     std::vector<ShardPlan> shards;
     bool is_cluster = false;  // the shards own all assigned slots
+    std::vector<std::string> notes{};
 };
 
 // `only_flushed`: for Target::before_flush in a cluster, leaves out the shards that were not flushed.

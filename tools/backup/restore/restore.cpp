@@ -9,6 +9,7 @@
 #include "tools/backup/commands.h"
 #include "tools/backup/progress.h"
 #include "tools/backup/requests.h"
+#include "tools/backup/restore/catch_up.h"
 #include "tools/backup/restore/extraction.h"
 #include "tools/backup/restore/key_copier.h"
 #include "tools/backup/restore/scratch_server.h"
@@ -18,6 +19,7 @@ namespace keel::backup {
 namespace {
 
 void warn_about_archive(const Catalog& catalog, const Target& target, const Plan& plan) {
+    for (const std::string& note : plan.notes) fmt::print(stderr, "Note: {}\n", note);
     UnixMs end_ms = 0;
     for (const auto& [number, timeline] : catalog.timelines()) {
         if (timeline.tail) end_ms = std::max(end_ms, timeline.tail->end_ms);
@@ -118,6 +120,9 @@ Status copy_shard(const Options& options, const ShardPlan& shard, ScratchServer&
 Status restore_into_server(const Options& options, Catalog& catalog) {
     KEEL_TRY(const std::string program, find_server_program(options.server_program));
     KEEL_TRY(Destination destination, Destination::inspect(options.connection, *options.into));
+    if (options.target.before_flush && !options.target.timeline) {
+        KEEL_TRY(await_last_flush(catalog, destination));
+    }
     KEEL_TRY(const Extraction extraction,
              extract(catalog, options.target, options.spool_directory, Extraction::Purpose::load));
     warn_about_archive(catalog, options.target, extraction.plan);
@@ -132,9 +137,9 @@ Status restore_into_server(const Options& options, Catalog& catalog) {
     if (counts.existing > 0) fmt::print("Existing keys kept: {} (--replace overwrites them)\n", counts.existing);
     if (!counts.libraries.empty()) fmt::print("Function libraries restored: {}\n", counts.libraries.size());
     if (copied && counts.failed > 0) copied = Error{fmt::format("the destination rejected {} keys", counts.failed)};
-    if (!copied) return Error{fmt::format("the restore is incomplete, and can be repeated: {}", copied.error().text())};
-    if (options.target.before_flush && counts.restored + counts.existing == 0)
-        fmt::print("That state has no such keys. For an earlier flush, pass its offset from 'list' to --offset\n");
+    if (!copied) return Error{fmt::format("the restore is incomplete: {}", copied.error().text())};
+    if (counts.restored + counts.existing == 0)
+        fmt::print("That state has no such keys, or their TTLs have ended since\n");
     return {};
 }
 

@@ -12,7 +12,6 @@
 #include <filesystem>
 
 #include "persistence/posix_file_system.h"
-#include "protocol/base/words.h"
 #include "tools/backup/progress.h"
 #include "tools/backup/requests.h"
 
@@ -112,9 +111,10 @@ Error ScratchServer::describe_exit(int status) const {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
         return Error{"the temporary server was killed; it needs memory for all data of the server or shard"};
     const std::string log = read_file(system_files(), join_path(directory_, "log"), 16U << 20U).value_or("");
-    std::vector<Bytes> lines = client::split(log, "\n");
-    if (lines.size() > 2) lines.erase(lines.begin(), lines.end() - 2);
-    return Error{fmt::format("{} cannot load the restored data: {}", program_, joined(lines, " "))};
+    const std::vector<Bytes> lines = client::split(log, "\n");
+
+    return Error{
+        fmt::format("{} cannot load the restored data: {}", program_, lines.empty() ? "it has exited" : lines.back())};
 }
 
 Result<std::map<std::int64_t, std::int64_t>> ScratchServer::count_keys() {

@@ -56,6 +56,9 @@ Status BaseTransfer::receive_sized(client::Connection& connection, std::uint64_t
 
 // Nothing follows the mark before an acknowledgement, and this connection sends none.
 Status BaseTransfer::receive_until(client::Connection& connection, Bytes end_mark) {
+    if (connection.input().empty()) {
+        KEEL_TRY(await_input(connection, cancelled_, 6 * 3600));  // keel may write the snapshot to a file first
+    }
     while (true) {
         KEEL_TRY(spool(connection, std::max(connection.input().size(), end_mark.size()) - end_mark.size()));
         if (connection.input() == end_mark) return {};
@@ -63,12 +66,23 @@ Status BaseTransfer::receive_until(client::Connection& connection, Bytes end_mar
     }
 }
 
+// Gives up if the uploads stall, because the server may be keeping a child process for this snapshot.
+Status BaseTransfer::await_spool_space() {
+    std::int64_t progress_ms = steady_ms();
+    std::uint64_t uploaded = context_.bases.uploaded_objects();
+    while (context_.bases.spooled_bytes() >= context_.options.spool_bytes / 2 || !context_.has_disk_space()) {
+        if (!sleep_unless(cancelled_, 20)) return kInterrupted;
+        const std::uint64_t before = std::exchange(uploaded, context_.bases.uploaded_objects());
+        if (uploaded != before) progress_ms = steady_ms();
+        if (steady_ms() - progress_ms > 60'000) return Error{"the spool is full, and no upload has finished for 60 s"};
+    }
+    return {};
+}
+
 Status BaseTransfer::spool(client::Connection& connection, std::size_t size) {
     if (size == 0) return {};
     if (!part_) {
-        while (context_.bases.spooled_bytes() >= context_.options.spool_bytes / 2) {
-            if (!sleep_unless(cancelled_, 20)) return kInterrupted;
-        }
+        KEEL_TRY(await_spool_space());
         KEEL_TRY(part_, TempFile::create(context_.options.spool_directory));
     }
     KEEL_TRY(part_->append(connection.input().substr(0, size)));

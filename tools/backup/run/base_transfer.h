@@ -33,6 +33,7 @@ class BaseTransfer {
     [[nodiscard]] Status receive_sized(client::Connection& connection, std::uint64_t size);
     [[nodiscard]] Status receive_until(client::Connection& connection, Bytes end_mark);
     [[nodiscard]] Status spool(client::Connection& connection, std::size_t size);
+    [[nodiscard]] Status await_spool_space();
     void submit_part();
 
     RunContext& context_;

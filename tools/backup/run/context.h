@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <filesystem>
 
 #include "tools/backup/options.h"
 #include "tools/backup/run/timelines.h"
@@ -15,6 +16,7 @@ namespace keel::backup {
 struct RunContext {
     const Options& options;
     const client::Connector& connector;
+    const client::Connector& sample_connector;  // with a short timeout: a frozen primary delays the switch to the next
     Timelines& timelines;
     Uploader& logs;
     Uploader& bases;                          // separate, so that a snapshot does not delay the logs
@@ -25,6 +27,14 @@ struct RunContext {
         return std::min<std::uint64_t>(options.spool_bytes / 16, 16U << 20U);
     }
     [[nodiscard]] std::uint64_t spooled_bytes() const { return logs.spooled_bytes() + bases.spooled_bytes(); }
+    [[nodiscard]] std::uint64_t free_disk_bytes() const {
+        std::error_code unknown;  // gives the largest number
+        return std::filesystem::space(options.spool_directory, unknown).available;
+    }
+    // An upload needs space for the encoded object, so a spool that filled its disk could never drain. Snapshots and
+    // reconnections wait for has_disk_space(); the stream is read until is_disk_full().
+    [[nodiscard]] bool has_disk_space() const { return free_disk_bytes() >= 8 * object_bytes(); }
+    [[nodiscard]] bool is_disk_full() const { return free_disk_bytes() < 3 * object_bytes(); }
     [[nodiscard]] std::int64_t poll_period_ms() const { return std::min<std::int64_t>(options.interval_ms, 1000); }
 };
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "protocol/base/log.h"
 #include "tools/backup/interrupt.h"
 #include "tools/backup/requests.h"
 
@@ -88,6 +89,7 @@ class GroupDiscovery final : public Discovery {
         }
         KEEL_TRY(primary_, std::move(best));
         remember_members();
+        warn_of_other_primaries();
         return Addresses{primary_.address};
     }
 
@@ -131,6 +133,18 @@ class GroupDiscovery final : public Discovery {
         return !later.replicas.empty() || (has_history(later) && !has_history(earlier));
     }
 
+    // Only the operator knows which of them the clients use.
+    void warn_of_other_primaries() {
+        if (steady_ms() < next_check_ms_) return;
+        next_check_ms_ = steady_ms() + 30'000;
+        for (const client::Address& seed : seeds_) {
+            const Result<Member> other = pool_.ask(seed, read_member);
+            if (!other || !other->is_primary || other->id == primary_.id || seed == primary_.address) continue;
+            log_warning("{} is also a primary, and is not backed up. If it has replaced {}, stop or demote that server",
+                        seed.text(), primary_.address.text());
+        }
+    }
+
     void remember_members() {
         const std::int64_t now_ms = steady_ms();
         members_[primary_.address.text()] = {primary_.address, now_ms};
@@ -141,6 +155,7 @@ class GroupDiscovery final : public Discovery {
     ConnectionPool pool_;
     Addresses seeds_;
     Member primary_;
+    std::int64_t next_check_ms_ = 0;
     std::map<std::string, KnownAddress> members_;
 };
 
@@ -232,8 +247,7 @@ class ClusterDiscovery final : public Discovery {
 }  // namespace
 
 Result<std::unique_ptr<Discovery>> Discovery::create(const Options& options) {
-    client::ConnectionOptions connection = options.connection;
-    connection.timeout_s = std::min(connection.timeout_s, 3.0);  // an unreachable server delays finding its successor
+    client::ConnectionOptions connection = options.polling_connection();
     if (!options.sentinels.empty()) {
         connection.user = options.sentinel_user;
         connection.password = options.sentinel_password;

@@ -11,8 +11,13 @@ namespace {
 
 constexpr int kStreamPollMs = 20;
 constexpr std::int64_t kSilenceTimeoutMs = 60'000;
-// After a larger step back, a new timeline is better than excluding all the repeated times.
-constexpr std::int64_t kMaxClockStepMs = 60'000;
+
+// After such a step, a new timeline is better than excluding the repeated times, or claiming the skipped ones.
+bool has_clock_stepped(const Header& tail, const Sample& sample) {
+    constexpr std::int64_t kMaxStepMs = 60'000;
+    const std::int64_t elapsed_ms = sample.time - tail.end_ms;
+    return elapsed_ms < -kMaxStepMs || std::abs(elapsed_ms - (sample.local_ms - tail.local_ms)) > kMaxStepMs;
+}
 
 }  // namespace
 
@@ -23,19 +28,30 @@ void Follower::run() {
     std::int64_t delay_ms = 0;
     while (sleep_unless(stopped_, delay_ms)) {
         const std::int64_t began_ms = steady_ms();
+        const int snapshots_before = unfinished_snapshots_;
         const Status ended = run_session();
         control_.reset();
         if (!ended && !stopped_)
             warning_.report(fmt::format("Backup of {} is interrupted", address_.text()), ended.error());
         delay_ms = steady_ms() - began_ms > 10'000 ? 20 : std::min(delay_ms * 2 + 20, context_.poll_period_ms());
-        while (!stopped_ && context_.logs.spooled_bytes() > context_.options.spool_bytes / 4)
-            sleep_unless(stopped_, 100);
+        // Each further attempt may make the server fork.
+        if (unfinished_snapshots_ > std::max(snapshots_before, 1))
+            delay_ms = std::int64_t{1000} << std::min(2 * unfinished_snapshots_ - 4, 8);
+        await_spool_space();
+    }
+}
+
+void Follower::await_spool_space() {
+    while (context_.logs.spooled_bytes() > context_.options.spool_bytes / 4 || !context_.has_disk_space()) {
+        if (!sleep_unless(stopped_, 100)) return;
+        warning_.report(fmt::format("Backup of {} is paused", address_.text()),
+                        Error{"waiting for space in the spool"});
     }
 }
 
 Result<Sample> Follower::sample_server() {
     if (!control_) {
-        KEEL_TRY(control_, context_.connector.connect(address_));
+        KEEL_TRY(control_, context_.sample_connector.connect(address_));
     }
     Result<Sample> sample = take_sample(*control_, context_.is_cluster());
     if (sample)
@@ -51,13 +67,14 @@ Status Follower::run_session() {
     supports_backups_ = sample.supports_backups;
     Timelines::Lease timeline = context_.timelines.acquire(sample);
     std::optional<StreamPosition> position;
-    if (timeline && sample.time > timeline->tail.end_ms - kMaxClockStepMs)
+    if (timeline && !has_clock_stepped(timeline->tail, sample))
         position = {timeline->tail.replication_id, timeline->tail.end_offset};
 
     // A connection that is answered with a snapshot is left to that, and another one asks for the stream behind it.
     std::optional<SyncLink> snapshot;
     KEEL_TRY(SyncLink link, open_sync_link(context_.connector, address_, position, stopped_));
     for (int attempt = 0; link.has_snapshot; ++attempt) {
+        ++unfinished_snapshots_;
         if (attempt == 2) return Error{"the server refuses the stream behind its snapshot; raise repl-backlog-size"};
         snapshot = std::exchange(link, {});
         KEEL_TRY(link, open_sync_link(context_.connector, address_, snapshot->position, stopped_));
@@ -75,6 +92,7 @@ Status Follower::run_session() {
         KEEL_TRY(drain(link, recorder));
     }
     KEEL_TRY(recorder.finish());
+    if (timeline->base) unfinished_snapshots_ = 0;
     return ended;
 }
 
@@ -84,9 +102,8 @@ Timelines::Lease Follower::begin_timeline(const StreamPosition& position, const 
         const bool is_same_history = previous->tail.replication_id == position.replication_id;
         log_warning("{} cannot continue timeline {}: {}. A new timeline begins, and the archive has a gap after {}",
                     address_.text(), previous->number,
-                    is_same_history
-                        ? "its backlog lacks the missed writes (repl-backlog-size), or its clock was set back"
-                        : "it has restarted or failed over",
+                    is_same_history ? "its backlog lacks the missed writes (repl-backlog-size), or a clock has jumped"
+                                    : "it has restarted or failed over",
                     time_text(previous->tail.end_ms));
         const auto keyspace = read_info(*control_, "keyspace");
         if (keyspace && keyspace->values.empty())
@@ -97,6 +114,7 @@ Timelines::Lease Follower::begin_timeline(const StreamPosition& position, const 
     Header start;
     start.end_offset = start.sampled_offset = position.offset;
     start.end_ms = sample.time - 1;
+    start.local_ms = sample.local_ms;
     start.slots = sample.slots;
     start.is_migrating = sample.is_migrating;
     return context_.timelines.create(std::move(start));
@@ -111,7 +129,7 @@ Result<Status> Follower::read_stream(SyncLink& link, Recorder& recorder) {
         if (steady_ms() - sampled_ms >= (recorder.wants_sample() && control_ ? 50 : context_.poll_period_ms())) {
             // Without a sample, as during a long script or a shutdown, the stream may still have writes.
             if (const Result<Sample> sample = sample_server()) {
-                if (Status continues = check_continuity(*sample, link); !continues) return continues;
+                if (Status continues = check_continuity(*sample, recorder.timeline()); !continues) return continues;
                 KEEL_TRY(recorder.observe(*sample));
                 check_backlog(*sample);
                 if (sampled_ms != 0) warning_.clear();
@@ -125,6 +143,7 @@ Result<Status> Follower::read_stream(SyncLink& link, Recorder& recorder) {
         }
         if (connection.input().empty() && connection.wait_readable(kStreamPollMs)) {
             if (Status read = connection.read_more(); !read) return read;
+            if (context_.is_disk_full()) return Status{Error{"the disk of --spool-dir is full"}};
             alive_ms = steady_ms();
         }
         KEEL_TRY(pass_input(connection, recorder));
@@ -135,10 +154,12 @@ Result<Status> Follower::read_stream(SyncLink& link, Recorder& recorder) {
     return Status{};
 }
 
-Status Follower::check_continuity(const Sample& sample, const SyncLink& link) const {
+Status Follower::check_continuity(const Sample& sample, const OpenTimeline& timeline) const {
     if (!sample.is_primary) return Error{"the server has become a replica"};
-    if (sample.replication_id != link.position.replication_id) return Error{"the server's replication ID has changed"};
-    if (sample.time < rate_sample_.time - kMaxClockStepMs) return Error{"the server's clock was set back"};
+    if (sample.replication_id != timeline.tail.replication_id) return Error{"the server's replication ID has changed"};
+    if (has_clock_stepped(timeline.tail, sample)) return Error{"the server's clock or this machine's has jumped"};
+    if (!context_.is_cluster() && timeline.number != context_.timelines.last_number())
+        return Error{"another writer has begun a later timeline"};
     return {};
 }
 
@@ -156,7 +177,7 @@ Status Follower::pass_input(client::Connection& connection, Recorder& recorder) 
 Status Follower::drain(SyncLink& link, Recorder& recorder) {
     std::this_thread::sleep_for(std::chrono::milliseconds{2});  // a sample does not cover its own millisecond
     const Result<Sample> sample = sample_server();
-    if (!sample || !check_continuity(*sample, link)) return {};
+    if (!sample || !check_continuity(*sample, recorder.timeline())) return {};
     const std::int64_t end_ms = steady_ms() + 5000;
     while (recorder.offset() < sample->offset && steady_ms() < end_ms) {
         if (link.connection->wait_readable(kStreamPollMs) && !link.connection->read_more()) break;
@@ -182,8 +203,7 @@ void Follower::check_backlog(const Sample& sample) {
     if (bytes_per_minute <= sample.backlog_bytes || std::exchange(has_warned_of_backlog_, true)) return;
     log_warning(
         "The backlog of {} holds less than a minute of writes, so a short interruption causes a gap and a new "
-        "snapshot. "
-        "Set repl-backlog-size to {}mb or more",
+        "snapshot. Set repl-backlog-size to {}mb or more",
         address_.text(), (bytes_per_minute >> 20) + 1);
 }
 

@@ -24,13 +24,14 @@ class Follower {
 
   private:
     void run();
+    void await_spool_space();
     [[nodiscard]] Status run_session();
     [[nodiscard]] Result<Sample> sample_server();
     [[nodiscard]] Timelines::Lease begin_timeline(const StreamPosition& position, const Sample& sample,
                                                   const OpenTimeline* previous);
     // The outer error is the recorder's, after which it must be discarded. The inner one is why the stream has ended.
     [[nodiscard]] Result<Status> read_stream(SyncLink& link, Recorder& recorder);
-    [[nodiscard]] Status check_continuity(const Sample& sample, const SyncLink& link) const;
+    [[nodiscard]] Status check_continuity(const Sample& sample, const OpenTimeline& timeline) const;
     [[nodiscard]] Status drain(SyncLink& link, Recorder& recorder);
     [[nodiscard]] Status pass_input(client::Connection& connection, Recorder& recorder);
     void acknowledge(client::Connection& connection, const Recorder& recorder) const;
@@ -42,7 +43,8 @@ class Follower {
     std::unique_ptr<client::Connection> control_;
     std::int64_t clock_difference_ms_ = 0;
     bool supports_backups_ = false;
-    Sample rate_sample_;  // from which the write rate is measured
+    Sample rate_sample_;            // from which the write rate is measured
+    int unfinished_snapshots_ = 0;  // requested since the last complete one
     bool has_warned_of_backlog_ = false;
     RepeatedWarning warning_;
     std::atomic<bool> stopped_{false};

@@ -161,6 +161,7 @@ Status LogWriter::confirm_sample(UnixMs now) {
 
     header_.slots = sample.slots;
     header_.end_ms = std::max(header_.end_ms, sample.time - 1);  // more writes can follow in the same millisecond
+    header_.local_ms = sample.local_ms;
     header_.sampled_offset = sample.offset;
     header_.is_migrating = sample.is_migrating;
     close_wanted_ = close_wanted_ || close_after_sample_;

@@ -59,13 +59,16 @@ bool Recorder::wants_sample() const {
 bool Recorder::is_log_due() const {
     if (has_upload_backlog()) return false;  // during an outage, logs are closed by size only
     if (closed_ms_ == 0 || wants_sample()) return true;
-    const std::int64_t intervals = context_.latest_change_ms > timeline_.tail.end_ms ? 1 : kIdleIntervals;
-    return steady_ms() - closed_ms_ + context_.poll_period_ms() / 2 >= intervals * context_.options.interval_ms;
+    // A PING counts too: `restore --before-flush` waits until the archive has reached the server's offset.
+    const bool is_idle = context_.latest_change_ms <= timeline_.tail.end_ms && offset() == timeline_.tail.end_offset;
+    const std::int64_t period_ms =
+        std::min<std::int64_t>(context_.options.interval_ms * (is_idle ? kIdleIntervals : 1), 60'000);
+    return steady_ms() - closed_ms_ + context_.poll_period_ms() / 2 >= period_ms;
 }
 
 bool Recorder::is_base_due(const Sample& sample) const {
-    if (base_ || steady_ms() < retry_ms_ || has_upload_backlog()) return false;
-    if (!timeline_.base) return true;
+    if (base_ || steady_ms() < retry_ms_ || has_upload_backlog() || !context_.has_disk_space()) return false;
+    if (!timeline_.base || timeline_.uploads->is_base_requested) return true;
     const Header& last = timeline_.base->header;
     return sample.time - last.end_ms >= context_.options.base_interval_ms ||
            sample.offset - last.end_offset > std::max(last.bytes, kMinLogBytesPerBase);
@@ -129,6 +132,7 @@ Status Recorder::close_base() {
     writer_.set_last_base(base.name.number);
     note_change(base.header.end_ms);
     timeline_.base = std::move(base);
+    timeline_.uploads->is_base_requested = false;
     base_.reset();
     retry_delay_ms_ = 1000;
     return {};

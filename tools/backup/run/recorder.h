@@ -25,6 +25,7 @@ class Recorder {
     [[nodiscard]] Status on_failed_sample() { return is_log_due() ? writer_.request_close() : Status{}; }
     [[nodiscard]] Status finish();
 
+    [[nodiscard]] const OpenTimeline& timeline() const { return timeline_; }
     [[nodiscard]] std::int64_t offset() const { return writer_.header().end_offset; }
     [[nodiscard]] bool has_upload_backlog() const { return timeline_.uploads->waiting > 1; }
     // The newest restorable time; 0 if there is none.

@@ -20,20 +20,21 @@ struct Expired {
     std::int64_t before_log = kAll;
 };
 
-const Base* newest_base_until(const Timeline& timeline, UnixMs time) {
+const Base* newest_base_until(const Timeline& timeline, UnixMs time, UnixMs local_time) {
     const Base* newest = nullptr;
     for (const Span& span : timeline.spans) {
         for (const Base& base : span.bases) {
-            if (base.header.end_ms <= time) newest = &base;
+            if (base.header.end_ms <= time && base.name.number <= local_time) newest = &base;
         }
     }
     return newest;
 }
 
-bool has_ended_before(const Timeline& timeline, UnixMs time) {
-    if (timeline.tail) return std::max(timeline.tail->end_ms, timeline.tail->write_ms) < time;
+bool has_ended_before(const Timeline& timeline, UnixMs time, UnixMs local_time) {
+    if (timeline.tail)
+        return std::max(timeline.tail->end_ms, timeline.tail->write_ms) < time && timeline.tail->local_ms < local_time;
     // Only parts of a first snapshot, which are named after its time.
-    return timeline.logs.last() == 0 && timeline.defects.empty() && timeline.base_parts.rbegin()->first < time;
+    return timeline.logs.last() == 0 && timeline.defects.empty() && timeline.base_parts.rbegin()->first < local_time;
 }
 
 Status check_base(Catalog& catalog, const Base& base) {
@@ -47,15 +48,15 @@ Status check_base(Catalog& catalog, const Base& base) {
 Result<std::vector<Expired>> find_expired(Catalog& catalog, std::int64_t keep_ms) {
     const Coverage coverage{catalog};
     std::vector<Expired> expired;
-    // Counting back from the newest state, a wrong clock on this machine or on the server alone deletes nothing early.
-    const auto newest = coverage.latest_until(wall_ms());
+    const UnixMs local_cutoff = wall_ms() - keep_ms;
+    const auto newest = coverage.newest();
     const auto cutoff = newest ? coverage.latest_until(*newest - keep_ms) : std::nullopt;
     if (!cutoff) return expired;
     std::vector<const Base*> kept;
     for (const auto& [number, timeline] : catalog.timelines()) {
-        if (has_ended_before(timeline, *cutoff)) {
+        if (number != catalog.timelines().rbegin()->first && has_ended_before(timeline, *cutoff, local_cutoff)) {
             expired.push_back({&timeline});
-        } else if (const Base* const base = newest_base_until(timeline, *cutoff)) {
+        } else if (const Base* const base = newest_base_until(timeline, *cutoff, local_cutoff)) {
             kept.push_back(base);
             if (timeline.base_parts.begin()->first < base->name.number ||
                 timeline.logs.first() < base->header.first_log)
@@ -76,7 +77,6 @@ template <typename NameOf>
 Status remove_numbered(ObjectStore& store, const NumberSet& numbers, std::int64_t end, NameOf name_of) {
     for (const auto& [first, last] : numbers.runs()) {
         for (std::int64_t number = first; number <= last && number < end; ++number) {
-            if (g_interrupted) return kInterrupted;
             KEEL_TRY(store.remove(name_of(number).text()));
         }
     }
@@ -95,6 +95,16 @@ Status remove_expired(ObjectStore& store, const Expired& expired) {
     return remove_numbered(store, timeline.logs, expired.before_log, log_name);
 }
 
+Status remove_timeline(const Archive& archive, const Timeline& timeline) {
+    const std::string marker = expiry_marker_name(timeline.number);
+    KEEL_TRY(const TempFile empty, archive.create_temp_file());
+    KEEL_TRY(archive.store().create(marker, empty));
+    KEEL_TRY(remove_expired(archive.store(), {&timeline}));
+    KEEL_TRY(archive.store().remove(marker));
+    log_notice("Retention: deleted timeline {}", timeline.number);
+    return {};
+}
+
 }  // namespace
 
 Status apply_retention(const Archive& archive, Timelines& timelines, std::int64_t keep_ms) {
@@ -105,19 +115,25 @@ Status apply_retention(const Archive& archive, Timelines& timelines, std::int64_
         found = find_expired(catalog, keep_ms);
     }
     for (const auto& [number, timeline] : catalog.timelines()) {
+        if (timelines.note_number(number))
+            log_warning("Another writer has created timeline {} in this archive", number);
         if (timeline.defects.empty()) continue;
         log_warning("The archive has unusable objects: {}. Run 'keel-backup verify'", describe_defects(timeline));
-        if (timeline.current_span() == nullptr) timelines.request_base(number);
+        if (timeline.current_span() == nullptr) timelines.report_broken(number);
     }
     KEEL_TRY(const std::vector<Expired> all, std::move(found));
     for (const Expired& expired : all) {
         const std::int64_t number = expired.timeline->number;
-        const bool is_whole = expired.before_log == Expired::kAll;
-        if (is_whole && !timelines.retire(number, expired.timeline->logs.last())) continue;
-        KEEL_TRY(remove_expired(archive.store(), expired));
-        log_notice("Retention: deleted {}",
-                   is_whole ? fmt::format("timeline {}", number)
-                            : "the objects before " + ObjectName::base(number, expired.before_base).text());
+        if (expired.before_log != Expired::kAll) {
+            KEEL_TRY(remove_expired(archive.store(), expired));
+            log_notice("Retention: deleted the objects before {}",
+                       ObjectName::base(number, expired.before_base).text());
+        } else if (timelines.retire(number, expired.timeline->logs.last())) {
+            KEEL_TRY(remove_timeline(archive, *expired.timeline));
+        }
+    }
+    for (const Timeline& interrupted : catalog.expired()) {
+        KEEL_TRY(remove_timeline(archive, interrupted));
     }
     return {};
 }

@@ -5,6 +5,7 @@
 
 #include <list>
 
+#include "protocol/base/number.h"
 #include "protocol/base/random.h"
 #include "tools/backup/commands.h"
 #include "tools/backup/interrupt.h"
@@ -59,6 +60,26 @@ void retain_periodically(const Archive& archive, RunContext& context, const std:
     } while (sleep_unless(aborted, std::clamp<std::int64_t>(keep_ms / 10, 200, 3'600'000)));
 }
 
+// Two writers of one timeline collide at the next log. This detects a writer whose timeline this program did not continue.
+void watch_for_writers(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
+    while (sleep_unless(aborted, std::max<std::int64_t>(context.options.interval_ms, 500))) {
+        for (const ObjectName& name : context.timelines.unexpected_logs()) {
+            const auto start = archive.store().read_start(name.text(), 1);
+            if (start && *start && std::ranges::count(context.timelines.unexpected_logs(), name) > 0)
+                context.logs.report_conflict(name);
+        }
+    }
+}
+
+Status check_spool_disk(const RunContext& context) {
+    if (context.free_disk_bytes() >= context.options.spool_bytes) return {};
+    std::string problem = fmt::format("{} has only {} free, less than --spool-size", context.options.spool_directory,
+                                      human_bytes(context.free_disk_bytes()));
+    if (!context.has_disk_space()) return Error{std::move(problem)};
+    log_warning("{}", single_line(problem));
+    return {};
+}
+
 // A former primary's follower ends first, so that the successor can continue its timeline.
 void update_followers(RunContext& context, std::list<Follower>& followers,
                       const std::vector<client::Address>& primaries) {
@@ -79,6 +100,7 @@ void follow_primaries(RunContext& context, Discovery& discovery, const std::atom
     std::list<Follower> followers;
     RepeatedWarning warning;
     do {
+        if (g_snapshot_requested.exchange(false)) context.timelines.request_bases();
         if (const auto primaries = discovery.primaries()) {
             warning.clear();
             update_followers(context, followers, *primaries);
@@ -96,7 +118,7 @@ Status finish_uploads(const RunContext& context, const std::atomic<bool>& aborte
     KEEL_TRY(context.bases.status());
     if (const std::size_t count = context.logs.spooled_objects(); count > 0)
         return Error{fmt::format("stopped with {} objects that could not be uploaded", count)};
-    log_notice("Stopped; all received writes are archived");
+    log_notice("Stopped, with no upload pending");
     return {};
 }
 
@@ -110,16 +132,20 @@ Status run_backup(const Options& options) {
     store.for_writing = true;
     store.cancelled = &aborted;
     KEEL_TRY(const client::Connector connector, client::Connector::create(options.connection));
+    KEEL_TRY(const client::Connector sample_connector, client::Connector::create(options.polling_connection()));
     KEEL_TRY(const auto discovery, Discovery::create(options));
     KEEL_TRY(const Archive archive, Archive::open(store, options.key_file, options.spool_directory));
     KEEL_TRY(const auto timelines, load_timelines(archive));
     KEEL_TRY(probe_store(archive));
-    log_notice("Backing up to {}, {}", single_line(store.location),
-               options.key_file.empty() ? "not encrypted" : "encrypted");
+    log_notice("Backing up to {}, {}, and keeping {:.3g} days", single_line(store.location),
+               options.key_file.empty() ? "not encrypted" : "encrypted",
+               static_cast<double>(options.keep_ms) / 86'400'000);
 
     Uploader logs{archive, aborted};
     Uploader bases{archive, aborted};
-    RunContext context{options, connector, *timelines, logs, bases};
+    RunContext context{options, connector, sample_connector, *timelines, logs, bases};
+    KEEL_TRY(check_spool_disk(context));
+    const std::jthread watch{[&] { watch_for_writers(archive, context, aborted); }};
     const std::jthread retention{[&] { retain_periodically(archive, context, aborted); }};
     follow_primaries(context, *discovery, aborted);
     Status finished = finish_uploads(context, aborted);

@@ -49,6 +49,7 @@ Status sample_slots(client::Connection& connection, Sample& sample) {
 Result<Sample> take_sample(client::Connection& connection, bool is_cluster) {
     Sample sample;
     KEEL_TRY(sample.time, read_server_time(connection));
+    sample.local_ms = wall_ms();
     KEEL_TRY(const client::InfoFields info, read_info(connection, "replication"));
     sample.offset = parse_integer(info.text("master_repl_offset")).value_or(-1);
     if (sample.offset < 0) return Error{"INFO has no master_repl_offset"};

@@ -24,6 +24,7 @@ struct Sample {
     std::string replication_id{};
     std::string previous_replication_id{};
     std::int64_t backlog_bytes = 0;
+    UnixMs local_ms = 0;  // `time` by the clock of this machine
 };
 
 [[nodiscard]] Result<Sample> take_sample(client::Connection& connection, bool is_cluster);

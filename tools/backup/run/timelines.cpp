@@ -3,6 +3,7 @@
 
 #include "protocol/base/random.h"
 #include "tools/backup/archive/coverage.h"
+#include "tools/backup/time_text.h"
 
 namespace keel::backup {
 
@@ -13,13 +14,14 @@ Timelines::Timelines(const Catalog& catalog) {
         if (!stored.tail || stored.has_lost_end()) continue;
         OpenTimeline& timeline = entries_[number].timeline;
         timeline.number = number;
-        timeline.last_log = stored.logs.last();
+        timeline.last_log = entries_[number].loaded_log = stored.logs.last();
         timeline.tail = *stored.tail;
         if (!stored.base_parts.empty()) timeline.last_base_number = stored.base_parts.rbegin()->first;
         if (const Span* const span = stored.current_span()) timeline.base = span->bases.back();
         timeline.uploads->has_base = timeline.base.has_value();
         if (timeline.tail.exclusions.empty()) timeline.uploads->end_ms = timeline.tail.end_ms;
     }
+    for (const Timeline& expired : catalog.expired()) last_number_ = std::max(last_number_, expired.number);
 }
 
 Timelines::Lease Timelines::lease(Entry& entry) {
@@ -56,7 +58,33 @@ Timelines::Lease Timelines::create(Header start) {
     return lease(entry);
 }
 
-void Timelines::request_base(std::int64_t number) {
+std::int64_t Timelines::last_number() {
+    const std::scoped_lock lock{mutex_};
+    return last_number_;
+}
+
+bool Timelines::note_number(std::int64_t number) {
+    const std::scoped_lock lock{mutex_};
+    return std::exchange(last_number_, std::max(last_number_, number)) < number;
+}
+
+std::vector<ObjectName> Timelines::unexpected_logs() {
+    const std::scoped_lock lock{mutex_};
+    std::vector<ObjectName> names;
+    for (const auto& [number, entry] : entries_) {
+        if (entry.is_leased || entry.timeline.last_log != entry.loaded_log) continue;
+        if (std::abs(wall_ms() - entry.timeline.tail.local_ms) < 300'000)
+            names.push_back(ObjectName::log(number, entry.loaded_log + 1));
+    }
+    return names;
+}
+
+void Timelines::request_bases() {
+    const std::scoped_lock lock{mutex_};
+    for (auto& [number, entry] : entries_) entry.timeline.uploads->is_base_requested = true;
+}
+
+void Timelines::report_broken(std::int64_t number) {
     const std::scoped_lock lock{mutex_};
     if (const auto found = entries_.find(number); found != entries_.end())
         found->second.timeline.uploads->is_broken = true;

@@ -26,6 +26,7 @@ struct OpenTimeline {
         std::atomic<int> waiting{0};
         std::atomic<bool> has_base{false};
         std::atomic<bool> is_broken{false};  // an uploaded object has been lost
+        std::atomic<bool> is_base_requested{false};
         std::atomic<UnixMs> end_ms{0};
     };
     std::shared_ptr<Uploads> uploads = std::make_shared<Uploads>();
@@ -42,7 +43,14 @@ class Timelines {
     [[nodiscard]] Lease acquire(const Sample& sample);
     [[nodiscard]] Lease create(Header start);
     // The newest state of this timeline has become unrestorable.
-    void request_base(std::int64_t number);
+    void report_broken(std::int64_t number);
+    void request_bases();
+    [[nodiscard]] std::int64_t last_number();
+    // For a timeline in the archive. True if another writer has created it since this program started.
+    [[nodiscard]] bool note_number(std::int64_t number);
+    // The next logs of timelines that ended in the last minutes, and that this program has not extended. If one of them
+    // appears, their writer is still running.
+    [[nodiscard]] std::vector<ObjectName> unexpected_logs();
     // Before a timeline is deleted. False if it is in use, or has grown beyond `last_log`.
     [[nodiscard]] bool retire(std::int64_t number, std::int64_t last_log);
 
@@ -50,6 +58,7 @@ class Timelines {
     struct Entry {
         OpenTimeline timeline;
         bool is_leased = false;
+        std::int64_t loaded_log = -1;  // last_log at startup
     };
 
     [[nodiscard]] Lease lease(Entry& entry);

@@ -30,6 +30,12 @@ std::size_t Uploader::spooled_objects() const {
     return queue_.size();
 }
 
+void Uploader::report_conflict(const ObjectName& name) {
+    const std::scoped_lock lock{mutex_};
+    conflict_ = name;
+    aborted_ = true;
+}
+
 Status Uploader::status() const {
     const std::scoped_lock lock{mutex_};
     if (!conflict_) return {};
@@ -57,6 +63,7 @@ void Uploader::work() {
         lock.unlock();
         if (!upload(entry->job)) return;
         entry->job.on_uploaded();
+        ++uploaded_objects_;
         lock.lock();
         spooled_bytes_ -= entry->job.payload.size();
         queue_.erase(entry);
@@ -67,15 +74,13 @@ void Uploader::work() {
 bool Uploader::upload(const Job& job) {
     do {
         const Result<bool> written = archive_.write(job.name, job.header, job.payload);
+        if (written && !*written) report_conflict(job.name);
         const std::scoped_lock lock{mutex_};
         if (written && *written) {
             if (warning_.clear()) log_notice("Uploads have resumed");
             return true;
         }
-        if (written) {
-            conflict_ = job.name;
-            aborted_ = true;
-        } else if (!aborted_) {
+        if (!aborted_) {
             warning_.report(fmt::format("Cannot upload {}; retrying", job.name.text()), written.error());
         }
     } while (sleep_unless(aborted_, 1000));

@@ -32,6 +32,9 @@ class Uploader {
     void submit(Job job);
     [[nodiscard]] std::uint64_t spooled_bytes() const { return spooled_bytes_; }
     [[nodiscard]] std::size_t spooled_objects() const;
+    [[nodiscard]] std::uint64_t uploaded_objects() const { return uploaded_objects_; }
+    // Stops all uploads.
+    void report_conflict(const ObjectName& name);
     // An error once another writer has been detected.
     [[nodiscard]] Status status() const;
 
@@ -48,6 +51,7 @@ class Uploader {
     const Archive& archive_;
     std::atomic<bool>& aborted_;
     std::atomic<std::uint64_t> spooled_bytes_{0};
+    std::atomic<std::uint64_t> uploaded_objects_{0};
     mutable std::mutex mutex_;
     std::condition_variable changed_;
     std::list<Entry> queue_;
