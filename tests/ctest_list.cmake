@@ -208,7 +208,7 @@ set(e2e_plain test_backup_connection test_slot_migration test_slot_migration_fau
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
               test_voters_membership test_consistency_clients)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_backup_moments
+set(e2e_newest test_backup_cluster test_backup_moments test_backup_sources
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""keel-backup archives and restores whole clusters, across failovers and resharding."""
+import shutil
+
+import pytest
+
+import backups
+import clusters
+import group
+import keel
+from backups import SERVER_CONFIG, address, time_text
+from clusters import id_of, order
+from slot_migrations import SLOT, TAG, migrate, run
+
+CONFIG = dict(SERVER_CONFIG, **{"shutdown-timeout": 0})
+
+
+def restorable_time(archive):
+    """A time that has all writes so far."""
+    archive.wait_for()
+    return archive.status()["newest"]
+
+
+def slot_map(nodes):
+    return sorted(line.slots for line in clusters.view(nodes[0]).values() if line.slots)
+
+
+def key_count(nodes):
+    return sum(run(node, "DBSIZE") for node in nodes)
+
+
+def restore_cluster(start, archive, *target, kind="keel"):
+    directory = archive.new_path()
+    archive.command("restore", "--dir", directory, *target)
+    nodes = [clusters.start_node(start, kind, {"dir": shard, "appendonly": "yes"}) for shard in sorted(directory.iterdir())]
+    clusters.join(nodes)
+    clusters.agreed(nodes)
+    return nodes
+
+
+@pytest.mark.parametrize("kind", clusters.KINDS)
+def test_a_flushed_cluster_is_restored_in_place_and_as_a_new_cluster(start, archive, kind):
+    nodes = clusters.cluster(start, 2, kinds=[kind], config=CONFIG)
+    data = clusters.fill(nodes, 200, "snapshot:")
+    writer = archive.run("--cluster", address(nodes[0]))
+    data.update(clusters.fill(nodes, 200, "stream:"))
+    moment = restorable_time(archive)
+    run(nodes[0], "FLUSHALL")
+    late = clusters.key_in(clusters.ranges(2)[1])
+    backups.write(nodes[1], ["SET", late, 1], ["FLUSHALL"])
+
+    archive.command("restore", "--before-flush", "--into", address(nodes[1]))
+    assert not clusters.missing(nodes, data) and run(nodes[1], "GET", late) == b"1"
+    writer.stop()
+    restored = restore_cluster(start, archive, *(["--before-flush"] if kind == "keel" else ["--at", moment]), kind=kind)
+    assert slot_map(restored) == slot_map(nodes)
+    assert not clusters.missing(restored, data) and key_count(restored) == len(data) + (kind == "keel")
+    assert not set(map(id_of, restored)) & set(map(id_of, nodes))
+
+    shutil.rmtree(archive.location / "000002")
+    assert "does not cover every shard" in archive.refusal("--at", moment)
+
+
+def test_a_flush_is_undone_in_some_shards_only_if_the_others_had_none(start, archive):
+    nodes = clusters.cluster(start, 2, config=CONFIG)
+    data = clusters.fill(nodes, 20)
+    archive.run("--cluster", address(nodes[0]))
+    undo = ["restore", "--before-flush", "--into", address(nodes[0])]
+    run(nodes[0], "FLUSHALL")
+    assert "only 1 of 2 shards" in archive.command(*undo).stderr
+    assert not clusters.missing(nodes, data)
+    backups.write(nodes[1], ["ACL", "SETUSER", "default", "-psync"], ["CLIENT", "KILL", "TYPE", "replica"])
+    for node in nodes:
+        run(node, "FLUSHALL")
+    assert "lacks the latest writes of " + address(nodes[1]) in archive.command(*undo, status=1).stderr
+
+
+def test_it_follows_a_failover_and_a_new_shard(start, archive):
+    nodes = clusters.cluster(start, 2, 1, config=CONFIG)
+    old, other, new = nodes
+    writer = archive.run("--cluster", address(old))
+    first = clusters.fill(nodes, 100, TAG)
+    first_time = restorable_time(archive)
+    group.together(old, new)
+    order(new, "FAILOVER")
+    keel.wait_for(lambda: old.info("replication")["role"] == "slave")
+
+    added = clusters.start_node(start, config=CONFIG)
+    nodes.append(added)
+    clusters.join(nodes)
+    clusters.agreed(nodes)
+    migrate(new, added)
+    clusters.agreed(nodes)
+    second = dict(first, **clusters.fill(nodes, 100))
+    archive.wait_for()
+    writer.stop()
+
+    restored = restore_cluster(start, archive)
+    assert slot_map(restored) == slot_map(nodes) and len(restored) == 3
+    assert not clusters.missing(restored, second) and key_count(restored) == len(second)
+    assert "Keys loaded: 200" in archive.command("verify", "--load").stdout
+    standalone = start()
+    archive.command("restore", "--at", first_time, "--into", address(standalone))
+    assert run(standalone, "DBSIZE") == len(first)
+
+
+def test_a_time_inside_a_slot_migration_is_refused_but_keys_can_be_restored_into_one(start, archive):
+    nodes = source, target = clusters.cluster(start, 2, config=CONFIG)
+    writer = archive.run("--cluster", address(source))
+    data = clusters.fill(nodes, 10, TAG)
+    before = restorable_time(archive)
+    moved, deleted = list(data)[:2]
+    order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    order(source, "SETSLOT", SLOT, "MIGRATING", id_of(target))
+    assert run(source, "MIGRATE", "127.0.0.1", target.port, moved, 0, 60000) == "OK"
+    inside = backups.now()
+    assert run(source, "DEL", deleted) == 1
+    output = archive.command("restore", "--at", before, "--into", address(source)).stdout
+    assert "Keys restored: 1\nExisting keys kept: 9" in output and run(target, "DBSIZE") == 2
+
+    assert run(source, "MIGRATE", "127.0.0.1", target.port, "", 0, 60000, "KEYS", *list(data)[2:]) == "OK"
+    for node in (target, source):
+        order(node, "SETSLOT", SLOT, "NODE", id_of(target))
+    archive.wait_for()
+    writer.stop()
+    error = archive.refusal("--at", time_text(inside))
+    assert "slots were migrating" in error
+    earlier, later = backups.nearest_times(error)
+    for moment in (earlier, later):
+        assert "Existing keys kept: 10" in archive.command("restore", "--at", time_text(moment), "--into", address(source)).stdout
+    archive.command("restore", "--at", time_text(inside), "--timeline", 1, "--dir", archive.new_path())
