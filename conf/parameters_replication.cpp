@@ -102,6 +102,8 @@ void add_primary(Rows& rows) {
     rows.push_back(integer("repl-ping-replica-period", repl<&Replication::ping_period_s>, {1, kMaxInt}, {},
                            "Seconds between the pings that a primary sends to its replicas.")
                        .also("repl-ping-slave-period"));
+    rows.push_back(integer("verify-interval", repl<&Replication::verify_interval_s>, {0, kMaxInt}, {},
+                           "Seconds between automatic VERIFY checks of a primary's replicas. 0 disables them."));
     rows.push_back(memory("repl-backlog-size", repl<&Replication::backlog_bytes>, {1, kMaxLong}, {},
                           "Size of the replication backlog. A replica that has missed fewer bytes than this reconnects "
                           "with a partial resynchronization."));

@@ -115,6 +115,8 @@ void Node::on_record(Bytes text) {
     } else if (kind == "status") {
         voters_.on_status(text);
         consistency_.on_status(text);
+    } else if (kind == "verify") {
+        host_.on_verify_query(text);
     } else if (kind == "failover") {
         const Bytes primary = take_word(text, ' ');
         host_.on_shutdown_failover(primary, take_word(text, ' '));

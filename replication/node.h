@@ -53,6 +53,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         [[nodiscard]] virtual std::string primary_ip() const { return {}; }
         // Cluster mode: a primary that shuts down has named its successor. The arguments are node ids.
         virtual void on_shutdown_failover(Bytes /*primary*/, Bytes /*replica*/) {}
+        // The data is that of the offset of this record (verify/messages.h).
+        virtual void on_verify_query(Bytes /*text*/) {}
         // Takes a new voter id that belongs to no group, durably.
         [[nodiscard]] virtual Status reset_voter_identity() { return {}; }
     };

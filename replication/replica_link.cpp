@@ -17,6 +17,7 @@
 #include "protocol/base/words.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/frames.h"
+#include "replication/verify/messages.h"
 
 namespace keel::repl {
 
@@ -307,8 +308,8 @@ void ReplicaLink::introduce() {
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
-    configure(
-        {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});
+    configure({"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "capa",
+               verify::kCapability, "version", identity_.version});
     host_.send(out);
 }
 

@@ -17,6 +17,7 @@
 #include "protocol/base/words.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/frames.h"
+#include "replication/verify/messages.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -318,6 +319,7 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.loads_rdb14 = replica.loads_rdb14 || equal_nocase(value, "keel-rdb14");
         replica.knows_voters = replica.knows_voters || equal_nocase(value, "keel-voters");
         replica.knows_levels = replica.knows_levels || equal_nocase(value, "keel-levels");
+        replica.supports_verify = replica.supports_verify || equal_nocase(value, verify::kCapability);
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");

@@ -98,6 +98,7 @@ struct Replica {
     bool is_backup = false;            // capa keel-backup
     bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
     bool knows_levels = false;         // capa keel-levels: fsyncs on request
+    bool supports_verify = false;      // capa keel-verify1
     SnapshotFilter filter = SnapshotFilter::none;
 
     std::uint64_t offset = 0;   // up to here it was given the stream

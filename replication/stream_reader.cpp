@@ -54,6 +54,8 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
     requests_.clear();
     runs_.clear();
     closed_ = 0;
+    ends_batch_ = false;
+    records_.clear();  // of a batch that failed
     std::size_t parsed = 0;
     // Lone line ends are signs of life, and no part of the stream.
     const auto is_line_end = [&](std::size_t at) {
@@ -79,6 +81,7 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
             break;
         }
         add(request, parsed);
+        if (ends_batch_) break;
     }
     if (!requests_.empty()) {
         Applier::Outcome outcome = target_.apply(words_, requests_);
@@ -97,6 +100,7 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
     if (equal_nocase(name, "ping")) {
         const Bytes text = request.count == 2 ? words_[request.first + 1] : Bytes{};
         if (text.starts_with(kRecord)) records_.emplace_back(text.substr(kRecord.size()));
+        ends_batch_ = text.starts_with(kVerifyRecord);
         return !text.starts_with(rdb::kSlotMigrationPrefix);  // that is part of the dataset
     }
     if (!equal_nocase(name, "replconf")) return false;

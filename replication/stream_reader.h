@@ -53,6 +53,8 @@ class StreamListener {
 class StreamReader {
   public:
     static constexpr Bytes kRecord = "keel1 ";
+    // The listener receives this record before any later command is applied.
+    static constexpr Bytes kVerifyRecord = "keel1 verify ";
     // Redis, Valkey and older releases ignore the argument of GETACK.
     static constexpr Bytes kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
     static constexpr Bytes kFsyncRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nfsync\r\n";
@@ -99,6 +101,7 @@ class StreamReader {
     std::size_t closed_ = 0;  // in the batch: the last place where no transaction is open,
     int closed_db_ = 0;       //   and the database that is selected there
     bool in_unit_ = false;
+    bool ends_batch_ = false;
     bool ack_wanted_ = false;
     bool fsync_wanted_ = false;
     int db_ = 0;         // selected behind what was parsed

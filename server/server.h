@@ -60,6 +60,7 @@
 #include "server/replication/discovery.h"
 #include "server/replication/failover.h"
 #include "server/replication/replicator.h"
+#include "server/replication/verification.h"
 #include "server/replication/voter_quorum.h"
 #include "server/request/after_command.h"
 #include "server/request/call_recorder.h"
@@ -170,6 +171,7 @@ struct Server {
     Migrations migrations;
     Confirmations confirmations;
     Failover failover;
+    Verification verification;
     Discovery discovery;
     ConsistencyGate consistency;
     WriteGate write_gate;

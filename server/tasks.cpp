@@ -77,12 +77,13 @@ void schedule_read_view_tasks(Server& server) {
             const bool has_resumed = server.write_gate.resume_writers();
             server.source.forkless().work();
             server.sliced_replies.work();
-            return has_resumed;
+            return (server.verification.has_work() && server.verification.work()) || has_resumed;
         },
         [&server](std::int64_t now_us) {
             if (server.write_gate.has_release()) return now_us;
             const std::int64_t snapshot_us = server.source.forkless().next_work_us(now_us).value_or(kNeverUs);
-            return std::min(snapshot_us, server.sliced_replies.next_work_us());
+            const std::int64_t next_us = std::min(snapshot_us, server.sliced_replies.next_work_us());
+            return server.verification.has_work() ? std::min(next_us, server.verification.next_work_us()) : next_us;
         });
 }
 
@@ -162,6 +163,7 @@ void schedule_periodic_tasks(Server& server) {
         server.compaction.look();
     });
     scheduler.add_periodic([&server] { server.replicator.cron(); });
+    scheduler.add_periodic([&server] { server.verification.cron(); });
     scheduler.add_periodic([&server] { server.discovery.cron(); });
     scheduler.add_periodic([&server] { server.shutdown.cron(); });
     scheduler.add_periodic([&server] { server.migrations.cron(); });

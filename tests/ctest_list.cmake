@@ -205,16 +205,16 @@ set(e2e_plain test_backup_connection test_slot_migration test_slot_migration_fau
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
-              test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket
+              test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
               test_voters_membership test_consistency_clients)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_backup_cluster test_backup_moments test_backup_sources
+set(e2e_newest test_backup_cluster test_backup_moments test_backup_sources test_verify
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
-             test_links test_audit_log test_backup_s3
+             test_links test_audit_log test_backup_s3 test_verify
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files

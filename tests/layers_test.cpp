@@ -4,7 +4,7 @@
 //
 //     protocol/base < protocol/resp < conf < datatypes < persistence < replication < sentinel < cluster < server < tools, tests
 //                                             |
-//            encodings < core < keyspace < command < each type folder and generic < all_types.cpp
+//            encodings < core < keyspace < command < each type folder and generic < all_types.cpp, digest
 //
 // Inside server/, see kServerLayers.
 //
@@ -56,7 +56,7 @@ std::vector<std::string> parts_of(const std::string& path) {
 }
 
 int rank_within_datatypes(const std::vector<std::string>& parts) {
-    if (parts.size() == 2) return 8;  // all_types.cpp, right of every type
+    if (parts.size() == 2 || parts[1] == "digest") return 8;  // all_types.cpp, right of every type
     const auto* found = std::find(kDatatypesOrder.begin(), kDatatypesOrder.end(), parts[1]);
     return found == kDatatypesOrder.end() ? 7 : static_cast<int>(found - kDatatypesOrder.begin());
 }

@@ -49,6 +49,7 @@ struct Replication {
     std::string group_name;                // for the SENTINEL discovery commands; empty: they are off
     std::int32_t timeout_s = 60;
     std::int32_t ping_period_s = 10;
+    std::int32_t verify_interval_s = 0;  // 0: off
     std::uint64_t backlog_bytes = 1ULL << 20;
     std::int64_t backlog_ttl_s = 3600;
     std::int32_t min_replicas_to_write = 0;

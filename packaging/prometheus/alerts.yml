@@ -58,6 +58,14 @@ groups:
           summary: "{{ $labels.instance }} keeps serving full resyncs."
           remedy: "Raise repl-backlog-size, and the replica class of client-output-buffer-limit."
 
+      - alert: KeelReplicaDiffers
+        expr: keel_verify_different_replicas > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A replica of {{ $labels.instance }} holds different data."
+          remedy: "VERIFY STATUS lists the keys. If the primary's data is correct, run VERIFY START REPAIR."
+
       # An idle server is archived once a minute.
       - alert: KeelBackupStale
         expr: keel_backup_lag_seconds > 300

@@ -189,3 +189,18 @@ tests:
             exp_annotations:
               summary: "a had a backup in the last day, but none since it restarted or became primary."
               remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."
+
+  - name: VERIFY finds a replica different, which is then repaired
+    interval: 1m
+    input_series:
+      - {series: 'keel_verify_different_replicas{job="keel", instance="a"}', values: "0 0 1 1 1 0"}
+    alert_rule_test:
+      - {alertname: KeelReplicaDiffers, eval_time: 1m}
+      - alertname: KeelReplicaDiffers
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "A replica of a holds different data."
+              remedy: "VERIFY STATUS lists the keys. If the primary's data is correct, run VERIFY START REPAIR."
+      - {alertname: KeelReplicaDiffers, eval_time: 5m}

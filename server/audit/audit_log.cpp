@@ -46,7 +46,8 @@ Bytes login_method_name(LoginMethod method) {
 // Replicas and voters send these continuously.
 bool is_replication_heartbeat(const Call& call) {
     return call.command->name() == "replconf" && call.words.size() > 1 &&
-           (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter"));
+           (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter") ||
+            equal_nocase(call.words[1], "keel-verify"));
 }
 
 // This request is a client's own, but its session is already obeyed when it ends.

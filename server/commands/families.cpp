@@ -27,6 +27,7 @@
 #include "server/commands/script_commands.h"
 #include "server/commands/snapshot_commands.h"
 #include "server/commands/transaction_commands.h"
+#include "server/commands/verify_commands.h"
 #include "server/request/consistency_prefix.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/server.h"
@@ -72,6 +73,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<DumpCommands>(server, server.debug.skip_checksums);
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
+    add<VerifyCommands>(server);
     add<ClusterCommands>(server, server.cluster_deps);
     add<ClusterScan>(server, server.cluster_deps);
     add<ConsistencyCommands>(server);

@@ -149,6 +149,10 @@ Status ReplicationCommands::replconf(Context& cx) {
             server_.replicator.on_vote_message(session, value);
             return {};
         }
+        if (equal_nocase(name, "keel-verify")) {
+            server_.verification.on_answer(session.id, value);
+            return {};
+        }
         Status done = server_.replicator.configure(session, name, value);
         if (equal_nocase(name, "keel-stream")) return {};  // nor has this: a snapshot is on its way
         KEEL_TRY(std::move(done));

@@ -7,6 +7,7 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/replication.h"
 #include "replication/node.h"
+#include "replication/verify/coordinator.h"
 #include "server/info/info.h"
 #include "server/info/sections.h"
 #include "server/server.h"
@@ -196,6 +197,13 @@ void write_backups(const repl::Replicas& replicas, MetricSink& out) {
     out.field("backup_lag_seconds", replicas.backup_lag().seconds().value_or(-1));
 }
 
+void write_verification(const repl::verify::Coordinator& coordinator, MetricSink& out) {
+    out.field("verify_in_progress", coordinator.is_running() ? 1 : 0);
+    out.field("verify_checks", coordinator.completed_checks());
+    out.field("verify_different_replicas", coordinator.different_replicas());
+    out.field("verify_last_equal_time", coordinator.last_equal_ms() / 1000);
+}
+
 // The primary knows of each voter whether it confirms.
 std::string voter_connection(const repl::Node& node, const repl::Voter& voter) {
     if (voter.id == node.voters().record().id) return ",self=1";
@@ -243,6 +251,7 @@ void replication(const Server& server, MetricSink& out) {
     }
     write_replicas(server, out);
     write_backups(node.replicas(), out);
+    write_verification(server.verification.coordinator(), out);
     if (const std::string& refusal = server.replicator.node().replicas().last_refusal(); !refusal.empty())
         out.field("replica_last_refused", one_line(refusal));
     const auto& replicas = node.replicas().all();

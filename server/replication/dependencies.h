@@ -33,6 +33,7 @@ class Sessions;
 class Snapshots;
 struct Stats;
 class Tracking;
+class Verification;
 class Waiters;
 class Watches;
 namespace script {
@@ -69,6 +70,7 @@ struct ReplicationDependencies {
     Migrations& migrations;
     Replicator& replicator;
     Confirmations& confirmations;
+    Verification& verification;
     const std::string& run_id;
 };
 

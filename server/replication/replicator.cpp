@@ -139,6 +139,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     look_at_settings();
     deps.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
     deps.waiters.on_role_change();
+    deps.verification.on_demoted();
     deps.migrations.abort_all();  // only the primary may delete keys now
 }
 
@@ -374,6 +375,8 @@ void Replicator::on_vote_message(Session& session, Bytes question) {
 }
 
 // ---- The link to the primary
+
+void Replicator::send_to_primary(Bytes request) { parts_->primary.send(request); }
 
 bool Replicator::Parts::may_connect() const {
     if (!is_primary_reachable) return true;

@@ -112,6 +112,8 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] bool take_lost_write(const Session& session);
     // DEBUG CHANGE-REPL-ID
     void change_id();
+    // A request that has no reply. Only while the link is up.
+    void send_to_primary(Bytes request);
 
     // ---- Sessions of replicas
 

@@ -23,6 +23,7 @@
 #include "server/replication/replicator.h"
 #include "server/replication/snapshot_sender.h"
 #include "server/replication/stream_applier.h"
+#include "server/replication/verification.h"
 #include "server/replication/voter_io.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
@@ -68,6 +69,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void on_shutdown_failover(Bytes primary_id, Bytes replica_id) override {
         if (shutdown_failover_handler) shutdown_failover_handler(primary_id, replica_id);
     }
+    void on_verify_query(Bytes text) override { deps.verification.on_query(text); }
 
     // ---- ... and to replicas
 

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/digest/digest_scan.h"
+
+#include "datatypes/keyspace/keyspace.h"
+
+namespace keel {
+
+namespace {
+
+// One visit reads this much of values outside their entries, and pins the rest.
+constexpr std::size_t kMaxVisitBytes = std::size_t{32} * 1024;
+constexpr std::size_t kMaxMeasuredAllocations = 256;
+
+// Subtracts the size of the value from the budget, if it fits.
+bool fits_budget(const ValueRef& value, std::size_t& budget_bytes) {
+    if (value.payload == nullptr) return true;
+    const TypeOps& ops = type_ops(value.type);
+    if (budget_bytes == 0 || ops.free_effort(value) > kMaxMeasuredAllocations) return false;
+    const std::size_t bytes = ops.memory(value, 0);
+    const bool fits = bytes <= budget_bytes;
+    budget_bytes = fits ? budget_bytes - bytes : 0;
+    return fits;
+}
+
+}  // namespace
+
+DigestScan::DatabaseScan::DatabaseScan(DigestScan& parent, Database& db)
+    : owner(parent), index(db.index()), scan(db, *this) {}
+
+DigestScan::PinnedKey::PinnedKey(const DatabaseScan& from, const Entry& entry, std::uint64_t name_hash, HashChain chain)
+    : owner_(from.owner), db_(from.index), name_(entry.key()), name_hash_(name_hash), chain_(chain) {
+    pin(from.scan.views(), entry.value());
+}
+
+void DigestScan::PinnedKey::step() {
+    if (!steps().step()) finish();
+}
+
+// Packed values are read as soon as their steps are created.
+Steps& DigestScan::PinnedKey::steps() {
+    if (!steps_) steps_ = digest_value(pinned_value(), chain_);
+    return *steps_;
+}
+
+void DigestScan::PinnedKey::hurry() {
+    owner_.pinned_.splice(owner_.pinned_.begin(), owner_.pinned_, position);
+    step();  // enough for a small value, whose writer then need not wait
+}
+
+void DigestScan::PinnedKey::finish() {
+    steps().finish();
+    owner_.sink_.add({db_, name_, name_hash_, chain_.value()});
+    owner_.pinned_.erase(position);
+}
+
+DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink) : salt_(salt), sink_(sink) {
+    for (int db = 0; db < keyspace.count(); ++db) {
+        if (keyspace.db(db).size() != 0) scans_.emplace_back(*this, keyspace.db(db));
+    }
+}
+
+bool DigestScan::step() {
+    if (!pinned_.empty())
+        pinned_.front().step();
+    else if (!scans_.empty() && !scans_.front().scan.step())
+        scans_.pop_front();
+    return !pinned_.empty() || !scans_.empty();
+}
+
+void DigestScan::visit(const DatabaseScan& from, std::span<const Entry* const> entries) {
+    std::size_t budget_bytes = kMaxVisitBytes;
+    for (const Entry* const entry : entries) {
+        const std::uint64_t name_hash = salted_name_hash(salt_, from.index, entry->key());
+        if (!sink_.selects(name_hash)) continue;
+        HashChain chain{name_hash};
+        chain.add(entry->deadline());
+        if (const ValueRef value = entry->value(); fits_budget(value, budget_bytes)) {
+            digest_value(value, chain).finish();
+            sink_.add({from.index, entry->key(), name_hash, chain.value()});
+        } else {
+            const auto added = pinned_.emplace(pinned_.end(), from, *entry, name_hash, chain);
+            added->position = added;
+        }
+    }
+}
+
+}  // namespace keel

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/replication/verification.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "conf/settings/observation.h"
+#include "conf/settings/replication.h"
+#include "datatypes/digest/digest_scan.h"
+#include "protocol/base/log.h"
+#include "protocol/base/slice_pacer.h"
+#include "protocol/resp/request_writer.h"
+#include "replication/node.h"
+#include "replication/verify/coordinator.h"
+#include "replication/verify/responder.h"
+#include "server/core/loading.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/key_repair.h"
+#include "server/replication/replicator.h"
+#include "server/script/scripting.h"
+#include "server/session/pause.h"
+#include "server/storage/command_stream.h"
+
+namespace keel {
+
+namespace {
+
+constexpr ErrorText kVerifyOnReplica{"ERR VERIFY START must be sent to the primary"};
+constexpr ErrorText kVerifyInProgress{"ERR A check is already in progress. See VERIFY STATUS, or use VERIFY CANCEL"};
+
+}  // namespace
+
+// Scans the keys and the function libraries.
+class DatasetScanner final : public repl::verify::Scanner {
+  public:
+    explicit DatasetScanner(const ReplicationDependencies& deps) : deps_(deps) {}
+
+    void begin_scan(std::uint64_t salt, repl::verify::Summary& summary) override {
+        for (const auto& [name, library] : deps_.scripting.libraries.all()) {
+            const std::uint64_t name_hash = salted_name_hash(salt, repl::verify::kLibraryDb, name);
+            summary.add({repl::verify::kLibraryDb, name, name_hash, HashChain{name_hash}.add(library->code).value()});
+        }
+        scan_.emplace(deps_.keyspace, salt, summary);
+    }
+    void stop_scan() override { scan_.reset(); }
+    [[nodiscard]] bool is_scanning() const { return scan_.has_value(); }
+
+    // Returns true if this step has completed a scan.
+    bool step() {
+        if (!scan_ || scan_->step()) return false;
+        scan_.reset();
+        return true;
+    }
+
+  private:
+    const ReplicationDependencies& deps_;
+    std::optional<DigestScan> scan_;
+};
+
+struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify::Responder::Host {
+    explicit Parts(const ReplicationDependencies& the_deps) : deps(the_deps) {}
+
+    [[nodiscard]] bool is_online(std::uint64_t session) const override {
+        const repl::Replica* const replica = deps.replicator.node().replicas().find(session);
+        return replica != nullptr && replica->is_online();
+    }
+    void write_query(Bytes text) override {
+        std::string record;
+        append_request(record, {"PING", std::string{repl::StreamReader::kVerifyRecord}.append(text)});
+        if (deps.role.feeds_replicas) deps.stream.tell_replicas(record);
+    }
+    std::optional<std::uint64_t> repair(const repl::verify::KeyName& key) override {
+        return propagate_repair(deps, key);
+    }
+
+    [[nodiscard]] Bytes connected_primary() const override {
+        const repl::ReplicaLink& link = deps.replicator.node().link();
+        return deps.role.is_replica && link.up() && !link.above().empty() ? Bytes{link.above().front()} : Bytes{};
+    }
+    void send_answer(Bytes text) override {
+        std::string request;
+        append_request(request, {"REPLCONF", "keel-verify", text});
+        deps.replicator.send_to_primary(request);
+    }
+    void resynchronize() override {
+        log_warning("VERIFY START REPAIR on the primary has requested a full resynchronization of this replica");
+        deps.replicator.break_history();
+    }
+
+    // A failover or shutdown waits for the replicas to reach the end of the stream, which must not move meanwhile.
+    [[nodiscard]] bool can_advance() const {
+        return coordinator.can_advance() && !deps.role.is_replica && !deps.loading.active() &&
+               !deps.pause.is_held_for(Pause::Reason::failover) && !deps.pause.is_held_for(Pause::Reason::shutdown);
+    }
+
+    const ReplicationDependencies& deps;
+    DatasetScanner primary_scanner{deps};
+    DatasetScanner replica_scanner{deps};
+    repl::verify::Coordinator coordinator{*this, primary_scanner, deps.run_id, deps.clock};
+    repl::verify::Responder responder{*this, replica_scanner, deps.run_id};
+    SlicePacer pacer{deps.clock, deps.settings.debug.slice_delay_us};
+};
+
+Verification::Verification(const ReplicationDependencies& deps)
+    : deps_(deps), parts_(std::make_unique<Parts>(deps)), interval_start_us_(deps.clock.steady_us()) {}
+
+Verification::~Verification() = default;
+
+const repl::verify::Coordinator& Verification::coordinator() const { return parts_->coordinator; }
+
+Status Verification::start(bool repairs) {
+    if (deps_.role.is_replica) return kVerifyOnReplica;
+    if (coordinator().is_running()) return kVerifyInProgress;
+    std::vector<repl::verify::Peer> peers;
+    for (const repl::Replica* const replica : deps_.replicator.node().replicas().all()) {
+        if (replica->state == repl::Replica::State::greeting || replica->wants_only_snapshot) continue;
+        const bool is_supported = replica->supports_verify && repl::is_id(replica->node);
+        peers.push_back({replica->session, is_supported ? replica->node : "", replica->name()});
+    }
+    parts_->coordinator.start(peers, repairs, deps_.random.next());
+    update_has_work();
+    return {};
+}
+
+void Verification::cancel() {
+    parts_->coordinator.cancel("VERIFY CANCEL");
+    update_has_work();
+}
+
+void Verification::on_demoted() { parts_->coordinator.on_demoted(); }
+
+void Verification::on_answer(std::uint64_t session, Bytes text) {
+    parts_->coordinator.on_answer(session, text);
+    update_has_work();
+}
+
+void Verification::on_query(Bytes text) {
+    parts_->responder.on_query(text);
+    update_has_work();
+}
+
+bool Verification::work() {
+    Parts& parts = *parts_;
+    bool has_advanced = false;
+    parts.pacer.run([&] {
+        if (parts.can_advance()) {
+            parts.coordinator.advance();
+            has_advanced = true;
+        } else if (parts.primary_scanner.step()) {
+            parts.coordinator.on_scanned();
+        }
+        if (parts.replica_scanner.step()) parts.responder.on_scanned();
+        update_has_work();
+        return has_work_;
+    });
+    return has_advanced;
+}
+
+std::int64_t Verification::next_work_us() const { return parts_->pacer.next_us(); }
+
+void Verification::cron() {
+    constexpr std::int64_t kUsPerSecond = 1'000'000;
+    const Replication& settings = deps_.settings.replication;
+    parts_->responder.tick();
+    parts_->coordinator.tick(settings.timeout_s * kUsPerSecond);
+    update_has_work();
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (settings.verify_interval_s == 0 || deps_.role.is_replica || coordinator().is_running()) {
+        interval_start_us_ = now_us;
+        return;
+    }
+    const std::int64_t idle_us = now_us - std::max(interval_start_us_, coordinator().check().ended_us);
+    if (idle_us >= settings.verify_interval_s * kUsPerSecond) static_cast<void>(start(false));
+}
+
+void Verification::update_has_work() {
+    has_work_ = parts_->primary_scanner.is_scanning() || parts_->replica_scanner.is_scanning() || parts_->can_advance();
+}
+
+}  // namespace keel
