@@ -109,3 +109,14 @@ def test_a_restored_directory_is_not_overwritten_and_has_its_own_history(start, 
     restored = start({"dir": directory, "appendonly": "yes"})
     assert run(restored, "GET", "counter") == b"1"
     assert server.info("replication")["master_replid"] not in restored.info("replication").values()
+
+
+@pytest.mark.parametrize("kind", ["plain", "encrypted"])
+def test_an_archive_of_format_version_1_restores(archive, kind):
+    """Commit b489810 wrote these archives. Do not regenerate them."""
+    archive.location = os.path.join(keel.ROOT, "tests/e2e/backup_format_1", kind)
+    if kind == "encrypted":
+        archive.encrypt()
+        archive.key_file.write_text("01" * 32)
+    for target, keys in (([], b"last"), (["--before-flush"], b"first second snapshot"), (["--at", "2026-12-27T09:06:31.379Z"], b"first snapshot")):
+        assert sorted(key for _, key in archive.try_restore(*target)[0]) == keys.split()
