@@ -98,8 +98,15 @@ void Coordinator::advance() {
     Comparison& comparison = next->comparison;
     if (comparison.step() == Step::repair) return comparison.on_key_repaired(host_.repair(comparison.key_to_repair()));
     if (comparison.step() != Step::resync) return begin_round(*next);
-    write_query(Query::Kind::resync, {next->peer.run_id}, {});
-    comparison.end(Verdict::resyncing);
+    request_resync(*next);
+}
+
+void Coordinator::request_resync(Target& target) {
+    const auto is_resyncing = [](const Target& other) { return other.comparison.verdict() == Verdict::resyncing; };
+    if (std::ranges::any_of(check_.targets, is_resyncing) || !host_.can_spare_replica())
+        return abort(target, "it needs a full resynchronization; repeat the repair when all other replicas are online");
+    write_query(Query::Kind::resync, {target.peer.run_id}, {});
+    target.comparison.end(Verdict::resyncing);
 }
 
 std::uint64_t Coordinator::scanned_keys() const {

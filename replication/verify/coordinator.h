@@ -11,6 +11,7 @@
 //   1. Summaries are compared only within one round, and so at one offset.
 //   2. Only advance() writes to the stream or begins a scan, so the other methods may run inside a transaction.
 //   3. Each check ends: a replica that disconnects or stays silent is left out.
+//   4. A check resynchronizes at most one replica. Several at once could leave the voters unable to elect a primary.
 //
 // Not here: what follows from a round (comparison.h).
 #pragma once
@@ -39,6 +40,8 @@ class Coordinator {
       public:
         // Whether the replica is connected, and not in a full resynchronization.
         [[nodiscard]] virtual bool is_online(std::uint64_t session) const = 0;
+        // Whether the group can do without a replica now: none is synchronizing, and no voter is missing.
+        [[nodiscard]] virtual bool can_spare_replica() const = 0;
         virtual void write_query(Bytes text) = 0;
         // Writes the key's present state to the stream, and returns its size; none if that is not possible.
         virtual std::optional<std::uint64_t> repair(const KeyName& key) = 0;
@@ -93,6 +96,7 @@ class Coordinator {
   private:
     void write_query(Query::Kind kind, std::vector<std::string> replicas, const Ranges& ranges);
     void begin_round(const Target& first);
+    void request_resync(Target& target);
     void compare_next();
     void end_round();
     void abort(Target& target, Bytes reason);

@@ -65,6 +65,14 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
         const repl::Replica* const replica = deps.replicator.node().replicas().find(session);
         return replica != nullptr && replica->is_online();
     }
+    [[nodiscard]] bool can_spare_replica() const override {
+        repl::Node& node = deps.replicator.node();
+        if (node.voters().has_list() && node.voters().state() != "ready") return false;
+        return std::ranges::all_of(node.replicas().all(), [](const repl::Replica* replica) {
+            return replica->is_online() || replica->wants_only_snapshot ||
+                   replica->state == repl::Replica::State::greeting;
+        });
+    }
     void write_query(Bytes text) override {
         std::string record;
         append_request(record, {"PING", std::string{repl::StreamReader::kVerifyRecord}.append(text)});
@@ -88,10 +96,9 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
         deps.replicator.break_history();
     }
 
-    // A failover or shutdown waits for the replicas to reach the end of the stream, which must not move meanwhile.
+    // Writes are paused so that the replicas can reach the end of the stream, which must not move meanwhile.
     [[nodiscard]] bool can_advance() const {
-        return coordinator.can_advance() && !deps.role.is_replica && !deps.loading.active() &&
-               !deps.pause.is_held_for(Pause::Reason::failover) && !deps.pause.is_held_for(Pause::Reason::shutdown);
+        return coordinator.can_advance() && !deps.role.is_replica && !deps.loading.active() && !deps.pause.active();
     }
 
     const ReplicationDependencies& deps;

@@ -230,6 +230,31 @@ def test_repair_falls_back_to_a_full_resync(start, change, reason, listed):
     assert verdicts(check(server)) == ["equal"]
 
 
+def test_voters_are_resynchronized_one_at_a_time(start):
+    servers = server, first, second = voter_group(start, FAST)
+    run(server, "SETRANGE huge 9000000 x", "CONFIG SET repl-diskless-sync-delay 1000")
+    for replica in (first, second):
+        plant(server, replica, "DEL huge")
+    assert sorted(verdicts(check(server, "REPAIR"))) == ["different", "resyncing"]
+    wait_for(lambda: "wait_bgsave" in str(replication(server)))
+    assert sorted(verdicts(check(server, "REPAIR"))) == ["busy", "different"]
+    run(server, "CONFIG SET repl-diskless-sync-delay 0")
+    wait_for(lambda: verdicts(check(server, "REPAIR")) == ["equal", "equal"], 60, 0.1)
+    together(*servers)
+
+
+def test_a_check_does_not_move_the_offset_while_writes_are_paused(start):
+    server, replica = pair(start, keys=10)
+    plant(server, replica, "DEL key:1")
+    run(server, "CONFIG SET repl-ping-replica-period 3600", "CLIENT PAUSE 1000000 WRITE")
+    paused_at = position(server)
+    run(server, "VERIFY START REPAIR")
+    server.wait_until_idle()
+    assert position(server) == paused_at
+    run(server, "CLIENT UNPAUSE")
+    assert verdicts(results(server)) == ["repaired"]
+
+
 @pytest.mark.parametrize("event", ["FLUSHALL", "FLUSHALL ASYNC", "SWAPDB 0 1"])
 def test_the_verdict_is_that_of_the_start(start, event):
     server, replica = pair(start, keys=2000)
@@ -247,6 +272,7 @@ def test_the_verdict_is_that_of_the_start(start, event):
 @both_snapshot_methods
 def test_snapshots_run_during_a_check(start):
     server, replica = pair(start, keys=2000)
+    server.wait_log("Background RDB transfer terminated")
     hold_scans(replica)
     run(server, "VERIFY START", "BGSAVE")
     assert finish_snapshot(server.client())["rdb_last_bgsave_status"] == "ok"

@@ -57,6 +57,7 @@ struct ModelPrimary final : ModelScanner, Coordinator::Host {
         for (ModelReplica& replica : replicas) replica.data = data;
     }
     [[nodiscard]] bool is_online(std::uint64_t session) const override { return !replicas[session].primary.empty(); }
+    [[nodiscard]] bool can_spare_replica() const override { return true; }
     void write_query(Bytes text) override {
         ++queries;
         for (ModelReplica& replica : replicas) {
