@@ -31,6 +31,20 @@ Status Catalog::reload() {
     return refresh();
 }
 
+Status Catalog::read_new_logs() {
+    const std::int64_t next = timelines_.empty() ? 1 : timelines_.rbegin()->first + 1;
+    KEEL_TRY(const auto new_timeline, archive_.store().read_start(ObjectName::log(next, 1).text(), 1));
+    if (new_timeline) return reload();
+    for (const auto& [number, timeline] : timelines_) {
+        for (ObjectName name = ObjectName::log(number, timeline.logs.last() + 1);; ++name.number) {
+            KEEL_TRY(const auto start, archive_.store().read_start(name.text(), 1));
+            if (!start) break;
+            add_name(name);
+        }
+    }
+    return refresh();
+}
+
 Timeline& Catalog::add_name(const ObjectName& name) {
     Timeline& timeline = timelines_[name.timeline];
     timeline.number = name.timeline;

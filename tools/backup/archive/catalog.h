@@ -79,14 +79,15 @@ class Catalog {
     // Records a defect if the base that this log reports as complete has lost its closing object.
     [[nodiscard]] Status check_last_base(std::int64_t timeline, const Header& log);
     void record_defect(const ObjectName& name, const Defect& defect);
-    // Lists the archive again.
-    [[nodiscard]] Status reload();
+    // Adds the logs that have been written since. It lists the archive again only if there is a new timeline.
+    [[nodiscard]] Status read_new_logs();
     // Computes the spans again.
     [[nodiscard]] Status refresh();
 
   private:
     explicit Catalog(const Archive& archive) : archive_(archive) {}
 
+    Status reload();
     Timeline& add_name(const ObjectName& name);
     Status analyze(Timeline& timeline);
     Result<const Header*> complete_base(Timeline& timeline, std::int64_t number);

@@ -76,7 +76,7 @@ Status await_last_flush(Catalog& catalog, Destination& destination) {
                 if (!std::exchange(has_announced, true))
                     fmt::print(stderr, "Waiting until the latest writes are archived\n");
                 if (!sleep_unless(g_interrupted, 250)) return kInterrupted;
-                KEEL_TRY(catalog.reload());
+                KEEL_TRY(catalog.read_new_logs());
             }
         }
         if (plan_restore(catalog, {.before_flush = true}, true)) break;

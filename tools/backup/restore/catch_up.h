@@ -9,7 +9,7 @@
 
 namespace keel::backup {
 
-// Reloads the catalog until it has caught up. Returns at once for an unrelated destination.
+// Extends the catalog until it has caught up. Returns at once for an unrelated destination.
 [[nodiscard]] Status await_last_flush(Catalog& catalog, Destination& destination);
 
 }  // namespace keel::backup

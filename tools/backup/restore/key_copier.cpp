@@ -30,12 +30,21 @@ Status send_output(Destination::Node& node, std::string& output) {
 }  // namespace
 
 Status KeyCopier::copy_keys(std::int64_t database, std::vector<std::string> names) {
+    std::vector<Key> keys;
+    keys.reserve(names.size());
+    for (std::string& name : names) keys.push_back({std::move(name)});
+    KEEL_TRY(copy_batch(database, std::move(keys)));
+    return retries_.empty() ? Status{} : finish(database);
+}
+
+Status KeyCopier::finish(std::int64_t database) {
     constexpr int kMaxAttempts = 300;
-    for (std::string& name : names) retries_.push_back({std::move(name)});
+    KEEL_TRY(read_replies());
     for (int attempt = 0; !retries_.empty(); ++attempt) {
         if (attempt == kMaxAttempts) return Error{"the destination keeps answering " + retry_reason_};
         if (!sleep_unless(g_interrupted, attempt > 2 ? 100 : 0)) return kInterrupted;
         KEEL_TRY(copy_batch(database, std::exchange(retries_, {})));
+        KEEL_TRY(read_replies());
     }
     return {};
 }
@@ -47,16 +56,20 @@ Status KeyCopier::copy_batch(std::int64_t database, std::vector<Key> keys) {
         append_request(requests, {"DUMP", key.name});
     }
     KEEL_TRY(source_.write(requests));
-    std::map<Destination::Node*, Pipeline> pipelines;
+    KEEL_TRY(read_replies());
     for (Key& key : keys) {
         const client::Address& address = key.importer ? *key.importer : destination_.primary_of(key.name);
         KEEL_TRY(Destination::Node* const node, destination_.node(address, database));
-        KEEL_TRY(forward_key(std::move(key), *node, pipelines[node]));
+        KEEL_TRY(forward_key(std::move(key), *node, pipelines_[node]));
     }
-    for (auto& [node, pipeline] : pipelines) {
+    for (auto& [node, pipeline] : pipelines_) {
         KEEL_TRY(send_output(*node, pipeline.output));
     }
-    for (auto& [node, pipeline] : pipelines) {
+    return {};
+}
+
+Status KeyCopier::read_replies() {
+    for (auto& [node, pipeline] : std::exchange(pipelines_, {})) {
         for (Key& key : pipeline.keys) {
             Result<ReplyValue> reply = node->connection->receive();
             if (reply && key.importer) reply = node->connection->receive();  // the first one answers ASKING

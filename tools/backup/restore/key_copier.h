@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Copies keys from the temporary server to the destination, with pipelined DUMP and RESTORE. Payloads pass through in
-// pieces, so a redirected key is dumped again.
+// pieces, so a redirected key is dumped again. The destination restores one batch while the source dumps the next.
 //
 // Invariant: without `replace`, the destination's own check in RESTORE keeps every existing key.
 #pragma once
@@ -27,6 +27,8 @@ class KeyCopier {
 
     // The source must have selected `database`. A key that the destination rejects is reported and counted.
     [[nodiscard]] Status copy_keys(std::int64_t database, std::vector<std::string> names);
+    // After the last keys of a database: waits for the outstanding replies.
+    [[nodiscard]] Status finish(std::int64_t database);
     [[nodiscard]] Status copy_libraries();
 
   private:
@@ -40,6 +42,7 @@ class KeyCopier {
     };
 
     [[nodiscard]] Status copy_batch(std::int64_t database, std::vector<Key> keys);
+    [[nodiscard]] Status read_replies();
     [[nodiscard]] Status forward_key(Key key, Destination::Node& node, Pipeline& pipeline);
     [[nodiscard]] Status handle_reply(Key key, const Destination::Node& node, const ReplyValue& reply);
     void report_failure(Bytes key, Bytes error);
@@ -48,6 +51,7 @@ class KeyCopier {
     Destination& destination_;
     bool replace_;
     CopyCounts& counts_;
+    std::map<Destination::Node*, Pipeline> pipelines_;
     std::vector<Key> retries_;
     std::string retry_reason_;
 };

@@ -98,7 +98,7 @@ Status copy_database(const Options& options, const ShardPlan& shard, client::Con
         KEEL_TRY(copier.copy_keys(database, std::move(keys)));
         KEEL_TRY(progress.update(scanned += std::ssize(page.elements[1].elements), key_count));
     } while (cursor != "0");
-    return {};
+    return copier.finish(database);
 }
 
 Status copy_shard(const Options& options, const ShardPlan& shard, ScratchServer& source, Destination& destination,
