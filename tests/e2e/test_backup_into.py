@@ -118,5 +118,6 @@ def test_an_archive_of_format_version_1_restores(archive, kind):
     if kind == "encrypted":
         archive.encrypt()
         archive.key_file.write_text("01" * 32)
-    for target, keys in (([], b"last"), (["--before-flush"], b"first second snapshot"), (["--at", "2026-12-27T09:06:31.379Z"], b"first snapshot")):
+    for target, keys in (([], b"last"), (["--before-flush"], b"first second snapshot"),
+                         (["--at", "2026-12-27T09:06:31.379Z"], b"first snapshot")):
         assert sorted(key for _, key in archive.try_restore(*target)[0]) == keys.split()

@@ -47,12 +47,10 @@ def test_a_second_writer_of_another_server_exits(start, archive):
     production, staging = start(SERVER_CONFIG), start(SERVER_CONFIG)
     writer = archive.run(production)
     stray = archive.run(staging, wait=False)
-    assert stray.wait_exit() == 1 and "another writer" in stray.log()
+    assert stray.wait_exit() == 3 and "another writer" in stray.log()
+    keel.wait_for(lambda: "Snapshot %s/" % archive.objects("*/log-*")[-1][:6] in writer.log(), 60, what="a timeline after the stray one")
     moment = write(production)
     writer.stop()
-    data, error = archive.try_restore()
-    assert data == moment.data or "cannot restore the newest state" in error
-    archive.run(production).stop()
     assert archive.try_restore() == (moment.data, None)
 
 
@@ -68,6 +66,7 @@ def test_a_new_snapshot_is_taken_on_request_and_when_all_are_lost(start, archive
 
     server = start(SERVER_CONFIG)
     writer = archive.run(server, "--keep", "5s")
+    writer.process.send_signal(signal.SIGHUP)
     writer.process.send_signal(signal.SIGUSR1)
     writer.wait_for_bases(2)
     remove_bases()

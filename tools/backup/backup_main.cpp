@@ -17,14 +17,15 @@ namespace {
 using namespace keel;
 using namespace keel::backup;
 
-void install_signal_handlers() {
+void install_signal_handlers(Action command) {
     struct sigaction action {};
     action.sa_handler = [](int) { g_interrupted = true; };
     action.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);  // a second signal ends the program at once
     ::sigaction(SIGINT, &action, nullptr);
     ::sigaction(SIGTERM, &action, nullptr);
     action.sa_flags = SA_RESTART;
-    if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN) ::sigaction(SIGHUP, &action, nullptr);  // unless under nohup
+    // `run` ignores SIGHUP, as the server does. So do the other commands under nohup.
+    if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN && command != Action::run) ::sigaction(SIGHUP, &action, nullptr);
     std::signal(SIGUSR1, [](int) { g_snapshot_requested = true; });
     std::signal(SIGPIPE, SIG_IGN);
     std::signal(SIGXFSZ, SIG_IGN);
@@ -59,10 +60,10 @@ int main(int argc, char** argv) try {
         fmt::print(stderr, "keel-backup: {}\nSee keel-backup --help.\n", single_line(options.error().text()));
         return 2;
     }
-    install_signal_handlers();
+    install_signal_handlers(options->action);
     const Status status = execute(*options);
     if (!status) fmt::print(stderr, "keel-backup: {}\n", single_line(status.error().text()));
-    return status ? 0 : 1;
+    return status ? 0 : status.error().is(kArchiveInUse) ? 3 : 1;
 } catch (const std::exception& failure) {  // fmt throws if it cannot write
     std::fprintf(stderr, "keel-backup: %s\n", failure.what());
     return 1;

@@ -8,6 +8,9 @@
 
 namespace keel::backup {
 
+// Exit status 3. A restart would extend the overlap with that writer's timeline.
+inline constexpr ErrorText kArchiveInUse{"another writer is using the archive: run only one keel-backup for each"};
+
 [[nodiscard]] Status run_backup(const Options& options);
 [[nodiscard]] Status list_archive(Catalog& catalog);
 [[nodiscard]] Status report_status(const Options& options, const Catalog& catalog);

@@ -299,8 +299,9 @@ Status check_combination(const Options& options) {
 }  // namespace
 
 std::string usage_text() {
-    return fmt::format("{}{}\nThe exit status is 1 after a failure, and 2 for invalid options.\n", kUsage,
-                       client::kConnectionUsage);
+    return fmt::format(
+        "{}{}\nThe exit status is 1 after a failure, 2 for invalid options, and 3 if the archive is in use.\n", kUsage,
+        client::kConnectionUsage);
 }
 
 Result<Options> parse_options(std::span<const std::string> arguments) {

@@ -87,7 +87,8 @@ class GroupDiscovery final : public Discovery {
                 best = std::move(member);
             }
         }
-        KEEL_TRY(primary_, std::move(best));
+        if (!best) return best.error();
+        primary_ = *best;
         remember_members();
         warn_of_other_primaries();
         return Addresses{primary_.address};
@@ -172,8 +173,8 @@ class SentinelDiscovery final : public Discovery {
                 pool_.ask(sentinel, [this](client::Connection& connection) { return read_answer(connection); });
             if (!best || (answer && answer->epoch > best->epoch)) best = std::move(answer);
         }
-        KEEL_TRY(const Answer answer, std::move(best));
-        return Addresses{answer.primary};
+        if (!best) return best.error();
+        return Addresses{best->primary};
     }
 
   private:

@@ -115,8 +115,7 @@ Status apply_retention(const Archive& archive, Timelines& timelines, std::int64_
         found = find_expired(catalog, keep_ms);
     }
     for (const auto& [number, timeline] : catalog.timelines()) {
-        if (timelines.note_number(number))
-            log_warning("Another writer has created timeline {} in this archive", number);
+        timelines.note_number(number);
         if (timeline.defects.empty()) continue;
         log_warning("The archive has unusable objects: {}. Run 'keel-backup verify'", describe_defects(timeline));
         if (timeline.current_span() == nullptr) timelines.report_broken(number);

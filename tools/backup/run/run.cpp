@@ -60,15 +60,23 @@ void retain_periodically(const Archive& archive, RunContext& context, const std:
     } while (sleep_unless(aborted, std::clamp<std::int64_t>(keep_ms / 10, 200, 3'600'000)));
 }
 
-// Two writers of one timeline collide at the next log. This detects a writer whose timeline this program did not continue.
-void watch_for_writers(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
+// Two writers of one timeline collide at its next log. With different timelines, the later writer exits, and the earlier
+// one begins a timeline with a higher number, which makes its data the newest again.
+Status watch_for_writers(const Archive& archive, RunContext& context, std::atomic<bool>& aborted) {
+    const auto exists = [&archive](const ObjectName& name) {
+        return archive.store().read_start(name.text(), 1).value_or(std::nullopt).has_value();
+    };
+    Timelines& timelines = context.timelines;
     while (sleep_unless(aborted, std::max<std::int64_t>(context.options.interval_ms, 500))) {
-        for (const ObjectName& name : context.timelines.unexpected_logs()) {
-            const auto start = archive.store().read_start(name.text(), 1);
-            if (start && *start && std::ranges::count(context.timelines.unexpected_logs(), name) > 0)
-                context.logs.report_conflict(name);
+        for (const ObjectName& name : timelines.unexpected_logs()) {
+            if (!exists(name) || std::ranges::count(timelines.unexpected_logs(), name) == 0) continue;
+            aborted = true;
+            return kArchiveInUse;
         }
+        const std::int64_t next = timelines.last_number() + 1;
+        if (exists(ObjectName::log(next, 1))) timelines.note_number(next);
     }
+    return {};
 }
 
 Status check_spool_disk(const RunContext& context) {
@@ -145,11 +153,12 @@ Status run_backup(const Options& options) {
     Uploader bases{archive, aborted};
     RunContext context{options, connector, sample_connector, *timelines, logs, bases};
     KEEL_TRY(check_spool_disk(context));
-    const std::jthread watch{[&] { watch_for_writers(archive, context, aborted); }};
+    auto watch = std::async(std::launch::async, [&] { return watch_for_writers(archive, context, aborted); });
     const std::jthread retention{[&] { retain_periodically(archive, context, aborted); }};
     follow_primaries(context, *discovery, aborted);
     Status finished = finish_uploads(context, aborted);
     aborted = true;
+    KEEL_TRY(watch.get());
     return finished;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/backup/run/timelines.h"
 
+#include "protocol/base/log.h"
 #include "protocol/base/random.h"
 #include "tools/backup/archive/coverage.h"
 #include "tools/backup/time_text.h"
@@ -63,9 +64,11 @@ std::int64_t Timelines::last_number() {
     return last_number_;
 }
 
-bool Timelines::note_number(std::int64_t number) {
+void Timelines::note_number(std::int64_t number) {
     const std::scoped_lock lock{mutex_};
-    return std::exchange(last_number_, std::max(last_number_, number)) < number;
+    if (number <= last_number_) return;
+    last_number_ = number;
+    log_warning("Another writer has created timeline {} in this archive", number);
 }
 
 std::vector<ObjectName> Timelines::unexpected_logs() {

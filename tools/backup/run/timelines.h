@@ -46,8 +46,8 @@ class Timelines {
     void report_broken(std::int64_t number);
     void request_bases();
     [[nodiscard]] std::int64_t last_number();
-    // For a timeline in the archive. True if another writer has created it since this program started.
-    [[nodiscard]] bool note_number(std::int64_t number);
+    // For a timeline in the archive. Logs a warning if another writer has created it since this program started.
+    void note_number(std::int64_t number);
     // The next logs of timelines that ended in the last minutes, and that this program has not extended. If one of them
     // appears, their writer is still running.
     [[nodiscard]] std::vector<ObjectName> unexpected_logs();

@@ -33,8 +33,6 @@ class Uploader {
     [[nodiscard]] std::uint64_t spooled_bytes() const { return spooled_bytes_; }
     [[nodiscard]] std::size_t spooled_objects() const;
     [[nodiscard]] std::uint64_t uploaded_objects() const { return uploaded_objects_; }
-    // Stops all uploads.
-    void report_conflict(const ObjectName& name);
     // An error once another writer has been detected.
     [[nodiscard]] Status status() const;
 
@@ -45,6 +43,7 @@ class Uploader {
     };
 
     void work();
+    void report_conflict(const ObjectName& name);
     [[nodiscard]] std::list<Entry>::iterator next_entry();
     [[nodiscard]] bool upload(const Job& job);
 
