@@ -300,7 +300,7 @@ void ReplicaLink::introduce() {
         append_request(out, words);
         expected_.push_back(Reply::configure);
     };
-    configure({"REPLCONF", "listening-port", integer_text(own_port())});
+    configure({"REPLCONF", "listening-port", integer_text(own_port()), "capa", verify::kCapability});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
     // At most ten arguments each: a primary closes the connection of an unauthenticated client that sends more.
     configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + identity_.node});
@@ -308,8 +308,8 @@ void ReplicaLink::introduce() {
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
-    configure({"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "capa",
-               verify::kCapability, "version", identity_.version});
+    configure(
+        {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});
     host_.send(out);
 }
 
