@@ -64,12 +64,15 @@ def test_a_flushed_cluster_is_restored_in_place_and_as_a_new_cluster(start, arch
 def test_a_flush_is_undone_in_some_shards_only_if_the_others_had_none(start, archive):
     nodes = clusters.cluster(start, 2, config=CONFIG)
     data = clusters.fill(nodes, 20)
-    archive.run("--cluster", address(nodes[0]))
+    permissions = "+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations"  # as in the guide
+    for node in nodes:
+        assert run(node, "ACL", "SETUSER", "backup", "on", ">secret", *permissions.split()) == "OK"
+    archive.run("--cluster", address(nodes[0]), "--user", "backup", "--pass", "secret")
     undo = ["restore", "--before-flush", "--into", address(nodes[0])]
     run(nodes[0], "FLUSHALL")
     assert "only 1 of 2 shards" in archive.command(*undo).stderr
     assert not clusters.missing(nodes, data)
-    backups.write(nodes[1], ["ACL", "SETUSER", "default", "-psync"], ["CLIENT", "KILL", "TYPE", "replica"])
+    backups.write(nodes[1], ["ACL", "SETUSER", "backup", "-psync"], ["CLIENT", "KILL", "TYPE", "replica"])
     for node in nodes:
         run(node, "FLUSHALL")
     assert "lacks the latest writes of " + address(nodes[1]) in archive.command(*undo, status=1).stderr

@@ -54,6 +54,14 @@ def test_a_second_writer_of_another_server_exits(start, archive):
     assert archive.try_restore() == (moment.data, None)
 
 
+def test_max_age_and_server_program_take_effect(start, archive):
+    archive.run(start(SERVER_CONFIG)).stop()
+    archive.command("status", "--max-age", "1d")
+    keel.wait_for(lambda: archive.command("status", "--max-age", "10ms", status=None).returncode == 1)
+    archive.command("verify", "--load", "--server-program", keel.BINARY)
+    assert "/bin/false cannot load" in archive.command("verify", "--load", "--server-program", "/bin/false", status=1).stderr
+
+
 def test_a_second_primary_is_reported(start, archive):
     first, second = start(SERVER_CONFIG), start(SERVER_CONFIG)
     archive.run(first, second).wait_log(address(second) + " is also a primary")

@@ -38,6 +38,16 @@ def test_it_follows_a_sentinel_failover(start, archive):
     archive.check(after)
 
 
+def test_a_sentinel_has_its_own_credentials(start, archive):
+    server = start(SERVER_CONFIG)
+    sentinel = sentinels.start_sentinel(start, "keel", ("127.0.0.1", server.port), 1, {"user": ["default off", "ann on >secret +@all"]})
+    source = ["--sentinel", address(sentinel), "--name", "group"]
+    refused = archive.run(*source, wait=False)
+    refused.wait_log("NOAUTH")
+    refused.stop()
+    archive.run(*source, "--sentinel-user", "ann", "--sentinel-pass", "secret").wait_for_bases()
+
+
 def test_it_finds_the_new_primary_of_voters_from_one_address(start, archive):
     old, new, third = test_voters.group(start, config=SERVER_CONFIG)
     run(old, "CONFIG", "SET", "repl-ping-replica-period", 3600)
