@@ -349,7 +349,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     set(stream --replies 1200000)
     set(newest_stream ${stream})
   endif()
-  add_test(NAME differential.self_test COMMAND ${differential} --peer ${KEEL_PEER_SERVER} --self-test)
+  add_test(NAME differential.self_test COMMAND ${differential} --peer ${KEEL_PEER_SERVER} --self-test --seed 14)
   set_tests_properties(differential.self_test PROPERTIES LABELS differential TIMEOUT 1200 PROCESSORS ${core_slots})
   if(TARGET keel-server)
     # A peer of a version that accepted.py knows nothing of fails nothing (77): the test is shown as skipped.
