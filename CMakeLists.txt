@@ -116,6 +116,9 @@ add_custom_command(OUTPUT ${KEEL_DASHBOARD_SOURCE}
 set(KEEL_JOINED_FOLDERS
   "protocol/base protocol/resp"
   "datatypes datatypes/core datatypes/encodings datatypes/keyspace datatypes/command"
+  "datatypes/digest datatypes/extension"
+  "datatypes/bloom datatypes/cuckoo"
+  "datatypes/count_min datatypes/top_k datatypes/tdigest"
   "datatypes/generic datatypes/set"
   "datatypes/hash datatypes/list"
   "persistence persistence/rdb persistence/forkless"
@@ -125,6 +128,8 @@ set(KEEL_JOINED_FOLDERS
   "server/net server/clients"
   "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless"
   "tests/protocol/base tests/protocol/resp"
+  "tests/datatypes/bloom tests/datatypes/cuckoo"
+  "tests/datatypes/count_min tests/datatypes/top_k tests/datatypes/tdigest"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage"
   "tests/server/commands tests/server/debug tests/server/http tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"

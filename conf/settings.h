@@ -22,6 +22,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/encodings.h"
+#include "conf/settings/filters.h"
 #include "conf/settings/foreign.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/network.h"
@@ -30,6 +31,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "conf/settings/timeseries.h"
 #include "conf/settings/tls.h"
 
 namespace keel {
@@ -43,6 +45,8 @@ struct Settings {
     Acl acl;
     Memory memory;
     Encodings encodings;
+    FilterSettings filters;
+    TimeSeriesSettings timeseries;
     Snapshot snapshot;
     Aof aof;
     Replication replication;

@@ -14,6 +14,8 @@ SettingsView::SettingsView(const Settings& settings)
       acl(settings.acl),
       memory(settings.memory),
       encodings(settings.encodings),
+      filters(settings.filters),
+      timeseries(settings.timeseries),
       snapshot(settings.snapshot),
       aof(settings.aof),
       replication(settings.replication),

@@ -18,6 +18,8 @@ struct Logging;
 struct Acl;
 struct Memory;
 struct Encodings;
+struct FilterSettings;
+struct TimeSeriesSettings;
 struct Snapshot;
 struct Aof;
 struct Replication;
@@ -42,6 +44,8 @@ struct SettingsView {
     const Acl& acl;
     const Memory& memory;
     const Encodings& encodings;
+    const FilterSettings& filters;
+    const TimeSeriesSettings& timeseries;
     const Snapshot& snapshot;
     const Aof& aof;
     const Replication& replication;

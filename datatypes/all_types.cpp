@@ -2,6 +2,7 @@
 #include "datatypes/all_types.h"
 
 #include <array>
+#include <vector>
 
 #include "datatypes/core/type.h"
 #include "datatypes/generic/families.h"
@@ -18,9 +19,6 @@
 namespace keel {
 
 namespace {
-
-constexpr std::array<const TypeOps*, 6> kTypes = {&string::kOps, &list::kOps,   &set::kOps,
-                                                  &zset::kOps,   &stream::kOps, &hash::kOps};
 
 constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     std::array<const TypeOps*, kTypeCount> out{};
@@ -41,7 +39,14 @@ const TypeOps& type_ops(Type type) {
     return *ops;
 }
 
-std::span<const TypeOps* const> all_types() { return kTypes; }
+std::span<const TypeOps* const> all_types() {
+    static const std::vector<const TypeOps*> types = [] {
+        std::vector<const TypeOps*> used(kByType.begin(), kByType.end());
+        std::erase(used, nullptr);
+        return used;
+    }();
+    return types;
+}
 
 void add_data_commands(Registry& registry) {
     registry.add(string::kCommands);

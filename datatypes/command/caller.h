@@ -17,12 +17,15 @@ class Caller {
     virtual ~Caller() = default;
     // Whether this request may read keys that it does not name (SORT's BY and GET).
     [[nodiscard]] virtual bool reads_all_keys(const Command&, std::span<const Bytes> /*words*/) const { return true; }
+    // Whether ACLs let the caller read a key of its database that the request does not name (TS.MRANGE).
+    [[nodiscard]] virtual bool may_read_key(Bytes /*key*/) const { return true; }
 
     int db_index = 0;            // SELECTed database
     bool deny_blocking = false;  // inside MULTI or a script: blocking commands answer at once
     bool is_obeyed = false;      // the primary or the log: what it says has happened
     bool in_script = false;      // what has no order of its own is shown in one that is the same everywhere
     bool replays_peer = false;   // the AOF file or the primary is not keel's
+    bool replays_valkey = false;   // the AOF file or the replication stream was written by Valkey
     bool used_peer_order = false;  // set by a command whose result depended on replays_peer
 };
 

@@ -65,6 +65,13 @@ constexpr std::array kCategoryNames = std::to_array<Named<Category>>({
     {Category::connection, "connection"},
     {Category::transaction, "transaction"},
     {Category::scripting, "scripting"},
+    {Category::json, "json"},
+    {Category::timeseries, "timeseries"},
+    {Category::bloom, "bloom"},
+    {Category::cuckoo, "cuckoo"},
+    {Category::cms, "cms"},
+    {Category::topk, "topk"},
+    {Category::tdigest, "tdigest"},
 });
 
 constexpr std::array kCategories = [] {
@@ -87,9 +94,10 @@ constexpr std::array kUseNames = std::to_array<Named<Use>>({
     {Use::variable_flags, "variable_flags"},
 });
 
-constexpr std::array<Bytes, 17> kGroupNames = {
+constexpr std::array<Bytes, 24> kGroupNames = {
     "generic", "string",    "list",        "set",     "sorted-set", "hash", "pubsub", "transactions", "connection",
     "server",  "scripting", "hyperloglog", "cluster", "sentinel",   "geo",  "stream", "bitmap",
+    "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest",
 };
 
 // Categories that follow from the flags, as Redis derives them.

@@ -140,6 +140,13 @@ enum class Category : std::uint32_t {
     connection = 1U << 18,
     transaction = 1U << 19,
     scripting = 1U << 20,
+    json = 1U << 21,
+    timeseries = 1U << 22,
+    bloom = 1U << 23,
+    cuckoo = 1U << 24,
+    cms = 1U << 25,
+    topk = 1U << 26,
+    tdigest = 1U << 27,
 };
 constexpr Category operator|(Category a, Category b) {
     return static_cast<Category>(static_cast<std::uint32_t>(a) | static_cast<std::uint32_t>(b));
@@ -166,6 +173,13 @@ enum class Group : std::uint8_t {
     geo,
     stream,
     bitmap,
+    json,
+    timeseries,
+    bloom,
+    cuckoo,
+    cms,
+    topk,
+    tdigest,
 };
 
 // What a command does with a key. The first four say how the value is opened, the next four what happens to the

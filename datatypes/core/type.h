@@ -13,6 +13,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <memory>
 #include <span>
 
 #include "datatypes/core/digest.h"
@@ -26,10 +27,33 @@ namespace keel {
 
 inline constexpr UnixMs kNoDeadline = -1;
 
-enum class Type : std::uint8_t { string = 0, list = 1, set = 2, zset = 3, hash = 4, stream = 6 };
+enum class Type : std::uint8_t {
+    string = 0,
+    list = 1,
+    set = 2,
+    zset = 3,
+    hash = 4,
+    stream = 6,
+    // Extension types, which Redis implements in modules. They share one type code in an entry.
+    json = 8,
+    timeseries,
+    bloom,
+    cuckoo,
+    count_min,
+    top_k,
+    tdigest,
+};
+inline constexpr unsigned kFirstExtension = 8;
+constexpr bool is_extension(Type type) { return static_cast<unsigned>(type) >= kFirstExtension; }
+// The form of an extension value identifies its type, so there can be 16 of them.
+constexpr std::uint8_t extension_form(Type type) {
+    return static_cast<std::uint8_t>(static_cast<unsigned>(type) - kFirstExtension);
+}
+// Keys of this type are in their database's KeyIndex.
+constexpr bool is_indexed(Type type) { return type == Type::timeseries; }
 // Members of these may have deadlines of their own: their ops have next_deadline and remove_due.
 constexpr bool members_may_expire(Type type) { return type == Type::hash; }
-inline constexpr std::size_t kTypeCount = 8;  // the type is three bits of an entry
+inline constexpr std::size_t kTypeCount = static_cast<std::size_t>(Type::tdigest) + 1;
 
 // How a string is held. Values up to `heap` are text; the rest are integers of that many bytes.
 enum class StringForm : std::uint8_t {
@@ -70,14 +94,18 @@ namespace table {
 class TableCore;
 }
 class Entry;
+class HashChain;
+class KeyIndex;
 class Loader;
+class ModuleLoader;
 class Saver;
+struct Context;
 struct Encodings;
 struct RdbDialect;
 enum class RdbTag : std::uint8_t;  // rdb_tags.h
 
 // Hooks that a type has no use for are null; each says whom it is for. count is for all that have members, each for
-// lists, sets and sorted sets, the last two for types whose members may expire.
+// lists, sets and sorted sets, next_deadline and remove_due for types whose members may expire.
 struct TypeOps {
     Type type;
     Bytes name;                                                   // as TYPE replies
@@ -116,6 +144,18 @@ struct TypeOps {
     // Removes members that are due by `now`, the earliest first, at most `most`; returns how many. The payload of the
     // entry may change.
     std::size_t (*remove_due)(Entry&, UnixMs now, std::size_t most, DueVisitor) = nullptr;
+
+    // ---- Extension types (datatypes/extension/extension.h)
+
+    // The names under RdbTag::module that load_module reads. It replaces `load`.
+    std::span<const Bytes> module_names = {};
+    Result<ValueRef> (*load_module)(ModuleLoader&) = nullptr;
+    // For VERIFY. The invariants of datatypes/digest/value_digest.h apply.
+    Steps (*hash_content)(const ValueRef&, HashChain&) = nullptr;
+    // Required if is_indexed(type).
+    std::shared_ptr<KeyIndex> (*make_index)() = nullptr;
+    // Called after RENAME, for values that other keys refer to by name.
+    void (*after_rename)(Context&, Entry&, Bytes old_key) = nullptr;
 };
 
 // The ops of a type; every Type in use has one.

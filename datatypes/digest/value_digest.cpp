@@ -28,13 +28,6 @@ std::size_t add_item(HashChain& chain, const ListpackItem& item) {
 
 void add_id(HashChain& chain, stream::StreamId id) { chain.add(id.ms).add(id.seq); }
 
-Steps digest_long_string(Bytes text, HashChain& chain) {
-    for (std::size_t at = 0; at < text.size(); at += kStringStepBytes) {
-        chain.add(text.substr(at, kStringStepBytes));
-        co_await kEndOfStep;
-    }
-}
-
 Steps digest_string(const ValueRef& value, HashChain& chain) {
     if (value.is_integer()) {
         chain.add(integer_text(value.integer));
@@ -143,6 +136,13 @@ HashChain& HashChain::add(std::uint64_t number) {
     return add(Bytes{bytes, sizeof(bytes)});
 }
 
+Steps digest_long_string(Bytes text, HashChain& chain) {
+    for (std::size_t at = 0; at < text.size(); at += kStringStepBytes) {
+        chain.add(text.substr(at, kStringStepBytes));
+        co_await kEndOfStep;
+    }
+}
+
 Steps digest_value(const ValueRef& value, HashChain& chain) {
     chain.add(static_cast<std::uint64_t>(value.type));
     switch (value.type) {
@@ -151,9 +151,9 @@ Steps digest_value(const ValueRef& value, HashChain& chain) {
         case Type::zset: return digest_sorted_set(zset::ZSetView{value}, chain);
         case Type::hash: return digest_hash(hash::HashView{value}, chain);
         case Type::stream: return digest_stream(*static_cast<const stream::Stream*>(value.payload), chain);
-        case Type::string: break;
+        case Type::string: return digest_string(value, chain);
+        default: return type_ops(value.type).hash_content(value, chain);
     }
-    return digest_string(value, chain);
 }
 
 }  // namespace keel

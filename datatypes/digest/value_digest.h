@@ -31,6 +31,9 @@ class HashChain {
     std::uint64_t state_;
 };
 
+// Adds bytes of any length to `chain`, in steps.
+Steps digest_long_string(Bytes text, HashChain& chain);
+
 // Adds the type and the content to `chain`. The value and the chain must stay in place until the steps have ended.
 Steps digest_value(const ValueRef& value, HashChain& chain);
 

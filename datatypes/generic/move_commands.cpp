@@ -28,11 +28,12 @@ void apply_rename(Context& cx, const Key& from, Entry* entry, const Key& to, Ent
     const bool replaces = in_the_way != nullptr;
     const Type old_type = replaces ? in_the_way->type() : type;
     if (replaces) cx.db().erase(to, in_the_way, cx.keyspace.lazy_overwrite);
-    cx.db().move_to(from, entry, cx.db(), to);
+    entry = cx.db().move_to(from, entry, cx.db(), to);
     cx.appeared(to.text);
     cx.changed(from.text, events::kRenameFrom);
     cx.effects.also_changed(cx.db().index(), to.text, events::kRenameTo);
     if (replaces) cx.overwrote(cx.db(), to.text, old_type, type);
+    if (const auto after_rename = type_ops(type).after_rename) after_rename(cx, *entry, from.text);
 }
 
 // RENAME key newkey

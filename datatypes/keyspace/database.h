@@ -95,6 +95,9 @@ class Database {
     // Lookups compare their key with this entry's before they search the table.
     ExpectedEntry expected;
 
+    // Null if the database has had no key of an indexed type since the last flush.
+    [[nodiscard]] const std::shared_ptr<KeyIndex>& key_index() const { return key_index_; }
+
     // ---- Readers of an earlier moment (read_views.h) ----
 
     [[nodiscard]] std::shared_ptr<ReadViews> read_views();
@@ -211,6 +214,7 @@ class Database {
     KeyTable table_;
     std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
     std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines_;
+    std::shared_ptr<KeyIndex> key_index_;
     Sum deadline_sum_ = 0;  // of all entries in deadlines_
 };
 

@@ -55,8 +55,10 @@ void Entry::release_moved(Entry* entry) noexcept { small_heap().free_moved(entry
 
 void Entry::write_value(char* at, const ValueRef& value) noexcept {
     std::uint8_t form = value.form;
+    auto code = static_cast<std::uint8_t>(value.type);
     if (value.type != Type::string || value.string_form() == StringForm::heap) {
         store(at, value.payload);
+        if (is_extension(value.type)) code = kExtensionCode;
     } else if (value.is_integer()) {
         copy_short(at, {reinterpret_cast<const char*>(&value.integer), integer_bytes(value.string_form())});
     } else if (value.text.size() > kInlineTextMax) {
@@ -73,7 +75,7 @@ void Entry::write_value(char* at, const ValueRef& value) noexcept {
         }
         std::memmove(at, value.text.data(), length);  // an APPEND may hand in a part of this very entry
     }
-    store(raw(), static_cast<std::uint8_t>(static_cast<std::uint8_t>(value.type) | (byte(0) & kAgeBit) | form << 4));
+    store(raw(), static_cast<std::uint8_t>(code | (byte(0) & kAgeBit) | form << 4));
 }
 
 bool Entry::overwrite(const ValueRef& value) noexcept {
@@ -108,7 +110,7 @@ std::size_t Entry::size() const noexcept {
     const char* at = value_at();
     const auto head = static_cast<std::size_t>(at - raw());
     const auto shape = static_cast<StringForm>(form());
-    if (type() != Type::string || shape == StringForm::heap) return head + sizeof(void*);
+    if (!is_string() || shape == StringForm::heap) return head + sizeof(void*);
     if (shape >= StringForm::int8) return head + integer_bytes(shape);
     const std::size_t length = load<std::uint8_t>(at);
     return head + (length < kLongText ? 1 + length : 3 + load<std::uint16_t>(at + 1));

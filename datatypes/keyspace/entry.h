@@ -7,6 +7,7 @@
 //       |          |        `- bit 7: has a deadline; bits 0-6: key length, 126: a u16 follows, 127: a u32 follows
 //       |          `- seconds of last access (LRU), or minutes and a counter (LFU): see age.h
 //       `- bits 0-2: Type; bit 3: belongs to the age; high half: form
+//          Type code 5 is an extension type, which the form identifies. Code 7 is reserved for values not in memory.
 //
 //     value, for strings:   text and edited: | length u8 (255: a u16 follows) | bytes |
 //                           integers:        1, 2, 3, 4, 6 or 8 bytes, little-endian, signed
@@ -65,9 +66,14 @@ class Entry {
     }
     [[nodiscard]] bool overwrite_integer(std::int64_t value) noexcept;
 
-    [[nodiscard]] Type type() const noexcept { return static_cast<Type>(byte(0) & 7); }
+    [[nodiscard]] Type type() const noexcept {
+        const unsigned code = byte(0) & 7U;
+        if (code == kExtensionCode) [[unlikely]]
+            return static_cast<Type>(kFirstExtension + form());
+        return static_cast<Type>(code);
+    }
     [[nodiscard]] std::uint8_t form() const noexcept { return static_cast<std::uint8_t>(byte(0) >> 4); }
-    [[nodiscard]] bool is_string() const noexcept { return type() == Type::string; }
+    [[nodiscard]] bool is_string() const noexcept { return (byte(0) & 7) == 0; }
 
     // 25 bits; the highest is the one in `kind`.
     [[nodiscard]] std::uint32_t age() const noexcept {
@@ -135,6 +141,7 @@ class Entry {
     Entry& operator=(const Entry&) = delete;
 
   private:
+    static constexpr unsigned kExtensionCode = 5;
     static constexpr std::uint32_t kAgeBit = 8;
     static constexpr std::uint32_t kEditedBit = static_cast<std::uint32_t>(StringForm::edited) << 4;
     static constexpr std::uint8_t kHasDeadline = 128;

@@ -89,7 +89,7 @@ void KeySizes::count_some() {
         for (const Entry* entry : batch_) {
             const std::uint64_t size = size_of(*entry);
             fresh_big_keys_.offer(db, *entry, size);
-            if (entry->type() == Type::stream) continue;
+            if (entry->type() == Type::stream || is_extension(entry->type())) continue;
             ++counts[static_cast<std::size_t>(entry->type())][class_of(size)];
         }
     }

@@ -38,7 +38,7 @@ class KeySizes {
   public:
     static constexpr std::size_t kClasses = 49;  // the last begins at 2^47
     // Of one database: keys by Type and by class.
-    using Counts = std::array<std::array<std::uint64_t, kClasses>, kTypeCount>;
+    using Counts = std::array<std::array<std::uint64_t, kClasses>, kFirstExtension>;
 
     KeySizes(const Keyspace& keyspace, const Clock& clock) : keyspace_(keyspace), clock_(clock) {}
 

@@ -7,6 +7,7 @@
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/key_deadlines.h"
+#include "datatypes/keyspace/key_index.h"
 
 namespace keel {
 
@@ -39,6 +40,11 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
     const std::uint64_t used = used_memory();
     const std::uint64_t live = used - std::min(used, keyspace.views.extra_bytes() + keyspace.bytes_being_freed());
     return static_cast<std::uint64_t>(own / all * static_cast<double>(live));
+}
+
+[[gnu::noinline]] void add_to_index(std::shared_ptr<KeyIndex>& index, Entry& entry) {
+    if (index == nullptr) index = type_ops(entry.type()).make_index();
+    index->add(entry);
 }
 
 }  // namespace
@@ -79,7 +85,8 @@ std::size_t Database::visible_size() const {
 }
 
 std::size_t Database::overhead_bytes() const {
-    return table_.memory_bytes() + deadlines_->memory_bytes() + member_deadlines_->memory_bytes();
+    return table_.memory_bytes() + deadlines_->memory_bytes() + member_deadlines_->memory_bytes() +
+           (key_index_ == nullptr ? 0 : key_index_->memory_bytes());
 }
 
 std::size_t Database::deadline_bytes_each() const {
@@ -110,6 +117,9 @@ void Database::strike(const Entry* entry) {
 }
 
 void Database::enlist_members(Entry* entry) {
+    if (entry->is_string()) return;
+    if (is_indexed(entry->type())) [[unlikely]]
+        return add_to_index(key_index_, *entry);
     if (member_deadline(*entry) == kNoDeadline) [[likely]]
         return;
     member_deadlines_->insert(entry);
@@ -118,6 +128,9 @@ void Database::enlist_members(Entry* entry) {
 }
 
 void Database::strike_members(const Entry* entry) {
+    if (entry->is_string()) return;
+    if (is_indexed(entry->type())) [[unlikely]]
+        return key_index_->remove(*entry);
     if (member_deadline(*entry) == kNoDeadline) [[likely]]
         return;
     member_deadlines_->erase(entry);
@@ -253,6 +266,7 @@ void Database::clear(bool lazily) {
     if (views_ == nullptr && (!lazily || table_.size() <= kFew)) {
         deadlines_->clear();
         member_deadlines_->clear();
+        key_index_.reset();
         table_.drain([this, lazily](Entry* entry) {
             retire(entry->value(), lazily);
             Entry::release(entry);
@@ -265,9 +279,10 @@ void Database::clear(bool lazily) {
         KeyTable table;
         std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines;
         std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines;
+        std::shared_ptr<KeyIndex> key_index;
     };
-    auto doomed =
-        std::make_shared<Doomed>(Doomed{std::move(table_), std::move(deadlines_), std::move(member_deadlines_)});
+    auto doomed = std::make_shared<Doomed>(
+        Doomed{std::move(table_), std::move(deadlines_), std::move(member_deadlines_), std::move(key_index_)});
     table_ = KeyTable{};
     table_.pause_resize(paused);
     deadlines_ = std::make_unique<KeyDeadlines<EntryTraits>>();
@@ -275,6 +290,7 @@ void Database::clear(bool lazily) {
     const auto free_all = [doomed] {
         doomed->deadlines.reset();
         doomed->member_deadlines.reset();
+        doomed->key_index.reset();
         doomed->table.drain([](Entry* entry) {
             LazyFree::free_now(entry->value());
             Entry::release(entry);

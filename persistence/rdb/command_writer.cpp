@@ -185,7 +185,7 @@ class ElementSaver final : public Saver {
     bool has_field_ = false;
 };
 
-// Only a stream can be large.
+// Only a stream or a value of an extension type can be large.
 std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue save_value, CommandBatch& out) {
     struct GrowingPayload final : ByteSink {
         explicit GrowingPayload(CommandBatch& batch) : out(batch) {}
@@ -199,10 +199,10 @@ std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue
     };
     constexpr Writer::Options kOptions{.squeeze = false, .checksum = true};
     GrowingPayload large{out};
-    const bool is_stream = type_of(header.tag) == Type::stream;
-    Writer writer = is_stream ? Writer{kOptions, large} : Writer{kOptions};
+    const bool may_be_large = type_of(header.tag) == Type::stream || header.tag == RdbTag::module;
+    Writer writer = may_be_large ? Writer{kOptions, large} : Writer{kOptions};
     write_payload(writer, header.tag, header.version, save_value);
-    if (!is_stream) return std::string{writer.bytes()};
+    if (!may_be_large) return std::string{writer.bytes()};
     writer.flush();
     return std::move(large.bytes);
 }

@@ -7,8 +7,8 @@
 #include "persistence/crc64.h"
 #include "persistence/rdb/format.h"
 #include "persistence/rdb/reader.h"
-#include "persistence/rdb/snapshot_loader.h"
 #include "persistence/rdb/snapshot_writer.h"
+#include "persistence/rdb/value_loader.h"
 #include "persistence/rdb/writer.h"
 #include "protocol/resp/errors.h"
 
@@ -55,9 +55,7 @@ Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std:
     Reader in{payload.substr(0, payload.size() - kFooterBytes)};
     in.set_from_valkey(version >= kFirstValkey);
     KEEL_TRY(const std::uint8_t tag, in.byte());
-    const auto type = type_of(static_cast<RdbTag>(tag));
-    if (!type) return unknown_tag(tag, in);
-    KEEL_TRY(ValueRef value, type_ops(*type).load(static_cast<RdbTag>(tag), in, settings.encodings));
+    KEEL_TRY(ValueRef value, load_value(static_cast<RdbTag>(tag), in, settings.encodings));
     if (in.left() != 0) {
         if (value.payload != nullptr) LazyFree::free_now(value);
         return kBehindValue;

@@ -9,7 +9,9 @@
 #include <thread>
 
 #include "datatypes/core/active_times.h"
+#include "datatypes/extension/module_format.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "persistence/rdb/value_loader.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -30,38 +32,7 @@ constexpr ErrorText kWrongSum{"the checksum is wrong: the file was damaged"};
 constexpr ErrorText kBehindEnd{"bytes follow behind the end"};
 constexpr ErrorText kOldFunction{"a library of functions is in the format of a release candidate of Redis 7.0"};
 
-// What modules write is made of parts, each with its kind before it.
-enum class ModulePart : std::uint8_t { end, signed_integer, unsigned_integer, float32, float64, string };
-
-// Six bits a letter.
-std::string letters(std::uint64_t packed, std::size_t count) {
-    constexpr Bytes kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    std::string name(count, '?');
-    for (std::size_t i = name.size(); i-- > 0; packed >>= 6) name[i] = kLetters[packed & 63];
-    return name;
-}
-
 }  // namespace
-
-// Behind the letters stands the version of the module's format.
-std::string module_name(std::uint64_t id) { return letters(id >> 10, 9); }
-
-Error unknown_tag(std::uint8_t tag, Loader& in) {
-    switch (static_cast<RdbTag>(tag)) {
-        case RdbTag::module_old: return Error{"a value of a module, in the format of a release candidate of Redis 4.0"};
-        case RdbTag::module: {
-            const auto id = in.length();
-            if (!id) return id.error();
-            return Error{fmt::format("a value of the module type '{}', which keel does not have", module_name(*id))};
-        }
-        case RdbTag::array: return Error{"an array (Redis 8.8), which keel does not have"};
-        case RdbTag::gcra: return Error{"a rate limiter (GCRA, Redis 8.8), which keel does not have"};
-        default: break;
-    }
-    if (tag > static_cast<std::uint8_t>(RdbTag::array) && tag < static_cast<std::uint8_t>(RdbTag::gcra))
-        return Error{"a hash with a template (Redis 8.8), which keel does not have"};
-    return Error{fmt::format("a value of the unknown type {}", tag)};
-}
 
 SnapshotLoader::SnapshotLoader(Reader& in, Keyspace& keyspace, LibrarySink& libraries, const SettingsView& settings,
                                LoadOptions options)
@@ -226,7 +197,7 @@ Status SnapshotLoader::read_key_meta() {
         const std::uint64_t from = in_.offset();
         KEEL_TRY(const Bytes raw, in_.raw(4));
         const auto spec = load_le<std::uint32_t>(raw.data());  // letters, version (5 bits), flags (3 bits)
-        const std::string name = letters(spec >> 8, 4);
+        const std::string name = module_letters(spec >> 8, 4);
         if ((spec & kMayBeIgnored) == 0)
             return Error{fmt::format("a module keeps something at a key ('{}') that may not be passed over", name)};
         KEEL_TRY(skip_module_data(name, from));
@@ -283,13 +254,11 @@ Status SnapshotLoader::read_key(RdbTag tag) {
     if (view.size() > kMostKeyBytes) return kLongKey;
     key_.assign(view);
     at_key_ = true;
-    const auto type = type_of(tag);
-    if (!type) return unknown_tag(static_cast<std::uint8_t>(tag), in_);
     std::uint8_t first = 0;
     if (options_.witness != nullptr) {
         KEEL_TRY(first, in_.peek());
     }
-    Result<ValueRef> value = type_ops(*type).load(tag, in_, settings_.encodings);
+    Result<ValueRef> value = load_value(tag, in_, settings_.encodings);
     if (!value && !value.error().is(kEmptyValue)) return std::move(value).error();
     if (value && tag == RdbTag::stream2) stream::restore_active_times(*value, active_times_);
     if (options_.witness != nullptr) return show(tag, first, value ? &*value : nullptr, offset);

@@ -160,9 +160,4 @@ class SnapshotLoader {
     std::map<std::string, std::uint64_t> skipped_;
 };
 
-// The nine letters that an RDB file knows a module's type by.
-[[nodiscard]] std::string module_name(std::uint64_t id);
-// Why a value under this tag cannot be read, when type_of() has no type for it. `in` stands behind the key.
-[[nodiscard]] Error unknown_tag(std::uint8_t tag, Loader& in);
-
 }  // namespace keel::rdb

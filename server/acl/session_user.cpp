@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/session/session.h"
 
+#include "server/acl/key_visibility.h"
 #include "server/acl/user.h"
 
 namespace keel {
@@ -12,5 +13,7 @@ bool Session::reads_all_keys(const Command& command, std::span<const Bytes> word
     acl::Request request{command, words, keys, db_index};
     return rights != nullptr && rights->reads_all_keys(request);
 }
+
+bool Session::may_read_key(Bytes key) const { return rights != nullptr && acl::may_see_key(*rights, db_index, key); }
 
 }  // namespace keel

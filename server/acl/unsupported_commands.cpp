@@ -8,8 +8,7 @@
 namespace keel::acl {
 namespace {
 
-constexpr Bytes kUnsupportedCategories[] = {"array",  "bloom",   "cms",        "cuckoo", "json",
-                                            "search", "tdigest", "timeseries", "topk"};
+constexpr Bytes kUnsupportedCategories[] = {"array", "search"};
 
 constexpr Bytes kArrayCommands[] = {"arcount", "ardel",    "ardelrange",  "arget",  "argetrange", "argrep",
                                     "arinfo",  "arinsert", "arlastitems", "arlen",  "armget",     "armset",

@@ -100,6 +100,7 @@ class KeyspaceFixture final : private KeyspaceListener {
                         {"XAUTOCLAIM", "k", "g", "d", "0", "0"},
                         {"XPENDING", "k", "g"},
                         {"XTRIM", "k", "MAXLEN", "1"}};
+            default: break;
         }
         return {};
     }

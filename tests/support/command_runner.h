@@ -77,6 +77,8 @@ class CommandRunner : private KeyspaceListener {
     // Areas that a test may change; it includes their headers.
     Clients& clients = config_.edit(settings.clients);
     Encodings& encodings = config_.edit(settings.encodings);
+    FilterSettings& filters = config_.edit(settings.filters);
+    TimeSeriesSettings& timeseries = config_.edit(settings.timeseries);
     Memory& memory = config_.edit(settings.memory);
     Notifications& notifications = config_.edit(settings.notifications);
     Snapshot& snapshot = config_.edit(settings.snapshot);
