@@ -75,7 +75,8 @@ def first(row):
 def positions(words, ours, theirs):
     """Equal but for digits far behind the point."""
     if isinstance(ours, list) and isinstance(theirs, list):
-        if ours and all(isinstance(row, list) and isinstance(row[0], bytes) for row in ours + theirs) and command(words) != b"GEOPOS":
+        if ours and all(isinstance(row, list) and row and isinstance(row[0], bytes) for row in ours + theirs) \
+                and command(words) != b"GEOPOS":
             ours, theirs = sorted(ours, key=first), sorted(theirs, key=first)
         return len(ours) == len(theirs) and all(a == b or positions(words, a, b) for a, b in zip(ours, theirs))
     try:
