@@ -82,6 +82,11 @@ class CommandStream {
     [[nodiscard]] std::size_t waiting_bytes() const { return stream_.bytes().size(); }
     [[nodiscard]] std::size_t memory_bytes() const { return stream_.memory_bytes(); }
 
+    // Whether the data descends from a snapshot that Valkey wrote. Replayed JSON commands then follow Valkey's rules.
+    // keel propagates its own commands in a form that is correct under both sets of rules.
+    [[nodiscard]] bool has_valkey_origin() const { return has_valkey_origin_; }
+    void set_valkey_origin(bool is_valkey) { has_valkey_origin_ = is_valkey; }
+
   private:
     void hand_over_all();
     void begin_write();
@@ -100,6 +105,7 @@ class CommandStream {
     bool discard_ = false;       // what it says is not to be written
     std::size_t unit_from_ = 0;  // in stream_
     std::vector<Bytes> words_;   // to be used again
+    bool has_valkey_origin_ = false;
 };
 
 }  // namespace keel

@@ -93,6 +93,7 @@ void CommandApplier::reset() {
 
 Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Request> batch) {
     replay_.keyspace.set_now(replay_.clock.wall_ms());
+    session_.replays_valkey = replay_.stream.has_valkey_origin();
     calls_.clear();
     for (const Request& request : batch) {
         Call& call = calls_.emplace_back();

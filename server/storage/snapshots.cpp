@@ -35,6 +35,15 @@ namespace keel {
 
 namespace {
 
+constexpr Bytes kOriginField = "keel-origin";
+constexpr Bytes kValkeyOrigin = "valkey";
+
+bool has_valkey_origin(const rdb::SnapshotLoader& loader) {
+    return std::any_of(loader.facts().begin(), loader.facts().end(), [](const auto& field) {
+        return field.first == "valkey-ver" || (field.first == kOriginField && field.second == kValkeyOrigin);
+    });
+}
+
 constexpr ErrorText kAlready{"ERR Background save already in progress"};
 constexpr ErrorText kNothingToCancel{"ERR Background saving is currently not in progress or scheduled"};
 constexpr ErrorText kFailed{"ERR"};
@@ -78,6 +87,7 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
                      {"used-mem", integer_text(static_cast<std::int64_t>(used_memory()))},
                      {"aof-base", log_base ? "1" : "0"},
                      {"keel-ver", std::string{kKeelVersion}}};
+    if (deps_.replay.stream.has_valkey_origin()) content.facts.emplace_back(kOriginField, kValkeyOrigin);
     if (const auto place = deps_.replication.place()) {
         content.facts.emplace_back("repl-stream-db", integer_text(std::max(place->db, 0)));
         content.facts.emplace_back("repl-id", place->history.id());
@@ -151,11 +161,12 @@ void Snapshots::note_loaded(const rdb::SnapshotLoader& loader) {
     figures_.keys_expired = loaded.expired;
     deps_.replication.note_loaded(loader.facts());
     load_ledger(deps_.replay.ledger, loader.facts());
+    deps_.replay.stream.set_valkey_origin(has_valkey_origin(loader));
     log_notice("Done loading RDB, keys loaded: {}, keys expired: {}, empty keys skipped: {}.", loaded.loaded,
                loaded.expired, loaded.empty);
     for (const auto& [module, bytes] : loader.skipped()) {
         log_warning(
-            "The snapshot has {} bytes of the module '{}' beside its keys. They are left out: keel has no modules.",
+            "The snapshot has {} bytes of the module '{}' beside its keys. They are left out: keel does not use them.",
             bytes, module);
     }
 }
