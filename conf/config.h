@@ -21,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -131,6 +132,7 @@ class Config {
 
     Status say(const Parameter& parameter, std::span<const std::string> words, Source source);
     Status directive(Bytes name, std::span<const std::string> words, Source source);
+    Status load_module(Bytes path, std::span<const std::string> arguments);
     Status after_load();
     Status change_directory(const std::string& directory);
     void add_note(std::string note);
@@ -156,6 +158,7 @@ class Config {
     bool has_loadmodule_ = false;
     bool save_said_ = false;
     bool names_directory_ = false;
+    std::set<const Parameter*> configured_;             // by a file or the command line
     std::map<const Parameter*, std::string> included_;  // said in a file that the main one includes: as it was loaded
     struct Reduced {
         std::string asked;

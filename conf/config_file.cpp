@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 
+#include "conf/builtin_modules.h"
 #include "conf/config.h"
 #include "conf/file_text.h"
 #include "conf/near_name.h"
@@ -171,6 +172,7 @@ Status Config::say(const Parameter& parameter, std::span<const std::string> word
     if (parameter.name() == "save" && !std::exchange(save_said_, true)) settings_->snapshot.save.clear();
     const std::string old_directory = settings_->process.directory;
     KEEL_TRY(parameter.set(*settings_, words, Origin::file));
+    configured_.insert(&parameter);
     for (std::string& warning : parameter.warnings(words)) add_note(std::move(warning));
     if (parameter.name() == "dir") {
         const std::string directory = std::exchange(settings_->process.directory, old_directory);
@@ -201,10 +203,26 @@ Status Config::directive(Bytes name, std::span<const std::string> words, Source 
     }
     const auto found = directives_.find(name);
     if (found != directives_.end()) return found->second(words, source);
-    if (name == "loadmodule") {
-        has_loadmodule_ = true;
+    return name == "loadmodule" ? load_module(words[0], words.subspan(1)) : Status{};
+}
+
+// The arguments of a built-in module are defaults: a parameter's own line takes precedence, wherever it is.
+Status Config::load_module(Bytes path, std::span<const std::string> arguments) {
+    has_loadmodule_ = true;
+    const BuiltinModule* const builtin = find_builtin_module_by_path(path);
+    if (builtin == nullptr) {
         add_note(fmt::format("'loadmodule {}' is ignored. keel loads no modules: the module's commands and data types "
-                             "are not available.", words[0]));
+                             "are not available.", path));
+        return {};
+    }
+    for (std::size_t i = 0; i < arguments.size(); i += 2) {
+        const Parameter* const parameter = find_parameter(builtin->parameter_for(arguments[i]));
+        if (parameter == nullptr || i + 1 == arguments.size()) {
+            add_note(fmt::format("The argument '{}' of 'loadmodule {}' is ignored.", arguments[i], path));
+        } else if (!configured_.contains(parameter)) {
+            // As with an included file, CONFIG REWRITE must override a line that it cannot edit.
+            KEEL_TRY(say(*parameter, arguments.subspan(i + 1, 1), Source::included_file));
+        }
     }
     return {};
 }

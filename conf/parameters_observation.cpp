@@ -60,8 +60,8 @@ void add_latency(Rows& rows) {
         {},
         "Keyspace notifications to publish. Channels: K keyspace, E keyevent. Classes: g generic, $ string, l list, s "
         "set, h hash, z sorted set, t stream, x expired, e evicted, m key miss, n new key, o overwritten, c type "
-        "changed; A stands for g$lshztxe. With h, the letters S, T, I and V enable four kinds of channels that also "
-        "name the hash fields. The classes d (module) and a (array) have no events in keel."));
+        "changed; A stands for g$lshztdxe. With h, the letters S, T, I and V enable four kinds of channels that also "
+        "name the hash fields. The class d covers JSON, time series, filters and sketches; a (array) has no events."));
 }
 
 void add_debug(Rows& rows) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "conf/builtin_modules.h"
 #include "datatypes/command/context.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/glob.h"
@@ -82,10 +83,11 @@ Status list(Context& cx) {
         wanted = cx.args.next<Bytes>();
     }
     const Category category = category_of(wanted);
+    const BuiltinModule* const builtin = find_builtin_module(wanted);
     const auto passes = [&](const Command& command) {
         switch (by) {
             case By::nothing: return true;
-            case By::module: return false;  // no command comes from a module
+            case By::module: return builtin != nullptr && builtin->has_command(command.name());
             case By::category: return has(command.categories(), category);
             case By::pattern: return glob_match(wanted, command.name(), true);
         }

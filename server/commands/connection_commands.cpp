@@ -7,6 +7,7 @@
 #include "datatypes/command/database_index.h"
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
+#include "server/commands/module_commands.h"
 #include "server/process/version.h"
 #include "server/server.h"
 
@@ -132,7 +133,10 @@ Status ConnectionCommands::hello(Context& cx) {
         reply.bulk(server_.replicator.follows() ? "replica" : "master");
     }
     reply.bulk("modules");
-    reply.empty_array();
+    if (server_.sentinel != nullptr)
+        reply.empty_array();
+    else
+        write_module_list(reply);
     if (!zone.empty()) {
         reply.bulk("availability_zone");
         reply.bulk(Bytes{zone});

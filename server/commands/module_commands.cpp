@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/module_commands.h"
 
+#include "conf/builtin_modules.h"
 #include "datatypes/command/context.h"
 #include "datatypes/command/help.h"
 
@@ -9,20 +10,26 @@ namespace keel {
 namespace {
 
 // They begin as those of Redis, which send the reader to the log; there is no more to say there.
-constexpr ErrorText kCannotLoad{"ERR Error loading the extension. This server has no modules."};
+constexpr ErrorText kCannotLoad{"ERR Error loading the extension. This server cannot load modules."};
+constexpr ErrorText kAlreadyBuiltIn{"ERR Error loading the extension. This module is built in."};
+constexpr ErrorText kCannotUnload{"ERR Error unloading module: the module is built in"};
 constexpr ErrorText kNotLoaded{"ERR Error unloading module: no such module with that name"};
 
 // MODULE LIST
 Status list_modules(Context& cx) {
-    cx.reply().empty_array();
+    write_module_list(cx.reply());
     return {};
 }
 
 // MODULE LOAD path [arg ...], MODULE LOADEX path [CONFIG name value ...] [ARGS arg ...]
-Status load(Context&) { return kCannotLoad; }
+Status load(Context& cx) {
+    return find_builtin_module_by_path(cx.args.next<Bytes>()) != nullptr ? kAlreadyBuiltIn : kCannotLoad;
+}
 
 // MODULE UNLOAD name
-Status unload(Context&) { return kNotLoaded; }
+Status unload(Context& cx) {
+    return find_builtin_module(cx.args.next<Bytes>()) != nullptr ? kCannotUnload : kNotLoaded;
+}
 
 constexpr Flag kRead = Flag::admin | Flag::noscript;
 constexpr Flag kChange = kRead | Flag::no_async_loading | Flag::is_protected;
@@ -35,7 +42,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
      .group = Group::server,
      .since = "4.0.0",
      .complexity = "O(1)",
-     .summary = "Returns an empty list: keel has no module support.",
+     .summary = "Lists the Redis modules whose data types are built in.",
      .tips = kAnyOrder},
     {.name = "load",
      .run = load,
@@ -62,7 +69,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
      .group = Group::server,
      .since = "4.0.0",
      .complexity = "O(1)",
-     .summary = "Returns an error: no module is loaded.",
+     .summary = "Returns an error: built-in modules cannot be unloaded.",
      .syntax = "name"},
     help_row(Group::server),
 };
@@ -73,11 +80,26 @@ constexpr CommandSpec kModuleRows[] = {
      .group = Group::server,
      .since = "4.0.0",
      .complexity = "Depends on the subcommand.",
-     .summary = "Would steer modules, of which there are none.",
+     .summary = "A container for module commands.",
      .subcommands = kModuleSubcommands},
 };
 
 }  // namespace
+
+void write_module_list(Reply& reply) {
+    reply.array(kBuiltinModules.size());
+    for (const BuiltinModule& builtin : kBuiltinModules) {
+        reply.map(4);
+        reply.bulk("name");
+        reply.bulk(builtin.name);
+        reply.bulk("ver");
+        reply.integer(kBuiltinModuleVersion);
+        reply.bulk("path");
+        reply.bulk("");
+        reply.bulk("args");
+        reply.empty_array();
+    }
+}
 
 const std::span<const CommandSpec> kModuleCommands{kModuleRows};
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// MODULE. There are no modules: LIST is empty, as INFO modules and HELLO say too, and nothing can be loaded. The rows
-// are there because clients ask what is loaded before they use it, and tell a refusal from a server that is too old.
+// MODULE. LIST reports the built-in modules, as INFO and HELLO do. Nothing can be loaded or unloaded.
 #pragma once
 
 #include <span>
@@ -9,6 +8,10 @@
 #include "datatypes/command/spec.h"
 
 namespace keel {
+
+class Reply;
+
+void write_module_list(Reply& reply);
 
 extern const std::span<const CommandSpec> kModuleCommands;
 

@@ -6,6 +6,7 @@
 
 #include <cstdlib>
 
+#include "conf/builtin_modules.h"
 #include "conf/settings/clients.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
@@ -165,7 +166,11 @@ void tls(const Server& server, MetricSink& out) {
     show("ca", server.tls.authority(now_ms));
 }
 
-// There are none to list: keel loads no modules.
-void modules(const Server&, MetricSink&) {}
+void modules(const Server&, MetricSink& out) {
+    for (const BuiltinModule& builtin : kBuiltinModules) {
+        out.line("module", "name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", builtin.name,
+                 kBuiltinModuleVersion);
+    }
+}
 
 }  // namespace keel::info

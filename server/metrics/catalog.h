@@ -32,7 +32,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## consistency", "See [Consistency levels](../guides/consistency.md).", catalog::kConsistency},
     {"## cpu", "", catalog::kCpu},
     {"## sentinel", "", catalog::kSentinel},
-    {"## modules", "This section is always empty.", {}},
+    {"## modules", "", catalog::kModules},
     {"## commandstats", "", catalog::kCommandstats},
     {"## errorstats", "", catalog::kErrorstats},
     {"## latencystats", "", catalog::kLatencystats},

@@ -11,7 +11,7 @@ def test_hello_tells_who_is_there(c):
     fields = dict(zip(reply[::2], reply[1::2]))
     assert list(fields) == [b"server", b"version", b"proto", b"id", b"mode", b"role", b"modules"]
     assert fields[b"proto"] == 2 and fields[b"mode"] == b"standalone" and fields[b"role"] == b"master"
-    assert fields[b"id"] == c("CLIENT", "ID") and fields[b"modules"] == []
+    assert fields[b"id"] == c("CLIENT", "ID") and fields[b"modules"] == c("MODULE", "LIST")
 
 
 def test_hello_3_answers_with_a_map(c):

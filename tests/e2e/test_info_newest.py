@@ -25,7 +25,7 @@ def test_every_field_of_redis_exists(start):
         group.linked(replica)
         return {name for name in {**primary.info(), **replica.info()}
                 if not name.startswith(("cmdstat_", "errorstat_", "latency_percentiles_"))}
-    assert fields(peers.binary("redis-8.8")) - fields(None) <= {"module"}
+    assert fields(peers.binary("redis-8.8")) - fields(None) == set()
 
 
 def test_pipelines_and_slow_commands_are_counted(node):

@@ -1,17 +1,36 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""MODULE: there are no modules. Clients ask what is loaded, and are told of it everywhere alike."""
+"""MODULE, and the built-in modules in INFO, HELLO and configuration files."""
 import pytest
 
-from keel import info_of
+from keel import config_get, keel_only
 from resp import Error
 
 
-def test_nothing_is_loaded(c):
-    assert c("MODULE", "LIST") == []
-    assert c("COMMAND", "LIST", "FILTERBY", "MODULE", "search") == []
-    c.send_raw(b"HELLO 3\r\n"), c.read()
-    assert c("MODULE", "LIST") == []
-    assert not [name for name in info_of(c, "modules") if name.startswith("module")]
+@keel_only
+def test_built_in_modules_are_listed(c3):
+    names = [b"ReJSON", b"timeseries", b"bf"]
+    modules = [{b"name": name, b"ver": 80800, b"path": b"", b"args": []} for name in names]
+    assert c3("MODULE", "LIST") == c3("HELLO")[b"modules"] == modules
+    assert all(b"module:name=%s,ver=80800," % name in c3("INFO", "modules") for name in names)
+    assert c3("COMMAND", "LIST", "FILTERBY", "MODULE", "search") == []
+    commands = c3("COMMAND", "LIST", "FILTERBY", "MODULE", "bf")
+    assert {name.split(b".")[0] for name in commands} == {b"bf", b"cf", b"cms", b"topk", b"tdigest"}
+
+
+@keel_only
+def test_loadmodule_arguments_are_defaults_for_the_settings(start):
+    server = start({"ts-chunk-size-bytes": 512, "enable-module-command": "yes",
+                    "loadmodule": ["/opt/redistimeseries.so retention_policy 20 CHUNK_SIZE_BYTES 128 NUM_THREADS 2",
+                                   "./modules/redisbloom/redisbloom.so INITIAL_SIZE 400", "rejson.so"]})
+    assert server.log().count("is ignored") == 1 and "The argument 'NUM_THREADS'" in server.log()
+    names = ("ts-retention-policy", "ts-chunk-size-bytes", "bf-initial-size")
+    with server.client() as c:
+        assert "built in" in c("MODULE", "UNLOAD", "ReJSON") and "built in" in c("MODULE", "LOAD", "/opt/rejson.so")
+        assert [config_get(c, name) for name in names] == ["20", "512", "400"]
+        assert c("CONFIG", "SET", "ts-retention-policy", 0) == c("CONFIG", "REWRITE") == "OK"
+    server.restart()
+    with server.client() as c:
+        assert [config_get(c, name) for name in names] == ["0", "512", "400"]
 
 
 def test_help(c):
@@ -32,7 +51,7 @@ def test_loading_is_refused(start, words):
         assert isinstance(reply, Error) and reply.startswith(allowed)
     with start({"enable-module-command": "no"}).client() as c:
         assert c("MODULE", *words).startswith("ERR MODULE command not allowed. If the enable-module-command option is set to \"local\"")
-        assert c("MODULE", "LIST") == []
+        assert isinstance(c("MODULE", "LIST"), list)
 
 
 def test_wrong_words(c):

@@ -101,6 +101,11 @@ inline constexpr Metric kThreads[] = {
     info_only("io_thread_0"),
 };
 
+inline constexpr Metric kModules[] = {
+    describe("One line for each Redis module whose data types are built in, with its name and version"),
+    info_only("module"),
+};
+
 inline constexpr Metric kCpu[] = {
     describe("CPU seconds of the process, in the kernel and in user mode"),
     counter("used_cpu_sys", "redis_cpu_sys_seconds_total"),

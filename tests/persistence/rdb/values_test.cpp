@@ -326,12 +326,12 @@ TEST_CASE("rdb values: streams of five ages, with groups") {
 }
 
 TEST_CASE("rdb values: what keel does not have is refused by its name") {
-    // "ReJSON-RL" in six bits a letter, then the version of its format.
+    // "vectorset" in six bits a letter, then the version of its format.
     std::uint64_t id = 0;
     const Bytes letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    for (const char c : Bytes{"ReJSON-RL"}) id = id << 6 | letters.find(c);
+    for (const char c : Bytes{"vectorset"}) id = id << 6 | letters.find(c);
     CHECK(reason(RdbTag::module, RdbBytes{}.length(id << 10 | 3)) ==
-          "a value of the module type 'ReJSON-RL', which keel does not have");
+          "a value of the module type 'vectorset', which keel does not have");
     CHECK(reason(RdbTag::array, {}) == "an array (Redis 8.8), which keel does not have");
     CHECK(reason(static_cast<RdbTag>(8), {}) == "a value of the unknown type 8");
     DumpRunner keel;
