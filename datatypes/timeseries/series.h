@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Series: the value of a time series key, with its samples, options, labels and compaction rules.
+//
+// Invariants:
+//   1. Only samples from retained_from() on are visible. Rules keep older ones until their bucket can no longer change.
+//   2. key() is the key that holds the series: the label index calls set_key() when it enters a database.
+//   3. Commands obtain a modifiable series only from write_series() (access.h).
+//
+// Not here: how a write reaches the destinations of rules (compaction.h); the RDB format (serde.cpp).
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "datatypes/core/type.h"
+#include "datatypes/timeseries/samples.h"
+
+namespace keel::timeseries {
+
+struct Links;  // rule.h
+
+struct Label {
+    std::string name;
+    std::string value;
+};
+using Labels = std::vector<Label>;
+
+// The numbers are those of the RDB format. Only series created before Redis 8 are `unset`: they follow the setting.
+enum class DuplicatePolicy : std::uint8_t { unset, block, last, first, min, max, sum };
+
+struct SeriesOptions {
+    std::int64_t retention_ms = 0;  // 0: unlimited
+    std::int64_t ignore_time_ms = 0;
+    double ignore_value = 0;
+    ChunkFormat format{};
+    DuplicatePolicy duplicate_policy = DuplicatePolicy::block;
+};
+
+class Series {
+  public:
+    static constexpr Type kType = Type::timeseries;
+
+    Series();
+    Series(const Series& other);
+    Series& operator=(const Series&) = delete;
+    ~Series();
+
+    [[nodiscard]] Bytes key() const { return key_; }
+    // Under another name the series has no links, unless follow_rename() is called next.
+    void set_key(Bytes key);
+    void follow_rename();
+
+    [[nodiscard]] const Labels& labels() const { return labels_; }
+    // The series must not be in the label index during this call.
+    void set_labels(Labels labels);
+
+    // The oldest timestamp within the retention period.
+    [[nodiscard]] Timestamp retained_from() const;
+    // The visible samples from `from` to `to`, inclusive.
+    [[nodiscard]] Samples::Cursor range(Timestamp from, Timestamp to, Direction direction = Direction::forward) const;
+    // Null if the series is empty.
+    [[nodiscard]] const Sample* last() const { return samples.last(); }
+
+    // Null if the series has never had a source or a rule under its name.
+    [[nodiscard]] const Links* links() const { return is_renamed_ ? nullptr : links_.get(); }
+    Links& edit_links();
+
+    // See datatypes/extension/extension.h.
+    [[nodiscard]] std::size_t memory() const;
+    [[nodiscard]] std::size_t allocations() const;
+    [[nodiscard]] std::size_t count() const { return samples.stored_count(); }
+    Steps hash_content(HashChain& chain) const;
+    Steps save(Saver& out) const;
+    static Result<std::unique_ptr<Series>> load(ModuleLoader& in);
+
+    SeriesOptions options;
+    Samples samples;
+
+  private:
+    std::string key_;
+    Labels labels_;
+    std::size_t label_bytes_ = 0;
+    std::unique_ptr<Links> links_;
+    bool is_renamed_ = false;
+};
+
+}  // namespace keel::timeseries
