@@ -6,6 +6,7 @@
 #include <cmath>
 #include <limits>
 
+#include "datatypes/encodings/murmur.h"
 #include "protocol/base/check.h"
 
 namespace keel::string::hll {
@@ -19,27 +20,6 @@ constexpr char kSparse = 1;
 constexpr unsigned kRankBits = 50;  // of a hash, those that do not name the register
 
 unsigned char byte_of(char c) { return static_cast<unsigned char>(c); }
-
-// ---- Hashing ----
-
-// MurmurHash64A, which words the bytes as little-endian on every machine.
-std::uint64_t murmur(Bytes text, std::uint64_t seed) {
-    constexpr std::uint64_t kMultiplier = 0xc6a4a7935bd1e995;
-    constexpr int kShift = 47;
-    std::uint64_t hash = seed ^ (text.size() * kMultiplier);
-    for (; text.size() >= 8; text.remove_prefix(8)) {
-        std::uint64_t word = load_le<std::uint64_t>(text.data()) * kMultiplier;
-        word ^= word >> kShift;
-        hash = (hash ^ word * kMultiplier) * kMultiplier;
-    }
-    if (!text.empty()) {
-        std::uint64_t rest = 0;
-        for (std::size_t i = 0; i < text.size(); ++i) rest |= std::uint64_t{byte_of(text[i])} << (8 * i);
-        hash = (hash ^ rest) * kMultiplier;
-    }
-    hash = (hash ^ hash >> kShift) * kMultiplier;
-    return hash ^ hash >> kShift;
-}
 
 // ---- Runs of the sparse form ----
 
@@ -207,7 +187,7 @@ std::optional<Histogram> histogram_of_sparse(Bytes text) {
 }  // namespace
 
 Mark mark_of(Bytes element) {
-    const std::uint64_t hash = murmur(element, 0xadc83b19);
+    const std::uint64_t hash = murmur64(element, 0xadc83b19);
     const std::uint64_t ranked = hash / kRegisters | std::uint64_t{1} << kRankBits;
     return {static_cast<std::uint32_t>(hash % kRegisters), static_cast<std::uint8_t>(std::countr_zero(ranked) + 1)};
 }

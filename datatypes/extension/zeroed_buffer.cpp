@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/extension/zeroed_buffer.h"
+
+#include <malloc.h>
+
+#include <algorithm>
+
+#include "conf/settings/memory.h"
+#include "datatypes/command/context.h"
+#include "datatypes/encodings/used_memory.h"
+
+namespace keel {
+
+namespace {
+
+constexpr ErrorText kBufferTooLarge{"ERR Insufficient memory: the requested size exceeds the limit of 64 GB"};
+constexpr ErrorText kBufferNotAllocated{"ERR Insufficient memory: the requested size could not be allocated"};
+constexpr ErrorText kBufferOverMaxmemory{"OOM the requested size does not fit in 'maxmemory'."};
+
+// Like any other write, a small buffer may take the server past maxmemory.
+constexpr std::uint64_t kUncheckedBufferBytes = std::uint64_t{64} * 1024;
+
+}  // namespace
+
+Status ZeroedBuffer::check_size(const Context& cx, std::uint64_t bytes) {
+    if (bytes > kMaxBytes) return kBufferTooLarge;
+    if (bytes <= kUncheckedBufferBytes || cx.caller->is_obeyed) return {};
+    const Memory& limits = cx.settings.memory;
+    const std::uint64_t unevictable = limits.policy == EvictionPolicy::noeviction ? used_memory() : 0;
+    if (limits.max_bytes != 0 && unevictable + bytes > limits.max_bytes) return kBufferOverMaxmemory;
+    if (const std::uint64_t machine = machine_bytes(); machine != 0 && bytes > machine) return kBufferNotAllocated;
+    return {};
+}
+
+Result<ZeroedBuffer> ZeroedBuffer::allocate(std::uint64_t bytes) {
+    if (bytes > kMaxBytes) return kBufferTooLarge;
+    ZeroedBuffer buffer;
+    buffer.data_.reset(static_cast<char*>(std::calloc(std::max<std::size_t>(bytes, 1), 1)));
+    if (!buffer.data_) return kBufferNotAllocated;
+    buffer.size_ = bytes;
+    return buffer;
+}
+
+Result<ZeroedBuffer> ZeroedBuffer::create(const Context& cx, std::uint64_t bytes) {
+    KEEL_TRY(check_size(cx, bytes));
+    return allocate(bytes);
+}
+
+Result<ZeroedBuffer> ZeroedBuffer::copy_of(Bytes content) {
+    KEEL_TRY(ZeroedBuffer buffer, allocate(content.size()));
+    std::ranges::copy(content, buffer.data());
+    return buffer;
+}
+
+ZeroedBuffer::ZeroedBuffer(const ZeroedBuffer& other) {
+    auto copy = copy_of(other.bytes());
+    if (!copy) throw std::bad_alloc{};
+    *this = *std::move(copy);
+}
+
+std::size_t ZeroedBuffer::memory() const { return malloc_usable_size(data_.get()); }
+
+}  // namespace keel
