@@ -174,6 +174,7 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     endif()
     if(folder STREQUAL "datatypes")
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
+      target_link_libraries(keel_datatypes INTERFACE $<LINK_ONLY:absl::time>)
     endif()
     if(folder STREQUAL "server")
       target_link_libraries(keel_server PUBLIC OpenSSL::SSL PkgConfig::URING)
