@@ -31,7 +31,7 @@ BUILD_NEEDS=(
     "CMake 3.22 or later       | has_cmake                              | cmake"
     "a C++20 compiler, GCC 12+ | has_compiler                           | g++ g++-12"
     "pkg-config                | has_program pkg-config                 | pkg-config pkgconf"
-    "Boost.Asio headers        | has_header boost/asio.hpp              | libboost1.81-dev libboost1.83-dev libboost-dev"
+    "Boost.Asio and Boost.JSON | has_header boost/json.hpp              | libboost1.81-dev libboost1.83-dev libboost-dev"
     "jemalloc                  | has_header jemalloc/jemalloc.h         | libjemalloc-dev"
     "xxHash                    | has_header xxhash.h                    | libxxhash-dev"
     "fmt                       | has_header fmt/format.h                | libfmt-dev"

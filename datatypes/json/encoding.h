@@ -7,9 +7,10 @@
 //     decimal            | tag + 4 * scale + width - 1 | mantissa |         the double mantissa / 10^scale
 //     integer            | tag + width - 1 | two's complement |
 //     unsigned, double   | tag | 8 bytes |
+//     float              | tag | 4 bytes |                                  a double that a float represents exactly
 //     string             | tag | length u16 | bytes |
 //     packed container   | tag | body bytes u8 or u16 | count u8 | body |
-//     external value     | tag | pointer |                                  owns a LongString or a PagedContainer
+//     external value     | tag | pointer |                                  owns a std::string or a PagedContainer
 //
 // A body is a sequence of entries: a value for an array, a string and a value for an object.
 //
@@ -41,6 +42,7 @@ inline constexpr unsigned kInteger = kDecimal + kDecimalWidths * kDecimalScales.
 enum Tag : unsigned {
     kUnsigned = kInteger + 8,
     kDouble,
+    kFloat,
     kNull,
     kFalse,
     kTrue,
@@ -68,6 +70,7 @@ constexpr TagInfo describe(unsigned tag) {
     switch (tag) {
         case kUnsigned:
         case kDouble: return info(Kind::number, 8);
+        case kFloat: return info(Kind::number, 4);
         case kFalse:
         case kTrue: return info(Kind::boolean, 0);
         case kArray8: return info(Kind::array, 2);

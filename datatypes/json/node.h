@@ -102,8 +102,11 @@ inline ChildIterator Node::begin() const { return {*this, 0}; }
 // Searches the entries of an object, the first of which has the index `first`.
 [[nodiscard]] std::optional<Child> find_member(Bytes entries, std::uint32_t first, Bytes name);
 
-// Deep equality. Numbers compare by value, so 1 equals 1.0. The order of members is ignored.
-[[nodiscard]] bool equal(Node a, Node b);
+// Whether 1 equals 1.0.
+enum class NumberEquality : std::uint8_t { by_value, by_kind_and_value };
+
+// Deep equality. The order of members is ignored.
+[[nodiscard]] bool equal(Node a, Node b, NumberEquality numbers = NumberEquality::by_value);
 
 // The number of nested containers: 0 for a scalar. Visits the whole value.
 [[nodiscard]] std::size_t depth_of(Node node);

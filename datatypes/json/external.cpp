@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/json/external.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "datatypes/json/paged_container.h"
+
+namespace keel::json {
+
+namespace {
+
+template <typename Visit>
+void for_each_external(Bytes values, Visit visit) {
+    for (const char* value = values.data(); value != values.data() + values.size(); value = encoding::skip(value)) {
+        if (encoding::is_external(value)) visit(Node{value});
+    }
+}
+
+void* clone_external(Node node) {
+    if (const PagedContainer* paged = node.paged()) return new PagedContainer{*paged};
+    auto* const text = new std::string;
+    append_to_long_string(*text, node.string());
+    return text;
+}
+
+}  // namespace
+
+std::size_t allocation_size(std::size_t bytes) {
+    constexpr std::size_t kMinStep = 16;
+    constexpr std::size_t kClassesPerDoubling = 4;
+    if (bytes == 0) return 0;
+    const std::size_t step = std::max(kMinStep, std::bit_floor(bytes - 1) / kClassesPerDoubling);
+    return ((bytes - 1) | (step - 1)) + 1;
+}
+
+std::string* long_string_of(Node node) {
+    if (encoding::tag_of(node.address()) != encoding::kLongString) return nullptr;
+    return static_cast<std::string*>(encoding::field_of<void*>(node.address()));
+}
+
+void append_to_long_string(std::string& text, Bytes suffix) {
+    if (const std::size_t size = text.size() + suffix.size(); size > text.capacity()) {
+        std::string larger;
+        larger.reserve(allocation_size(size + 1) - 1);  // std::string adds a terminator
+        text.swap(larger.append(text));
+    }
+    text.append(suffix);
+}
+
+std::size_t external_memory(Bytes values) {
+    std::size_t bytes = 0;
+    for_each_external(values, [&](Node node) {
+        const std::string* const text = long_string_of(node);
+        bytes += text != nullptr ? sizeof(std::string) + text->capacity() + 1 : node.paged()->memory();
+    });
+    return bytes;
+}
+
+void clone_externals(std::span<char> values) {
+    for_each_external({values.data(), values.size()},
+                      [](Node node) { store(const_cast<char*>(node.address()) + 1, clone_external(node)); });
+}
+
+void free_externals(Bytes values) noexcept {
+    for_each_external(values, [](Node node) {
+        delete node.paged();
+        delete long_string_of(node);
+    });
+}
+
+}  // namespace keel::json

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Ownership of external values: the long strings and paged containers that encoded bytes point to (encoding.h).
+// `values` is always a sequence of whole encoded values, such as one value or the entries of a container.
+#pragma once
+
+#include <string>
+
+#include "datatypes/json/node.h"
+
+namespace keel::json {
+
+// Consecutive entries of a container. A function that stores them takes ownership of their external values.
+struct Entries {
+    Bytes bytes;
+    std::uint32_t count = 0;
+
+    [[nodiscard]] bool fit_page() const {
+        return bytes.size() <= encoding::kMaxPackedBytes && count <= encoding::kMaxPackedEntries;
+    }
+};
+
+// The size class of the allocator for a request of `bytes`.
+[[nodiscard]] std::size_t allocation_size(std::size_t bytes);
+
+// Null unless the node is an external string.
+[[nodiscard]] std::string* long_string_of(Node node);
+// Grows by size classes, not by doubling, so that at most a fifth of the capacity is unused.
+void append_to_long_string(std::string& text, Bytes suffix);
+
+// The memory that the values own beyond their bytes; 0 if none is external. O(1) for each value.
+[[nodiscard]] std::size_t external_memory(Bytes values);
+[[nodiscard]] inline std::size_t memory_of(Node node) {
+    return node.encoded().size() + external_memory(node.encoded());
+}
+
+// Turns a bytewise copy of values into a deep copy.
+void clone_externals(std::span<char> values);
+void free_externals(Bytes values) noexcept;
+
+}  // namespace keel::json

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Parses JSON text (RFC 8259). An integer that does not fit 64 bits becomes a double.
+#pragma once
+
+#include "datatypes/json/document_limits.h"
+#include "datatypes/json/value.h"
+#include "protocol/base/result.h"
+
+namespace keel::json {
+
+// As in Redis, an error has no error code and ends with the line and column.
+Result<Value> parse(Bytes text, std::size_t max_depth = kClientLimits.depth);
+
+}  // namespace keel::json
