@@ -29,6 +29,7 @@ pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing>=2.2)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8.0)
 find_package(absl REQUIRED)
 find_library(LZF lzf REQUIRED)
+find_library(RE2 re2 REQUIRED)
 # Lua 5.1 built as C++: its errors are exceptions, which end our frames in order. The archive spares a jump through the
 # linker's table for each of the many calls; where there is none the shared library does as well.
 pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1-c++)
@@ -176,6 +177,7 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       set_source_files_properties(datatypes/json/parser.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
       target_link_libraries(keel_datatypes INTERFACE $<LINK_ONLY:absl::time>)
+      target_link_libraries(keel_datatypes PRIVATE ${RE2})
     endif()
     if(folder STREQUAL "server")
       target_link_libraries(keel_server PUBLIC OpenSSL::SSL PkgConfig::URING)

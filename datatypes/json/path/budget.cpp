@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The part of the limits that depends on the size of the document.
+#include "datatypes/json/path/budget.h"
+
+namespace keel::json::jsonpath {
+
+std::size_t weight_of(Node node) {
+    if (!node.is_container()) return 1 + (node.kind() == Kind::string ? node.string().size() / kBytesPerStep : 0);
+    std::size_t weight = 1;
+    for (const Child& child : node) weight += child.name.size() / kBytesPerStep + weight_of(child.value);
+    return weight;
+}
+
+bool Budget::check(std::size_t excess, std::size_t allowed_per_weight, const ErrorText& error) {
+    if (!is_limited()) return true;
+    if (root_weight_ == 0) root_weight_ = weight_of(root_);
+    if (excess <= allowed_per_weight * root_weight_) return true;
+    fail(error);
+    return false;
+}
+
+}  // namespace keel::json::jsonpath
