@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "datatypes/core/type.h"
+#include "datatypes/count_min/families.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/hash/families.h"
 #include "datatypes/hash/hash.h"
@@ -14,6 +15,8 @@
 #include "datatypes/stream/families.h"
 #include "datatypes/string/families.h"
 #include "datatypes/string/string_value.h"
+#include "datatypes/tdigest/families.h"
+#include "datatypes/top_k/families.h"
 #include "datatypes/zset/families.h"
 
 namespace keel {
@@ -28,6 +31,9 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::zset)] = &zset::kOps;
     out[static_cast<std::size_t>(Type::stream)] = &stream::kOps;
     out[static_cast<std::size_t>(Type::hash)] = &hash::kOps;
+    out[static_cast<std::size_t>(Type::count_min)] = &count_min::kOps;
+    out[static_cast<std::size_t>(Type::top_k)] = &top_k::kOps;
+    out[static_cast<std::size_t>(Type::tdigest)] = &tdigest::kOps;
     return out;
 }();
 
@@ -97,6 +103,9 @@ void add_data_commands(Registry& registry) {
     registry.add(generic::kObjectCommands);
     registry.add(generic::kSortCommands);
     registry.add(generic::kDatabaseCommands);
+    count_min::add_commands(registry);
+    top_k::add_commands(registry);
+    tdigest::add_commands(registry);
 }
 
 }  // namespace keel
