@@ -84,6 +84,8 @@ Translation translate(Bytes pattern, RegexUse use, bool is_unicode) {
             if (rest[0] == ']' && at != first_member) first_member = 0;
         } else if (rest[0] == '[') {
             first_member = at + (rest.starts_with("[^") ? 2 : 1);
+        } else if (rest[0] == '<' && out.pattern.ends_with("(?") && !out.pattern.ends_with("\\(?")) {
+            out.pattern += 'P';  // RE2 spells a named group (?P<name>...)
         } else if (rest[0] == '{' && at > 0) {
             const std::size_t repeated = pattern[at - 1] == ')' ? out.max_states : 1;
             out.max_states = std::min<std::size_t>(out.max_states + repeated * repeat_count(rest), INT32_MAX);
@@ -113,11 +115,13 @@ RE2::Options regex_options(const Budget& budget) {
 }  // namespace
 
 struct RegexCache::Compiled {
-    Compiled(const Translation& translation, const RE2::Options& options)
-        : regex(translation.pattern, options),
+    Compiled(Bytes original, const Translation& translation, const RE2::Options& options)
+        : pattern(original),
+          regex(translation.pattern, options),
           instructions(static_cast<std::size_t>(std::max(regex.ProgramSize(), 0))),
           max_states(std::min(translation.max_states, instructions)) {}
 
+    std::string pattern;
     RE2 regex;
     std::size_t instructions;
     std::size_t max_states;
@@ -127,16 +131,16 @@ bool RegexCache::matches(Bytes text, Bytes pattern, RegexUse use, Budget& budget
     if (budget.is_limited() && pattern.size() > kMaxPatternBytes) budget.fail(kRegexTooLarge);
     if (!budget.spend_on_text(pattern) || !budget.spend_on_text(text)) return false;
     const bool is_unicode = !std::ranges::all_of(text, is_ascii);
-    const std::tuple key{pattern, use, is_unicode};
-    auto found = compiled_.find(key);
+    auto found = compiled_.find({pattern, use, is_unicode});
     if (found == compiled_.end()) {
         const Translation translation = translate(pattern, use, is_unicode);
         if (!budget.spend(steps_to_parse(translation.pattern))) return false;
         if (compiled_.size() == kMaxCachedPatterns) compiled_.clear();
-        found = compiled_.emplace(key, std::make_shared<Compiled>(translation, regex_options(budget))).first;
-        const RE2::ErrorCode error = found->second->regex.error_code();
+        const auto added = std::make_shared<Compiled>(pattern, translation, regex_options(budget));
+        found = compiled_.try_emplace({added->pattern, use, is_unicode}, added).first;
+        const RE2::ErrorCode error = added->regex.error_code();
         if (error == RE2::ErrorPatternTooLarge || error == RE2::ErrorRepeatSize) budget.fail(kRegexTooLarge);
-        if (!budget.spend(kStepsPerInstruction * found->second->instructions)) return false;
+        if (!budget.spend(kStepsPerInstruction * added->instructions)) return false;
     }
     const Compiled& compiled = *found->second;
     if (!compiled.regex.ok() || !budget.spend(text.size() * compiled.max_states / kBytesPerStep)) return false;

@@ -5,7 +5,6 @@
 
 #include <map>
 #include <memory>
-#include <string>
 #include <tuple>
 
 #include "datatypes/json/path/budget.h"
@@ -25,8 +24,8 @@ class RegexCache {
   private:
     struct Compiled;
 
-    // The flag is set for text that is not ASCII.
-    std::map<std::tuple<std::string, RegexUse, bool>, std::shared_ptr<const Compiled>, std::less<>> compiled_;
+    // The value owns the pattern in the key. The flag is set for text that is not ASCII.
+    std::map<std::tuple<Bytes, RegexUse, bool>, std::shared_ptr<const Compiled>> compiled_;
 };
 
 }  // namespace keel::json::jsonpath
