@@ -118,6 +118,7 @@ set(KEEL_JOINED_FOLDERS
   "protocol/base protocol/resp"
   "datatypes datatypes/core datatypes/encodings datatypes/keyspace datatypes/command"
   "datatypes/digest datatypes/extension"
+  "datatypes/json datatypes/json/commands"
   "datatypes/bloom datatypes/cuckoo"
   "datatypes/count_min datatypes/top_k datatypes/tdigest"
   "datatypes/generic datatypes/set"

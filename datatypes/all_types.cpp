@@ -9,6 +9,7 @@
 #include "datatypes/generic/families.h"
 #include "datatypes/hash/families.h"
 #include "datatypes/hash/hash.h"
+#include "datatypes/json/type.h"
 #include "datatypes/list/families.h"
 #include "datatypes/set/families.h"
 #include "datatypes/set/set.h"
@@ -34,6 +35,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::count_min)] = &count_min::kOps;
     out[static_cast<std::size_t>(Type::top_k)] = &top_k::kOps;
     out[static_cast<std::size_t>(Type::tdigest)] = &tdigest::kOps;
+    out[static_cast<std::size_t>(Type::json)] = &json::kOps;
     return out;
 }();
 
@@ -106,6 +108,7 @@ void add_data_commands(Registry& registry) {
     count_min::add_commands(registry);
     top_k::add_commands(registry);
     tdigest::add_commands(registry);
+    json::add_commands(registry);
 }
 
 }  // namespace keel

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// JSON.GET and JSON.MGET, which reply with JSON text. A legacy path yields its first match, and JSONPath an array of
+// all matches.
+#include <unordered_set>
+
+#include "datatypes/command/reply_bound.h"
+#include "datatypes/encodings/hash.h"
+#include "datatypes/json/commands/common.h"
+#include "datatypes/json/parser.h"
+#include "datatypes/json/printer.h"
+
+namespace keel::json {
+
+namespace {
+
+using PathTexts = absl::InlinedVector<Bytes, 1>;
+
+Status print_projection(Printer& printer, Node root, const Path& path) {
+    KEEL_TRY(const std::string text, path.project(root));
+    // Parsed to apply the layout. A projection can wrap stored values in further arrays.
+    KEEL_TRY(const Value values, parse(text, 2 * kStorageLimits.depth));
+    printer.value(values.node());
+    return {};
+}
+
+Status print_matches(Printer& printer, Node root, const Path& path, bool legacy) {
+    if (path.is_projection()) return print_projection(printer, root, path);
+    Matches matches;
+    KEEL_TRY(path.select(root, matches));
+    if (legacy) {
+        if (matches.empty()) return kMissingPath;
+        printer.value(matches[0].node);
+        return {};
+    }
+    printer.open(Kind::array);
+    for (const Match& match : matches) {
+        printer.element();
+        printer.value(match.node);
+    }
+    printer.close(Kind::array);
+    return {};
+}
+
+// Prints an object with a member for each distinct path.
+Status print_several_paths(const Context& cx, Printer& printer, Node root, const PathTexts& texts) {
+    // A parsed path can be far larger than its text, so only one is kept at a time.
+    bool all_legacy = true;
+    for (const Bytes text : texts) {
+        KEEL_TRY(const Path path, parse_path(cx, text));
+        all_legacy &= path.is_legacy();
+    }
+    std::unordered_set<Bytes, BytesHash> printed;
+    printer.open(Kind::object);
+    for (const Bytes text : texts) {
+        if (printer.overflowed() || !printed.insert(text).second) continue;
+        KEEL_TRY(const Path path, parse_path(cx, text));
+        printer.member(text);
+        KEEL_TRY(print_matches(printer, root, path, all_legacy));
+    }
+    printer.close(Kind::object);
+    return {};
+}
+
+Status parse_get_arguments(Args& args, Layout& layout, PathTexts& paths) {
+    while (args.more()) {
+        if (args.accept("INDENT")) {
+            layout.indent = args.next<Bytes>();
+        } else if (args.accept("NEWLINE")) {
+            layout.newline = args.next<Bytes>();
+        } else if (args.accept("SPACE")) {
+            layout.space = args.next<Bytes>();
+        } else if (!args.accept("NOESCAPE")) {  // asks for unescaped UTF-8, which is the default
+            paths.push_back(args.next<Bytes>());
+        }
+    }
+    if (paths.empty()) paths.push_back(kLegacyRoot);
+    return args.done();
+}
+
+// JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]
+Status json_get(Context& cx) {
+    const Key key = cx.next_key();
+    Layout layout;
+    PathTexts paths;
+    KEEL_TRY(parse_get_arguments(cx.args, layout, paths));
+    KEEL_TRY(const Entry* const entry, read_entry(cx, key));
+    if (entry == nullptr) {
+        cx.reply().null();
+        return {};
+    }
+    const Node root = root_of(entry->payload());
+    Printer printer{layout, max_reply_bytes(root)};
+    if (paths.size() == 1) {
+        KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
+        KEEL_TRY(print_matches(printer, root, path, path.is_legacy()));
+    } else {
+        KEEL_TRY(print_several_paths(cx, printer, root, paths));
+    }
+    if (printer.overflowed()) return reply_too_large(max_reply_bytes(root));
+    cx.reply().bulk(printer.text());
+    return {};
+}
+
+Status reply_for_mget_key(Reply& reply, const Entry* entry, const Path& path) {
+    if (entry != nullptr && entry->type() == Type::json) {
+        const Node root = root_of(entry->payload());
+        Printer printer{{}, max_reply_bytes(root)};
+        if (print_matches(printer, root, path, path.is_legacy())) {
+            if (printer.overflowed()) return reply_too_large(max_reply_bytes(root));
+            reply.bulk(printer.text());
+            return {};
+        }
+    }
+    reply.null();
+    return {};
+}
+
+// JSON.MGET key [key ...] path
+Status json_mget(Context& cx) {
+    KEEL_TRY(const Path path, parse_path(cx, cx.args.words().back()));
+    BoundedReply bounded{cx, most_found_bytes()};
+    bounded.reply().array(cx.args.left() - 1);
+    while (cx.args.left() > 1 && bounded.fits()) {
+        KEEL_TRY(reply_for_mget_key(bounded.reply(), cx.read(cx.next_key()), path));
+    }
+    return bounded.send();
+}
+
+constexpr CommandSpec kGetSpecs[] = {
+    define("json.get", json_get, at_least(2), Flag::readonly,
+           "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]",
+           "Returns the values at one or more paths as JSON text."),
+    with_keys(key_range(Use::read, 1, -2),
+              define("json.mget", json_mget, at_least(3), Flag::readonly, "key [key ...] path",
+                     "Returns the values at a path in several documents.")),
+};
+
+}  // namespace
+
+const std::span<const CommandSpec> kGetCommands{kGetSpecs};
+
+}  // namespace keel::json

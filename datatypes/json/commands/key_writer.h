@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// KeyWriter: applies the assignments of JSON.SET, JSON.MSET and JSON.MERGE to one key.
+//
+// A new root is kept aside until commit(). Other assignments modify the document in place; for JSON.MSET they record
+// the old values, because a later assignment may depend on them and then fail.
+#pragma once
+
+#include "datatypes/json/commands/targets.h"
+
+namespace keel::json {
+
+inline constexpr ErrorText kWrongStaticPath{"ERR wrong static path"};
+
+enum class Condition : std::uint8_t { always, if_missing, if_present };
+
+class KeyWriter {
+  public:
+    enum class Undo : bool { no, yes };
+
+    // `entry` is null if the key does not exist.
+    KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo);
+
+    // Both return false if the condition is not met or the parent is missing. An error changes nothing.
+    Result<bool> set(const Path& path, Value value, Condition condition);
+    Result<bool> merge(const Path& path, Value patch);
+
+    // Reverts all calls of set(). Requires Undo::yes.
+    void roll_back();
+    // Stores a new root and reports the change, if there was one.
+    void commit(Bytes event);
+
+    // Whether the request alone gives different data in Redis and Valkey. If so, call replicate_correction().
+    [[nodiscard]] bool needs_correction() const { return changed_ && (is_ambiguous_ || replaced_root_with_ttl_); }
+    void replicate_correction();
+    // Whether the correction is the whole document.
+    [[nodiscard]] bool is_ambiguous() const { return is_ambiguous_; }
+
+  private:
+    struct UndoRecord {
+        std::vector<std::uint32_t> location;
+        std::optional<Value> old_value;  // empty if a member was appended to the object at `location`
+    };
+
+    // Null if the key has no document yet.
+    [[nodiscard]] Document* document();
+    Result<bool> set_root(Value value, Condition condition);
+    Status select_new_parents(const Path& path, bool has_matches, Matches& parents);
+    Status assign(const Targets& replaced, const Targets& extended, Bytes name, Value value);
+
+    Context& cx_;
+    Key key_;
+    Entry* entry_;
+    Undo undo_;
+    std::optional<Document> stored_;
+    std::optional<Document> replacement_;
+    std::vector<UndoRecord> undo_log_;  // for stored_
+    std::size_t undo_bytes_ = 0;
+    bool changed_ = false;
+    bool is_ambiguous_ = false;
+    bool replaced_root_with_ttl_ = false;
+};
+
+}  // namespace keel::json
