@@ -35,6 +35,7 @@ void add_persistence_rows(Rows& rows);
 void add_replication_rows(Rows& rows);
 void add_cluster_rows(Rows& rows);
 void add_observation_rows(Rows& rows);
+void add_filter_rows(Rows& rows);
 void add_foreign_rows(Rows& rows);
 
 }  // namespace keel

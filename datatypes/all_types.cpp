@@ -4,8 +4,10 @@
 #include <array>
 #include <vector>
 
+#include "datatypes/bloom/type.h"
 #include "datatypes/core/type.h"
 #include "datatypes/count_min/families.h"
+#include "datatypes/cuckoo/type.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/hash/families.h"
 #include "datatypes/hash/hash.h"
@@ -36,6 +38,8 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::top_k)] = &top_k::kOps;
     out[static_cast<std::size_t>(Type::tdigest)] = &tdigest::kOps;
     out[static_cast<std::size_t>(Type::json)] = &json::kOps;
+    out[static_cast<std::size_t>(Type::bloom)] = &bloom::kOps;
+    out[static_cast<std::size_t>(Type::cuckoo)] = &cuckoo::kOps;
     return out;
 }();
 
@@ -98,6 +102,8 @@ void add_data_commands(Registry& registry) {
     registry.add(hash::kWalkCommands);
     registry.add(hash::kExpireCommands);
     registry.add(hash::kExpiringCommands);
+    bloom::add_commands(registry);
+    cuckoo::add_commands(registry);
     registry.add(generic::kKeyCommands);
     registry.add(generic::kMoveCommands);
     registry.add(generic::kExpireCommands);
