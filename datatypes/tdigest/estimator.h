@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Queries on a t-digest. The sorted observations are laid out on an axis of ranks, where number i covers [i, i + 1). The
-// estimate is the polyline from (0, min) to (weight, max) through two points for each centroid:
+// Queries on a t-digest. The sorted observations are laid out on an axis of ranks, where number i covers [i, i + 1).
+// The estimate is the polyline from (0, min) to (weight, max) through two points for each centroid:
 //
 //     value                  ____/     a single observation is known exactly: a flat step of length 1
 //       |          __..--o--'          a heavier centroid has both points at its middle

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Adding to a t-digest. Replicas must compute the same bits, so this file uses no libm approximation and never adds to a
-// floating-point product, which a compiler may turn into a fused multiply-add.
+// Adding to a t-digest. Replicas must compute the same bits, so this file uses no libm approximation and never adds to
+// a floating-point product, which a compiler may turn into a fused multiply-add.
 #include "datatypes/tdigest/tdigest.h"
 
 #include <algorithm>
@@ -15,9 +15,9 @@ namespace {
 // A merge of many sources compresses whenever it has gathered this many centroids, to bound its memory.
 constexpr std::size_t kMaxGatheredCentroids = std::size_t{1} << 20;
 
-// The paper's scale function k2(q) = compression / Z * ln(q / (1 - q)), of which a centroid may span at most 1. That is,
-// the odds q / (1 - q) may grow by a factor of exp(Z / compression) across it. With Z = 2 log2(total), k2 has a range of
-// about 0.7 * compression. Any two neighbors span more than 1 after compression, which gives invariant 3.
+// The paper's scale function k2(q) = compression / Z * ln(q / (1 - q)), of which a centroid may span at most 1. That
+// is, the odds q / (1 - q) may grow by a factor of exp(Z / compression) across it. With Z = 2 log2(total), k2 has a
+// range of about 0.7 * compression. Any two neighbors span more than 1 after compression, which gives invariant 3.
 class SizeLimit {
   public:
     SizeLimit(std::uint64_t compression, std::uint64_t total) {

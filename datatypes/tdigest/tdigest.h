@@ -43,7 +43,7 @@ class TDigest {
 
     explicit TDigest(std::uint64_t compression) : compression_(compression) {}
 
-    // The values must be finite, and are sorted in place. For both calls, the caller checks kMaxWeight.
+    // The values must be finite, and are overwritten. For both calls, the caller checks kMaxWeight.
     void add(std::span<double> values);
     [[nodiscard]] static TDigest merge(std::span<const TDigest* const> sources, std::uint64_t compression);
 
