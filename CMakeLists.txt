@@ -123,6 +123,7 @@ set(KEEL_JOINED_FOLDERS
   "datatypes/count_min datatypes/top_k datatypes/tdigest"
   "datatypes/generic datatypes/set"
   "datatypes/hash datatypes/list"
+  "datatypes/timeseries datatypes/timeseries/rdb datatypes/timeseries/rules"
   "persistence persistence/rdb persistence/forkless"
   "server server/replication server/storage"
   "server/debug server/info server/memory server/metrics server/observers"

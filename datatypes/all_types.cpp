@@ -20,6 +20,7 @@
 #include "datatypes/string/string_value.h"
 #include "datatypes/tdigest/families.h"
 #include "datatypes/top_k/families.h"
+#include "datatypes/timeseries/type.h"
 #include "datatypes/zset/families.h"
 
 namespace keel {
@@ -33,6 +34,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::set)] = &set::kOps;
     out[static_cast<std::size_t>(Type::zset)] = &zset::kOps;
     out[static_cast<std::size_t>(Type::stream)] = &stream::kOps;
+    out[static_cast<std::size_t>(Type::timeseries)] = &timeseries::kOps;
     out[static_cast<std::size_t>(Type::hash)] = &hash::kOps;
     out[static_cast<std::size_t>(Type::count_min)] = &count_min::kOps;
     out[static_cast<std::size_t>(Type::top_k)] = &top_k::kOps;
@@ -104,6 +106,7 @@ void add_data_commands(Registry& registry) {
     registry.add(hash::kExpiringCommands);
     bloom::add_commands(registry);
     cuckoo::add_commands(registry);
+    timeseries::add_commands(registry);
     registry.add(generic::kKeyCommands);
     registry.add(generic::kMoveCommands);
     registry.add(generic::kExpireCommands);

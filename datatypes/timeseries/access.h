@@ -14,6 +14,7 @@ inline constexpr ErrorText kNoSuchSeries{"ERR TSDB: the key does not exist"};
 
 // Precedes every modification of an existing series. Null if the key does not exist.
 Result<Series*> write_series(Context& cx, const Key& key);
+Result<Series*> write_existing_series(Context& cx, const Key& key);
 
 // Null unless the key holds a series.
 using SeriesLookup = absl::FunctionRef<const Series*(Bytes key)>;

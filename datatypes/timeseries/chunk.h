@@ -9,7 +9,7 @@
 //   2. Copies share the buffer, and a shared buffer is never written. A copy may be destroyed on any thread.
 //   3. At least one unused word separates the columns, for BitReader::peek.
 //
-// Not here: the codes (columns.h); the chunks of RDB files (redis_chunks.h).
+// Not here: the codes (columns.h); the chunks of RDB files (rdb/redis_chunks.h).
 #pragma once
 
 #include <memory>
@@ -23,6 +23,8 @@ namespace keel::timeseries {
 struct ChunkFormat {
     std::uint32_t max_bytes = 4096;
     bool is_compressed = true;
+
+    bool operator==(const ChunkFormat&) const = default;
 };
 
 class Chunk {

@@ -45,6 +45,8 @@ class Samples {
 
     // All ranges are inclusive.
     [[nodiscard]] Cursor range(Timestamp from, Timestamp to, Direction direction = Direction::forward) const;
+    [[nodiscard]] std::optional<Sample> first_in(Timestamp from, Timestamp to,
+                                                 Direction direction = Direction::forward) const;
     [[nodiscard]] std::optional<double> find(Timestamp time) const;
     // Null if there are no samples.
     [[nodiscard]] const Sample* last() const { return chunks_.empty() ? nullptr : &chunks_.rbegin()->second.last(); }

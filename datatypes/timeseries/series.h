@@ -7,13 +7,14 @@
 //   2. key() is the key that holds the series: the label index calls set_key() when it enters a database.
 //   3. Commands obtain a modifiable series only from write_series() (access.h).
 //
-// Not here: how a write reaches the destinations of rules (compaction.h); the RDB format (serde.cpp).
+// Not here: how a write reaches the destinations of rules (rules/compaction.h); the RDB format (rdb/).
 #pragma once
 
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "conf/settings/timeseries.h"
 #include "datatypes/core/type.h"
 #include "datatypes/timeseries/samples.h"
 
@@ -24,11 +25,10 @@ struct Links;  // rule.h
 struct Label {
     std::string name;
     std::string value;
+
+    bool operator==(const Label&) const = default;
 };
 using Labels = std::vector<Label>;
-
-// The numbers are those of the RDB format. Only series created before Redis 8 are `unset`: they follow the setting.
-enum class DuplicatePolicy : std::uint8_t { unset, block, last, first, min, max, sum };
 
 struct SeriesOptions {
     std::int64_t retention_ms = 0;  // 0: unlimited
@@ -36,6 +36,8 @@ struct SeriesOptions {
     double ignore_value = 0;
     ChunkFormat format{};
     DuplicatePolicy duplicate_policy = DuplicatePolicy::block;
+
+    bool operator==(const SeriesOptions&) const = default;
 };
 
 class Series {
@@ -66,6 +68,7 @@ class Series {
     // Null if the series has never had a source or a rule under its name.
     [[nodiscard]] const Links* links() const { return is_renamed_ ? nullptr : links_.get(); }
     Links& edit_links();
+    [[nodiscard]] std::optional<Bytes> source_key() const;
 
     // See datatypes/extension/extension.h.
     [[nodiscard]] std::size_t memory() const;

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/timeseries/rules/compaction.h"
+
+#include <algorithm>
+
+#include "datatypes/timeseries/rules/chained_rule.h"
+#include "datatypes/timeseries/rules/direct_rule.h"
+#include "datatypes/timeseries/rules/links.h"
+
+namespace keel::timeseries {
+
+namespace {
+
+constexpr Event kDestinationAdded{kNotifyModule, "ts.add:dest"};
+constexpr Event kDestinationDeleted{kNotifyModule, "ts.del:dest"};
+
+void trim_series(Series& series) {
+    if (series.options.retention_ms == 0) return;
+    const Timestamp retained_from = series.retained_from();
+    Timestamp needed_from = retained_from;
+    for (Rule& rule : rules_of(series)) {
+        if (rule.is_chained()) continue;
+        needed_from = std::min(needed_from, oldest_needed_sample(rule, series.samples, retained_from));
+    }
+    series.samples.trim_before(needed_from);
+    for (Rule& rule : rules_of(series))
+        if (!rule.is_chained()) rule.cache.invalidate(0, needed_from - 1);
+}
+
+Timestamp open_start(const Rule& rule) { return rule.open ? rule.open->start : -1; }
+
+// One series in the tree of rules below the series that a command has changed.
+class Level {
+  public:
+    Level(Context& cx, Series& series, const Level* parent = nullptr, const Rule* upstream = nullptr)
+        : cx_(cx),
+          series_(series),
+          root_(parent == nullptr ? series : parent->root_),
+          upstream_(upstream),
+          depth_(parent == nullptr ? 0 : parent->depth_ + 1) {}
+
+    // Returns the number of samples that were stored or deleted.
+    std::size_t apply(const Rollup& rollup) {
+        const SampleChange& change = rollup.change;
+        const Sample* const newest = series_.last();
+        std::size_t count = 1;
+        if (!change.value) {
+            const auto deletion = narrow_deletion(series_.samples, change.from, change.to);
+            count = deletion ? correct(*deletion) : 0;
+        } else if (newest == nullptr || change.from > newest->time) {
+            append({change.from, *change.value});
+        } else {
+            correct(change);
+        }
+        for (Rule& rule : rules_of(series_))
+            if (rule.is_chained()) feed_chained(rule, rollup);
+        trim_series(series_);
+        return count;
+    }
+
+    // Writes the output of a rule, and informs the next level of its progress.
+    void deliver(const Rule& rule, const Rollups& rollups) {
+        Series* const destination = destination_of(rule);
+        if (destination == nullptr) return;
+        Level next{cx_, *destination, this, &rule};
+        for (const Rollup& rollup : rollups) {
+            if (next.apply(rollup) == 0) continue;
+            cx_.effects.also_changed(cx_.db().index(), cx_.effects.keep(rule.destination),
+                                     rollup.change.value ? kDestinationAdded : kDestinationDeleted);
+        }
+        if (!rule.open || rules_of(*destination).empty()) return;
+        const Timestamp changes_from = rule.is_chained() ? rule.settled_before : oldest_changing(rule);
+        next.follow(rule.open->start, rule.bucketing.bucket_of(changes_from).start);
+    }
+
+  private:
+    // A series has one source, so a cycle, which RESTORE can build, must lead back to the root.
+    Series* destination_of(const Rule& rule) {
+        Series* const destination = depth_ < kMaxChainRules ? write_destination(cx_, series_, rule) : nullptr;
+        return destination == &root_ ? nullptr : destination;
+    }
+
+    [[nodiscard]] Timestamp oldest_changing(const Rule& rule) const {
+        const Timestamp retained_from = series_.retained_from();
+        if (rule.aggregator != Aggregator::twa) return retained_from;
+        const auto previous = series_.samples.first_in(0, retained_from - 1, Direction::reverse);
+        return previous ? previous->time : retained_from;
+    }
+
+    template <typename Step>
+    void run(Rule& rule, Step step) {
+        const Timestamp was_open = open_start(rule);
+        Rollups rollups;
+        step(rollups);
+        if (!rollups.empty() || open_start(rule) != was_open) deliver(rule, rollups);
+    }
+
+    void append(Sample sample) {
+        const Sample* const newest = series_.last();
+        const Sample copy = newest == nullptr ? Sample{} : *newest;
+        const Sample* const previous = newest == nullptr ? nullptr : &copy;
+        series_.samples.put(sample, series_.options.format);
+        for (Rule& rule : rules_of(series_))
+            if (!rule.is_chained()) run(rule, [&](Rollups& out) { append_to_rule(rule, sample, previous, out); });
+    }
+
+    std::size_t correct(const SampleChange& change) {
+        std::vector<Correction> corrections;
+        for (Rule& rule : rules_of(series_)) {
+            if (rule.is_chained()) continue;
+            const Series* const destination = destination_of(rule);
+            const Samples* const stored = destination == nullptr ? nullptr : &destination->samples;
+            corrections.emplace_back(rule, series_.samples, stored, change);
+        }
+        std::size_t count = 1;
+        if (change.value)
+            series_.samples.put({change.from, *change.value}, series_.options.format);
+        else
+            count = series_.samples.erase(change.from, change.to, series_.options.format);
+        auto correction = corrections.begin();
+        for (Rule& rule : rules_of(series_))
+            if (!rule.is_chained()) run(rule, [&](Rollups& out) { correction++->finish(out); });
+        return count;
+    }
+
+    void feed_chained(Rule& rule, const Rollup& rollup) {
+        const Summary input = chained_input(rule, upstream_, rollup);
+        run(rule, [&](Rollups& out) { change_input(rule, rollup.change, input, out); });
+        // A series that has lost its source is the first level now.
+        if (upstream_ == nullptr && series_.last() != nullptr && write_source(cx_, series_) == nullptr) {
+            run(rule, [&](Rollups& out) { follow_upstream(rule, series_.last()->time, out); });
+            settle_inputs(rule, series_.retained_from());
+        }
+    }
+
+    void follow(Timestamp upstream_open, Timestamp settled_before) {
+        for (Rule& rule : rules_of(series_)) {
+            if (!rule.is_chained()) continue;
+            Rollups rollups;
+            follow_upstream(rule, upstream_open, rollups);
+            settle_inputs(rule, settled_before);
+            deliver(rule, rollups);
+        }
+    }
+
+    Context& cx_;
+    Series& series_;
+    const Series& root_;
+    const Rule* upstream_;
+    std::size_t depth_;
+};
+
+}  // namespace
+
+void store_sample(Context& cx, Series& series, Sample sample) {
+    if (series.links() != nullptr) {
+        Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
+        return;
+    }
+    series.samples.put(sample, series.options.format);
+    trim_series(series);
+}
+
+std::size_t delete_samples(Context& cx, Series& series, Timestamp from, Timestamp to) {
+    const auto deletion = narrow_deletion(series.samples, std::max(from, series.retained_from()), to);
+    if (!deletion) return 0;
+    // Expired samples from a snapshot would become visible if the newest samples are deleted.
+    trim_series(series);
+    return Level{cx, series}.apply({*deletion});
+}
+
+void apply_retention(Context& cx, Series& series) {
+    trim_series(series);
+    for (const Rule& rule : rules_of(series)) Level{cx, series}.deliver(rule, {});
+}
+
+}  // namespace keel::timeseries

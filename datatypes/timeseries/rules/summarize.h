@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Recomputes a bucket after a late sample or a deletion.
+//
+// The bucket is summarized in 64 parts of equal duration, and large parts are cached, so the next correction reads only
+// one of them. The parts depend on time alone: rounding is the same on every server, with or without the cache.
+#pragma once
+
+#include "datatypes/timeseries/rule.h"
+
+namespace keel::timeseries {
+
+// A chained rule reads its inputs instead of `source`. For twa, the result excludes the edges of the bucket.
+[[nodiscard]] Summary summarize_bucket(Rule& rule, const Samples& source, const Bucket& bucket);
+
+// Adds the samples one by one, as appending them did.
+[[nodiscard]] Summary summarize_in_order(const Samples& source, Timestamp from, Timestamp to);
+
+}  // namespace keel::timeseries

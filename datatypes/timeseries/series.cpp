@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/timeseries/series.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "datatypes/digest/value_digest.h"
+#include "datatypes/timeseries/rules/links.h"
+#include "datatypes/timeseries/rules/packed_state.h"
+
+namespace keel::timeseries {
+
+namespace {
+
+std::size_t heap_bytes_of(const std::string& text) {
+    return text.capacity() > std::string{}.capacity() ? text.capacity() + 1 : 0;
+}
+
+Steps hash_samples(const Samples& samples, HashChain& chain) {
+    StepMeter meter;
+    for (auto cursor = samples.range(0, kMaxTimestamp); const Sample* sample = cursor.next();) {
+        chain.add(sample->time).add(std::bit_cast<std::uint64_t>(sample->value));
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+    chain.add(Timestamp{-1});
+}
+
+void hash_rule(const Rule& rule, HashChain& chain) {
+    chain.add(rule.destination).add(aggregator_name(rule.aggregator));
+    chain.add(rule.bucketing.duration_text()).add(rule.bucketing.alignment()).add(rule.bucketing.zone());
+    chain.add(rule.open ? rule.open->start : -1).add(rule.settled_before).add(std::uint64_t{rule.inputs.size()});
+    if (!rule.state.has_value(rule.aggregator)) return;
+    for (const double number : pack_state(rule.aggregator, rule.state)) chain.add(std::bit_cast<std::uint64_t>(number));
+}
+
+}  // namespace
+
+Series::Series() = default;
+Series::~Series() = default;
+
+Series::Series(const Series& other)
+    : options(other.options),
+      samples(other.samples),
+      key_(other.key_),
+      labels_(other.labels_),
+      label_bytes_(other.label_bytes_),
+      links_(other.links() == nullptr ? nullptr : std::make_unique<Links>(*other.links())) {}
+
+void Series::set_key(Bytes key) {
+    if (key == key_) return;
+    if (is_renamed_) links_.reset();
+    key_ = std::string{key};
+    is_renamed_ = links_ != nullptr;
+}
+
+void Series::follow_rename() { is_renamed_ = false; }
+
+void Series::set_labels(Labels labels) {
+    labels_ = std::move(labels);
+    labels_.shrink_to_fit();
+    label_bytes_ = labels_.size() * sizeof(Label);
+    for (const Label& label : labels_) label_bytes_ += heap_bytes_of(label.name) + heap_bytes_of(label.value);
+}
+
+Timestamp Series::retained_from() const {
+    const Sample* const newest = options.retention_ms == 0 ? nullptr : last();
+    return newest == nullptr ? 0 : std::max<Timestamp>(newest->time - options.retention_ms, 0);
+}
+
+Samples::Cursor Series::range(Timestamp from, Timestamp to, Direction direction) const {
+    return samples.range(std::max(from, retained_from()), to, direction);
+}
+
+std::optional<Bytes> Series::source_key() const {
+    return links() == nullptr ? std::nullopt : std::optional<Bytes>{links()->source};
+}
+
+Links& Series::edit_links() {
+    if (links() == nullptr) links_ = std::make_unique<Links>();
+    is_renamed_ = false;
+    return *links_;
+}
+
+std::size_t Series::memory() const {
+    std::size_t bytes = sizeof(Series) + heap_bytes_of(key_) + label_bytes_ + samples.memory();
+    if (links_ == nullptr) return bytes;
+    bytes += sizeof(Links) + source_key().value_or("").size() + links_->rules.capacity() * sizeof(Rule);
+    for (const Rule& rule : links_->rules) {
+        bytes += heap_bytes_of(rule.destination) + rule.cache.parts.size() * sizeof(RuleCache::Part);
+        for (const Samples& column : rule.inputs) bytes += sizeof(Samples) + column.memory();
+    }
+    return bytes;
+}
+
+std::size_t Series::allocations() const {
+    std::size_t chunks = samples.chunks().size();
+    for (const Rule& rule : rules_of(*this))
+        for (const Samples& column : rule.inputs) chunks += column.chunks().size();
+    return 1 + labels_.size() + 2 * chunks;
+}
+
+Steps Series::hash_content(HashChain& chain) const {
+    chain.add(options.retention_ms).add(options.ignore_time_ms).add(std::bit_cast<std::uint64_t>(options.ignore_value));
+    chain.add(std::uint64_t{options.format.max_bytes}).add(std::uint64_t{options.format.is_compressed});
+    chain.add(static_cast<std::uint64_t>(options.duplicate_policy)).add(std::uint64_t{labels_.size()});
+    for (const Label& label : labels_) chain.add(label.name).add(label.value);
+    if (const auto source = source_key()) chain.add(*source);
+    for (Steps steps = hash_samples(samples, chain); steps.step();) co_await kEndOfStep;
+    for (const Rule& rule : rules_of(*this)) {
+        hash_rule(rule, chain);
+        for (const Samples& column : rule.inputs)
+            for (Steps steps = hash_samples(column, chain); steps.step();) co_await kEndOfStep;
+    }
+}
+
+}  // namespace keel::timeseries

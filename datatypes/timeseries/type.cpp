@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/timeseries/type.h"
+
+#include "datatypes/extension/extension.h"
+#include "datatypes/timeseries/query/hooks.h"
+#include "datatypes/timeseries/rules/links.h"
+
+namespace keel::timeseries {
+
+namespace {
+
+constexpr Bytes kSeriesTypeNames[] = {kRedisTypeName, kOwnTypeName};
+
+}  // namespace
+
+constinit const TypeOps kOps = [] {
+    TypeOps ops = extension::default_ops<Series>(kSeriesTypeNames);
+    ops.make_index = make_label_index;
+    ops.after_rename = relink_after_rename;
+    return ops;
+}();
+
+void add_commands(Registry& registry) {
+    registry.add(kSampleCommands);
+    registry.add(kSeriesCommands);
+    registry.add(kInfoCommands);
+    add_query_commands(registry);
+}
+
+}  // namespace keel::timeseries
