@@ -49,6 +49,8 @@ class PointInTimeScan {
     bool step();
 
     [[nodiscard]] const std::shared_ptr<ReadViews>& views() const { return views_; }
+    // The keys of the database; after a flush, those that it had before.
+    [[nodiscard]] static const KeyTable& table_of(const ReadViews& views) { return *views.table_; }
     // Of the bits: at most two per key.
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "datatypes/command/context.h"
+#include "datatypes/timeseries/query/read_command.h"
 #include "server/core/waiters.h"
 #include "server/session/pause.h"
 
@@ -43,10 +44,16 @@ void Blocking::wait(Context& cx, Wait wait) {
     look_at(waiter, look_us);
     waiters_.emplace(session.id, std::move(owned));
     // Redis replies to a timeout with a null array, also for BLMOVE, which otherwise returns a string.
+    std::function<void(Reply&)> timeout_reply = [](Reply& out) { out.null_array(); };
+    if (wait.type == Type::timeseries) {
+        timeout_reply = [this, &session, words = waiter.words](Reply& out) {
+            timeseries::write_available_samples(keyspace_.db(session.db_index), session, words, out);
+        };
+    }
     waits_.suspend(session, {.reason = WaitReason::keys,
                              .timeout_ms = wait.timeout_ms,
                              .memory_bytes = bytes_of(waiter.words),
-                             .timeout_reply = [](Reply& out) { out.null_array(); },
+                             .timeout_reply = std::move(timeout_reply),
                              .on_cancel = [this, id = session.id](bool) { remove(id); }});
 }
 
@@ -146,7 +153,11 @@ void Blocking::serve_key(const KeySpot& spot) {
         Waiter* waiter = next_for(found->second, last, entry);
         if (waiter == nullptr) return;
         last = waiter->ticket;
-        run_again(*waiter);
+        // TS.READ ends when its key is removed. If it ran again, it would wait for the key to be created.
+        if (entry == nullptr && waiter->type == Type::timeseries)
+            waits_.unblock(waiter->session_id, /*with_error=*/false);
+        else
+            run_again(*waiter);
     }
 }
 

@@ -42,6 +42,7 @@ class SlicedReplies::Job final : public ValuePin {
     [[nodiscard]] bool has_written() const { return written_bytes_ != 0; }
     [[nodiscard]] bool is_muted() const { return reply_.muted(); }
     void write_reply(Reply& out) {
+        if (reply_.errors_written() != 0) return write_error(out);
         out.raw(header().substr(written_bytes_));
         out.output().append(std::move(elements));
     }
@@ -59,6 +60,16 @@ class SlicedReplies::Job final : public ValuePin {
     bool has_waiting_writer = false;
 
   private:
+    // An error that the steps wrote replaces the reply. If the first byte has been sent, it becomes the only element.
+    void write_error(Reply& out) {
+        if (has_written()) {
+            output_.length = 1;
+            out.raw(header().substr(written_bytes_));
+            if (kind_ == ReplyKind::map) out.bulk("error");
+        }
+        out.error(reply_.last_error());
+    }
+
     [[nodiscard]] std::string header() const {
         OutputBuffer buffer;
         Reply reply{buffer, reply_.protocol()};
