@@ -101,7 +101,7 @@ SlicedReplies::~SlicedReplies() = default;
 bool SlicedReplies::accepts(const Context& cx) const {
     if (cx.caller->deny_blocking) return false;
     const Session& session = session_of(cx);
-    return !session.closing && (session.tracker == nullptr || cx.command->first_key() == 0);
+    return !session.closing && (session.tracker == nullptr || cx.command->spec().keys.count == 0);
 }
 
 Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,

@@ -177,9 +177,8 @@ Steps write_named_range(Query& query) {
 }
 
 std::optional<Timestamp> earliest_time(const Series& series) {
-    Samples::Cursor cursor = series.range(0, kMaxTimestamp);
-    const Sample* const first = cursor.next();
-    return first == nullptr ? std::nullopt : std::optional{first->time};
+    const auto first = series.samples.first_in(series.retained_from(), kMaxTimestamp);
+    return first ? std::optional{first->time} : std::nullopt;
 }
 
 }  // namespace keel::timeseries
