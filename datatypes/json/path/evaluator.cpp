@@ -3,7 +3,7 @@
 // Runs a program on a document. Queries run depth first, which gives the order of RFC 9535 without intermediate lists.
 //
 // Queries from the root ($) inside an expression run once, before that expression. This keeps `$[?@ == $.a]` linear. It
-// also bounds the stack: recursion only ever descends in the document or in the program, and never restarts at the root.
+// also bounds the stack: recursion only descends in the document or in the program, and never restarts at the root.
 #include <algorithm>
 
 #include "datatypes/json/path/functions.h"

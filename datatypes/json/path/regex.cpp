@@ -9,6 +9,7 @@
 #include <re2/re2.h>
 
 #include <charconv>
+#include <vector>
 
 #include "datatypes/json/path/scanner.h"
 
@@ -20,6 +21,8 @@ constexpr std::int64_t kMaxRegexMemory = 2 << 20;
 constexpr std::int64_t kMaxPrimaryRegexMemory = 64 << 20;
 constexpr std::size_t kStepsPerPatternByte = 64;
 constexpr std::size_t kStepsPerUnicodeClass = 4096;
+constexpr std::size_t kMaxStatesPerRepetition = 1 << 20;  // prevents overflow; more than a client can compile
+constexpr std::size_t kStatePairsPerStep = 16;
 constexpr std::size_t kStepsPerInstruction = 8;
 
 struct ClassEscape {
@@ -53,11 +56,20 @@ std::size_t translate_escape(Bytes rest, bool is_in_class, bool is_unicode, std:
         if (!is_in_class) out += ']';
         return known.escape.size();
     }
-    out += rest.substr(0, 2);
-    return 2;
+    const bool has_braces = rest.starts_with("\\x{") || equal_nocase(rest.substr(0, 3), "\\p{");
+    const Bytes escape = rest.substr(0, has_braces ? std::min(rest.find('}'), rest.size()) + 1 : 2);
+    out += escape == "\\Q" ? "\\q" : escape;  // makes RE2's quoting invalid, as it is in Redis
+    return escape.size();
 }
 
-// The largest count of `{n}`, `{n,}` or `{n,m}` at the start of `rest`, and at least 1.
+// The size of `{n}`, `{n,}` or `{n,m}` at the start of `rest`, or 0.
+std::size_t repetition_size(Bytes rest) {
+    static const RE2 kRepetition{R"(\{(0|[1-9]\d{0,3})(,(0|[1-9]\d{0,3})?)?\})"};
+    re2::StringPiece after{rest.data(), rest.size()};
+    return rest[0] == '{' && RE2::Consume(&after, kRepetition) ? rest.size() - after.size() : 0;
+}
+
+// Its largest count, and at least 1.
 std::size_t repeat_count(Bytes rest) {
     std::uint16_t count = 1;
     const char* const next = std::from_chars(rest.begin() + 1, rest.end(), count).ptr;
@@ -65,40 +77,80 @@ std::size_t repeat_count(Bytes rest) {
     return std::max<std::size_t>(count, 1);
 }
 
-Translation translate(Bytes pattern, RegexUse use, bool is_unicode) {
-    const bool is_iregexp = use != RegexUse::match_operator && pattern.find("(?") == Bytes::npos;
-    Translation out;
-    std::size_t first_member = 0;  // of the open class; 0 outside a class
-    for (std::size_t at = 0; at < pattern.size();) {
-        const Bytes rest = pattern.substr(at);
-        const bool is_in_class = first_member != 0;
-        if (!is_in_class) ++out.max_states;
-        if (rest[0] == '\\') {
-            at += translate_escape(rest, is_in_class, is_unicode, out.pattern);
+// Translates the class at the start of `rest`, and returns its size.
+std::size_t translate_class(Bytes rest, bool is_unicode, std::string& out) {
+    const std::size_t first_member = rest.starts_with("[^") ? 2 : 1;
+    out += rest.substr(0, first_member);
+    std::size_t at = first_member;
+    while (at < rest.size() && (rest[at] != ']' || at == first_member)) {
+        if (rest[at] == '\\') {
+            at += translate_escape(rest.substr(at), true, is_unicode, out);
             continue;
         }
-        std::size_t size = 1;
-        if (is_in_class) {
-            const std::size_t name_end = rest.substr(0, sizeof "[:^xdigit:]").find(":]");
-            if (rest.starts_with("[:") && name_end != Bytes::npos) size = name_end + 2;
-            if (rest[0] == ']' && at != first_member) first_member = 0;
-        } else if (rest[0] == '[') {
-            first_member = at + (rest.starts_with("[^") ? 2 : 1);
-        } else if (rest[0] == '<' && out.pattern.ends_with("(?") && !out.pattern.ends_with("\\(?")) {
-            out.pattern += 'P';  // RE2 spells a named group (?P<name>...)
-        } else if (rest[0] == '{' && at > 0) {
-            const std::size_t repeated = pattern[at - 1] == ')' ? out.max_states : 1;
-            out.max_states = std::min<std::size_t>(out.max_states + repeated * repeat_count(rest), INT32_MAX);
-        }
-        out.pattern += rest[0] == '.' && is_iregexp && !is_in_class ? R"([^\n\r])" : rest.substr(0, size);
+        const Bytes name = rest.substr(at, sizeof "[:^xdigit:]");
+        const std::size_t name_end = name.starts_with("[:") ? name.find(":]", 2) : Bytes::npos;
+        const std::size_t size = name_end == Bytes::npos ? 1 : name_end + 2;
+        out += rest.substr(at, size);
         at += size;
     }
-    if (pattern.find("\\Q") != Bytes::npos) out.max_states = INT32_MAX;  // RE2's quoting hides brackets from this scan
-    return out;
+    if (at < rest.size()) out += ']';
+    return at + 1;
 }
 
-std::size_t steps_to_parse(Bytes pattern) {
+// Counts the positions in a pattern after its repetitions are expanded.
+class StateCounter {
+  public:
+    // `rest` starts with a character, an escape or a class.
+    void add(Bytes rest) {
+        if (rest[0] == '(') {
+            // A repetition after flags such as (?i) applies to what precedes them.
+            const std::size_t end = rest.find_first_not_of("?imsU-", 1);
+            group_starts_.push_back(end != Bytes::npos && rest[end] == ')' ? atom_start_ : states_);
+        } else if (rest[0] == ')' && !group_starts_.empty()) {
+            atom_start_ = group_starts_.back();
+            group_starts_.pop_back();
+        } else if (repetition_size(rest) > 0) {
+            states_ += std::min((states_ - atom_start_) * (repeat_count(rest) - 1), kMaxStatesPerRepetition);
+        } else if (Bytes{"*+?"}.find(rest[0]) == Bytes::npos) {
+            atom_start_ = states_++;
+        }
+    }
+    [[nodiscard]] std::size_t states() const { return states_; }
+
+  private:
+    std::size_t states_ = 0;
+    std::size_t atom_start_ = 0;
+    std::vector<std::size_t> group_starts_;
+};
+
+Translation translate(Bytes pattern, RegexUse use, bool is_unicode) {
+    const bool is_iregexp = use != RegexUse::match_operator && pattern.find("(?") == Bytes::npos;
+    std::string out;
+    StateCounter counter;
+    for (std::size_t at = 0; at < pattern.size();) {
+        const Bytes rest = pattern.substr(at);
+        counter.add(rest);
+        if (rest[0] == '\\') {
+            at += translate_escape(rest, false, is_unicode, out);
+        } else if (rest[0] == '[') {
+            at += translate_class(rest, is_unicode, out);
+        } else if (rest.starts_with("(?<")) {
+            out += "(?P";  // RE2 spells a named group (?P<name>...)
+            at += 2;
+        } else {
+            const Bytes token = rest.substr(0, std::max<std::size_t>(repetition_size(rest), 1));
+            out += token == "." && is_iregexp ? R"([^\n\r])" : token;
+            at += token.size();
+        }
+    }
+    return {std::move(out), counter.states()};
+}
+
+// RE2 needs quadratic time to compile a sequence of optional atoms, such as a{0,999}a{0,999}.
+std::size_t steps_to_compile(const Translation& translation) {
+    const Bytes pattern = translation.pattern;
     std::size_t steps = kStepsPerPatternByte * (1 + pattern.size());
+    steps += translation.max_states * translation.max_states / kStatePairsPerStep;
     for (std::size_t at = 1; at < pattern.size(); ++at) {
         if (pattern[at - 1] == '\\' && to_lower(pattern[at]) == 'p') steps += kStepsPerUnicodeClass;
     }
@@ -134,7 +186,7 @@ bool RegexCache::matches(Bytes text, Bytes pattern, RegexUse use, Budget& budget
     auto found = compiled_.find({pattern, use, is_unicode});
     if (found == compiled_.end()) {
         const Translation translation = translate(pattern, use, is_unicode);
-        if (!budget.spend(steps_to_parse(translation.pattern))) return false;
+        if (!budget.spend(steps_to_compile(translation))) return false;
         if (compiled_.size() == kMaxCachedPatterns) compiled_.clear();
         const auto added = std::make_shared<Compiled>(pattern, translation, regex_options(budget));
         found = compiled_.try_emplace({added->pattern, use, is_unicode}, added).first;

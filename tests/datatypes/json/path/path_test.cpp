@@ -226,6 +226,7 @@ TEST_CASE("jsonpath: the other limits apply only to clients") {
         {"$." + times(jsonpath::kMaxPathBytes, "a"), jsonpath::kPathTooLong.text},
         {"$..*..*..*['" + times(60'000, "a") + "']", jsonpath::kTooMuchWork.text},
         {"$..[?@..[?@..['" + times(60'000, "a") + "']]]", jsonpath::kTooMuchWork.text},
+        {"$..[?@ =~ '(abcdefg){999}']", jsonpath::kTooMuchWork.text},
         {"$[?!@" + times(3, "[" + times(46, "0,") + "0]") + "]", jsonpath::kTooManyMatches.text},
         {"$..[?@ =~ '" + times(jsonpath::kMaxPatternBytes + 1, "a") + "']", jsonpath::kRegexTooLarge.text},
     };
