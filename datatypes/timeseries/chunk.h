@@ -49,10 +49,11 @@ class Chunk {
     std::shared_ptr<std::uint64_t[]> words_;
     Timestamp first_time_;
     Sample last_;
-    TimeColumn times_;
     ValueColumn values_;
     std::uint32_t time_bits_ = 0;
     std::uint32_t value_bits_ = 0;
+    // The last members use its padding, so that a map node with a chunk takes 128 bytes instead of 160.
+    [[no_unique_address]] TimeColumn times_;
     std::uint16_t capacity_ = 0;
     std::uint16_t size_ = 1;
     bool is_compressed_;

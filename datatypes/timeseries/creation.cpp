@@ -54,7 +54,7 @@ void add_default_rule(Context& cx, Series& source, const DefaultRule& wanted) {
 
     SeriesOptions options = default_options(cx.settings.timeseries);
     options.retention_ms = wanted.retention_ms;
-    options.format.is_compressed = cx.settings.timeseries.compress_destinations;
+    options.format = {options.format.max_bytes, cx.settings.timeseries.compress_destinations};
     Labels labels = source.labels();
     labels.push_back({"aggregation", wanted.aggregator});
     labels.push_back({"time_bucket", duration});
