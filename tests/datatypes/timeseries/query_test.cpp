@@ -74,6 +74,13 @@ TEST_CASE("time series queries: examples") {
     }
 }
 
+TEST_CASE("time series queries: filters skip the keys of hidden slots") {
+    CommandRunner keel;
+    add_examples(keel);
+    keel.keyspace.hide_slots(SlotFilter{}.set(slot_of("a")));
+    CHECK(scalars(keel("TS.QUERYINDEX t=x")) == "b");
+}
+
 TEST_CASE("time series queries: errors") {
     CommandRunner keel;
     add_examples(keel);
