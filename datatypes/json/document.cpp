@@ -64,8 +64,11 @@ void Document::replace(Location location, Value value) {
     apply(location, [&](Node) { return std::optional{std::move(value)}; });
 }
 
-void Document::replace(Location location, Node current, Value value) {
-    if (!try_overwrite(current, value.node())) replace(location, std::move(value));
+bool Document::replace(Location location, Node current, Value value) {
+    const bool is_scalar = !current.is_container();
+    if (try_overwrite(current, value.node())) return is_scalar;
+    replace(location, std::move(value));
+    return false;
 }
 
 void Document::insert_elements(Location array, std::uint32_t index, std::span<const Value> elements) {

@@ -35,8 +35,8 @@ class Document {
     [[nodiscard]] Node at(Location location) const;
 
     void replace(Location location, Value value);
-    // Faster if the caller has the current value, which must be at(location).
-    void replace(Location location, Node current, Value value);
+    // Faster if the caller has the current value, which must be at(location). Returns true if all Nodes remain valid.
+    bool replace(Location location, Node current, Value value);
     // Inserts copies.
     void insert_elements(Location array, std::uint32_t index, std::span<const Value> elements);
     // The name must be new.

@@ -74,14 +74,15 @@ PagedContainer::PagedContainer(Kind kind, Entries entries)
     build_index();
 }
 
-PagedContainer::PagedContainer(const PagedContainer& other) : kind_(other.kind_), size_(other.size_) {
+PagedContainer::PagedContainer(const PagedContainer& other)
+    : kind_(other.kind_), size_(other.size_), child_memory_(other.child_memory_) {
     for (std::size_t number = 0; number < other.page_count(); ++number) {
         const PageView source = other.view(number);
         push_page(source.entries, source.first, 0);
         const Page& copy = front_.back();
         if (!copy.has_externals) continue;
         clone_externals({copy.data.get(), copy.size});
-        child_memory_ += external_memory(copy.bytes());
+        account_for_child(external_memory(source.entries.bytes), external_memory(copy.bytes()));
     }
     build_index();
 }
@@ -169,7 +170,7 @@ void PagedContainer::push_page(Entries entries, std::uint32_t first, std::uint32
                       .label = label,
                       .size = static_cast<std::uint16_t>(bytes.size()),
                       .count = static_cast<std::uint8_t>(entries.count),
-                      .has_externals = external_memory(bytes) > 0});
+                      .has_externals = child_memory_ > 0 && external_memory(bytes) > 0});
     bytes.copy(front_.back().data.get(), bytes.size());
     page_memory_ += allocation_size(bytes.size());
 }

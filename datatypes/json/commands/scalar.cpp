@@ -82,9 +82,14 @@ Status update_numbers(Context& cx, const Arithmetic& arithmetic) {
         KEEL_TRY(results[target.match], calculate(cx, arithmetic, before, operand.node()));
         previous = &target;
     }
+    bool nodes_are_valid = true;
     for (const Target& target : update.targets) {
-        const Node current = &target == update.targets.begin() ? target.node : update.document.at(target.location);
-        update.document.replace(target.location, current, Value::copy_of(results[target.match].node()));
+        Value result = Value::copy_of(results[target.match].node());
+        if (nodes_are_valid) {
+            nodes_are_valid = update.document.replace(target.location, target.node, std::move(result));
+        } else {
+            update.document.replace(target.location, std::move(result));
+        }
     }
     if (!update.targets.empty()) update.commit(arithmetic.event);
     reply_numbers(cx.reply(), update, path, results);
