@@ -4,7 +4,8 @@
 //
 //     protocol/base < protocol/resp < conf < datatypes < persistence < replication < sentinel < cluster < server < tools, tests
 //                                             |
-//            encodings < core < keyspace < command < each type folder and generic < all_types.cpp, digest
+//            encodings < core < keyspace < command < each type folder and generic
+//                      < digest < extension < each extension type < all_types.cpp
 //
 // Inside server/, see kServerLayers.
 //
@@ -34,6 +35,8 @@ namespace fs = std::filesystem;
 constexpr std::array<std::string_view, 10> kFolders = {"protocol", "conf",    "datatypes", "persistence", "replication",
                                                        "sentinel", "cluster", "server",    "tools",       "tests"};
 constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core", "keyspace", "command"};
+constexpr std::array<std::string_view, 7> kExtensionTypes = {"json",      "timeseries", "bloom",  "cuckoo",
+                                                             "count_min", "top_k",      "tdigest"};
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.
@@ -56,7 +59,10 @@ std::vector<std::string> parts_of(const std::string& path) {
 }
 
 int rank_within_datatypes(const std::vector<std::string>& parts) {
-    if (parts.size() == 2 || parts[1] == "digest") return 8;  // all_types.cpp, right of every type
+    if (parts.size() == 2) return 11;  // all_types.cpp, right of every type
+    if (std::find(kExtensionTypes.begin(), kExtensionTypes.end(), parts[1]) != kExtensionTypes.end()) return 10;
+    if (parts[1] == "extension") return 9;
+    if (parts[1] == "digest") return 8;
     const auto* found = std::find(kDatatypesOrder.begin(), kDatatypesOrder.end(), parts[1]);
     return found == kDatatypesOrder.end() ? 7 : static_cast<int>(found - kDatatypesOrder.begin());
 }
@@ -80,7 +86,7 @@ std::optional<Layer> layer_of(const std::string& path) {
     if (parts[0] == "protocol") layer = {parts[1] == "base" ? 0 : 1, "protocol/" + parts[1]};
     if (parts[0] == "datatypes") {
         const int rank = rank_within_datatypes(parts);
-        layer = {folder * 100 + rank, rank == 8 ? "datatypes" : "datatypes/" + parts[1]};
+        layer = {folder * 100 + rank, parts.size() == 2 ? "datatypes" : "datatypes/" + parts[1]};
     }
     if (parts[0] == "server") {
         const auto rank = rank_within_server(parts);
@@ -203,6 +209,8 @@ TEST_CASE("layers: the rule itself tells left from right") {
     CHECK(allowed("datatypes/string/commands.cpp", "datatypes/command/context.h"));
     CHECK_FALSE(allowed("datatypes/string/commands.cpp", "datatypes/generic/sort.h"));
     CHECK_FALSE(allowed("datatypes/command/context.h", "datatypes/string/commands.h"));
+    CHECK(allowed("datatypes/bloom/filter.cpp", "datatypes/extension/extension.h"));
+    CHECK_FALSE(allowed("datatypes/cuckoo/filter.cpp", "datatypes/bloom/filter.h"));
     CHECK(allowed("datatypes/all_types.cpp", "datatypes/string/commands.h"));
     CHECK_FALSE(allowed("datatypes/string/commands.cpp", "datatypes/all_types.h"));
     CHECK_FALSE(allowed("datatypes/string/commands.cpp", "server/session/session.h"));

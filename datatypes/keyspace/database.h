@@ -198,7 +198,6 @@ class Database {
     void enlist(Entry* entry);        // into the deadline index
     void strike(const Entry* entry);  // out of it
     // Of the members.
-    [[nodiscard]] static UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
     void enlist_members(Entry* entry);
     void strike_members(const Entry* entry);
     void detach(const Key& key, Entry* entry);

@@ -42,6 +42,8 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
     return static_cast<std::uint64_t>(own / all * static_cast<double>(live));
 }
 
+UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
+
 [[gnu::noinline]] void add_to_index(std::shared_ptr<KeyIndex>& index, Entry& entry) {
     if (index == nullptr) index = type_ops(entry.type()).make_index();
     index->add(entry);
