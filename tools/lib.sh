@@ -41,6 +41,7 @@ BUILD_NEEDS=(
     "liburing                  | has_header liburing.h                  | liburing-dev"
     "liblzf                    | has_header liblzf/lzf.h lzf.h          | liblzf-dev"
     "RE2                       | has_header re2/re2.h                   | libre2-dev"
+    "time zones (time series)  | test -e /usr/share/zoneinfo/Europe/Berlin | tzdata"
     "Lua 5.1, built as C++     | has_header lua5.1/lua.hpp              | liblua5.1-0-dev"
     "Catch2                    | has_header catch2/catch.hpp catch2/catch_all.hpp | catch2"
 )
