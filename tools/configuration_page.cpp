@@ -26,6 +26,8 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Network, clients and TLS", add_network_rows},
     {"Process, logging and access control", add_process_rows},
     {"Memory and encodings", add_data_rows},
+    {"Bloom and cuckoo filters", add_filter_rows},
+    {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},
     {"Replication and voters", add_replication_rows},
     {"Cluster", add_cluster_rows},
