@@ -15,12 +15,17 @@ from setting_usage import read_text, server_sources
 pytestmark = keel_only
 
 ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate docs/reference/info.md"
-# Log messages and file signatures that look like an error reply.
-NOT_ERROR_CODES = {"AOF", "HYLL", "REDIS", "TLS", "VALKEY"}
+# Log messages, file signatures and a time zone that look like an error reply.
+NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "REDIS", "TLS", "UTC", "VALKEY", "WARNING:"}
 
 
 def first_column(page):
     return set(re.findall(r"`(.*?)`", " ".join(re.findall(r"^\| (`.*?) \|", read_text(page), re.M))))
+
+
+def errors_without_a_code():
+    section = read_text("docs/reference/errors.md").split("### Errors without a code")[1].split("\n## ")[0]
+    return {text.removesuffix("...") for text in first_column("docs/reference/errors.md") if f"`{text}`" in section}
 
 
 def undocumented(fields):
@@ -95,7 +100,13 @@ def test_every_documented_series_is_in_the_source(source):
 
 def test_the_error_reference_lists_exactly_the_codes_in_the_source(source):
     starts = r'(?:ErrorText(?: \w+)?\{|Error\{|\berror\(|\bline\(|Bytes k\w+ =|\bmoved\(|text =)\s*(?:fmt::format\(\s*)?'
-    codes = set(re.findall(starts + r'"-?([A-Z]{3,})[ "]', source)) - NOT_ERROR_CODES
-    documented = {name for name in first_column("docs/reference/errors.md") if name.isupper()}
+    codes = set(re.findall(starts + r'"-?([A-Z]{3,}|[A-Z][A-Za-z]+[A-Z]:)[ "]', source)) - NOT_ERROR_CODES
+    codes -= {text.split()[0] for text in errors_without_a_code()}
+    documented = {name for name in first_column("docs/reference/errors.md") if name.isupper() or name.endswith(":")}
     assert codes - documented == set(), "add these codes to docs/reference/errors.md (or to NOT_ERROR_CODES)"
     assert {code for code in documented if not re.search(r'"-?%s[ "]' % code, source)} == set(), "remove them from errors.md"
+
+
+def test_documented_errors_without_a_code_are_in_the_source(source):
+    texts = errors_without_a_code()
+    assert texts and {text for text in texts if '"' + text not in source} == set()
