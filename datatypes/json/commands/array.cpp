@@ -118,10 +118,11 @@ KeptRange kept_range(std::int64_t start, std::int64_t stop, std::uint32_t size, 
     return range.first < range.end ? range : KeptRange{};
 }
 
-void replicate_trim(Context& cx, const Key& key, const Path& path, KeptRange kept) {
+void commit_with_absolute_indexes(Update& update, KeptRange kept) {
     if (kept.end == 0) kept = {1, 1};  // start 1 and stop 0
-    cx.effects.replicate_as(
-        cx.db().index(), {"JSON.ARRTRIM", key.text, path.text(), integer_text(kept.first), integer_text(kept.end - 1)});
+    const std::string start = std::to_string(kept.first);
+    const std::string stop = std::to_string(kept.end - 1);
+    update.commit("json.arrtrim", std::array<Bytes, 2>{start, stop});
 }
 
 // JSON.ARRTRIM key path start stop
@@ -148,9 +149,10 @@ Status json_arrtrim(Context& cx) {
         lengths[target.match] = Value::integer(kept.end - kept.first);
         changed |= kept.end - kept.first != size;
     }
-    if (changed) {
+    if (changed && has_negative_index) {
+        commit_with_absolute_indexes(update, kept);
+    } else if (changed) {
         update.commit("json.arrtrim");
-        if (has_negative_index && !update.is_ambiguous) replicate_trim(cx, key, path, kept);
     }
     update.reply(lengths);
     return {};

@@ -29,9 +29,11 @@ Result<Entry*> write_entry(Context& cx, const Key& key);
 [[nodiscard]] inline const DocumentLimits& document_limits(const Context& cx) {
     return cx.caller->is_obeyed ? kStorageLimits : kClientLimits;
 }
-inline Result<Path> parse_path(const Context& cx, Bytes text) {
-    return Path::parse(text, cx.caller->is_obeyed ? Limits::primary : Limits::client);
+[[nodiscard]] inline Limits path_limits(const Context& cx) {
+    if (!cx.caller->is_obeyed) return Limits::client;
+    return cx.caller->replays_valkey ? Limits::valkey : Limits::primary;
 }
+inline Result<Path> parse_path(const Context& cx, Bytes text) { return Path::parse(text, path_limits(cx)); }
 inline Result<Path> next_path(Context& cx) {
     return parse_path(cx, cx.args.more() ? cx.args.next<Bytes>() : kLegacyRoot);
 }

@@ -24,18 +24,21 @@ void erase_targets(Document& document, const Targets& targets) {
 
 Result<std::int64_t> delete_matches(Context& cx, const Key& key, Entry& entry, const Path& path) {
     Update update{cx, key, entry};
-    KEEL_TRY(update.select_outermost(path, any_kind));
+    // In Valkey a filter can match the root, but cannot delete it.
+    const auto is_deletable = [&](Node node) { return path.is_root() || node.address() != entry.payload(); };
+    KEEL_TRY(update.select_outermost(path, is_deletable));
     if (update.targets.empty()) return 0;
-    const bool deletes_root = update.targets.begin()->location.empty();
+    const bool deletes_root = path.is_root();
     if (!deletes_root) erase_targets(update.document, update.targets);
-    update.commit("json.del");
 
     const bool emptied = update.document.root().size() == 0;
     if (deletes_root || (emptied && !follows_valkey(cx))) {
+        cx.changed(key.text, Event{kNotifyModule, "json.del"});
         cx.db().erase(key, &entry, true);
         if (!deletes_root) cx.effects.replicate_as(cx.db().index(), {Bytes{"DEL"}, key.text});
-    } else if (emptied) {
-        replicate_document(cx, entry);
+    } else {
+        update.is_ambiguous |= emptied;
+        update.commit("json.del");
     }
     return std::ssize(update.targets);
 }
@@ -70,7 +73,8 @@ Status json_clear(Context& cx) {
     Update update{cx, key, *entry};
     const auto needs_clearing = [&](Node node) {
         if (!only_valkey_clears(node)) return node.is_numeric() ? node.number() != 0 : node.size() > 0;
-        update.is_ambiguous = true;
+        update.mark_path_ambiguous();
+        update.is_ambiguous |= follows_valkey(cx);
         return follows_valkey(cx);
     };
     KEEL_TRY(update.select_outermost(path, needs_clearing));

@@ -8,6 +8,7 @@
 #include "datatypes/encodings/hash.h"
 #include "datatypes/json/commands/common.h"
 #include "datatypes/json/parser.h"
+#include "datatypes/json/path/budget.h"
 #include "datatypes/json/printer.h"
 
 namespace keel::json {
@@ -16,18 +17,18 @@ namespace {
 
 using PathTexts = absl::InlinedVector<Bytes, 1>;
 
-Status print_projection(Printer& printer, Node root, const Path& path) {
-    KEEL_TRY(const std::string text, path.project(root));
+Status print_projection(Printer& printer, Node root, const Path& path, jsonpath::Budget* shared) {
+    KEEL_TRY(const std::string text, path.project(root, shared));
     // Parsed to apply the layout. A projection can wrap stored values in further arrays.
     KEEL_TRY(const Value values, parse(text, 2 * kStorageLimits.depth));
     printer.value(values.node());
     return {};
 }
 
-Status print_matches(Printer& printer, Node root, const Path& path, bool legacy) {
-    if (path.is_projection()) return print_projection(printer, root, path);
+Status print_matches(Printer& printer, Node root, const Path& path, bool legacy, jsonpath::Budget* shared = nullptr) {
+    if (path.is_projection()) return print_projection(printer, root, path, shared);
     Matches matches;
-    KEEL_TRY(path.select(root, matches));
+    KEEL_TRY(path.select(root, matches, shared));
     if (legacy) {
         if (matches.empty()) return kMissingPath;
         printer.value(matches[0].node);
@@ -51,12 +52,13 @@ Status print_several_paths(const Context& cx, Printer& printer, Node root, const
         all_legacy &= path.is_legacy();
     }
     std::unordered_set<Bytes, BytesHash> printed;
+    jsonpath::Budget budget{root, path_limits(cx)};
     printer.open(Kind::object);
     for (const Bytes text : texts) {
         if (printer.overflowed() || !printed.insert(text).second) continue;
         KEEL_TRY(const Path path, parse_path(cx, text));
         printer.member(text);
-        KEEL_TRY(print_matches(printer, root, path, all_legacy));
+        KEEL_TRY(print_matches(printer, root, path, all_legacy, &budget));
     }
     printer.close(Kind::object);
     return {};
@@ -106,7 +108,9 @@ Status reply_for_mget_key(Reply& reply, const Entry* entry, const Path& path) {
     if (entry != nullptr && entry->type() == Type::json) {
         const Node root = root_of(entry->payload());
         Printer printer{{}, max_reply_bytes(root)};
-        if (print_matches(printer, root, path, path.is_legacy())) {
+        Status printed = print_matches(printer, root, path, path.is_legacy());
+        if (!printed && !printed.error().is(kMissingPath)) return printed;
+        if (printed) {
             if (printer.overflowed()) return reply_too_large(max_reply_bytes(root));
             reply.bulk(printer.text());
             return {};

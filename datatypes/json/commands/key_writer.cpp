@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "datatypes/extension/extension.h"
-#include "datatypes/json/commands/replication.h"
 #include "datatypes/json/merge_patch.h"
 
 namespace keel::json {
@@ -26,7 +25,7 @@ KeyWriter::KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo)
     if (entry != nullptr) stored_.emplace(*entry);
 }
 
-Result<bool> KeyWriter::set(const Path& path, Value value, Condition condition) {
+Result<bool> KeyWriter::set(const Path& path, Value value, std::size_t text_bytes, Condition condition) {
     if (path.is_root()) return set_root(std::move(value), condition);
     if (document() == nullptr) return condition == Condition::if_present ? Result<bool>{false} : kNotAtRoot;
     // Continuing on a copy stops the log from growing with every further assignment.
@@ -43,30 +42,37 @@ Result<bool> KeyWriter::set(const Path& path, Value value, Condition condition) 
     Targets replaced;
     replaced.assign(matches, any_kind);
     replaced.keep_outermost();
+    bool has_ambiguous_path = path.has_filter();
     Targets extended;
     extended.assign(parents, [&](Node parent) {
         if (!lacks_member(parent, name)) return false;
-        is_ambiguous_ |= !path.is_static();
+        has_ambiguous_path |= !path.is_static();
         return path.is_static() || follows_valkey(cx_);
     });
     extended.drop_repeats();
     if (replaced.empty() && extended.empty()) return false;
+    if (has_ambiguous_path) {
+        is_ambiguous_ |= !extended.empty();
+        resolve_ambiguous_path(replaced, text_bytes);
+    }
     KEEL_TRY(assign(replaced, extended, name, std::move(value)));
     return true;
 }
 
-Result<bool> KeyWriter::merge(const Path& path, Value patch) {
+Result<bool> KeyWriter::merge(const Path& path, Value patch, std::size_t text_bytes) {
     Matches matches;
     if (document() != nullptr) {
         KEEL_TRY(path.select(document()->root(), matches));
     }
-    if (matches.empty()) return set(path, std::move(patch), Condition::always);
+    if (matches.empty()) return set(path, std::move(patch), text_bytes, Condition::always);
     Targets targets;
     targets.assign(matches, any_kind);
     targets.drop_repeats();
     KEEL_TRY(targets.check_depth(cx_, depth_of(patch.node())));
     KEEL_TRY(check_growth(cx_, document()->root(), targets.size() * memory_of(patch.node())));
+    if (path.has_filter()) resolve_ambiguous_path(targets, text_bytes);
     for (const Target& target : targets) changed_ |= merge_patch(*document(), target.location, patch.node());
+    if (!changed_) static_paths_.clear();
     return true;
 }
 
@@ -105,6 +111,7 @@ Document* KeyWriter::document() {
 Result<bool> KeyWriter::set_root(Value value, Condition condition) {
     if (!is_met(condition, document() != nullptr)) return false;
     KEEL_TRY(check_growth(cx_, Node{}, memory_of(value.node())));
+    growth_bytes_ += memory_of(value.node());
     replacement_.emplace(std::move(value));
     replaced_root_with_ttl_ = entry_ != nullptr && entry_->has_deadline();
     changed_ = true;
@@ -124,6 +131,12 @@ Status KeyWriter::select_new_parents(const Path& path, bool has_matches, Matches
     return path.select_parents(document()->root(), parents);
 }
 
+void KeyWriter::resolve_ambiguous_path(const Targets& targets, std::size_t text_bytes) {
+    if (is_ambiguous_) return;
+    static_paths_ = static_paths_of(cx_, document()->root(), targets, key_.text.size() + text_bytes);
+    is_ambiguous_ = static_paths_.empty();
+}
+
 Status KeyWriter::assign(const Targets& replaced, const Targets& extended, Bytes name, Value value) {
     Document& edited = *document();
     const std::size_t depth = depth_of(value.node());
@@ -134,6 +147,7 @@ Status KeyWriter::assign(const Targets& replaced, const Targets& extended, Bytes
     std::size_t removed_bytes = 0;
     for (const Target& target : replaced) removed_bytes += memory_of(target.node);
     KEEL_TRY(check_growth(cx_, edited.root(), added_bytes, removed_bytes));
+    growth_bytes_ += added_bytes - std::min(added_bytes, removed_bytes);
 
     const auto next_copy = [&] { return --copies == 0 ? std::move(value) : Value::copy_of(value.node()); };
     const bool records = undo_ == Undo::yes && !replacement_;

@@ -6,7 +6,7 @@
 // the old values, because a later assignment may depend on them and then fail.
 #pragma once
 
-#include "datatypes/json/commands/targets.h"
+#include "datatypes/json/commands/replication.h"
 
 namespace keel::json {
 
@@ -22,8 +22,14 @@ class KeyWriter {
     KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo);
 
     // Both return false if the condition is not met or the parent is missing. An error changes nothing.
-    Result<bool> set(const Path& path, Value value, Condition condition);
-    Result<bool> merge(const Path& path, Value patch);
+    // `text_bytes` is the size of the value in the request.
+    Result<bool> set(const Path& path, Value value, std::size_t text_bytes, Condition condition);
+    Result<bool> merge(const Path& path, Value patch, std::size_t text_bytes);
+
+    // If it is not empty, replicas must get these paths instead of that of the last assignment.
+    [[nodiscard]] StaticPaths take_static_paths() { return std::exchange(static_paths_, {}); }
+    // The sum over the calls of set() that added memory.
+    [[nodiscard]] std::size_t growth_bytes() const { return growth_bytes_; }
 
     // Reverts all calls of set(). Requires Undo::yes.
     void roll_back();
@@ -46,6 +52,7 @@ class KeyWriter {
     [[nodiscard]] Document* document();
     Result<bool> set_root(Value value, Condition condition);
     Status select_new_parents(const Path& path, bool has_matches, Matches& parents);
+    void resolve_ambiguous_path(const Targets& targets, std::size_t text_bytes);
     Status assign(const Targets& replaced, const Targets& extended, Bytes name, Value value);
 
     Context& cx_;
@@ -56,6 +63,8 @@ class KeyWriter {
     std::optional<Document> replacement_;
     std::vector<UndoRecord> undo_log_;  // for stored_
     std::size_t undo_bytes_ = 0;
+    std::size_t growth_bytes_ = 0;
+    StaticPaths static_paths_;
     bool changed_ = false;
     bool is_ambiguous_ = false;
     bool replaced_root_with_ttl_ = false;

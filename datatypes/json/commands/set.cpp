@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // JSON.SET, JSON.MSET and JSON.MERGE, the commands that can create a document or a member.
+#include <algorithm>
 #include <deque>
+#include <map>
 #include <unordered_map>
 
 #include "datatypes/encodings/hash.h"
@@ -46,6 +48,7 @@ Result<SetOptions> parse_set_options(Args& args) {
 void finish_single_write(Context& cx, KeyWriter& writer, bool applied, Bytes event) {
     if (!applied) return cx.reply().null();
     writer.commit(event);
+    replicate_for_each(cx, writer.take_static_paths(), arguments_after_path(cx));
     if (writer.needs_correction()) {
         if (!writer.is_ambiguous()) replicate_request(cx);
         writer.replicate_correction();
@@ -64,7 +67,8 @@ Status json_set(Context& cx) {
     }
     KEEL_TRY(Entry* const entry, write_entry(cx, key));
     KeyWriter writer{cx, key, entry, KeyWriter::Undo::no};
-    KEEL_TRY(const bool applied, writer.set(path, std::move(value), options.condition));
+    KEEL_TRY(const bool applied,
+             writer.set(path, std::move(value), arguments_after_path(cx)[0].size(), options.condition));
     finish_single_write(cx, writer, applied, "json.set");
     return {};
 }
@@ -76,15 +80,38 @@ Status json_merge(Context& cx) {
     KEEL_TRY(Value patch, next_value(cx));
     KEEL_TRY(Entry* const entry, write_entry(cx, key));
     KeyWriter writer{cx, key, entry, KeyWriter::Undo::no};
-    KEEL_TRY(const bool applied, writer.merge(path, std::move(patch)));
+    KEEL_TRY(const bool applied, writer.merge(path, std::move(patch), arguments_after_path(cx)[0].size()));
     finish_single_write(cx, writer, applied, "json.merge");
     return {};
 }
 
+// The triplets of a JSON.MSET that replicas must not get verbatim, by the argument index of their key. Each is repeated
+// for its paths.
+using RewrittenTriplets = std::map<std::size_t, StaticPaths>;
+
+void replicate_triplets(Context& cx, const RewrittenTriplets& rewritten) {
+    if (!cx.effects.heard()) return;
+    const auto arguments = cx.args.words();
+    std::vector<std::string> command{"JSON.MSET"};
+    for (std::size_t at = 1; at < arguments.size(); at += 3) {
+        const auto add_triplet = [&](Bytes path) {
+            for (const Bytes argument : {arguments[at], path, arguments[at + 2]}) command.emplace_back(argument);
+        };
+        if (const auto found = rewritten.find(at); found != rewritten.end()) {
+            std::ranges::for_each(found->second, add_triplet);
+        } else {
+            add_triplet(arguments[at + 1]);
+        }
+    }
+    // If all triplets were skipped, nothing has changed.
+    if (command.size() > 1) cx.effects.replicate_as(cx.db().index(), std::move(command));
+}
+
 // Adds one writer for each distinct key.
-Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers) {
+Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers, RewrittenTriplets& rewritten) {
     std::unordered_map<Bytes, KeyWriter*, BytesHash> by_key;
-    while (cx.args.more()) {
+    std::size_t growth_bytes = 0;
+    for (std::size_t at = 1; cx.args.more(); at += 3) {
         const Key key = cx.next_key();
         KEEL_TRY(const Path path, next_path(cx));
         KEEL_TRY(Value value, next_value(cx));
@@ -93,12 +120,20 @@ Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers) {
             KEEL_TRY(Entry* const entry, write_entry(cx, key));
             writer = &writers.emplace_back(cx, key, entry, KeyWriter::Undo::yes);
         }
-        const Result<bool> applied = writer->set(path, std::move(value), Condition::always);
-        if (applied.value_or(false)) continue;
+        const std::size_t growth_of_others = growth_bytes - writer->growth_bytes();
+        const Result<bool> applied =
+            writer->set(path, std::move(value), cx.args.words()[at + 2].size(), Condition::always);
+        growth_bytes = growth_of_others + writer->growth_bytes();
+        KEEL_TRY(check_maxmemory(cx, growth_bytes));
+        if (applied.value_or(false)) {
+            if (StaticPaths paths = writer->take_static_paths(); !paths.empty()) rewritten[at] = std::move(paths);
+            continue;
+        }
         // Redis and Valkey skip a path that they cannot create, and replicate the whole command.
         const bool is_unreachable =
             applied || applied.error().is(kIndexOutOfBounds) || applied.error().is(kWrongStaticPath);
         if (!is_unreachable || !cx.caller->is_obeyed) return applied ? Error{kMissingPath} : applied.error();
+        rewritten[at] = {};
     }
     return {};
 }
@@ -107,16 +142,17 @@ Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers) {
 Status json_mset(Context& cx) {
     if (cx.args.left() % 3 != 0) return errors::wrong_arity("json.mset");
     std::deque<KeyWriter> writers;
-    if (Status applied = apply_triplets(cx, writers); !applied) {
+    RewrittenTriplets rewritten;
+    if (Status applied = apply_triplets(cx, writers, rewritten); !applied) {
         for (KeyWriter& writer : writers) writer.roll_back();
         return applied;
     }
-    bool replicated = false;
+    for (KeyWriter& writer : writers) writer.commit("json.mset");
+    if (!rewritten.empty() || std::ranges::any_of(writers, &KeyWriter::needs_correction)) {
+        replicate_triplets(cx, rewritten);
+    }
     for (KeyWriter& writer : writers) {
-        writer.commit("json.mset");
-        if (!writer.needs_correction()) continue;
-        if (!std::exchange(replicated, true)) replicate_request(cx);
-        writer.replicate_correction();
+        if (writer.needs_correction()) writer.replicate_correction();
     }
     cx.reply().ok();
     return {};

@@ -58,8 +58,12 @@ Status check_growth(const Context& cx, Node root, std::size_t added_bytes, std::
     if (added_bytes <= removed_bytes) return {};
     const std::size_t growth = added_bytes - removed_bytes;
     if (memory_of(root) + growth > document_limits(cx).memory_bytes) return kDocumentTooLarge;
+    return check_maxmemory(cx, growth);
+}
+
+Status check_maxmemory(const Context& cx, std::size_t added_bytes) {
     const std::uint64_t maxmemory = cx.settings.memory.max_bytes;
-    if (maxmemory != 0 && growth > maxmemory && !cx.caller->is_obeyed) return errors::kOom;
+    if (maxmemory != 0 && added_bytes > maxmemory && !cx.caller->is_obeyed) return errors::kOom;
     return {};
 }
 

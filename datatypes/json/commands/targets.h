@@ -39,7 +39,9 @@ class Targets {
 
 inline bool any_kind(Node) { return true; }
 
-// Fails if the document would exceed its size limit, or if the added bytes alone exceed maxmemory.
+// Fails if the added bytes alone exceed maxmemory.
+Status check_maxmemory(const Context& cx, std::size_t added_bytes);
+// Also fails if the document would exceed its size limit.
 Status check_growth(const Context& cx, Node root, std::size_t added_bytes, std::size_t removed_bytes = 0);
 
 }  // namespace keel::json

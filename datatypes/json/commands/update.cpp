@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/commands/update.h"
 
-#include "datatypes/json/commands/replication.h"
-
 namespace keel::json {
 
 Result<Entry*> existing_entry(Context& cx, const Key& key) {
@@ -21,8 +19,9 @@ Status Update::select(const Path& path, Targets::Filter filter, const ErrorText*
     targets.assign(matches_, filter);
     is_legacy_ = path.is_legacy();
     if (is_legacy_ && targets.empty() && legacy_error != nullptr) return *legacy_error;
-    is_ambiguous = targets.has_repeats();
+    has_ambiguous_path_ |= targets.has_repeats();
     if (follows_valkey(cx_)) targets.drop_repeats();
+    prepare_replication(path);
     return {};
 }
 
@@ -30,12 +29,26 @@ Status Update::select_outermost(const Path& path, Targets::Filter filter) {
     KEEL_TRY(path.select(document.root(), matches_));
     targets.assign(matches_, filter);
     targets.keep_outermost();
+    prepare_replication(path);
     return {};
 }
 
-void Update::commit(Bytes event) {
+void Update::prepare_replication(const Path& path) {
+    if (!has_ambiguous_path_ && !path.has_filter()) return;
+    std::size_t argument_bytes = key_.size();
+    for (const Bytes argument : arguments_after_path(cx_)) argument_bytes += argument.size();
+    static_paths_ = static_paths_of(cx_, document.root(), targets, argument_bytes);
+    is_ambiguous |= static_paths_.empty();
+}
+
+void Update::commit(Bytes event, std::span<const Bytes> new_arguments) {
     cx_.changed(key_, Event{kNotifyModule, event});
-    if (is_ambiguous) replicate_document(cx_, entry_);
+    if (is_ambiguous) return replicate_document(cx_, entry_);
+    if (static_paths_.empty()) {
+        if (new_arguments.empty()) return;
+        static_paths_.emplace_back(cx_.args.words()[2]);
+    }
+    replicate_for_each(cx_, static_paths_, new_arguments.empty() ? arguments_after_path(cx_) : new_arguments);
 }
 
 void Update::reply(const Results& results) const {

@@ -11,7 +11,7 @@
 //     update.reply(results);
 #pragma once
 
-#include "datatypes/json/commands/targets.h"
+#include "datatypes/json/commands/replication.h"
 
 namespace keel::json {
 
@@ -31,8 +31,11 @@ class Update {
     Status select_outermost(const Path& path, Targets::Filter filter);
     [[nodiscard]] std::size_t match_count() const { return matches_.size(); }
 
-    // Reports that the document has changed.
-    void commit(Bytes event);
+    // Redis and Valkey would select other values. Call it during or before the selection.
+    void mark_path_ambiguous() { has_ambiguous_path_ = true; }
+
+    // Reports that the document has changed. If there are `new_arguments`, replicas get them after the path.
+    void commit(Bytes event, std::span<const Bytes> new_arguments = {});
 
     // An array for JSONPath, or else legacy_result().
     void reply(const Results& results) const;
@@ -44,11 +47,15 @@ class Update {
     bool is_ambiguous = false;  // Redis and Valkey would apply the request differently: commit() replicates the result
 
   private:
+    void prepare_replication(const Path& path);
+
     Context& cx_;
     Bytes key_;
     const Entry& entry_;
     Matches matches_;
     bool is_legacy_ = false;
+    bool has_ambiguous_path_ = false;
+    StaticPaths static_paths_;  // replace an ambiguous path
 };
 
 }  // namespace keel::json

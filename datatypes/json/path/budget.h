@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The limits of a path, and the count of the work of one evaluation. Visiting a node is one step.
+// The limits of a path, and the count of the work on one document. Visiting a node is one step.
 //
 // The limits on work and matches grow with the document, so that a query that takes linear time runs on a document of
 // any size. The document is measured only when an evaluation exceeds the base limits.

@@ -18,6 +18,7 @@
 // Invariant: the nesting limit bounds both the recursion here and the height of the tree that is evaluated.
 #include <algorithm>
 
+#include "datatypes/json/document_limits.h"
 #include "datatypes/json/path/functions.h"
 #include "datatypes/json/path/program.h"
 #include "datatypes/json/path/scanner.h"
@@ -119,7 +120,8 @@ class Compiler {
 
     ExpressionId comparison() {
         const ExpressionId left = sum();
-        const Function* const relation = accept_operator(Precedence::relation);
+        const Function* relation = program_.limits == Limits::valkey ? accept_one_of(valkey_operators()) : nullptr;
+        if (relation == nullptr) relation = accept_operator(Precedence::relation);
         if (relation == nullptr) return left;
         in_.skip_blanks();
         if (relation->name != "=~" || !is_quote(in_.peek())) return add_call(relation, {left, sum()});
@@ -137,8 +139,10 @@ class Compiler {
         return left;
     }
 
-    const Function* accept_operator(Precedence precedence) {
-        for (const Function& function : operators(precedence)) {
+    const Function* accept_operator(Precedence precedence) { return accept_one_of(operators(precedence)); }
+
+    const Function* accept_one_of(std::span<const Function> functions) {
+        for (const Function& function : functions) {
             if (in_.accept(function.name)) return &function;
         }
         return nullptr;
@@ -188,6 +192,8 @@ class Compiler {
 
     ExpressionId query(Type type, std::vector<Segment> segments) {
         while (at_segment()) segments.push_back(segment());
+        // Valkey's filters recurse without descending in the document.
+        if (program_.limits == Limits::valkey && segments.size() > kStorageLimits.depth) in_.fail(kPathTooDeep);
         const bool is_singular = std::ranges::all_of(segments, &Segment::is_singular);
         return add({.type = type, .segments = std::move(segments), .is_singular = is_singular});
     }
@@ -209,6 +215,11 @@ class Compiler {
             result.selectors.push_back(selector());
         } while (in_.accept(","));
         in_.expect("]");
+        // Valkey reads [*][?condition] as [?condition].
+        if (program_.limits == Limits::valkey && result.selectors[0].type == Selector::Type::wildcard &&
+            in_.peek() == '[' && in_.peek(1) == '?') {
+            result.selectors = segment().selectors;
+        }
         return result;
     }
 
@@ -221,6 +232,7 @@ class Compiler {
         if (in_.accept("*")) return {Selector::Type::wildcard};
         if (is_quote(in_.peek())) return {Selector::Type::name, in_.read_string(Scanner::Escapes::json)};
         if (!in_.accept("?")) return index_or_slice();
+        program_.has_filter = true;
         ++filter_depth_;
         const ExpressionId condition = as_condition(nested(&Compiler::disjunction));
         --filter_depth_;

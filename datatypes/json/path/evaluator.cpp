@@ -19,7 +19,7 @@ constexpr std::size_t kLocationIndexesPerStep = 4;
 
 class Evaluator {
   public:
-    Evaluator(const Program& program, Node root) : program_(program), runtime_{Budget{root, program.limits}} {
+    Evaluator(const Program& program, Node root, Budget& budget) : program_(program), runtime_{budget} {
         for (ExpressionId id = 0; id + 1 < program.expressions.size(); ++id) {
             const Expression& expression = program.expressions[id];
             if (expression.type != Expression::Type::root_query) continue;
@@ -29,12 +29,21 @@ class Evaluator {
     }
 
     Runtime& runtime() { return runtime_; }
+    [[nodiscard]] bool follows_valkey() const { return program_.limits == Limits::valkey; }
 
     // Tests a filter, and frees the values that it computed.
     bool passes(ExpressionId filter, Node current) {
         const auto older = runtime_.temporaries.begin();
         const bool result = test(filter, current);
         runtime_.temporaries.erase_after(runtime_.temporaries.before_begin(), older);
+        return result;
+    }
+
+    // Valkey applies a filter to an object or scalar itself, and then looks no deeper than its members.
+    bool passes_itself(ExpressionId filter, Node node) {
+        is_shallow_ = true;
+        const bool result = passes(filter, node);
+        is_shallow_ = false;
         return result;
     }
 
@@ -84,6 +93,7 @@ class Evaluator {
     const Program& program_;
     Runtime runtime_;
     std::vector<Operand> root_queries_;  // by ExpressionId
+    bool is_shallow_ = false;
 };
 
 // One run of a query. Its methods return false when the budget has failed.
@@ -94,7 +104,7 @@ class Traversal {
 
     bool visit(Node node, Segments segments) {
         if (segments.empty()) return emit(node);
-        if (!node.is_container()) return true;
+        if (!node.is_container() && (!evaluator_.follows_valkey() || segments.front().is_descendant)) return true;
         for (const Selector& selector : segments.front().selectors) {
             if (!apply(selector, node, segments.subspan(1))) return false;
         }
@@ -141,10 +151,16 @@ class Traversal {
     }
 
     bool apply_filter(ExpressionId filter, Node node, Segments rest) {
+        if (evaluator_.follows_valkey() && node.kind() != Kind::array) return filter_itself(filter, node, rest);
         for (const Child& child : node) {
             if (!(evaluator_.passes(filter, child.value) ? enter(child, rest) : budget().spend(1))) return false;
         }
         return true;
+    }
+
+    // A filter within a filter accepts only arrays.
+    bool filter_itself(ExpressionId filter, Node node, Segments rest) {
+        return matches_ == nullptr || !evaluator_.passes_itself(filter, node) || visit(node, rest);
     }
 
     // RFC 9535, section 2.3.4.2.2.
@@ -178,24 +194,25 @@ class Traversal {
 
 Operand Evaluator::run_query(const Expression& query, Node start) {
     Operand result{query.is_singular ? Operand::Form::single : Operand::Form::nodelist};
+    if (is_shallow_ && query.segments.size() > 1) return result;
     Traversal{*this, result.nodes}.visit(start, query.segments);
     return result;
 }
 
 }  // namespace
 
-Status select(const Program& program, std::size_t omitted_segments, Node root, Matches& matches) {
+Status select(const Program& program, std::size_t omitted_segments, Node root, Matches& matches, Budget& budget) {
     const Segments segments = program.top().segments;
-    Evaluator evaluator{program, root};
+    Evaluator evaluator{program, root, budget};
     Traversal{evaluator, matches}.visit(root, segments.first(segments.size() - omitted_segments));
-    return evaluator.runtime().budget.status();
+    return budget.status();
 }
 
-Result<std::string> project(const Program& program, Node root) {
-    Evaluator evaluator{program, root};
+Result<std::string> project(const Program& program, Node root, Budget& budget) {
+    Evaluator evaluator{program, root, budget};
     const Operand result = evaluator.evaluate(program.expressions.size() - 1, root);
     const Node array = make_array(evaluator.runtime(), result.nodes);
-    KEEL_TRY(evaluator.runtime().budget.status());
+    KEEL_TRY(budget.status());
     return to_text(array);
 }
 

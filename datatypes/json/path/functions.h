@@ -38,7 +38,7 @@ using Operands = std::span<const Operand>;
 
 // The state of one evaluation.
 struct Runtime {
-    Budget budget;
+    Budget& budget;
     RegexCache regexes{};
     std::forward_list<Value> temporaries{};  // computed values, the newest first
 
@@ -64,6 +64,8 @@ enum class Precedence : std::uint8_t { relation, additive, multiplicative, sign 
 [[nodiscard]] const Function* find_function(Bytes name);
 
 [[nodiscard]] std::span<const Function> relation_operators();
+// They replace the relation operators of the same names in commands from Valkey.
+[[nodiscard]] std::span<const Function> valkey_operators();
 [[nodiscard]] std::span<const Function> relation_functions();
 
 // A temporary array with copies of the elements.

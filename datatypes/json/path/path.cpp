@@ -82,6 +82,8 @@ std::size_t Path::parse_simple_bracket(std::size_t start) {
 
 bool Path::is_static() const { return !program_ || program_->top().is_singular; }
 
+bool Path::has_filter() const { return program_ && program_->has_filter; }
+
 std::optional<Bytes> Path::last_name() const {
     if (is_root() || is_projection_) return std::nullopt;
     if (!program_) {
@@ -93,9 +95,12 @@ std::optional<Bytes> Path::last_name() const {
     return last.selectors[0].name;
 }
 
-Status Path::select_prefix(Node root, std::size_t omitted_segments, Matches& matches) const {
+Status Path::select_prefix(Node root, std::size_t omitted_segments, Matches& matches, jsonpath::Budget* shared) const {
     if (is_projection_) return kProjectionNotAllowed;
-    if (program_) return jsonpath::select(*program_, omitted_segments, root, matches);
+    if (program_) {
+        jsonpath::Budget own{root, program_->limits};
+        return jsonpath::select(*program_, omitted_segments, root, matches, shared != nullptr ? *shared : own);
+    }
     KEEL_CHECK(omitted_segments <= step_count_);
     const std::size_t depth = step_count_ - omitted_segments;
     std::array<std::uint32_t, kMaxSimpleSteps> location;
@@ -112,9 +117,10 @@ Status Path::select_prefix(Node root, std::size_t omitted_segments, Matches& mat
     return {};
 }
 
-Result<std::string> Path::project(Node root) const {
+Result<std::string> Path::project(Node root, jsonpath::Budget* shared) const {
     KEEL_CHECK(is_projection_);
-    return jsonpath::project(*program_, root);
+    jsonpath::Budget own{root, program_->limits};
+    return jsonpath::project(*program_, root, shared != nullptr ? *shared : own);
 }
 
 }  // namespace keel::json

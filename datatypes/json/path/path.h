@@ -25,11 +25,13 @@
 namespace keel::json {
 
 namespace jsonpath {
+class Budget;
 struct Program;
-}
+}  // namespace jsonpath
 
 // `primary` is for commands from the primary or the AOF. It lifts the limits and tolerates more syntax.
-enum class Limits : std::uint8_t { client, primary };
+// `valkey` does the same, and evaluates filters as Valkey does (docs/guides/json.md).
+enum class Limits : std::uint8_t { client, primary, valkey };
 
 inline constexpr std::size_t kMaxSimpleSteps = 16;
 
@@ -71,17 +73,21 @@ class Path {
     [[nodiscard]] bool is_root() const { return !program_ && step_count_ == 0; }
     // Whether each segment is one name or one index.
     [[nodiscard]] bool is_static() const;
+    [[nodiscard]] bool has_filter() const;
     // Whether the path computes values, as `$.a + 1` does. Such a path is neither legacy nor static.
     [[nodiscard]] bool is_projection() const { return is_projection_; }
     // The name, if the last segment is one name and not a descendant segment. Valid UTF-8.
     [[nodiscard]] std::optional<Bytes> last_name() const;
 
     // Appends to `matches`. Fails if a limit is exceeded, and for a projection.
-    Status select(Node root, Matches& matches) const { return select_prefix(root, 0, matches); }
+    // Evaluations on the same document can share a budget. By default each has its own.
+    Status select(Node root, Matches& matches, jsonpath::Budget* shared = nullptr) const {
+        return select_prefix(root, 0, matches, shared);
+    }
     // The same without the last segment. Requires !is_root().
-    Status select_parents(Node root, Matches& matches) const { return select_prefix(root, 1, matches); }
+    Status select_parents(Node root, Matches& matches) const { return select_prefix(root, 1, matches, nullptr); }
     // The computed values, as the text of a JSON array. Requires is_projection().
-    [[nodiscard]] Result<std::string> project(Node root) const;
+    [[nodiscard]] Result<std::string> project(Node root, jsonpath::Budget* shared = nullptr) const;
 
   private:
     // An index if name_size is 0.
@@ -96,7 +102,7 @@ class Path {
     std::size_t parse_simple_name(std::size_t start);
     std::size_t parse_simple_bracket(std::size_t start);
     [[nodiscard]] Bytes name_of(Step step) const { return {text_.data() + step.index_or_offset, step.name_size}; }
-    Status select_prefix(Node root, std::size_t omitted_segments, Matches& matches) const;
+    Status select_prefix(Node root, std::size_t omitted_segments, Matches& matches, jsonpath::Budget* shared) const;
 
     Bytes text_;
     std::shared_ptr<const jsonpath::Program> program_;  // null for a simple path

@@ -58,6 +58,7 @@ struct Program {
     // Each expression follows its operands and filters, so the last one is the whole path.
     std::vector<Expression> expressions{};
     bool is_legacy = false;
+    bool has_filter = false;
 
     [[nodiscard]] const Expression& top() const { return expressions.back(); }
 };
@@ -68,8 +69,8 @@ Result<Program> compile(Bytes text, Limits limits);
 [[nodiscard]] bool is_logical(const Expression& expression);
 
 // For a program that is a query.
-Status select(const Program& program, std::size_t omitted_segments, Node root, Matches& matches);
+Status select(const Program& program, std::size_t omitted_segments, Node root, Matches& matches, Budget& budget);
 // For any other program.
-Result<std::string> project(const Program& program, Node root);
+Result<std::string> project(const Program& program, Node root, Budget& budget);
 
 }  // namespace keel::json::jsonpath

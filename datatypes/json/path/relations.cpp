@@ -136,6 +136,26 @@ bool holds_for_sets(Runtime& runtime, Operands sides) {
     });
 }
 
+// Valkey compares only scalars of the same type. It orders booleans, and null satisfies only ==.
+template <NodeRelation relation>
+bool compares_in_valkey(Runtime& runtime, Node a, Node b) {
+    if (a.kind() == Kind::boolean && b.kind() == Kind::boolean) {
+        return relation(runtime, Value::integer(a.boolean()).node(), Value::integer(b.boolean()).node());
+    }
+    return (are_strings(a, b) || (a.is_numeric() && b.is_numeric())) && relation(runtime, a, b);
+}
+
+bool equals_in_valkey(Runtime& runtime, Node a, Node b) { return !a.is_container() && is_equal(runtime, a, b); }
+
+constexpr Function kValkeyOperators[] = {
+    {"==", 2, holds<equals_in_valkey>},
+    {"!=", 2, holds<compares_in_valkey<is_unequal>>},
+    {"<=", 2, holds<compares_in_valkey<is_at_most>>},
+    {">=", 2, holds<compares_in_valkey<is_at_least>>},
+    {"<", 2, holds<compares_in_valkey<is_less>>},
+    {">", 2, holds<compares_in_valkey<is_greater>>},
+};
+
 constexpr Function kSubsetOf{"subsetof", 2, holds_for_sets<is_subset>};
 constexpr Function kAnyOf{"anyof", 2, holds_for_sets<intersects>};
 constexpr Function kNoneOf{"noneof", 2, holds_for_sets<is_disjoint>};
@@ -169,6 +189,7 @@ constexpr Function kRelationFunctions[] = {
 }  // namespace
 
 std::span<const Function> relation_operators() { return kRelationOperators; }
+std::span<const Function> valkey_operators() { return kValkeyOperators; }
 std::span<const Function> relation_functions() { return kRelationFunctions; }
 
 }  // namespace keel::json::jsonpath

@@ -75,7 +75,7 @@ Bytes Scanner::read_name(bool is_top_level) {
         const char c = peek(at);
         if (is_name_byte(c)) return true;
         if (c != '~' && !(is_top_level && Bytes{"&|!?=<>"}.find(c) != Bytes::npos)) return false;
-        return is_name_byte(peek(at + 1)) || (is_top_level && limits_ == Limits::primary);
+        return is_name_byte(peek(at + 1)) || (is_top_level && limits_ != Limits::client);
     };
     std::size_t size = 0;
     while (continues_name(size)) ++size;

@@ -171,6 +171,63 @@ TEST_CASE("json: commands from Valkey follow Valkey's rules") {
     run_json_cases(kCases, true);
 }
 
+TEST_CASE("json: filters from Valkey select what Valkey selects") {
+    constexpr JsonCase kCases[] = {
+        {R"([{"a":1},{"a":2},{"a":"x"},{}])", "DEL k $[?(@.a!=1)]", ":1", R"([{"a":1},{"a":"x"},{}])"},
+        {R"([{"a":1}])", "DEL k $[?(@.a!=null)]", ":0"},
+        {"[true,false,1]", "DEL k $[?(@>false)]", ":1", "[false,1]"},
+        {"[1,2,3]", "NUMINCRBY k $.*[?(@>1)] 1", "[3,4]", "[1,3,4]"},
+        {"[1,[2],3]", "DEL k $[*][?(@>1)]", ":1", "[1,[2]]"},
+        {R"({"a":1,"b":{"a":1}})", "SET k $[?(@.a==1)].a 2", "+OK", R"({"a":2,"b":{"a":1}})"},
+        {R"({"a":1})", "SET k $[?(@.a==1)].b 2", "+OK", R"({"a":1,"b":2})"},
+        {R"({"a":1})", "DEL k $[?(@.a==1)]", ":0"},
+        {R"({"o":{"a":[1]}})", "DEL k $.o[?(@.a[0]==1)]", ":0"},
+        {R"([{"a":[1]},{"a":1}])", "DEL k $[?(@.a[?(@==1)])]", ":1", R"([{"a":1}])"},
+        {"[1,null]", "MSET k $[?(@!=1)] 5 k $[0] 2", "+OK", "[2,null]"},
+    };
+    run_json_cases(kCases, true);
+}
+
+TEST_CASE("json: writes with filters have the same effect on all replicas") {
+    constexpr JsonCase kCases[] = {
+        {R"([{"a":1},{"a":2},{}])", "DEL k $[?(@.a!=1)]", ":2", R"([{"a":1}])"},
+        {"[null,null]", "DEL k $[?(@!=1)]", ":2", "nil"},
+        {R"({"":1,"\"":1,"c":2})", "DEL k $[?(@==1)]", ":2", R"({"c":2})"},
+        {"[[1,2],[3,4]]", "ARRTRIM k $[?(@!=1)] -1 -1", "*2 :1 :1", "[[2],[4]]"},
+        {"[1,{}]", R"(MERGE k $[?(@!=1)] {"a":1})", "+OK", R"([1,{"a":1}])"},
+        {R"({"a":1,"b":1})", "MSET k $[?(@==1)] {} k $.a.c 2", "+OK", R"({"a":{"c":2},"b":{}})"},
+        {R"({"":1})", "MSET k $[?(@==1)] {} k $[''].c 2", "+OK", R"({"":{"c":2}})"},
+    };
+    run_json_cases(kCases);
+}
+
+TEST_CASE("json: an ambiguous path is replicated as the paths of its targets") {
+    ReplicatedRunner keel;
+    const std::pair<const char*, Strings> cases[] = {
+        {"JSON.CLEAR k $[0].*", {"JSON.CLEAR", "k", R"($[0]["n"])"}},
+        {"JSON.SET k $.*.n 2 XX", {"JSON.SET", "k", R"($[0]["n"])", "2", "XX"}},
+        {"JSON.DEL k $[?(@.n!=1)]", {"JSON.DEL", "k", "$[1]"}},
+    };
+    for (const auto& [command, replicated] : cases) {
+        keel(R"(JSON.SET k $ [{"n":1,"s":"x"},{}])");
+        keel(command);
+        REQUIRE(keel.primary.effects.rewrites().size() == 1);
+        CHECK(keel.primary.effects.rewrites()[0].words == replicated);
+    }
+}
+
+TEST_CASE("json: the paths of GET share a limit, and MGET reports an exceeded one") {
+    ReplicatedRunner keel;
+    keel("JSON.SET k $ " + nested_arrays(20));
+    const std::string name(60'000, 'a');
+    std::string paths;
+    for (int i = 0; i < 5; ++i) paths += " $..*.." + name + std::to_string(i);
+    CHECK(keel("JSON.GET k $..*.." + name) == "[]");
+    CHECK(keel("JSON.GET k" + paths).starts_with("-ERR JSONPath needs too many"));
+    CHECK(keel("JSON.MGET k $..*..*.." + name).starts_with("-ERR JSONPath needs too many"));
+    CHECK(keel("JSON.MGET k .missing") == "*1 nil");
+}
+
 TEST_CASE("json: a new root keeps the TTL, unless it comes from Valkey") {
     ReplicatedRunner keel;
     for (const bool from_valkey : {false, true}) {
@@ -218,6 +275,7 @@ TEST_CASE("json: many matches cannot multiply a value beyond the limits") {
     CHECK(keel.primary.run({"JSON.GET", "k", "INDENT", large}).starts_with("-ERR"));
     keel.primary.memory.max_bytes = 10 << 20;
     CHECK(keel.primary.run({"JSON.SET", "k", "$[:20]", large}).starts_with("-OOM"));
+    CHECK(keel.primary.run({"JSON.MSET", "k", "$[:6]", large, "k", "$[6:12]", large}).starts_with("-OOM"));
     CHECK(keel.document("k") == document);
 }
 
