@@ -141,10 +141,16 @@ bool remove_rule(Series& source, Bytes destination) {
 void relink_after_rename(Context& cx, Entry& entry, Bytes old_key) {
     Series& series = *write_linked(cx, entry.key());
     series.follow_rename();
+    // An invalid link would become valid if the new name is that of its destination's source.
+    std::vector<std::string> invalid;
     for (const Rule& rule : rules_of(series)) {
         Series* const destination = write_linked(cx, rule.destination);
-        if (has_source_named(destination, old_key)) destination->edit_links().source = series.key();
+        if (has_source_named(destination, old_key))
+            destination->edit_links().source = series.key();
+        else
+            invalid.push_back(rule.destination);
     }
+    for (const std::string& destination : invalid) remove_rule(series, destination);
     const auto source_key = series.source_key();
     Series* const source = source_key ? write_linked(cx, *source_key) : nullptr;
     if (source == nullptr) return;

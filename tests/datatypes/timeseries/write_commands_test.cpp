@@ -32,6 +32,7 @@ constexpr WriteCase kWriteCases[] = {
     {"COPY a x; TS.ADD x 10 2; RENAME x a; TS.ADD a 20 2", "b", ""},
     {"COPY b x; RENAME x y; TS.ADD a 10 2", "y", ""},
     {"DEL b; TS.CREATE b; TS.ADD a 10 2", "b", ""},
+    {"DEL b; TS.CREATE b; TS.CREATERULE c b AGGREGATION max 5; RENAME a c; TS.ADD c 10 2", "b", ""},
     {"SET b text; TS.MADD a 10 2 a 2 2", "a", "1=1 2=2 10=2"},
     {"PEXPIREAT a 1; TS.CREATERULE c b AGGREGATION max 5; TS.MADD c 1 4 c 5 0", "b", "0=4"},
     {"MOVE a 1; MOVE b 1; SWAPDB 0 1; TS.ADD a 10 2", "b", "0=1"},
