@@ -14,13 +14,14 @@ namespace {
 constexpr Event kDestinationAdded{kNotifyModule, "ts.add:dest"};
 constexpr Event kDestinationDeleted{kNotifyModule, "ts.del:dest"};
 
-void trim_series(Series& series) {
+// Direct rules keep the samples that they need for changes from `correctable_from` on.
+void trim_series(Series& series, Timestamp correctable_from = kMaxTimestamp) {
     if (series.options.retention_ms == 0) return;
-    const Timestamp retained_from = series.retained_from();
-    Timestamp needed_from = retained_from;
+    Timestamp needed_from = series.retained_from();
+    correctable_from = std::min(correctable_from, needed_from);
     for (Rule& rule : rules_of(series)) {
         if (rule.is_chained()) continue;
-        needed_from = std::min(needed_from, oldest_needed_sample(rule, series.samples, retained_from));
+        needed_from = std::min(needed_from, oldest_needed_sample(rule, series.samples, correctable_from));
     }
     series.samples.trim_before(needed_from);
     for (Rule& rule : rules_of(series))
@@ -37,7 +38,8 @@ class Level {
           series_(series),
           root_(parent == nullptr ? series : parent->root_),
           upstream_(upstream),
-          depth_(parent == nullptr ? 0 : parent->depth_ + 1) {}
+          depth_(parent == nullptr ? 0 : parent->depth_ + 1),
+          correctable_from_(series.retained_from()) {}
 
     // Returns the number of samples that were stored or deleted.
     std::size_t apply(const Rollup& rollup) {
@@ -54,7 +56,7 @@ class Level {
         }
         for (Rule& rule : rules_of(series_))
             if (rule.is_chained()) feed_chained(rule, rollup);
-        trim_series(series_);
+        trim_series(series_, correctable_from_);
         return count;
     }
 
@@ -81,10 +83,10 @@ class Level {
     }
 
     [[nodiscard]] Timestamp oldest_changing(const Rule& rule) const {
-        const Timestamp retained_from = series_.retained_from();
-        if (rule.aggregator != Aggregator::twa) return retained_from;
-        const auto previous = series_.samples.first_in(0, retained_from - 1, Direction::reverse);
-        return previous ? previous->time : retained_from;
+        const Timestamp from = std::min(correctable_from_, series_.retained_from());
+        if (rule.aggregator != Aggregator::twa) return from;
+        const auto previous = series_.samples.first_in(0, from - 1, Direction::reverse);
+        return previous ? previous->time : from;
     }
 
     template <typename Step>
@@ -148,6 +150,9 @@ class Level {
     const Series& root_;
     const Rule* upstream_;
     std::size_t depth_;
+    // The start of the retention period before the change. Rules discard what a sample has expired only at the next
+    // write, so deleting a sample with a wrong date restores every level.
+    Timestamp correctable_from_;
 };
 
 }  // namespace
@@ -165,7 +170,7 @@ std::size_t delete_samples(Context& cx, Series& series, Timestamp from, Timestam
     const auto deletion = narrow_deletion(series.samples, std::max(from, series.retained_from()), to);
     if (!deletion) return 0;
     // Expired samples from a snapshot would become visible if the newest samples are deleted.
-    trim_series(series);
+    if (rules_of(series).empty()) trim_series(series);
     return Level{cx, series}.apply({*deletion});
 }
 
