@@ -37,14 +37,26 @@ struct RuleCache {
     };
     // Parts of recently corrected buckets, by their last timestamp (rules/summarize.h).
     std::map<Timestamp, Part> parts;
+    struct Prefix {
+        Timestamp last;
+        Summary summary;
+    };
+    // The samples from `prefix_start` up to some recent ones, in order of time.
+    Timestamp prefix_start = 0;
+    std::vector<Prefix> prefixes;
     // The oldest bucket that can still change, and the oldest timestamp needed to correct it.
     Bucket oldest{0, -1};
     Timestamp needed_from = 0;
+
+    [[nodiscard]] std::size_t memory() const {
+        return parts.size() * sizeof(Part) + prefixes.capacity() * sizeof(Prefix);
+    }
 
     // The inputs in this range have changed.
     void invalidate(Timestamp from, Timestamp to) {
         for (auto part = parts.lower_bound(from); part != parts.end() && part->second.start <= to;)
             part = parts.erase(part);
+        while (!prefixes.empty() && prefix_start <= to && from <= prefixes.back().last) prefixes.pop_back();
     }
 };
 

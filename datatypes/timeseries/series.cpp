@@ -86,7 +86,7 @@ std::size_t Series::memory() const {
     if (links_ == nullptr) return bytes;
     bytes += sizeof(Links) + source_key().value_or("").size() + links_->rules.capacity() * sizeof(Rule);
     for (const Rule& rule : links_->rules) {
-        bytes += heap_bytes_of(rule.destination) + rule.cache.parts.size() * sizeof(RuleCache::Part);
+        bytes += heap_bytes_of(rule.destination) + rule.cache.memory();
         for (const Samples& column : rule.inputs) bytes += sizeof(Samples) + column.memory();
     }
     return bytes;

@@ -101,7 +101,8 @@ void rebuild_variance(Rule& rule, const Samples& source) {
     auto cursor = source.range(bucket.start, bucket.last, Direction::reverse);
     while (const Sample* sample = cursor.next()) {
         if (std::isnan(sample->value) || --missing > 0) continue;
-        const Summary rebuilt = summarize_in_order(source, sample->time, bucket.last);
+        RuleCache unused;
+        const Summary rebuilt = summarize_in_order(unused, source, sample->time, bucket.last);
         if (power_sums(rebuilt) == power_sums(rule.state)) rule.state = rebuilt;
         return;
     }

@@ -108,7 +108,7 @@ std::optional<Sample> Correction::right_edge(const Bucket& bucket) const {
 Summary Correction::recompute(const Bucket& bucket) {
     // Loading rebuilds this state from the samples, and must round in the same way (rdb/redis_rules.cpp).
     if (is_variance(rule_.aggregator) && rule_.is_open(bucket))
-        return summarize_in_order(source_, bucket.start, bucket.last);
+        return summarize_in_order(rule_.cache, source_, bucket.start, bucket.last);
     Summary summary = summarize_bucket(rule_, source_, bucket);
     if (rule_.aggregator == Aggregator::twa) {
         const auto before = sample_before(source_, bucket.start);

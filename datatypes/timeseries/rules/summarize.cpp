@@ -2,6 +2,7 @@
 #include "datatypes/timeseries/rules/summarize.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "datatypes/timeseries/rules/packed_state.h"
 
@@ -12,6 +13,8 @@ namespace {
 constexpr std::int64_t kPartsPerBucket = 64;
 constexpr std::size_t kMinCachedInputs = 64;
 constexpr std::size_t kMaxCachedParts = 4 * kPartsPerBucket;
+constexpr std::size_t kSamplesBetweenPrefixes = 512;
+constexpr std::size_t kMaxCachedPrefixes = 32;
 
 // Reads the columns of a rule's inputs side by side.
 class InputReader {
@@ -59,6 +62,10 @@ Summary summarize_bucket(Rule& rule, const Samples& source, const Bucket& bucket
     for (Timestamp last = bucket.start - 1; last < std::min(bucket.last, newest->time);) {
         const Timestamp start = last + 1;
         last = start + std::min(part_span, bucket.last - start);
+        if (last >= newest->time && !rule.is_chained()) {
+            total.merge(summarize_in_order(rule.cache, source, start, last));
+            break;
+        }
         if (const auto found = cached.find(last); found != cached.end()) {
             total.merge(found->second.summary);
             reader.reset();
@@ -72,9 +79,18 @@ Summary summarize_bucket(Rule& rule, const Samples& source, const Bucket& bucket
     return total;
 }
 
-Summary summarize_in_order(const Samples& source, Timestamp from, Timestamp to) {
-    Summary summary;
-    for (auto cursor = source.range(from, to); const Sample* sample = cursor.next();) summary.add(*sample);
+Summary summarize_in_order(RuleCache& cache, const Samples& source, Timestamp from, Timestamp to) {
+    auto& prefixes = cache.prefixes;
+    if (std::exchange(cache.prefix_start, from) != from) prefixes.clear();
+    while (!prefixes.empty() && prefixes.back().last >= to) prefixes.pop_back();
+    Summary summary = prefixes.empty() ? Summary{} : prefixes.back().summary;
+    auto cursor = source.range(prefixes.empty() ? from : prefixes.back().last + 1, to);
+    for (std::size_t count = 1; const Sample* sample = cursor.next(); ++count) {
+        summary.add(*sample);
+        if (count % kSamplesBetweenPrefixes != 0) continue;
+        if (prefixes.size() == kMaxCachedPrefixes) prefixes.erase(prefixes.begin());
+        prefixes.push_back({sample->time, summary});
+    }
     return summary;
 }
 

@@ -13,7 +13,8 @@ namespace keel::timeseries {
 // A chained rule reads its inputs instead of `source`. For twa, the result excludes the edges of the bucket.
 [[nodiscard]] Summary summarize_bucket(Rule& rule, const Samples& source, const Bucket& bucket);
 
-// Adds the samples one by one, as appending them did.
-[[nodiscard]] Summary summarize_in_order(const Samples& source, Timestamp from, Timestamp to);
+// Adds the samples one by one, as appending them did. Continues from a cached prefix, so that updating a recent sample,
+// as TS.INCRBY does, takes constant time.
+[[nodiscard]] Summary summarize_in_order(RuleCache& cache, const Samples& source, Timestamp from, Timestamp to);
 
 }  // namespace keel::timeseries

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <random>
 
+#include "datatypes/timeseries/rule.h"
 #include "tests/datatypes/timeseries/series_runner.h"
 #include "tests/support/seed.h"
 
@@ -84,6 +85,12 @@ struct RollupModel {
         must("TS.ADD raw " + integer_text(time) + ' ' + double_text(raw[time]) + " ON_DUPLICATE LAST");
     }
 
+    void add_and_delete(Timestamp wrong_time) {
+        must("TS.ADD raw " + integer_text(wrong_time) + " 1");
+        reload({"raw"});
+        must("TS.DEL raw " + integer_text(wrong_time) + " +");
+    }
+
     // A late sample, an update or a deletion, at most `lateness` before `now`.
     void correct(Timestamp now, Timestamp lateness, bool allows_nan) {
         const Timestamp time = now - below(lateness);
@@ -141,6 +148,7 @@ TEST_CASE("time series: hours, days, months and years equal a direct computation
         for (now = utc_midnight(date) - 4 * kModelHour; now < utc_midnight(date) + 2 * kModelHour;
              now += 1 + model.below(kModelHour)) {
             model.put(now, true);
+            if (model.below(8) == 0) model.add_and_delete(now + (kModelHour << model.below(16)));
             if (model.below(2) == 0)
                 model.correct(now, is_trimmed || model.below(4) > 0 ? kRetention : 40 * kModelDay, true);
         }
@@ -164,6 +172,21 @@ TEST_CASE("time series: corrections of large buckets are the same with and witho
         if (model.below(4) == 0) model.reload({"raw", "hour"});
     }
     model.check_level("hour", "avg");
+}
+
+TEST_CASE("time series: a correction of a recent sample continues from a cached prefix") {
+    const auto aggregator = GENERATE(as<std::string>{}, "avg", "var.p");
+    RollupModel model;
+    model.must("TS.CREATE raw; TS.CREATE hour; TS.CREATERULE raw hour AGGREGATION " + aggregator + " 3600000");
+    for (Timestamp now = 2000; now < 8000; now += 2) {
+        model.put(now, true);
+        if (model.below(60) > 0) continue;
+        model.put(now - model.below(2000), true);
+        model.correct(now, 20, true);
+        if (model.below(2) == 0) model.reload({"raw"});
+    }
+    CHECK_FALSE(model.steady.series("raw")->links()->rules.front().cache.prefixes.empty());
+    model.check_level("hour", aggregator);
 }
 
 // Integrates the line through the samples, one millisecond at a time.
@@ -193,6 +216,7 @@ TEST_CASE("time series: a late sample also corrects the time-weighted averages o
     model.must("TS.CREATE twa; TS.CREATERULE raw twa AGGREGATION twa 10");
     for (Timestamp now = 100; now < 1500; now += 1 + model.below(14)) {
         model.put(now, false);
+        if (model.below(8) == 0) model.add_and_delete(now + 1 + model.below(200));
         if (model.below(2) == 0) model.correct(now, 35, false);
         if (model.below(8) == 0) model.reload({"raw", "twa"});
     }
