@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "datatypes/command/context.h"
+
 namespace keel::cuckoo {
 
 namespace {
@@ -97,10 +99,21 @@ bool Filter::insert(Probe probe) {
     return sub_filters_.back().insert_by_eviction(probe, parameters_.max_iterations);
 }
 
+// A sub-filter of any size holds only two buckets of copies, so repeating one item would grow a filter exponentially.
+bool Filter::is_inflated_by(Probe probe) const {
+    constexpr std::uint64_t kAlwaysAllowedBytes = std::uint64_t{1} << 20;
+    constexpr std::uint64_t kMaxOversize = 16;
+    const SubFilter& newest = sub_filters_.back();
+    const std::uint64_t needed_slots = std::max<std::uint64_t>(items_, sub_filters_.front().data.size());
+    return newest.count(probe) == 2 * parameters_.bucket_size && newest.data.size() / kMaxOversize >= needed_slots &&
+           next_buckets() * parameters_.bucket_size > kAlwaysAllowedBytes;
+}
+
 Status Filter::add(const Context& cx, Bytes item, std::size_t max_sub_filters) {
     const Probe probe = Probe::of(item);
     while (!insert(probe)) {
         if (parameters_.expansion == 0 || sub_filters_.size() >= max_sub_filters) return kFull;
+        if (!cx.caller->is_obeyed && is_inflated_by(probe)) return kFull;
         KEEL_TRY(grow(cx));
     }
     ++items_;

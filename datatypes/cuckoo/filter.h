@@ -67,6 +67,7 @@ class Filter {
 
   private:
     bool insert(Probe probe);
+    [[nodiscard]] bool is_inflated_by(Probe probe) const;
     [[nodiscard]] std::uint64_t next_buckets() const {
         return sub_filters_.empty() ? parameters_.buckets : sub_filters_.back().buckets() * parameters_.expansion;
     }

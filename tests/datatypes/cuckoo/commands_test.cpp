@@ -77,6 +77,15 @@ TEST_CASE("cuckoo: replication names the defaults and omits failed items") {
     CHECK(keel.dirty() == 0);
 }
 
+TEST_CASE("cuckoo: copies of one item do not grow a filter without bound") {
+    FilterRunner keel;
+    keel("CF.RESERVE k 1024 EXPANSION 2");
+    for (int i = 0; i < 44; ++i) REQUIRE(keel("CF.ADD k same") == ":1\r\n");  // the newest sub-filter has 1 MB
+    check_filter_script(keel, {{"CF.ADD k same", "-Filter is full"}, {"CF.INSERT k ITEMS same other", "*2 :-1 :1"}});
+    keel.become_replica();
+    CHECK(keel("CF.ADD k same") == ":1\r\n");
+}
+
 TEST_CASE("cuckoo: SCANDUMP has the chunks of Redis") {
     FilterRunner keel;
     keel("CF.INSERT k CAPACITY 8 ITEMS item1");
