@@ -4,6 +4,7 @@
 #include <absl/container/inlined_vector.h>
 
 #include <cmath>
+#include <unordered_map>
 
 #include "datatypes/count_min/count_min.h"
 #include "datatypes/count_min/families.h"
@@ -113,11 +114,16 @@ Result<std::vector<CountMin::Term>> read_terms(Context& cx, sketch::Dimensions d
 
     KEEL_TRY(const auto sources, sketch::read_sources<CountMin>(cx, keys, kMissingKey));
     std::vector<CountMin::Term> terms;
+    // A repeated source is one term, so that the work is bounded by the stored data.
+    std::unordered_map<const CountMin*, std::size_t> positions;
     for (const CountMin* source : sources) {
         const std::optional<std::int64_t> weight = weighted ? parse_integer(cx.args.next<Bytes>()) : 1;
         if (!weight) return kBadWeight;
         if (source->dimensions() != dimensions) return kUnequalDimensions;
-        terms.push_back({source, *weight});
+        const auto [position, is_first] = positions.try_emplace(source, terms.size());
+        if (is_first) terms.push_back({source, 0});
+        std::int64_t& sum = terms[position->second].weight;
+        if (__builtin_add_overflow(sum, *weight, &sum)) return kMergeOverflow;
     }
     return terms;
 }

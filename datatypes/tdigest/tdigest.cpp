@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <unordered_map>
 
 namespace keel::tdigest {
 
@@ -42,6 +43,27 @@ class SizeLimit {
 void absorb(Centroid& into, Centroid other) {
     into.weight += other.weight;
     into.mean = interpolate(into.mean, other.mean, static_cast<double>(other.weight), static_cast<double>(into.weight));
+}
+
+struct RepeatedSource {
+    const TDigest* digest;
+    std::uint64_t times;
+};
+
+// A large merge reads a repeated source once, so that its work is bounded by the stored data. A small one keeps the
+// copies apart, because its result may be exact.
+std::vector<RepeatedSource> group_repeats(std::span<const TDigest* const> sources) {
+    std::size_t centroids = 0;
+    for (const TDigest* source : sources) centroids += source->count();
+    std::vector<RepeatedSource> groups;
+    std::unordered_map<const TDigest*, std::size_t> positions;
+    for (const TDigest* source : sources) {
+        std::size_t position = groups.size();
+        if (centroids > kMaxGatheredCentroids) position = positions.try_emplace(source, position).first->second;
+        if (position == groups.size()) groups.push_back({source, 0});
+        ++groups[position].times;
+    }
+    return groups;
 }
 
 }  // namespace
@@ -139,13 +161,14 @@ void TDigest::compress() {
 
 TDigest TDigest::merge(std::span<const TDigest* const> sources, std::uint64_t compression) {
     TDigest merged{compression};
-    for (std::size_t i = 0; i < sources.size(); ++i) {
-        const TDigest& source = *sources[i];
-        merged.centroids_.insert(merged.centroids_.end(), source.centroids_.begin(), source.centroids_.end());
-        merged.weight_ += source.weight_;
+    const std::vector<RepeatedSource> groups = group_repeats(sources);
+    for (const RepeatedSource& group : groups) {
+        const TDigest& source = *group.digest;
+        for (const auto& [mean, weight] : source.centroids_) merged.centroids_.push_back({mean, weight * group.times});
+        merged.weight_ += source.weight_ * group.times;
         merged.min_ = std::min(merged.min_, source.min_);
         merged.max_ = std::max(merged.max_, source.max_);
-        if (i + 1 == sources.size() || merged.count() >= kMaxGatheredCentroids) {
+        if (&group == &groups.back() || merged.count() >= kMaxGatheredCentroids) {
             merged.sort_centroids();
             merged.compress();
         }
