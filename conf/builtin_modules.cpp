@@ -26,6 +26,9 @@ constexpr ModuleArgument kModuleArguments[] = {
     {"bf", "ERROR_RATE", "bf-error-rate"},
     {"bf", "INITIAL_SIZE", "bf-initial-size"},
     {"bf", "CF_MAX_EXPANSIONS", "cf-max-expansions"},
+    {"bf", "bloom-fp-rate", "bf-error-rate"},
+    {"bf", "bloom-capacity", "bf-initial-size"},
+    {"bf", "bloom-expansion", "bf-expansion-factor"},
 };
 
 // Compares the part of `text` before its first dot.

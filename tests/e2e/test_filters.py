@@ -21,6 +21,13 @@ def test_filters_keep_their_parameters_when_the_aof_is_loaded_with_other_setting
         assert [c("DUMP", key) for key in "bc"] == before
 
 
+def test_the_field_order_of_valkeys_format(c):
+    c("BF.INSERT", "k", "CAPACITY", 5, "ERROR", "0.25", "EXPANSION", 3, "SEED", "s" * 32, "ITEMS", "a")
+    header = "07 816e5a2899f96dac01 0201 0203 04000000000000d03f 04000000000000e03f 0201"
+    capacity_items_string = "0205 0201 05"
+    assert c("DUMP", "k").startswith(bytes.fromhex(header + capacity_items_string))
+
+
 def test_the_error_rate_must_be_a_probability(c):
     for value in ("0", "1", "nan", "x"):
         assert isinstance(c("CONFIG", "SET", "bf-error-rate", value), Error)

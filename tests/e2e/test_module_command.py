@@ -33,6 +33,12 @@ def test_loadmodule_arguments_are_defaults_for_the_settings(start):
         assert [config_get(c, name) for name in names] == ["0", "512", "400"]
 
 
+@keel_only
+def test_arguments_of_valkeys_bloom_module(start):
+    with start({"loadmodule": "libvalkey_bloom.so bloom-fp-rate 0.001 bloom-capacity 500 bloom-expansion 4"}).client() as c:
+        assert [config_get(c, name) for name in ("bf-error-rate", "bf-initial-size", "bf-expansion-factor")] == ["0.001", "500", "4"]
+
+
 def test_help(c):
     lines = c("MODULE", "HELP")
     assert lines[0] == "MODULE <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
