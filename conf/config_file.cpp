@@ -227,10 +227,13 @@ Status Config::load_module(Bytes path, std::span<const std::string> arguments) {
     return {};
 }
 
-// Only after a loadmodule line: without one, such a name is more likely a typo (ts-port).
+// An ambiguous name needs an earlier loadmodule line: without one, it is more likely a typo (ts-port). The others do
+// not, because container images pass --loadmodule on the command line, which is read last.
 bool Config::is_module_setting(Bytes name) const {
-    constexpr std::array<Bytes, 4> kPrefixes = {"search-", "ts-", "bf-", "cf-"};  // the modules of Redis 8
+    constexpr std::array<Bytes, 5> kUnambiguous = {"search-", "search.", "json.", "bf.", "ldap."};
+    constexpr std::array<Bytes, 3> kPrefixes = {"ts-", "bf-", "cf-"};  // the modules of Redis 8
     const auto is_prefix = [name](Bytes prefix) { return name.starts_with(prefix); };
+    if (std::any_of(kUnambiguous.begin(), kUnambiguous.end(), is_prefix)) return true;
     return has_loadmodule_ &&
            (name.find('.') != Bytes::npos || std::any_of(kPrefixes.begin(), kPrefixes.end(), is_prefix));
 }

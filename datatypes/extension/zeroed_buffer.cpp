@@ -28,7 +28,11 @@ Status ZeroedBuffer::check_size(const Context& cx, std::uint64_t bytes) {
     const Memory& limits = cx.settings.memory;
     const std::uint64_t unevictable = limits.policy == EvictionPolicy::noeviction ? used_memory() : 0;
     if (limits.max_bytes != 0 && unevictable + bytes > limits.max_bytes) return kBufferOverMaxmemory;
-    if (const std::uint64_t machine = machine_bytes(); machine != 0 && bytes > machine) return kBufferNotAllocated;
+    // Untouched pages cost nothing yet, but loading a snapshot touches all of them.
+    const std::uint64_t kept =
+        limits.max_bytes == 0 ? used_memory() : std::min<std::uint64_t>(used_memory(), limits.max_bytes - bytes);
+    if (const std::uint64_t machine = machine_bytes(); machine != 0 && kept + bytes > machine)
+        return kBufferNotAllocated;
     return {};
 }
 

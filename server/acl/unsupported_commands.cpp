@@ -19,7 +19,8 @@ constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb
 
 constexpr Bytes kUnsupportedClusterCommands[] = {"trimslots"};
 
-constexpr Bytes kModuleCommandPrefixes[] = {"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"};
+constexpr Bytes kModuleCommandPrefixes[] = {"_ft",    "bf",      "cf",         "cms",  "ft", "json",
+                                            "search", "tdigest", "timeseries", "topk", "ts"};
 
 bool lists_name(std::span<const Bytes> names, Bytes name) {
     return std::any_of(names.begin(), names.end(), [name](Bytes listed) { return equal_nocase(listed, name); });

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The settings and the memory use of Bloom and cuckoo filters."""
-from keel import Error, keel_only
+import pytest
+
+from keel import SANITIZED, Error, info_of, keel_only
 
 pytestmark = keel_only
 
@@ -39,3 +41,12 @@ def test_a_reserved_filter_counts_against_maxmemory(start):
         assert c("MEMORY", "USAGE", "a") >= 2**26
         assert c("CF.RESERVE", "b", 2**26).code == "OOM"
         assert c("SET", "k", 1) == "OK"
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer touches the reserved pages")
+def test_reserved_filters_together_fit_in_the_machine(start):
+    with start({"save": '""'}).client() as c:
+        too_many = int(info_of(c)["total_system_memory"]) // 2**30 + 1
+        replies = [c("CF.RESERVE", key, 2**30) for key in range(too_many)]
+        assert c("FLUSHALL") == "OK"
+        assert "Insufficient memory" in replies[-1]

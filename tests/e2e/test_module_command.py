@@ -39,6 +39,17 @@ def test_arguments_of_valkeys_bloom_module(start):
         assert [config_get(c, name) for name in ("bf-error-rate", "bf-initial-size", "bf-expansion-factor")] == ["0.001", "500", "4"]
 
 
+@keel_only
+def test_module_settings_may_precede_loadmodule(start):
+    server = start({"search-timeout": 100, "bf.bloom-defrag-enabled": "no"}, args=["--loadmodule", "redisearch.so"])
+    assert "'search-timeout' is ignored" in server.log()
+
+
+@keel_only
+def test_acl_rules_may_name_internal_module_commands(start):
+    start({"user": "app on nopass +@all -_ft.debug -search.clusterset -timeseries.refreshcluster"})
+
+
 def test_help(c):
     lines = c("MODULE", "HELP")
     assert lines[0] == "MODULE <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
