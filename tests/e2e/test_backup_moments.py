@@ -31,7 +31,8 @@ class RandomWrites:
             choices["xreadgroup id"] = [">"]  # reading the history changes delivery counts, which no server propagates
             names = sorted({name.decode() for name in client("ACL", "CAT", "write")} - workload.GLOBAL - workload.NOT_GENERATED)
             docs = client("COMMAND", "DOCS", *names)
-        self._grammars = [Grammar(name, docs[name.encode()], random, choices) for name in names]
+        grammars = [Grammar(name, docs[name.encode()], random, choices) for name in names]
+        self._grammars = [grammar for grammar in grammars if grammar.group not in workload.UNSUPPORTED_GROUPS]
 
     def _next_commands(self):
         self._unused = self._unused or random.sample(self._grammars, len(self._grammars))

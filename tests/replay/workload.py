@@ -16,7 +16,8 @@ from resp import Error, encode
 GLOBAL = {"flushall", "flushdb", "swapdb", "function|load", "function|delete", "function|flush", "function|restore", "pfdebug"}
 # Commands that need a second server or a cluster; tests/e2e covers them.
 NOT_GENERATED = {"migrate", "trimslots", "cluster|flushslot", "sflush"}
-UNSUPPORTED_GROUPS = {"array", "module"}
+# Types that keel or the packaged peers lack; tests/e2e/test_extension_replay.py covers keel's.
+UNSUPPORTED_GROUPS = {"array", "module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest"}
 FIELD_TTL_COMMANDS = {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "hgetex", "hsetex"}
 # Attempts to change data with an order of options before it counts as not accepted.
 MAX_ATTEMPTS = 5
