@@ -10,6 +10,7 @@
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/timeseries/rules/linked_keys.h"
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
@@ -45,6 +46,13 @@ bool writes_to_other_database(const Call& call, int db) {
         if (equal_nocase(call.words[at], "DB") && parse_integer(call.words[at + 1]) != db) return true;
     }
     return false;
+}
+
+// While the keys of a chain of compaction rules are on two nodes, its later levels would miss a write.
+bool lacks_linked_key(const Call& call, const Database& db, Bytes key) {
+    std::vector<Bytes> linked;
+    timeseries::add_linked_keys(*call.command, db, key, linked);
+    return std::any_of(linked.begin(), linked.end(), [&db](Bytes name) { return db.peek(Key{name}) == nullptr; });
 }
 
 Error script_error(const Error& routed, const Call& call) {
@@ -163,6 +171,10 @@ void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
         if (!moves || has(position.use, Use::not_key)) continue;
         if (deps_.keyspace.count() > 1 && writes_to_other_database(call, db)) keys.crosses_databases = true;
         ++(deps_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
+        if (lacks_linked_key(call, deps_.keyspace.db(db), name)) {
+            ++keys.missing;
+            keys.has_several = true;
+        }
     }
 }
 

@@ -10,7 +10,7 @@ bool WriteGate::must_wait(Session& session, const Call& call) {
     const Command& command = *call.command;
     const bool is_queued = session.in_transaction() && !command.is(Flag::unqueued);
     if (is_queued || command.is(Flag::readonly) || command.name() == "watch") return false;
-    const WriteSet writes = write_set_of(*server_.scripting, session, call);
+    const WriteSet writes = write_set_of(*server_.scripting, server_.keyspace, session, call);
     Keyspace& keyspace = server_.keyspace;
     bool is_ready = true;
     if (keyspace.views.is_buffer_full &&

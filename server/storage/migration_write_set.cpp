@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/storage/migration_write_set.h"
 
+#include "datatypes/keyspace/keyspace.h"
+#include "datatypes/timeseries/rules/linked_keys.h"
 #include "server/script/scripting.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
@@ -29,9 +31,18 @@ void add_to_write_set(WriteSet& writes, Flag flags, const Call& call) {
 
 }  // namespace
 
-WriteSet write_set_of(script::Scripting& scripting, Session& session, const Call& call) {
+WriteSet write_set_of(script::Scripting& scripting, const Keyspace& keyspace, Session& session, const Call& call) {
     WriteSet writes;
-    const auto add = [&](const Call& one) { add_to_write_set(writes, scripting.flags_of(one), one); };
+    const auto add = [&](const Call& one) {
+        const std::size_t first = writes.keys.size();
+        add_to_write_set(writes, scripting.flags_of(one), one);
+        const std::size_t end = writes.keys.size();
+        const int last_db = writes.changes_database ? keyspace.count() - 1 : session.db_index;
+        for (int db = writes.changes_database ? 0 : last_db; db <= last_db; ++db) {
+            for (std::size_t i = first; i < end; ++i)
+                timeseries::add_linked_keys(*one.command, keyspace.db(db), writes.keys[i], writes.keys);
+        }
+    };
     if (session.in_transaction() && call.command->name() == "exec") {
         for (const Call& queued : session.transaction->queue.kept()) add(queued);
         for (const Call* const queued : session.transaction->queue.lent()) add(*queued);

@@ -11,13 +11,14 @@
 namespace keel {
 
 struct Call;
+class Keyspace;
 class Session;
 namespace script {
 struct Scripting;
 }
 
 struct WriteSet {
-    std::vector<Bytes> keys;        // views into the request, or into the session's queued commands
+    std::vector<Bytes> keys;        // views into the request, the session's queued commands, or compaction rules
     bool is_unbounded = false;      // it may also modify keys that it does not name: a script, FLUSHALL
     bool changes_database = false;  // `keys` may be in a database other than the selected one
     bool has_script = false;
@@ -25,6 +26,7 @@ struct WriteSet {
 };
 
 // For EXEC: the union over the queued commands.
-[[nodiscard]] WriteSet write_set_of(script::Scripting& scripting, Session& session, const Call& call);
+[[nodiscard]] WriteSet write_set_of(script::Scripting& scripting, const Keyspace& keyspace, Session& session,
+                                    const Call& call);
 
 }  // namespace keel

@@ -346,16 +346,17 @@ bool Migrations::conflicts(const WriteSet& writes, int db) const {
 
 bool Migrations::awaits_lost_majority(Session& session, const Call& call) const {
     return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) {
-        return job->is_stalled && conflicts(*job, write_set_of(deps_.scripting, session, call), session.db_index);
+        return job->is_stalled &&
+               conflicts(*job, write_set_of(deps_.scripting, deps_.keyspace, session, call), session.db_index);
     });
 }
 
 bool Migrations::conflicts(Session& session, const Call& call) const {
-    return conflicts(write_set_of(deps_.scripting, session, call), session.db_index);
+    return conflicts(write_set_of(deps_.scripting, deps_.keyspace, session, call), session.db_index);
 }
 
 bool Migrations::defer(Session& session, const Call& call) {
-    const WriteSet writes = write_set_of(deps_.scripting, session, call);
+    const WriteSet writes = write_set_of(deps_.scripting, deps_.keyspace, session, call);
     // Overlapping migrations must not starve a request that waits for all of them.
     const bool yields = writes.has_migrate && has_unbounded_waiter_;
     if (!yields && !conflicts(writes, session.db_index)) return false;

@@ -13,7 +13,9 @@ from group import digest, is_up, primary, replica_of, restarted, together
 from keel import keel_only, plain_only, wait_for
 from levels import AOF, call, voter_group
 from migrations import delayed_migration, migrate_request, open_slot, wait_until_blocked
+from slicing import FORKLESS, HOLD_US, set_delay, stat
 from slot_migrations import ENDED, SLOT, TAG, begin, hold_snapshot, jobs, put_keys, wait_state
+from value_types import execute
 
 pytestmark = [keel_only, plain_only]
 
@@ -102,18 +104,47 @@ def test_one_migrate_command_moves_a_chain_under_writes(start):
 
 
 @pytest.mark.parametrize("keys", [KEYS, KEYS[::-1]], ids=["source first", "source last"])
-def test_the_open_bucket_accepts_writes_while_a_chain_moves_key_by_key(start, keys):
+def test_writes_are_refused_while_a_chain_is_on_two_nodes(start, keys):
     source, target = nodes = cluster(start, 2)
     with Router(nodes) as c:
         chain = Chain(c)
         chain.write(c)
         open_slot(source, target, SLOT)
-        for key in keys:
+        for count, key in enumerate(keys[:-1], 1):
             assert call(source, *migrate_request(target.port, [key])) == "OK"
-            time = chain.now - chain.now % HOUR + random.randrange(HOUR)
-            assert c(*chain.add_command(time)) == time
+            with (target if RAW in keys[:count] else source).client() as node:
+                for write in (["TS.ADD", RAW, chain.now + HOUR, 1], ["RENAME", RAW, RAW], ["EVAL", "return 1", 1, RAW]):
+                    assert node.pipeline([["ASKING"], write])[1].code == "TRYAGAIN"
+            assert c("TS.GET", RAW)[0] == chain.now
+        assert call(source, *migrate_request(target.port, keys[-1:])) == "OK"
         chain.write(c)
         chain.check(c)
+
+
+def test_a_write_waits_for_the_migration_of_an_indirect_destination(start):
+    source, target = cluster(start, 2)
+    with source.client() as writer:
+        chain = Chain(writer)
+        open_slot(source, target, SLOT)
+        with delayed_migration(source, target, KEYS[-1:]) as (migration, proxy):
+            writer.send(*chain.add_command(chain.now))
+            wait_until_blocked(source, 2)
+            proxy.release()
+            assert [migration.read(), writer.read().code] == ["OK", "TRYAGAIN"]
+
+
+def test_a_write_waits_until_a_forkless_snapshot_has_saved_a_large_destination(start):
+    server = start({**FORKLESS, "slice-delay": HOLD_US})
+    put_keys(server, 5000)
+    with server.client() as c, server.client() as writer:
+        execute(c, "TS.CREATE raw RETENTION 1;TS.CREATE all;TS.CREATERULE raw all AGGREGATION sum 1")
+        c("EVAL", "for i = 1, 200000 do redis.call('ts.add', 'raw', i, math.sqrt(i)) end", 0)
+        execute(c, "BGSAVE")
+        writer.send("TS.ADD", "raw", 300000, 1)
+        wait_until_blocked(server, 1)
+        set_delay(c, 0)
+        assert writer.read() == 300000
+        assert stat(c, "total_forced_reads") == 0
 
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/timeseries/rules/linked_keys.h"
+
+#include "datatypes/timeseries/rules/links.h"
+
+namespace keel::timeseries {
+
+namespace {
+
+bool may_follow_links(const Command& command) {
+    if (command.is(Flag::readonly)) return false;
+    const Group group = command.spec().group;
+    return group == Group::timeseries || group == Group::scripting || command.name().starts_with("rename");
+}
+
+const Series* peek_linked(const Database& db, Bytes key) {
+    const Entry* const entry = db.peek(Key{key});
+    const bool is_series = entry != nullptr && entry->type() == Type::timeseries;
+    return is_series ? static_cast<const Series*>(entry->payload()) : nullptr;
+}
+
+void add_destination_keys(const Database& db, const Series& source, std::size_t depth, std::vector<Bytes>& keys) {
+    if (depth == kMaxChainRules) return;
+    for (const Rule& rule : rules_of(source)) {
+        keys.emplace_back(rule.destination);
+        const Series* const next = peek_linked(db, rule.destination);
+        if (next != nullptr && next->source_key() == source.key()) add_destination_keys(db, *next, depth + 1, keys);
+    }
+}
+
+}  // namespace
+
+void add_linked_keys(const Command& command, const Database& db, Bytes key, std::vector<Bytes>& keys) {
+    if (db.key_index() == nullptr || !may_follow_links(command)) return;
+    const Series* const series = peek_linked(db, key);
+    if (series == nullptr) return;
+    if (const auto source = series->source_key()) keys.push_back(*source);
+    add_destination_keys(db, *series, 0, keys);
+}
+
+}  // namespace keel::timeseries
