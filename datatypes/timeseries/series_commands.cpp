@@ -141,7 +141,7 @@ constexpr CommandSpec kSeriesRows[] = {
                "label value [label value ...]]"},
     {.name = "ts.createrule",
      .run = ts_createrule,
-     .arity = at_least(5),
+     .arity = at_least(6),
      .flags = Flag::write | Flag::fast,
      .categories = Category::timeseries,
      .keys = one_key(Use::change) + one_key(Use::rw | Use::update, 2),

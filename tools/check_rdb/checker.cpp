@@ -230,9 +230,9 @@ void Checker::say_summary() {
     say("\n{:<8} {:>12} {:>12} {:>14} {:>15}", "database", "keys", "expiring", "elements", "bytes");
     for (const auto& [db, sum] : inventory_.databases())
         say("{:<8} {:>12} {:>12} {:>14} {:>15}", db, sum.keys, sum.expiring, sum.elements, sum.bytes);
-    say("\n{:<8} {:<16} {:>12} {:>12} {:>14} {:>15}", "type", "encoding", "keys", "expiring", "elements", "bytes");
+    say("\n{:<9} {:<16} {:>12} {:>12} {:>14} {:>15}", "type", "encoding", "keys", "expiring", "elements", "bytes");
     for (const auto& [kind, sum] : inventory_.kinds()) {
-        say("{:<8} {:<16} {:>12} {:>12} {:>14} {:>15}", type_ops(kind.first).name, kind.second, sum.keys, sum.expiring,
+        say("{:<9} {:<16} {:>12} {:>12} {:>14} {:>15}", type_ops(kind.first).name, kind.second, sum.keys, sum.expiring,
             sum.elements, sum.bytes);
     }
     say_biggest();
@@ -241,9 +241,9 @@ void Checker::say_summary() {
 void Checker::say_biggest() {
     if (options_.biggest == 0) return;
     say("\nbiggest keys, by their bytes in the file");
-    say("{:>15} {:>14} {:>8}  {:<8} {:<16} {}", "bytes", "elements", "database", "type", "encoding", "key");
+    say("{:>15} {:>14} {:>8}  {:<9} {:<16} {}", "bytes", "elements", "database", "type", "encoding", "key");
     for (const BigKey& key : inventory_.biggest()) {
-        say("{:>15} {:>14} {:>8}  {:<8} {:<16} {}", key.bytes, key.elements, key.db, type_ops(key.type).name,
+        say("{:>15} {:>14} {:>8}  {:<9} {:<16} {}", key.bytes, key.elements, key.db, type_ops(key.type).name,
             key.encoding, quoted(key.name));
     }
 }

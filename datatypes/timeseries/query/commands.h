@@ -6,8 +6,8 @@
 #include "datatypes/command/registry.h"
 
 // Parts of CommandSpec::syntax. They are macros so that the literals can be concatenated.
-#define KEEL_TS_RANGE_SYNTAX                                                                              \
-    "from to [LATEST] [FILTER_BY_TS ts:integer [ts ...]] [FILTER_BY_VALUE min:double max:double] [COUNT " \
+#define KEEL_TS_RANGE_SYNTAX                                                                                      \
+    "from to [LATEST] [FILTER_BY_TS ts:integer [ts:integer ...]] [FILTER_BY_VALUE min:double max:double] [COUNT " \
     "count:integer] "
 #define KEEL_TS_AGGREGATION_SYNTAX(aggregators) \
     "aggregation=[[ALIGN align] AGGREGATION " aggregators " duration [TIMEZONE zone] [BUCKETTIMESTAMP bt] [EMPTY]]"
