@@ -23,6 +23,9 @@ class KeyspaceFixture final : private KeyspaceListener {
   public:
     KeyspaceFixture() {
         all_settings_.snapshot.compatible_with = Snapshot::CompatibleWith::redis74;
+        // Bounds the size of filters and sketches. Nothing is evicted here.
+        all_settings_.memory.max_bytes = 1 << 20;
+        all_settings_.memory.policy = EvictionPolicy::allkeys_lru;
         add_data_commands(registry);
     }
 
@@ -100,11 +103,25 @@ class KeyspaceFixture final : private KeyspaceListener {
                         {"XAUTOCLAIM", "k", "g", "d", "0", "0"},
                         {"XPENDING", "k", "g"},
                         {"XTRIM", "k", "MAXLEN", "1"}};
-            default: break;
+            case Type::json:
+                return {{"JSON.GET", "k"}, {"JSON.NUMINCRBY", "k", "$..*", "1"}, {"JSON.SET", "k", "$.new", "[1]"},
+                        {"JSON.DEL", "k", "$..[0]"}};
+            case Type::timeseries:
+                return {{"TS.RANGE", "k", "-", "+"}, {"TS.INFO", "k", "DEBUG"}, {"TS.ADD", "k", "9000000000000", "1"},
+                        {"TS.ADD", "k", "5", "2"},   {"TS.DEL", "k", "3", "+"}, {"TS.INCRBY", "k", "1"}};
+            case Type::bloom: return {{"BF.MADD", "k", "a", "b", "c"}, {"BF.INFO", "k"}, {"BF.SCANDUMP", "k", "1"}};
+            case Type::cuckoo:
+                return {{"CF.INSERT", "k", "ITEMS", "a", "b", "a"}, {"CF.DEL", "k", "a"}, {"CF.COMPACT", "k"}};
+            case Type::count_min: return {{"CMS.INCRBY", "k", "a", "3"}, {"CMS.MERGE", "k", "2", "k", "k"}};
+            case Type::top_k: return {{"TOPK.INCRBY", "k", "a", "50", "b", "2"}, {"TOPK.LIST", "k", "WITHCOUNT"}};
+            case Type::tdigest:
+                return {{"TDIGEST.QUANTILE", "k", "0.3"}, {"TDIGEST.ADD", "k", "1", "2"},
+                        {"TDIGEST.MERGE", "k", "1", "k"}, {"TDIGEST.RANK", "k", "1"}};
         }
         return {};
     }
 
+  public:
     void run(const Words& words) {
         Command* command = registry.find(words[0]);
         KEEL_CHECK(command != nullptr);
@@ -124,6 +141,7 @@ class KeyspaceFixture final : private KeyspaceListener {
         output_.clear();
     }
 
+  private:
     void on_expired(Database&, const Entry&) override {}
     void on_evicted(Database&, const Entry&) override {}
 
