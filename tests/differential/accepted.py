@@ -21,6 +21,11 @@ def sub(words):
     return words[1].upper() if len(words) > 1 else b""
 
 
+def module_categories(words, ours, theirs):
+    extra = {b"json", b"timeseries", b"bloom", b"cuckoo", b"cms", b"topk", b"tdigest"}
+    return len(words) == 2 and (command(words), sub(words)) == (b"ACL", b"CAT") and set(ours) == set(theirs) - {b"array"} | extra
+
+
 def empty_key_under_stars(words, ours, theirs):
     stars = [word for word in words[1:] if len(word) > 1 and not word.strip(b"*")]
     if command(words) not in (b"KEYS", b"SCAN", b"SSCAN") or not stars or not isinstance(ours, list) or not isinstance(theirs, list):
@@ -209,6 +214,7 @@ ACCEPTED = [
              "a listpack as in Redis 7.2, also when it was an intset before; 7.0 has such sets in hash tables", small_set_is_a_listpack),
     Accepted("OBJECT ENCODING of a damaged HyperLogLog",
              "PFADD refuses it and changes nothing; Redis makes it raw before it refuses", damaged_hyperloglog, EVERY),
+    Accepted("ACL CAT: module types", "the packaged peers have no modules, and keel has no arrays", module_categories, EVERY),
     Accepted("COMMAND GETKEYS of one word", "arity -3 since 7.2 and so another refusal; 7.0 has -4", getkeys_arity),
     Accepted("ZRANK and ZREVRANK: WITHSCORE", "since 7.2; 7.0 has no fourth word", rank_with_score),
     Accepted("PFADD to a damaged HyperLogLog", "refused; Redis does not see damage behind the register that it changes", damage_far_away,

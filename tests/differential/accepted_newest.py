@@ -174,10 +174,6 @@ def unknown_without_arguments(words, ours, theirs):
     return "unknown command" in repr(theirs) and re.sub(", with args beginning with: (?!')", "", repr(ours)) == repr(theirs)
 
 
-def array_category(words, ours, theirs):
-    return command(words) == b"ACL" and sub(words) == b"CAT" and set(theirs) - {b"array"} == set(ours) - {b"array"}
-
-
 def hash_without_ttls(words, ours, theirs):
     return command(words) == b"OBJECT" and sub(words) == b"ENCODING" and (ours, theirs) == (b"listpack", b"listpackex")
 
@@ -208,7 +204,6 @@ NEWEST_ROWS = [
              flags_of_redis_8_8, REDIS_8_8),
     Accepted("the event classes listed in an error", "each version lists its own", event_class_list, REDIS),
     Accepted("an unknown command without arguments", "the error text of Redis 8.0", unknown_without_arguments, REDIS_8_8),
-    Accepted("ACL CAT: array", "keel has no arrays", array_category, REDIS_8_8),
     Accepted("OBJECT ENCODING of a hash without TTLs", "Redis converts it even if the command then sets no TTL", hash_without_ttls, REDIS),
     Accepted("error texts for a malformed FIELDS block", "as in Redis 8.0; 8.8 reworded them", malformed_fields, REDIS_8_8),
     Accepted("SORT by what is no number", "nothing counts as 0, as in Redis, not in Valkey; a blank in front is refused, as since 8.0",

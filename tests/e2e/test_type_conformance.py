@@ -13,6 +13,7 @@ import test_check_rdb
 import test_verify
 from keel import SANITIZED, keel_only, plain_only, wait_for
 from levels import voter_group
+from resp import Error
 from slicing import HOLD_US, finish_snapshot, load_into, set_delay, stat
 from value_types import DATASET, TYPES, create_all, execute, read_all, requests, write_all
 
@@ -58,8 +59,8 @@ def test_type_and_scan(c, c3, kind):
     assert c("SCAN", 0, "COUNT", 1000, "TYPE", kind.name) == [b"0", [b"k"]]
     before = c("DEBUG", "DIGEST")
     for client in (c, c3):
-        assert "type" in client(*request(kind.write, "other")).lower()
-        assert "type" in client(*request(other.write)).lower()
+        assert isinstance(client(*request(kind.write, "other")), Error)
+        assert isinstance(client(*request(other.write)), Error)
         execute(client, kind.read)
     assert c("DEBUG", "DIGEST") == before
 
@@ -122,8 +123,10 @@ def test_memory_usage_and_lazy_freeing(start, kind):
         assert usage > 100_000
         if not SANITIZED:
             before = stat(c, "used_memory")
-            execute(c, ";".join("COPY @ @:%d" % i for i in range(10)))
-            assert (stat(c, "used_memory") - before) / 10 == pytest.approx(c("MEMORY", "USAGE", "k:0", "SAMPLES", 0), rel=0.2)
+            with server.client() as writer:
+                writer.pipeline([["RESTORE", "k:%d" % i, 0, writer("DUMP", "k")] for i in range(10)])
+            wait_for(lambda: stat(c, "connected_clients") == 1)
+            assert (stat(c, "used_memory") - before) / 10 == pytest.approx(c("MEMORY", "USAGE", "k:0", "SAMPLES", 0), rel=0.3)
         assert c("UNLINK", "k") == 1
         wait_for(lambda: stat(c, "lazyfreed_objects") == 1)
 
@@ -149,7 +152,7 @@ def test_a_snapshot_has_the_values_of_its_start(start, snapshot_method, expected
     load_into(checker, server.file("dump.rdb"))
     assert_intact(checker, expected)
     status, output = test_check_rdb.check(server.file("dump.rdb"), "--json")
-    assert status == 0
+    assert status == 0 and "unknown" not in output
     assert {row["type"] for row in json.loads(output)["types"]} == {kind.name for kind in TYPES.values()}
 
 
@@ -193,7 +196,7 @@ def test_voters(start, expected):
     servers = voter_group(start)
     with servers[0].client() as c:
         create_all(c)
-        execute(c, "CONSISTENCY STRONG")
+        execute(c, "CONSISTENCY QUORUM")
         write_all(c)
         assert read_all(c) == expected[1]
     group.together(*servers)

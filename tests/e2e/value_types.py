@@ -45,7 +45,7 @@ TYPES = {
                         "XADD @ 2-1 b 2", "XREVRANGE @ + - COUNT 2"),
     "string": ValueType("string", "string", "$", "SET @ a", "SETRANGE @ 9000000 a", "APPEND @ b", "GETRANGE @ -3 -1"),
     "json": ValueType("ReJSON-RL", "json", "d", 'JSON.SET @ $ {"n":1,"a":[true,"x"]}', "JSON.SET @ $ " + DOCUMENT,
-                      "JSON.NUMINCRBY @ $.n 1", "JSON.GET @ $.n"),
+                      "JSON.SET @ $.n 2", "JSON.GET @ $.n"),
     "series": ValueType("TSDB-TYPE", "timeseries", "d", "TS.ADD @ 1 2.5 LABELS room lab", "TS.CREATE @ CHUNK_SIZE 256;TS.MADD " + SAMPLES,
                         "TS.ADD @ 2 7", "TS.RANGE @ - + COUNT 3"),
     "bloom": ValueType("MBbloom--", "bloom", "d", "BF.ADD @ a", "BF.RESERVE @ 0.01 2000000;BF.MADD @ " + ITEMS,
