@@ -34,12 +34,12 @@ def wait_until(condition: Callable[[], bool]) -> None:
 
 
 @contextlib.contextmanager
-def started(binary: str) -> Iterator[Any]:
+def started(binary: str, **environment: str) -> Iterator[Any]:
     port = free_port()
     with tempfile.TemporaryDirectory(prefix="keel-bench-") as directory:
         server = subprocess.Popen([binary, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--save", "",
                                    "--logfile", "log", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0",
-                                   "--replica-read-only", "no"])
+                                   "--replica-read-only", "no"], env={**os.environ, **environment})
         try:
             client = redis.Redis("127.0.0.1", port, decode_responses=True)
             wait_until(client.ping)
