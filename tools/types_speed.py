@@ -76,7 +76,7 @@ def measure_memory(binary: str) -> None:
         size = sum(map(len, texts))
         used = memory_of(binary, (["JSON.SET", "doc:%d" % i, "$", text] for i, text in enumerate(texts)))
         print("JSON of %d bytes: %.2f bytes per byte of text" % (size / len(texts), used / size))
-    for labels in ([], ["LABELS", "site", "lisbon", "unit", "celsius"]):
+    for labels in map(str.split, ("", "LABELS site lisbon unit celsius")):
         used = memory_of(binary, (["TS.ADD", "series:%d" % i, START_MS, 20.25, *labels] for i in range(100_000)))
         print("series with one sample and %d labels: %d bytes" % (len(labels) // 2, used / 100_000))
     for jitter_ms in (0, 40):

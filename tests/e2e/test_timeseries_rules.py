@@ -2,6 +2,8 @@
 """Chains of compaction rules under writes: slot migration, snapshots, the AOF and replicas."""
 import collections
 import datetime
+import json
+import pathlib
 import random
 import signal
 import zoneinfo
@@ -191,3 +193,11 @@ def test_only_creating_a_rule_needs_access_to_its_destination(server, c):
         assert sensor("TS.CREATERULE", RAW, "other", "AGGREGATION", "sum", 10).code == "NOPERM"
         assert sensor("TS.GET", KEYS[1], "LATEST").code == "NOPERM"
     chain.check(c)
+
+
+def test_a_chain_in_the_first_version_of_the_format_keeps_its_open_buckets(c):
+    """The payloads are those of value_types.CHAIN: 10 and 20 in one hour, and 60 in the next."""
+    for key, payload in json.loads(pathlib.Path(__file__).with_name("timeseries_chain_97dbeaef.json").read_text()).items():
+        assert c("RESTORE", key, 0, bytes.fromhex(payload)) == "OK"
+    execute(c, "TS.ADD k 9000000000 1")
+    assert c("TS.RANGE", "k:month", "-", "+") == [[0, "30"]]
