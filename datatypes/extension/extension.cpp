@@ -11,11 +11,4 @@ void debug_digest(const ValueRef& value, DigestSink& sink) {
     sink.ordered({bytes, sizeof(bytes)});
 }
 
-// NOLINTNEXTLINE(performance-unnecessary-value-param): the coroutine outlives its caller
-Steps hash_buffers(std::vector<Bytes> buffers, HashChain& chain) {
-    for (const Bytes buffer : buffers) {
-        for (Steps steps = digest_long_string(buffer, chain); steps.step();) co_await kEndOfStep;
-    }
-}
-
 }  // namespace keel::extension

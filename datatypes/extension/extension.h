@@ -17,7 +17,6 @@
 
 #include <memory>
 #include <span>
-#include <vector>
 
 #include "datatypes/command/context.h"
 #include "datatypes/digest/value_digest.h"
@@ -60,9 +59,6 @@ T* create(Context& cx, const Key& key, std::unique_ptr<T> payload) {
 
 // TypeOps::digest, derived from TypeOps::hash_content.
 void debug_digest(const ValueRef& value, DigestSink& sink);
-
-// Adds each buffer to `chain`, in steps.
-Steps hash_buffers(std::vector<Bytes> buffers, HashChain& chain);
 
 // Unmapping a large allocation takes as long as freeing many small ones.
 inline constexpr std::size_t kBytesPerFreeEffort = std::size_t{16} * 1024;

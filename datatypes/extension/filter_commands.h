@@ -131,10 +131,9 @@ Status load_chunk(Context& cx, const ErrorText& bad_cursor, Event event) {
 template <typename Filter>
 Steps hash_filter(const Filter& filter, HashChain& chain) {
     chain.add(filter.dump_header());
-    std::vector<Bytes> buffers;
-    for (const auto& sub : filter.sub_filters()) buffers.push_back(sub.data.bytes());
-    // Not a coroutine itself: clang 14 cannot compile a coroutine template with UBSan.
-    return extension::hash_buffers(std::move(buffers), chain);
+    for (const auto& sub : filter.sub_filters()) {
+        for (Steps steps = digest_long_string(sub.data.bytes(), chain); steps.step();) co_await kEndOfStep;
+    }
 }
 
 }  // namespace keel::filters
