@@ -17,7 +17,8 @@ constexpr Named<EvictionPolicy> kPolicies[] = {
     {"volatile-random", EvictionPolicy::volatile_random}, {"volatile-ttl", EvictionPolicy::volatile_ttl},
     {"allkeys-lru", EvictionPolicy::allkeys_lru},         {"allkeys-lfu", EvictionPolicy::allkeys_lfu},
     {"allkeys-random", EvictionPolicy::allkeys_random},   {"noeviction", EvictionPolicy::noeviction},
-    {"volatile-lrm", EvictionPolicy::volatile_lrm},       {"allkeys-lrm", EvictionPolicy::allkeys_lrm}};
+    {"volatile-lrm", EvictionPolicy::volatile_lrm},       {"allkeys-lrm", EvictionPolicy::allkeys_lrm},
+    {"volatile-reuse", EvictionPolicy::volatile_reuse},   {"allkeys-reuse", EvictionPolicy::allkeys_reuse}};
 
 void add_memory(Rows& rows) {
     rows.push_back(memory("maxmemory", memory_of<&Memory::max_bytes>, {0, kMaxUlong}, {},
@@ -26,7 +27,8 @@ void add_memory(Rows& rows) {
     rows.push_back(choice(
         "maxmemory-policy", memory_of<&Memory::policy>, kPolicies, {},
         "Eviction policy. noeviction refuses writes instead. The allkeys policies choose among all keys, the volatile "
-        "policies among keys with a TTL. LRM (least recently modified) is LRU that counts only write commands."));
+        "policies among keys with a TTL. LRM (least recently modified) is LRU that counts only write commands. "
+        "The reuse policies keep keys that are used repeatedly through a scan."));
     rows.push_back(
         integer("maxmemory-samples", memory_of<&Memory::samples>, {1, kMaxInt}, {},
                 "Number of keys sampled for each eviction. More samples are more accurate and use more CPU time."));

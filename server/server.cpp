@@ -313,7 +313,10 @@ const char* server_mode(const Server& server) {
 void Server::apply_settings() {
     const Memory& memory = settings.memory;
     const bool lfu = memory.policy == EvictionPolicy::allkeys_lfu || memory.policy == EvictionPolicy::volatile_lfu;
-    keyspace.ages.set_policy(lfu, memory.lfu_log_factor, memory.lfu_decay_minutes);
+    ReuseScope reuse = ReuseScope::off;
+    if (memory.policy == EvictionPolicy::allkeys_reuse) reuse = ReuseScope::all_keys;
+    if (memory.policy == EvictionPolicy::volatile_reuse) reuse = ReuseScope::volatile_keys;
+    keyspace.ages.set_policy(lfu, memory.lfu_log_factor, memory.lfu_decay_minutes, reuse);
     const std::uint32_t events = settings.notifications.keyspace_events;
     effects.set_tells_members((events & kNotifySubkeys) != 0 && (events & kNotifyHash) != 0);
     keyspace.lazy_expire = memory.lazy_expire;

@@ -17,7 +17,9 @@ enum class EvictionPolicy : std::uint8_t {
     allkeys_lfu,
     allkeys_random,
     allkeys_lrm,
-    noeviction
+    noeviction,
+    volatile_reuse,
+    allkeys_reuse
 };
 
 struct Memory {

@@ -42,6 +42,8 @@ bool counts_as_shared(const SettingsView& settings, const ValueRef& value) {
         case EvictionPolicy::volatile_lfu:
         case EvictionPolicy::allkeys_lrm:
         case EvictionPolicy::volatile_lrm:
+        case EvictionPolicy::allkeys_reuse:
+        case EvictionPolicy::volatile_reuse:
         case EvictionPolicy::allkeys_lru:
         case EvictionPolicy::allkeys_lfu: return false;
         default: return true;

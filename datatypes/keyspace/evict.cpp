@@ -12,6 +12,7 @@ bool Evictor::volatile_only() const {
     switch (settings_.policy) {
         case EvictionPolicy::volatile_lru:
         case EvictionPolicy::volatile_lrm:
+        case EvictionPolicy::volatile_reuse:
         case EvictionPolicy::volatile_lfu:
         case EvictionPolicy::volatile_random:
         case EvictionPolicy::volatile_ttl: return true;
@@ -52,6 +53,8 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
         if (long_since && clock_.steady_us() - start > budget_us) break;
     }
     keep_names();
+    // After maxmemory was lowered, the ghosts of the old size could fill most of it.
+    if (room != Room::enough) keyspace_.resize_reuse_tracker();
     freed_bytes_ += used_before - std::min(used_before, used_());
     return room;
 }
@@ -92,6 +95,8 @@ std::uint64_t Evictor::score(const Entry& entry) const {
     switch (settings_.policy) {
         case EvictionPolicy::allkeys_lfu:
         case EvictionPolicy::volatile_lfu: return 255U - keyspace_.ages.frequency(entry);
+        case EvictionPolicy::allkeys_reuse:
+        case EvictionPolicy::volatile_reuse: return keyspace_.ages.reuse.score(keyspace_.ages.reuse_stamp(entry));
         case EvictionPolicy::allkeys_random:
         case EvictionPolicy::volatile_random: return 0;
         default: return keyspace_.ages.idle_seconds(entry);
@@ -174,7 +179,9 @@ void Evictor::keep_names() {
 void Evictor::evict(Database& db, const Entry* entry) {
     ++keyspace_.counters.evicted;
     listener_.on_evicted(db, *entry);
-    db.erase(entry, settings_.lazy_eviction);
+    const Key key{entry->key()};
+    if (Ages& ages = keyspace_.ages; ages.tracks_reuse()) ages.reuse.on_evict(key.hash, ages.reuse_stamp(*entry));
+    db.erase(key, entry, settings_.lazy_eviction);
     listener_.on_removed();
 }
 

@@ -4,6 +4,7 @@
 //
 //     allkeys-lru, volatile-lru      the one that was not used for longest,  | of some dozen keys: maxmemory-samples
 //     allkeys-lfu, volatile-lfu      the one that is used least,             | times four, for each key that goes
+//     allkeys-reuse, volatile-reuse  the highest score (reuse.h)             |
 //     allkeys-random, volatile-random  any                                   |
 //     volatile-ttl                   exactly the one that is due first (deadline index)
 //     noeviction                     none

@@ -44,6 +44,14 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 
 UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
 
+[[gnu::noinline]] std::uint32_t first_counted_age(Keyspace& keyspace, std::uint64_t hash) {
+    if (!keyspace.ages.tracks_reuse()) return keyspace.ages.fresh();
+    // Counting the keys visits every database.
+    const ReuseTracker& reuse = keyspace.ages.reuse;
+    if (reuse.insertions_since_resize() >= static_cast<std::size_t>(keyspace.count())) keyspace.resize_reuse_tracker();
+    return keyspace.ages.on_insert(hash);
+}
+
 [[gnu::noinline]] void add_to_index(std::shared_ptr<KeyIndex>& index, Entry& entry) {
     if (index == nullptr) index = type_ops(entry.type()).make_index();
     index->add(entry);
@@ -164,7 +172,7 @@ void Database::adopt(Entry* entry, std::uint64_t hash) {
 Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline) {
     if (existing == nullptr) {
         Entry* entry = Entry::make(key.text, deadline, value);
-        entry->set_age(home_.ages.fresh());
+        entry->set_age(home_.ages.lfu() ? first_counted_age(home_, key.hash) : home_.ages.fresh());
         adopt(entry, key.hash);
         return entry;
     }
@@ -479,6 +487,7 @@ void Keyspace::swap(int a, int b) {
 }
 
 void Keyspace::clear(bool lazily) {
+    ages.reuse.reset();
     for (const auto& db : databases_) db->clear(lazily);
 }
 
@@ -500,6 +509,14 @@ void Keyspace::set_beside_child(bool on) {
     beside_child_ = on;
     update_read_touching();
     pause_resize(on);
+}
+
+void Keyspace::resize_reuse_tracker() {
+    if (!ages.tracks_reuse()) return;
+    std::size_t evictable = 0;
+    for (const auto& one : databases_)
+        evictable += ages.reuse_scope() == ReuseScope::all_keys ? one->size() : one->deadline_count();
+    ages.reuse.resize(evictable);
 }
 
 void Keyspace::set_touch_on_write_only(bool on) {

@@ -102,6 +102,8 @@ class Keyspace {
     void set_touching(bool on) { touching_ = on, touching_reads_ = on && reads_may_touch_; }
     // The LRM policies: only write commands refresh the age of a key.
     void set_touch_on_write_only(bool on);
+    // Adapts the reuse policies to the current number of keys.
+    void resize_reuse_tracker();
 
     Ages ages;
     bool active_expire = true;  // DEBUG SET-ACTIVE-EXPIRE

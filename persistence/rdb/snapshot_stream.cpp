@@ -23,6 +23,8 @@ SnapshotPlan::Age age_for(EvictionPolicy policy) {
         case EvictionPolicy::volatile_lrm:
         case EvictionPolicy::allkeys_lru:
         case EvictionPolicy::volatile_lru: return SnapshotPlan::Age::idle;
+        case EvictionPolicy::allkeys_reuse:
+        case EvictionPolicy::volatile_reuse:
         case EvictionPolicy::allkeys_lfu:
         case EvictionPolicy::volatile_lfu: return SnapshotPlan::Age::frequency;
         default: return SnapshotPlan::Age::none;

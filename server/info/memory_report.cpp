@@ -45,7 +45,7 @@ MemoryReport memory_report(const Server& server) {
     out.read_views = server.keyspace.views.extra_bytes();
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
-                   out.cluster_links + out.read_views;
+                   out.cluster_links + out.read_views + server.keyspace.ages.reuse.memory_bytes();
     for (int i = 0; i < server.keyspace.count(); ++i) {
         const Database& db = server.keyspace.db(i);
         if (db.size() == 0) continue;

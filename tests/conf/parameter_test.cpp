@@ -144,7 +144,7 @@ TEST_CASE("parameter: one word of a list, and the first of two names is shown") 
     CHECK(Trial{"oom-score-adj"}.shown("relative") == "yes");
     CHECK(Trial{"maxmemory-policy"}.set("lru") ==
           "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, "
-          "allkeys-lru, allkeys-lfu, allkeys-random, noeviction, volatile-lrm, allkeys-lrm");
+          "allkeys-lru, allkeys-lfu, allkeys-random, noeviction, volatile-lrm, allkeys-lrm, volatile-reuse, allkeys-reuse");
     CHECK(Trial{"acl-pubsub-default"}.shown("allchannels") == "allchannels");
 }
 

@@ -45,7 +45,7 @@ def test_set_many_is_one_step(c):
     (("timeout", "1", "timeout", "2"), "ERR CONFIG SET failed (possibly related to argument 'timeout') - duplicate parameter"),
     (("maxmemory-policy", "none"), "ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - argument(s) must be "
      "one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, "
-     "noeviction" + ("" if IS_PEER else ", volatile-lrm, allkeys-lrm")),
+     "noeviction" + ("" if IS_PEER else ", volatile-lrm, allkeys-lrm, volatile-reuse, allkeys-reuse")),
     (("maxmemory", "10xb"), "ERR CONFIG SET failed (possibly related to argument 'maxmemory') - argument must be a memory value"),
     (("maxmemory-samples", "0"), "ERR CONFIG SET failed (possibly related to argument 'maxmemory-samples') - argument must be "
      "between 1 and 64 inclusive"),

@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Replays cache traces and compares the misses of the eviction policies of keel and Valkey.
+
+    tools/bench traces [--server BINARY] [--valkey BINARY] [--requests N] FORMAT:FILE...
+
+FORMAT is `text` (a key per line), `int32` or `int64` (binary keys). Files may be compressed with xz or gzip.
+
+Each access is a SET NX of 400 bytes, which uses the key or inserts it. Above its memory when empty, each server gets 500 bytes
+for each of 1 %, 5 % and 20 % of the distinct keys; sizes below 500 keys are skipped. The server's wall clock advances by a second
+for every 100 requests, because LRU cannot order the accesses within one second.
+"""
+import argparse
+import gzip
+import lzma
+import os
+import socket
+import statistics
+import struct
+import subprocess
+import tempfile
+from pathlib import Path
+
+from gate import ROOT
+from verify_speed import started
+
+BATCH = 100
+BYTES_PER_KEY = 500
+MIN_KEYS = 500
+SET = b"*4\r\n$3\r\nSET\r\n$12\r\nkey:%08d\r\n$400\r\n" + b"v" * 400 + b"\r\n$2\r\nNX\r\n"
+MISS, HIT = b"+OK\r\n", b"$-1\r\n"
+
+
+def read_trace(argument: str, limit: int) -> list[int]:
+    """The keys, numbered from 0 in the order of their first access."""
+    kind, _, path = argument.partition(":")
+    if kind not in ("text", "int32", "int64") or not os.path.isfile(path):
+        raise SystemExit("%s: expected text:FILE, int32:FILE or int64:FILE with an existing file" % argument)
+    data = Path(path).read_bytes()
+    data = lzma.decompress(data) if path.endswith(".xz") else gzip.decompress(data) if path.endswith(".gz") else data
+    width = 4 if kind == "int32" else 8
+    keys = data.splitlines()[:limit] if kind == "text" else [data[at:at + width] for at in range(0, len(data), width)[:limit]]
+    numbers: dict[bytes, int] = {}
+    return [numbers.setdefault(key, len(numbers)) for key in keys]
+
+
+class WallClock:
+    """Moves the clock of a server that was started with `environment`."""
+
+    def __init__(self, directory: str) -> None:
+        library, path = os.path.join(directory, "clock.so"), os.path.join(directory, "clock")
+        subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-o", library, os.path.join(ROOT, "tests/e2e/wall_clock.c")], check=True)
+        self._file = os.open(path, os.O_CREAT | os.O_WRONLY)
+        self.environment = {"LD_PRELOAD": library, "KEEL_TEST_CLOCK": path}
+
+    def set_ahead(self, seconds: int) -> None:
+        os.pwrite(self._file, struct.pack("=q", seconds), 0)
+
+
+def count_misses(connection: socket.socket, keys: list[int]) -> int:
+    connection.sendall(b"".join([SET % key for key in keys]))
+    replies = connection.recv(len(MISS) * len(keys), socket.MSG_WAITALL)
+    if replies.count(MISS) + replies.count(HIT) != len(keys):
+        raise SystemExit("unexpected replies: %r" % replies)
+    return replies.count(MISS)
+
+
+def replay(binary: str, policy: str, trace: list[int], capacity: int, clock: WallClock) -> int:
+    clock.set_ahead(0)
+    with started(binary, **clock.environment) as client:
+        with socket.create_connection(("127.0.0.1", client.info("server")["tcp_port"])) as connection:
+            count_misses(connection, [0] * BATCH)  # allocates the buffers of the connection
+            client.flushall()
+            client.config_set("maxmemory-policy", policy)
+            client.config_set("maxmemory", client.info("memory")["used_memory"] + capacity * BYTES_PER_KEY)
+            misses = 0
+            for first in range(0, len(trace), BATCH):
+                clock.set_ahead(first // BATCH)
+                misses += count_misses(connection, trace[first:first + BATCH])
+            return misses
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="tools/bench traces")
+    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--valkey", default=os.path.join(ROOT, "build", "peers", "valkey-server"), help="empty: only keel")
+    parser.add_argument("--requests", type=int, default=1_000_000, help="the most to read from each trace")
+    parser.add_argument("traces", nargs="+", metavar="FORMAT:FILE")
+    options = parser.parse_args(arguments)
+    columns = {"keel reuse": (options.server, "allkeys-reuse"), "keel LFU": (options.server, "allkeys-lfu")}
+    if options.valkey:
+        columns.update({"Valkey LRU": (options.valkey, "allkeys-lru"), "Valkey LFU": (options.valkey, "allkeys-lfu")})
+    print("%-24s %8s %12s" % ("misses relative to LRU", "keys", "LRU misses"), *("%11s" % name for name in columns))
+    rows = []
+    with tempfile.TemporaryDirectory(prefix="keel-bench-") as directory:
+        clock = WallClock(directory)
+        for argument in options.traces:
+            trace = read_trace(argument, options.requests)
+            for capacity in (len(set(trace)) * percent // 100 for percent in (1, 5, 20)):
+                if capacity < MIN_KEYS:
+                    continue
+                lru = replay(options.server, "allkeys-lru", trace, capacity, clock)
+                rows.append([replay(binary, policy, trace, capacity, clock) / lru for binary, policy in columns.values()])
+                print("%-24s %8d %10.1f %%" % (os.path.basename(argument), capacity, 100 * lru / len(trace)),
+                      *("%11.3f" % ratio for ratio in rows[-1]), flush=True)
+    print("%-46s" % ("geometric mean of %d cases" % len(rows)), *("%11.3f" % statistics.geometric_mean(one) for one in zip(*rows)))
+    print("%-46s" % "worst case", *("%11.3f" % max(one) for one in zip(*rows)))
+    return 0
