@@ -171,7 +171,9 @@ void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
         if (!moves || has(position.use, Use::not_key)) continue;
         if (deps_.keyspace.count() > 1 && writes_to_other_database(call, db)) keys.crosses_databases = true;
         ++(deps_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
-        if (lacks_linked_key(call, deps_.keyspace.db(db), name)) {
+        const Flag flags = deps_.scripting.flags_of(call);
+        const bool may_write = has(flags, Flag::write) || has(flags, Flag::may_replicate);
+        if (may_write && lacks_linked_key(call, deps_.keyspace.db(db), name)) {
             ++keys.missing;
             keys.has_several = true;
         }

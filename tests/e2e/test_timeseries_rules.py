@@ -117,10 +117,20 @@ def test_writes_are_refused_while_a_chain_is_on_two_nodes(start, keys):
             with (target if RAW in keys[:count] else source).client() as node:
                 for write in (["TS.ADD", RAW, chain.now + HOUR, 1], ["RENAME", RAW, RAW], ["EVAL", "return 1", 1, RAW]):
                     assert node.pipeline([["ASKING"], write])[1].code == "TRYAGAIN"
+                assert node.pipeline([["ASKING"], ["EVAL", "#!lua flags=no-writes\nreturn 1", 1, RAW]])[1] == 1
             assert c("TS.GET", RAW)[0] == chain.now
         assert call(source, *migrate_request(target.port, keys[-1:])) == "OK"
         chain.write(c)
         chain.check(c)
+
+
+def test_a_deleted_source_does_not_block_writes_during_a_migration(start):
+    source, target = cluster(start, 2)
+    with source.client() as c:
+        Chain(c)
+        assert c("DEL", RAW) == 1
+        open_slot(source, target, SLOT)
+        assert c("TS.ADD", KEYS[1], 5, 1) == 5
 
 
 def test_a_write_waits_for_the_migration_of_an_indirect_destination(start):

@@ -76,8 +76,8 @@ def test_copies_are_independent(c, kind):
     assert execute(c, kind.read, "renamed") == changed
 
 
-def test_a_write_keeps_the_ttl_and_the_key_expires(c, kind):
-    execute(c, kind.small + ";EXPIRE @ 1000;" + kind.write)
+def test_a_write_keeps_the_ttl_and_the_key_expires(c, c3, kind):
+    execute(c3, kind.small + ";EXPIRE @ 1000;" + kind.write)
     assert c("TTL", "k") > 0
     assert c("PEXPIRE", "k", 1) == 1
     wait_for(lambda: c("DBSIZE") == 0)

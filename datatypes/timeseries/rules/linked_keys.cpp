@@ -7,10 +7,11 @@ namespace keel::timeseries {
 
 namespace {
 
+bool is_rename(const Command& command) { return command.name().starts_with("rename"); }
+
 bool may_follow_links(const Command& command) {
-    if (command.is(Flag::readonly)) return false;
     const Group group = command.spec().group;
-    return group == Group::timeseries || group == Group::scripting || command.name().starts_with("rename");
+    return group == Group::timeseries || group == Group::scripting || is_rename(command);
 }
 
 const Series* peek_linked(const Database& db, Bytes key) {
@@ -34,7 +35,8 @@ void add_linked_keys(const Command& command, const Database& db, Bytes key, std:
     if (db.key_index() == nullptr || !may_follow_links(command)) return;
     const Series* const series = peek_linked(db, key);
     if (series == nullptr) return;
-    if (const auto source = series->source_key()) keys.push_back(*source);
+    const auto source = series->source_key();
+    if (source && (is_rename(command) || peek_linked(db, *source) != nullptr)) keys.push_back(*source);
     add_destination_keys(db, *series, 0, keys);
 }
 

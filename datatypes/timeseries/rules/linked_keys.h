@@ -15,8 +15,8 @@ class Database;
 
 namespace timeseries {
 
-// If `key` is a series and the command may follow its links, appends its source and all its direct and indirect
-// destinations, whether or not they exist. The names are valid until the next write.
+// If `key` is a series and the write command may follow its links, appends its source and all its direct and indirect
+// destinations. A missing key is included if the write would have changed it. The names are valid until the next write.
 void add_linked_keys(const Command& command, const Database& db, Bytes key, std::vector<Bytes>& keys);
 
 }  // namespace timeseries
