@@ -75,7 +75,7 @@ void Entry::write_value(char* at, const ValueRef& value) noexcept {
         }
         std::memmove(at, value.text.data(), length);  // an APPEND may hand in a part of this very entry
     }
-    store(raw(), static_cast<std::uint8_t>(code | (byte(0) & kAgeBit) | form << 4));
+    store(raw(), static_cast<std::uint8_t>(code | (byte(0) & kAgeBit) | unsigned{form} << 4));
 }
 
 bool Entry::overwrite(const ValueRef& value) noexcept {

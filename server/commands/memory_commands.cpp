@@ -61,7 +61,7 @@ void write_parts(const MemoryReport& report, MapReply& map) {
     map.integer("replication.backlog", report.backlog);
     map.integer("clients.slaves", report.clients_replica);
     map.integer("clients.normal", report.clients_normal);
-    map.integer("cluster.links", static_cast<std::int64_t>(report.cluster_links));
+    map.integer("cluster.links", report.cluster_links);
     map.integer("aof.buffer", report.log);
     map.integer("lua.caches", report.eval_scripts);
     map.integer("functions.caches", report.libraries);
