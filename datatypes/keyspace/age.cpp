@@ -31,7 +31,8 @@ std::uint32_t Ages::estimate_idle_seconds(std::uint32_t age) const noexcept {
 ReuseTracker::Stamp Ages::reuse_stamp(const Entry& entry) const noexcept {
     if (entry.age() >= kReuse) return entry.age() - kReuse;
     const std::uint32_t idle = reuse.idle_ticks(switch_stamp_) + idle_seconds(entry);
-    return reuse.stamp(reuses_for(frequency(entry)), std::min<std::uint32_t>(idle, UINT16_MAX));
+    const std::uint32_t reuses = (entry.age() & kLfu) == 0 ? 0 : reuses_for(frequency(entry));
+    return reuse.stamp(reuses, std::min<std::uint32_t>(idle, UINT16_MAX));
 }
 
 std::uint32_t Ages::on_insert(std::uint64_t hash) noexcept {

@@ -44,12 +44,19 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 
 UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
 
-[[gnu::noinline]] std::uint32_t first_counted_age(Keyspace& keyspace, std::uint64_t hash) {
-    if (!keyspace.ages.tracks_reuse()) return keyspace.ages.fresh();
+[[gnu::noinline]] std::uint32_t first_counted_age(Keyspace& keyspace, std::uint64_t hash, UnixMs deadline) {
+    const bool is_evictable = deadline != kNoDeadline || keyspace.ages.reuse_scope() == ReuseScope::all_keys;
+    if (!keyspace.ages.tracks_reuse() || !is_evictable) return keyspace.ages.fresh();
     // Counting the keys visits every database.
     const ReuseTracker& reuse = keyspace.ages.reuse;
     if (reuse.insertions_since_resize() >= static_cast<std::size_t>(keyspace.count())) keyspace.resize_reuse_tracker();
     return keyspace.ages.on_insert(hash);
+}
+
+// Under volatile-reuse, a key enters the cache when it gets a TTL. It keeps the reuses that it has.
+[[gnu::noinline]] void count_new_ttl(Keyspace& keyspace, Entry& entry, std::uint64_t hash) {
+    const std::uint32_t age = first_counted_age(keyspace, hash, entry.deadline());
+    if (ReuseTracker::reuses(age) > ReuseTracker::reuses(keyspace.ages.reuse_stamp(entry))) entry.set_age(age);
 }
 
 [[gnu::noinline]] void add_to_index(std::shared_ptr<KeyIndex>& index, Entry& entry) {
@@ -172,7 +179,7 @@ void Database::adopt(Entry* entry, std::uint64_t hash) {
 Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline) {
     if (existing == nullptr) {
         Entry* entry = Entry::make(key.text, deadline, value);
-        entry->set_age(home_.ages.lfu() ? first_counted_age(home_, key.hash) : home_.ages.fresh());
+        entry->set_age(home_.ages.lfu() ? first_counted_age(home_, key.hash, deadline) : home_.ages.fresh());
         adopt(entry, key.hash);
         return entry;
     }
@@ -190,6 +197,8 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     }
     Entry* entry = Entry::make(key.text, deadline, value);
     entry->set_age(existing->age());
+    if (home_.ages.reuse_scope() == ReuseScope::volatile_keys && !same_shape && deadline != kNoDeadline) [[unlikely]]
+        count_new_ttl(home_, *entry, key.hash);
     table_.replace(existing, entry, key.hash);
     expected.invalidate();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {

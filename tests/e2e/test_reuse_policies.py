@@ -116,3 +116,22 @@ def test_volatile_reuse_spares_keys_without_a_ttl(start):
         assert c("CONFIG", "SET", "maxmemory", 1) == "OK"
         assert c("SET", "k", 1).code == "OOM"
         wait_for(lambda: c("KEYS", "*") == [b"permanent"])
+
+
+def test_under_volatile_reuse_only_keys_that_get_a_ttl_advance_the_clock(start):
+    with start({"maxmemory-policy": "volatile-reuse"}).client() as c:
+        insert(c, ["k"])
+        c.pipeline(["SET", i, 1] for i in range(100))
+        assert c.pipeline([["GET", "k"], ["OBJECT", "FREQ", "k"]])[1] == 5
+        c.pipeline(["EXPIRE", i, 1000] for i in range(100))
+        assert c.pipeline([["GET", "k"], ["OBJECT", "FREQ", "k"]])[1] == 6
+        assert c.pipeline([["SET", "k", 1], ["EXPIRE", "k", 1000], ["OBJECT", "FREQ", "k"]])[2] == 6
+
+
+def test_keys_from_lru_get_no_advantage_over_new_keys(start):
+    with start({"maxmemory-policy": "allkeys-lru"}).client() as c:
+        scan(c, 3000)
+        assert c("CONFIG", "SET", "maxmemory-policy", "allkeys-reuse") == "OK"
+        limit_memory(c, 0)
+        insert(c, HOT)
+        assert c("EXISTS", *HOT) > 0.95 * len(HOT)
