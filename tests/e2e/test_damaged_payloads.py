@@ -10,6 +10,7 @@ import time
 import keel
 from keel import keel_only
 from resp import Error
+from value_types import TYPES, requests
 
 SECONDS = float(os.environ.get("KEEL_DAMAGE_SECONDS", "0"))
 PAYLOADS = 20_000
@@ -72,6 +73,7 @@ CHANGES = {
                ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"], ["XAUTOCLAIM", "k", "g", "d", "0", "0"], ["XPENDING", "k", "g"],
                ["XDEL", "k", "5-1"], ["XTRIM", "k", "MAXLEN", "1"]],
 }
+CHANGES.update({kind.name: requests(kind.read + ";" + kind.write, "k") for kind in TYPES.values() if kind.name not in CHANGES})
 
 
 @keel_only

@@ -100,7 +100,7 @@ TEST_CASE("time series queries: errors") {
         {"TS.RANGE a - + AGGREGATION min 1d TIMEZONE Mars", "unknown time zone 'Mars'"},
         {"TS.RANGE a - + ALIGN 2592000000 AGGREGATION min 1mo", "1 to 28"},
         {"TS.MRANGE - + AGGREGATION min 1 EMPTY FILTER t=x", "empty buckets"},
-        {"TS.MRANGE - + WITHLABELS", "missing FILTER"},
+        {"TS.MRANGE - + LATEST WITHLABELS", "missing FILTER"},
         {"TS.MRANGE - + FILTER t=x GROUPBY t REDUCE twa", "reducer"},
         {"TS.MRANGE - + AGGREGATION min,max 1 FILTER t=x GROUPBY t REDUCE sum", "multiple aggregators"},
         {"TS.NRANGE 3 a b - +", "number of arguments"},

@@ -85,13 +85,13 @@ TEST_CASE("keel-check-rdb: a good file, added up") {
     CHECK(outcome.says("[info] library of functions \"one\", 22 bytes\n"));
     CHECK(outcome.says("\n0                   3            1              3              42\n"));
     CHECK(outcome.says("\n99                  1            0              3              14\n"));
-    CHECK(outcome.says("\nstring   integer                     1            1              1              10\n"));
-    CHECK(outcome.says("\nlist     linkedlist                  1            0              3              14\n"));
+    CHECK(outcome.says("\nstring    integer                     1            1              1              10\n"));
+    CHECK(outcome.says("\nlist      linkedlist                  1            0              3              14\n"));
     // Sorted by size, the earlier first.
     CHECK(
-        outcome.says("             19              1        0  string   squeezed         \"squeezed\"\n"
-                     "             14              3       99  list     linkedlist       \"list\\xff\"\n"
-                     "             13              1        0  string   plain            \"plain\"\n"));
+        outcome.says("             19              1        0  string    squeezed         \"squeezed\"\n"
+                     "             14              3       99  list      linkedlist       \"list\\xff\"\n"
+                     "             13              1        0  string    plain            \"plain\"\n"));
     CHECK_FALSE(check(sample().file(), {.biggest = 1}).says("\"plain\""));
     CHECK_FALSE(check(sample().file(), {.biggest = 0}).says("biggest"));
 }
