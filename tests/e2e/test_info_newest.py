@@ -97,7 +97,7 @@ def test_resetstat_resets_the_sync_counters(start, node):
 
 
 def test_every_eviction_policy_is_reported_by_its_name(node):
-    policies = [scope + order for scope in ("allkeys-", "volatile-") for order in ("lru", "lfu", "lrm", "reuse", "random")]
+    policies = [scope + order for scope in ("allkeys-", "volatile-") for order in ("lru", "lfu", "lrm", "random")]
     with node.client() as c:
         for policy in [*policies, "volatile-ttl", "noeviction"]:
             assert c("CONFIG", "SET", "maxmemory-policy", policy) == "OK"

@@ -270,7 +270,7 @@ def test_a_connection_is_used_again(server, c, target):
     assert open_now >= 1
     assert migrate(c, target, "b") == "OK"
     assert connections() == before + 1  # that of INFO
-    assert kept(server) == open_now
+    assert 1 <= kept(server) <= open_now  # connections of earlier tests may time out meanwhile
 
 
 def test_a_kept_connection_that_was_closed_is_no_trouble(c, t, target):

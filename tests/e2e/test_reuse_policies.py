@@ -6,7 +6,7 @@ import pytest
 
 import clusters
 import group
-from keel import keel_only, plain_only, wait_for
+from keel import info_of, keel_only, plain_only, wait_for
 from slicing import stat
 
 pytestmark = keel_only
@@ -48,6 +48,7 @@ def hot_share_after_scan(c):
 @pytest.mark.parametrize("policy, survives", [("allkeys-reuse", True), ("volatile-reuse", True), ("allkeys-lru", False)])
 def test_a_scan(start, policy, survives):
     with start({"maxmemory-policy": policy}).client() as c:
+        assert info_of(c, "memory")["maxmemory_policy"] == policy
         warm_up(c)
         share = hot_share_after_scan(c)
         assert share > 0.95 if survives else share < 0.3
