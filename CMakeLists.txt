@@ -26,6 +26,7 @@ find_package(spdlog REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing>=2.2)
+pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd>=1.4.0)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8.0)
 find_package(absl REQUIRED)
 find_library(LZF lzf REQUIRED)
@@ -121,7 +122,7 @@ add_custom_command(OUTPUT ${KEEL_DASHBOARD_SOURCE}
 set(KEEL_JOINED_FOLDERS
   "protocol/base protocol/resp"
   "datatypes datatypes/core datatypes/encodings datatypes/keyspace datatypes/command"
-  "datatypes/digest datatypes/extension"
+  "datatypes/digest datatypes/extension datatypes/cold"
   "datatypes/json datatypes/json/commands"
   "datatypes/bloom datatypes/cuckoo"
   "datatypes/count_min datatypes/top_k datatypes/tdigest"
@@ -133,12 +134,12 @@ set(KEEL_JOINED_FOLDERS
   "server/debug server/info server/memory server/metrics server/observers"
   "server/acl server/audit server/core server/process server/session"
   "server/net server/clients"
-  "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless"
+  "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/bloom tests/datatypes/cuckoo"
   "tests/datatypes/count_min tests/datatypes/top_k tests/datatypes/tdigest"
   "tests/datatypes/command tests/datatypes/generic"
-  "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage"
+  "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage tests/server/tier"
   "tests/server/commands tests/server/debug tests/server/http tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
   "tools/cluster_tool tools/client"
   "tools tools/check_aof tools/check_rdb")
@@ -184,6 +185,9 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
       target_link_libraries(keel_datatypes INTERFACE $<LINK_ONLY:absl::time>)
       target_link_libraries(keel_datatypes PRIVATE ${RE2})
+    endif()
+    if(folder STREQUAL "persistence")
+      target_link_libraries(keel_persistence PRIVATE PkgConfig::ZSTD PkgConfig::URING)
     endif()
     if(folder STREQUAL "server")
       target_link_libraries(keel_server PUBLIC OpenSSL::SSL PkgConfig::URING)

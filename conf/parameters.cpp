@@ -12,6 +12,7 @@ const std::vector<Parameter>& parameters() {
         add_network_rows(rows);
         add_process_rows(rows);
         add_data_rows(rows);
+        add_tier_rows(rows);
         add_persistence_rows(rows);
         add_replication_rows(rows);
         add_cluster_rows(rows);

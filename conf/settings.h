@@ -31,6 +31,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "conf/settings/tier.h"
 #include "conf/settings/timeseries.h"
 #include "conf/settings/tls.h"
 
@@ -47,6 +48,7 @@ struct Settings {
     Encodings encodings;
     FilterSettings filters;
     TimeSeriesSettings timeseries;
+    TierSettings tier;
     Snapshot snapshot;
     Aof aof;
     Replication replication;

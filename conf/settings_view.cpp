@@ -16,6 +16,7 @@ SettingsView::SettingsView(const Settings& settings)
       encodings(settings.encodings),
       filters(settings.filters),
       timeseries(settings.timeseries),
+      tier(settings.tier),
       snapshot(settings.snapshot),
       aof(settings.aof),
       replication(settings.replication),

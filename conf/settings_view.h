@@ -19,6 +19,7 @@ struct Acl;
 struct Memory;
 struct Encodings;
 struct FilterSettings;
+struct TierSettings;
 struct TimeSeriesSettings;
 struct Snapshot;
 struct Aof;
@@ -46,6 +47,7 @@ struct SettingsView {
     const Encodings& encodings;
     const FilterSettings& filters;
     const TimeSeriesSettings& timeseries;
+    const TierSettings& tier;
     const Snapshot& snapshot;
     const Aof& aof;
     const Replication& replication;

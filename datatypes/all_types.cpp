@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "datatypes/bloom/type.h"
+#include "datatypes/cold/cold_value.h"
 #include "datatypes/core/type.h"
 #include "datatypes/count_min/families.h"
 #include "datatypes/cuckoo/type.h"
@@ -42,6 +43,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::json)] = &json::kOps;
     out[static_cast<std::size_t>(Type::bloom)] = &bloom::kOps;
     out[static_cast<std::size_t>(Type::cuckoo)] = &cuckoo::kOps;
+    out[static_cast<std::size_t>(Type::cold)] = &cold::kOps;
     return out;
 }();
 
@@ -57,6 +59,7 @@ std::span<const TypeOps* const> all_types() {
     static const std::vector<const TypeOps*> types = [] {
         std::vector<const TypeOps*> used(kByType.begin(), kByType.end());
         std::erase(used, nullptr);
+        std::erase(used, &cold::kOps);
         return used;
     }();
     return types;

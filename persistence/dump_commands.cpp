@@ -172,7 +172,7 @@ Status DumpCommands::restore(Context& cx) {
     if (past && cx.keyspace.due_keys == DueKeys::remove) {
         drop_restored(cx, key, existing, *value);
     } else {
-        const Type old_type = existing != nullptr ? existing->type() : value->type;
+        const Type old_type = existing != nullptr ? existing->logical_type() : value->type;
         Entry* entry = cx.db().put(key, existing, *value, deadline);
         set_age(cx, *entry, options);
         if (existing == nullptr) cx.appeared(key.text);

@@ -76,6 +76,7 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
         }
         const Request& request = parser_.request();
         if (may_wait && target_.must_wait(words_.view(request.first, request.count), db_)) [[unlikely]] {
+            look_ahead(input.substr(parsed));
             parsed -= parser_.consumed();
             taken.must_wait = true;
             break;
@@ -92,6 +93,20 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
     }
     pass_on(input, parsed);
     return parsed;
+}
+
+void StreamReader::look_ahead(Bytes input) {
+    constexpr int kCommands = 128;
+    RequestParser parser{no_limits()};
+    ArgumentList words;
+    int db = db_;
+    for (int i = 0; i < kCommands && parser.next(input, words) == RequestParser::Outcome::complete; ++i) {
+        input.remove_prefix(parser.consumed());
+        const std::span<const Bytes> command = words.view(parser.request().first, parser.request().count);
+        if (command.size() == 2 && equal_nocase(command[0], "select"))
+            db = static_cast<int>(parse_integer(command[1]).value_or(db));
+        if (command.empty() || !target_.look_ahead(command, db)) return;
+    }
 }
 
 // True: the command is none about data, and is not applied.

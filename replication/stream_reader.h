@@ -30,6 +30,8 @@ class StreamTarget : public Applier {
     [[nodiscard]] virtual bool may_wait() const { return false; }
     // The command, and all behind it, should be applied later.
     [[nodiscard]] virtual bool must_wait(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
+    // After must_wait(): one of the commands behind that one, whose values can be loaded meanwhile. False: no more.
+    [[nodiscard]] virtual bool look_ahead(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
 };
 
 // Whole commands that were applied.
@@ -84,6 +86,7 @@ class StreamReader {
     };
 
     std::size_t take_batch(Bytes input, Taken& taken);
+    void look_ahead(Bytes input);
     void add(const Request& request, std::size_t end);
     bool add_control(const Request& request, Bytes name);
     [[nodiscard]] bool is_transient(const Request& request, Bytes name) const;

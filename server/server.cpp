@@ -24,6 +24,7 @@
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/tasks.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -97,7 +98,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
               [this, untold = UntoldChanges{effects}]() mutable {
                   const std::uint64_t buffers = append_log.memory_bytes() + replicator.memory_bytes() +
                                                 clients.oversized().bytes() + keyspace.views.extra_bytes() +
-                                                (cluster ? cluster->transfers().buffer_bytes() : 0);
+                                                (cluster ? cluster->transfers().buffer_bytes() : 0) +
+                                                (tier ? tier->buffer_bytes() : 0);
                   return memory_against_limit(*scripting, buffers, untold.bytes()) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
@@ -108,6 +110,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       dispatcher(*this),
       clients(poller, dispatcher, settings, stats, clock, lazy_free),
       waiters(clients, dispatcher, clock),
+      key_gate(keyspace, settings, clients, waiters, clock),
       loading(clock, [this] { return loop.serve_meanwhile(); }),
       reclaimer({.settings = settings,
                  .clock = clock,
@@ -176,6 +179,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                        .pause = pause,
                        .executor = dispatcher,
                        .waiters = waiters,
+                       .key_gate = key_gate,
                        .role = role,
                        .loading = loading,
                        .blocking = blocking,
@@ -330,6 +334,13 @@ void Server::apply_settings() {
     call_recorder.update_thresholds();
 }
 
+Status Server::apply_tier_settings() {
+    KEEL_TRY(Tier::check_settings(settings));
+    if (!tier && settings.tier.mode != TierMode::off && !sentinel)
+        tier = std::make_unique<Tier>(keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); });
+    return tier ? tier->apply_settings() : Status{};
+}
+
 Status Server::rename_commands() {
     for (const auto& [from, to] : facts.renames) {
         if (registry.rename(from, to) || (equal_nocase(from, to) && registry.find(from) != nullptr)) continue;
@@ -344,6 +355,7 @@ Status Server::rename_commands() {
 void Server::reset_statistics() {
     stats.reset();
     keyspace.counters = {};
+    if (tier) tier->reset_counters();
     keyspace.views.forced_reads = 0;
     keyspace.expiry_lag.reset();
     lazy_free.reset_freed();

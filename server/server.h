@@ -31,6 +31,7 @@
 #include "server/clients/client_set.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/debug_switches.h"
+#include "server/core/key_gate.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
@@ -100,6 +101,7 @@ class ClusterNode;
 class CommandFamilies;
 class MetricsPort;
 class SentinelNode;
+class Tier;
 namespace script {
 struct Scripting;
 }
@@ -131,6 +133,7 @@ struct Server {
     Effects effects;
     RemovalEffects removals;
     Keyspace keyspace;
+    std::unique_ptr<Tier> tier;  // null until tier-mode is set; before all that holds its loads
     cluster::MigrationLedger slot_ledger;  // part of the dataset
     Evictor evictor;
     MemoryLimit memory_limit;
@@ -142,6 +145,7 @@ struct Server {
     Dispatcher dispatcher;
     ClientSet clients;
     Waiters waiters;
+    KeyGate key_gate;
     Loading loading;
     Reclaimer reclaimer;
     Blocking blocking;
@@ -186,6 +190,8 @@ struct Server {
 
     // Takes the settings that parts keep in a form of their own; after start and after every CONFIG SET.
     void apply_settings();
+    // The same for the tier, which it creates when it is first needed.
+    Status apply_tier_settings();
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

@@ -154,6 +154,7 @@ int serve(Config& config, ProcessFacts facts) {
     if (!pid_file) return fail_logged(pid_file.error().text());
     server.shutdown.set_pid_file(*std::move(pid_file));
     if (const Status opened = server.metrics_port->listen(); !opened) return fail_logged(opened.error().text());
+    if (const Status opened = server.apply_tier_settings(); !opened) return fail_logged(opened.error().text());
     follow_settings(server);
     log_notice("Server initialized");
     if (!server.sentinel) {

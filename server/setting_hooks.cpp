@@ -123,10 +123,14 @@ void apply_consistency_settings(Server& server) {
 }
 
 void follow_memory(Server& server) {
+    // First, so that a lower limit cools values instead of evicting them.
+    server.config.on_change(
+        {"maxmemory", "io-uring", "tier-mode", "tier-max-size", "tier-min-value", "tier-max-value", "tier-always"},
+        [&server] { return server.apply_tier_settings(); });
     server.config.on_change({"maxmemory"}, [&server]() -> Status {
         const std::uint64_t limit = server.settings.memory.max_bytes;
         const std::uint64_t used = used_memory();
-        if (limit == 0 || used <= limit) return {};
+        if (limit == 0 || used <= limit || server.evictor.waits_for_tier()) return {};
         log_warning(
             "WARNING: the new maxmemory value set via CONFIG SET ({}) is smaller than the current memory usage ({}). "
             "Keys will be evicted, or commands that take memory refused, as maxmemory-policy says.",

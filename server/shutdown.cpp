@@ -17,6 +17,7 @@
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -215,6 +216,7 @@ bool Shutdown::finish() {
     server_.audit.record_stop();
     server_.clients.drain(kLastWordsUs);
     server_.background.drain();
+    if (server_.tier) server_.tier->file().unlink();
     if (server_.sentinel) server_.sentinel->end();
     if (!pid_file_.empty()) {
         log_notice("Removing the pid file.");

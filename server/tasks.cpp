@@ -12,6 +12,7 @@
 #include "server/process/crash_report.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -58,7 +59,10 @@ void schedule_settle_tasks(Server& server) {
             server.waiters.expire_timeouts();
         },
         [&server](std::int64_t) { return std::min(server.blocking.next_look_us(), server.waiters.next_timeout_us()); });
-    scheduler.add_settle([&server] { server.snapshots.settle(); });
+    scheduler.add_settle([&server] {
+        server.snapshots.settle();
+        if (server.tier) server.tier->settle();
+    });
     scheduler.add_settle([&server] { server.tracking.broadcast(); });
     scheduler.add_settle(
         [&server] {
@@ -92,8 +96,20 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    scheduler.add_background([&reclaimer] { return reclaimer.evict(); },
-                             [&reclaimer](std::int64_t now_us) { return reclaimer.next_eviction_us(now_us); });
+    // One task with the tier, so that this costs nothing without one. Cooling comes before eviction.
+    scheduler.add_background(
+        [&server] {
+            if (server.tier) {
+                server.tier->work();
+                server.key_gate.work();
+            }
+            return server.reclaimer.evict();
+        },
+        [&server](std::int64_t now_us) {
+            const std::int64_t eviction_us = server.reclaimer.next_eviction_us(now_us);
+            if (!server.tier) return eviction_us;
+            return server.key_gate.has_work() ? now_us : std::min(eviction_us, server.tier->next_work_us(now_us));
+        });
     scheduler.add_background(
         [&server] {
             server.compaction.work(server.reclaimer.is_evicting());
@@ -157,6 +173,7 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] { server.audit.update_refusal(); });
     if (server.sentinel) return;
     scheduler.add_periodic([&server] {
+        if (server.tier) server.tier->cron();
         if (server.loading.active()) return;
         server.snapshots.cron();
         server.append_log.cron();

@@ -26,6 +26,7 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Network, clients and TLS", add_network_rows},
     {"Process, logging and access control", add_process_rows},
     {"Memory and encodings", add_data_rows},
+    {"Compression and the disk tier", add_tier_rows},
     {"Bloom and cuckoo filters", add_filter_rows},
     {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},

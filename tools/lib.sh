@@ -39,6 +39,7 @@ BUILD_NEEDS=(
     "Abseil                    | has_header absl/container/btree_map.h  | libabsl-dev"
     "OpenSSL headers           | has_header openssl/ssl.h               | libssl-dev"
     "liburing                  | has_header liburing.h                  | liburing-dev"
+    "zstd                      | has_header zstd.h                      | libzstd-dev"
     "liblzf                    | has_header liblzf/lzf.h lzf.h          | liblzf-dev"
     "RE2                       | has_header re2/re2.h                   | libre2-dev"
     "time zones (time series)  | test -e /usr/share/zoneinfo/Europe/Berlin | tzdata"
@@ -48,7 +49,6 @@ BUILD_NEEDS=(
 # Only keel-backup needs these.
 BACKUP_NEEDS=(
     "libcurl (keel-backup)     | has_header curl/curl.h                 | libcurl4-openssl-dev"
-    "zstd (keel-backup)        | has_header zstd.h                      | libzstd-dev"
     "pugixml (keel-backup)     | has_header pugixml.hpp                 | libpugixml-dev"
 )
 TEST_NEEDS=(

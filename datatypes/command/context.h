@@ -76,7 +76,7 @@ struct Context {
     // Call before a whole value of `type` replaces `existing`, which may be null.
     void overwrites(const Key& key, const Entry* existing, Type type) {
         if (publishes_overwrites() && existing != nullptr) [[unlikely]]
-            overwrote(db(), key.text, existing->type(), type);
+            overwrote(db(), key.text, existing->logical_type(), type);
     }
     // The same after the replacement: RENAME, COPY and RESTORE publish their own event first.
     [[gnu::noinline]] void overwrote(const Database& where, Bytes key, Type before, Type after) {

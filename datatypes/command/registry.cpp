@@ -170,6 +170,13 @@ Command::Command(const CommandSpec& spec, void* self, Command* parent, std::uint
 }
 
 void Command::derive_shortcuts() {
+    // Their key specs are Redis', which do not tell them from STRLEN or APPEND.
+    static constexpr Bytes kWithoutValue[] = {
+        "exists", "type",    "touch",    "watch",     "ttl",     "pttl",        "expiretime",      "pexpiretime",
+        "expire", "pexpire", "expireat", "pexpireat", "persist", "object|freq", "object|idletime", "object|tier",
+        "memory|usage"};
+    may_need_values_ = std::ranges::any_of(spec_->keys.all(), [](const KeySpec& key) { return needs_value(key.use); }) &&
+                       std::ranges::count(kWithoutValue, name()) == 0;
     has_collection_ = spec_->group != Group::string && spec_->group != Group::generic;
     names_members_ = spec_->syntax.find(spec_->group == Group::hash ? "field" : "member") != Bytes::npos;
     if (const auto keys = spec_->keys.all(); !has_collection_ && !keys.empty()) {

@@ -64,6 +64,8 @@ class Command {
     // Hints for prefetching, if the first key holds a string.
     [[nodiscard]] bool may_change_ttl() const { return may_change_ttl_; }
     [[nodiscard]] bool reads_string() const { return reads_string_; }
+    // False if it works on keys whose values are cold as on any other: it need not wait for them.
+    [[nodiscard]] bool may_need_values() const { return may_need_values_; }
     Status run(Context& cx) const { return spec_->run(cx, self_); }
     Status run_simple(Context& cx) const { return simple_handler_(cx); }
 
@@ -98,6 +100,7 @@ class Command {
     bool names_members_ = false;
     bool may_change_ttl_ = false;
     bool reads_string_ = false;
+    bool may_need_values_ = false;
     std::size_t simple_words_ = 0;  // the least; 0: it is not simple
     std::size_t simple_more_words_ = 0;
     Handler::Plain simple_handler_ = nullptr;

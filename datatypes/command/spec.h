@@ -206,6 +206,9 @@ constexpr bool has(Use set, Use one) {
     return (static_cast<std::uint16_t>(set) & static_cast<std::uint16_t>(one)) != 0;
 }
 
+// False if the key is only overwritten or removed.
+constexpr bool needs_value(Use use) { return has(use, Use::ro | Use::rw | Use::access) && !has(use, Use::not_key); }
+
 // Where keys stand in a request; the model is that of Redis' key specifications (begin_search, find_keys).
 struct KeySpec {
     Use use = Use::ro;

@@ -34,6 +34,7 @@ enum class Type : std::uint8_t {
     zset = 3,
     hash = 4,
     stream = 6,
+    cold = 7,  // any other type, serialized by the tier: see datatypes/cold/cold_value.h
     // Extension types, which Redis implements in modules. They share one type code in an entry.
     json = 8,
     timeseries,
@@ -54,6 +55,7 @@ constexpr bool is_indexed(Type type) { return type == Type::timeseries; }
 // Members of these may have deadlines of their own: their ops have next_deadline and remove_due.
 constexpr bool members_may_expire(Type type) { return type == Type::hash; }
 inline constexpr std::size_t kTypeCount = static_cast<std::size_t>(Type::tdigest) + 1;
+static_assert(kTypeCount <= 16, "a cold entry keeps the type in its four form bits");
 
 // How a string is held. Values up to `heap` are text; the rest are integers of that many bytes.
 enum class StringForm : std::uint8_t {

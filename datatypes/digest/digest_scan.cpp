@@ -10,6 +10,8 @@ namespace {
 // One visit reads this much of values outside their entries, and pins the rest.
 constexpr std::size_t kMaxVisitBytes = std::size_t{32} * 1024;
 constexpr std::size_t kMaxMeasuredAllocations = 256;
+constexpr std::size_t kPrefetchedKeys = 64;
+constexpr std::size_t kPrefetchedBytes = std::size_t{1} << 20;
 
 // Subtracts the size of the value from the budget, if it fits.
 bool fits_budget(const ValueRef& value, std::size_t& budget_bytes) {
@@ -53,18 +55,42 @@ void DigestScan::PinnedKey::finish() {
     owner_.pinned_.erase(position);
 }
 
-DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink) : salt_(salt), sink_(sink) {
+DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink)
+    : keyspace_(keyspace), salt_(salt), sink_(sink) {
     for (int db = 0; db < keyspace.count(); ++db) {
         if (keyspace.db(db).size() != 0) scans_.emplace_back(*this, keyspace.db(db));
     }
 }
 
 bool DigestScan::step() {
+    awaits_disk_ = false;
     if (!pinned_.empty())
         pinned_.front().step();
+    else if (cold_.size() >= kPrefetchedKeys || (!cold_.empty() && scans_.empty()))
+        step_cold();
     else if (!scans_.empty() && !scans_.front().scan.step())
         scans_.pop_front();
-    return !pinned_.empty() || !scans_.empty();
+    return !pinned_.empty() || !scans_.empty() || !cold_.empty();
+}
+
+void DigestScan::step_cold() {
+    cold::Store& store = *keyspace_.cold_store;
+    while (prefetched_ < std::min(cold_.size(), kPrefetchedKeys) && prefetched_bytes_ < kPrefetchedBytes) {
+        ColdKey& next = cold_[prefetched_++];
+        prefetched_bytes_ += next.value.stored_bytes();
+        if (next.value.is_on_disk()) next.load = store.prefetch(next.value, next.name);
+    }
+    ColdKey& first = cold_.front();
+    awaits_disk_ = first.load && !first.load->is_done;
+    if (awaits_disk_) return;
+    if (const Result<cold::LoadedValue> value = store.load(first.value, first.name))
+        digest_value(value->get(), first.chain).finish();
+    else
+        first.chain.add(hash_key(first.name));  // differs on each server, so the key is reported
+    sink_.add({first.db, first.name, first.name_hash, first.chain.value()});
+    --prefetched_;
+    prefetched_bytes_ -= first.value.stored_bytes();
+    cold_.pop_front();
 }
 
 void DigestScan::visit(const DatabaseScan& from, std::span<const Entry* const> entries) {
@@ -74,7 +100,10 @@ void DigestScan::visit(const DatabaseScan& from, std::span<const Entry* const> e
         if (!sink_.selects(name_hash)) continue;
         HashChain chain{name_hash};
         chain.add(entry->deadline());
-        if (const ValueRef value = entry->value(); fits_budget(value, budget_bytes)) {
+        if (entry->is_cold()) {
+            cold_.push_back(
+                {from.index, std::string{entry->key()}, name_hash, chain, cold::Ref{cold::View{entry->payload()}}});
+        } else if (const ValueRef value = entry->value(); fits_budget(value, budget_bytes)) {
             digest_value(value, chain).finish();
             sink_.add({from.index, entry->key(), name_hash, chain.value()});
         } else {

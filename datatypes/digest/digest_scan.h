@@ -12,10 +12,12 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <list>
 #include <optional>
 #include <string>
 
+#include "datatypes/cold/store.h"
 #include "datatypes/digest/digest_sink.h"
 #include "datatypes/digest/value_digest.h"
 #include "datatypes/keyspace/point_in_time_scan.h"
@@ -37,6 +39,8 @@ class DigestScan {
 
     // Returns false once the sink has all keys.
     bool step();
+    // step() can do nothing until the disk has returned a cold value.
+    [[nodiscard]] bool awaits_disk() const { return awaits_disk_; }
 
   private:
     struct DatabaseScan final : PointInTimeScan::Visitor {
@@ -69,12 +73,27 @@ class DigestScan {
         std::optional<Steps> steps_;
     };
 
-    void visit(const DatabaseScan& from, std::span<const Entry* const> entries);
+    struct ColdKey {
+        int db;
+        std::string name;
+        std::uint64_t name_hash;
+        HashChain chain;
+        cold::Ref value;
+        std::shared_ptr<const KeyLoad> load{};
+    };
 
+    void visit(const DatabaseScan& from, std::span<const Entry* const> entries);
+    void step_cold();
+
+    Keyspace& keyspace_;
     const std::uint64_t salt_;
     KeyDigestSink& sink_;
     std::list<DatabaseScan> scans_;  // unfinished ones
     std::list<PinnedKey> pinned_;
+    std::deque<ColdKey> cold_;
+    std::size_t prefetched_ = 0;  // of the first cold keys
+    std::size_t prefetched_bytes_ = 0;
+    bool awaits_disk_ = false;
 };
 
 }  // namespace keel

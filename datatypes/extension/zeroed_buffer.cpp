@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "conf/settings/memory.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/command/context.h"
 #include "datatypes/encodings/used_memory.h"
 
@@ -26,7 +27,9 @@ Status ZeroedBuffer::check_size(const Context& cx, std::uint64_t bytes) {
     if (bytes > kMaxBytes) return kBufferTooLarge;
     if (bytes <= kUncheckedBufferBytes || cx.caller->is_obeyed) return {};
     const Memory& limits = cx.settings.memory;
-    const std::uint64_t unevictable = limits.policy == EvictionPolicy::noeviction ? used_memory() : 0;
+    std::uint64_t unevictable = limits.policy == EvictionPolicy::noeviction ? used_memory() : 0;
+    if (const cold::Store* const tier = cx.keyspace.cold_store)
+        unevictable -= std::min(unevictable, tier->coolable_bytes());
     if (limits.max_bytes != 0 && unevictable + bytes > limits.max_bytes) return kBufferOverMaxmemory;
     // Untouched pages cost nothing yet, but loading a snapshot touches all of them.
     const std::uint64_t kept =

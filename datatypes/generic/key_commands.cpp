@@ -49,7 +49,7 @@ Status touch(Context& cx) {
 // TYPE key
 Status type(Context& cx) {
     const Entry* entry = cx.look(cx.next_key());
-    cx.reply().simple(entry == nullptr ? Bytes{"none"} : type_ops(entry->type()).name);
+    cx.reply().simple(entry == nullptr ? Bytes{"none"} : type_ops(entry->logical_type()).name);
     return {};
 }
 

@@ -26,7 +26,7 @@ Status reply_flag(Context& cx, bool value) {
 void apply_rename(Context& cx, const Key& from, Entry* entry, const Key& to, Entry* in_the_way) {
     const Type type = entry->type();
     const bool replaces = in_the_way != nullptr;
-    const Type old_type = replaces ? in_the_way->type() : type;
+    const Type old_type = replaces ? in_the_way->logical_type() : type;
     if (replaces) cx.db().erase(to, in_the_way, cx.keyspace.lazy_overwrite);
     entry = cx.db().move_to(from, entry, cx.db(), to);
     cx.appeared(to.text);
@@ -114,7 +114,7 @@ Status copy(Context& cx) {
     const ValueRef value = entry->value();
     const ValueRef second = type_ops(value.type).clone(value);
     const bool replaces = in_the_way != nullptr;
-    const Type old_type = replaces ? in_the_way->type() : value.type;
+    const Type old_type = replaces ? in_the_way->logical_type() : value.type;
     if (replaces) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
     target.put(to, nullptr, second, entry->deadline());
     cx.appeared(target, to.text);

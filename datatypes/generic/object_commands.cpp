@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "conf/settings/memory.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/command/context.h"
 #include "datatypes/command/help.h"
 #include "datatypes/generic/families.h"
@@ -85,6 +86,20 @@ Status freq(Context& cx) {
     return {};
 }
 
+// OBJECT TIER key
+Status tier_of_key(Context& cx) {
+    const Entry* const entry = look(cx);
+    if (entry == nullptr)
+        cx.reply().null();
+    else if (cold::is_on_disk(entry))
+        cx.reply().bulk("disk");
+    else if (entry->is_cold() && cold::View{entry->payload()}.codec() != cold::kUncompressedCodec)
+        cx.reply().bulk("compressed");
+    else
+        cx.reply().bulk("memory");
+    return {};
+}
+
 constexpr Bytes kTips[] = {"nondeterministic_output"};
 
 constexpr CommandSpec about_key(Bytes name, Handler run, Bytes since, Bytes summary) {
@@ -106,6 +121,7 @@ constexpr CommandSpec kSubcommands[] = {
     about_key("freq", freq, "4.0.0", "Returns the logarithmic LFU access counter of a key."),
     about_key("idletime", idletime, "2.2.3", "Returns the seconds since a key was last accessed."),
     about_key("refcount", refcount, "2.2.3", "Returns the reference count of a value."),
+    about_key("tier", tier_of_key, "0.1.0", "Returns where a value is kept: memory, compressed or disk."),
     help_row(Group::generic, "6.2.0"),
 };
 

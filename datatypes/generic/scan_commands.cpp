@@ -65,7 +65,7 @@ Page read_page(const Database& db, std::uint64_t cursor, const ScanOptions& opti
 }
 
 bool has_type(const Entry& entry, const std::optional<Bytes>& name) {
-    return !name || equal_nocase(type_ops(entry.type()).name, *name);
+    return !name || equal_nocase(type_ops(entry.logical_type()).name, *name);
 }
 
 // Keeps what is asked for. Entries stay where they are when others are removed, so those that are due can go at once.

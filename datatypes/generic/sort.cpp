@@ -98,13 +98,14 @@ Result<std::span<Item>> Sorting::run(Context& cx, const SortRequest& request, co
     }
     gather(value);
     if (request.alpha || request.unordered) {
-        weigh_by_text(cx, request);
+        KEEL_TRY(weigh_by_text(cx, request));
         return in_order(items_, window,
                         ByText{.descending = request.descending,
                                .all_bytes = request.destination.has_value(),
                                .ties_by_elements = value.type == Type::set && request.destination});
     }
-    if (!weigh_by_number(cx, request)) return errors::kScoresNotDouble;
+    KEEL_TRY(const bool are_numbers, weigh_by_number(cx, request));
+    if (!are_numbers) return errors::kScoresNotDouble;
     return in_order(items_, window, ByNumber{request.descending});
 }
 
@@ -131,7 +132,7 @@ void Sorting::gather(const ValueRef& value) {
     });
 }
 
-bool Sorting::weigh_by_number(Context& cx, const SortRequest& request) {
+Result<bool> Sorting::weigh_by_number(Context& cx, const SortRequest& request) {
     bool good = true;
     const auto weigh = [&good, logged = cx.args.logged()](Item& item, Bytes text) {
         const auto number = number_of(text, logged);
@@ -142,23 +143,24 @@ bool Sorting::weigh_by_number(Context& cx, const SortRequest& request) {
         for (Item& item : items_) weigh(item, item.element->bytes());
         return good;
     }
-    look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
+    KEEL_TRY(look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
         item.weight.number = 0;
         if (found) weigh(item, scratch_.assign(*found));  // a NUL behind it
-    });
+    }));
     return good;
 }
 
-void Sorting::weigh_by_text(Context& cx, const SortRequest& request) {
+Status Sorting::weigh_by_text(Context& cx, const SortRequest& request) {
     const bool plain = request.destination || collates_by_bytes();
     const auto comparable = [&](const Text* text) { return plain ? text : texts_.add_collated(*text); };
     if (!request.by || request.unordered) {
         for (Item& item : items_) item.weight.text = comparable(item.element);
-        return;
+        return {};
     }
-    look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
+    KEEL_TRY(look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
         item.weight.text = found ? comparable(texts_.add(*found)) : nullptr;
-    });
+    }));
+    return {};
 }
 
 }  // namespace keel::generic

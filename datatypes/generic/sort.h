@@ -56,8 +56,8 @@ class Sorting {
   private:
     void take(const ValueRef& value, Window window, bool descending);
     void gather(const ValueRef& value);
-    [[nodiscard]] bool weigh_by_number(Context& cx, const SortRequest& request);
-    void weigh_by_text(Context& cx, const SortRequest& request);
+    Result<bool> weigh_by_number(Context& cx, const SortRequest& request);
+    Status weigh_by_text(Context& cx, const SortRequest& request);
     void add(Bytes element) { items_.push_back({{.text = nullptr}, texts_.add(element)}); }
 
     TextPool texts_;

@@ -105,13 +105,13 @@ Status show(Context& cx, const SortRequest& request, std::span<Item> items) {
     BoundedReply bounded{cx, most_found_bytes()};
     Reply& reply = bounded.reply();
     reply.array(count);
-    look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
+    KEEL_TRY(look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
         if (!bounded.fits()) return;
         if (found)
             reply.bulk(*found);
         else
             reply.null();
-    });
+    }));
     return bounded.send();
 }
 
@@ -127,10 +127,10 @@ Result<std::vector<Bytes>> results(Context& cx, const SortRequest& request, std:
     out.reserve(count);
     const std::uint64_t most = cx.args.logged() ? UINT64_MAX : most_found_bytes();
     std::uint64_t bytes = 0;
-    look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
+    KEEL_TRY(look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
         bytes += found.value_or(Bytes{}).size();
         if (bytes <= most) out.push_back(texts.add(found.value_or(Bytes{}))->bytes());
-    });
+    }));
     if (bytes > most)
         return Error{fmt::format("ERR the list would be larger than {} bytes, the most that SORT stores", most)};
     return out;

@@ -5,6 +5,8 @@
 #include <array>
 
 #include "conf/settings/notifications.h"
+#include "datatypes/cold/store.h"
+#include "protocol/base/number.h"
 
 namespace keel::generic {
 
@@ -41,14 +43,13 @@ const Entry* read(Context& cx, const Key& key) {
     return entry;
 }
 
-void answer_from(Context& cx, const Pattern& pattern, const Entry* entry, Item& item, Answer answer) {
+void answer_from(Context& cx, const Pattern& pattern, const ValueRef& value, Item& item, Answer answer) {
     const auto show = [&](Bytes found) { answer(item, found); };
-    if (entry != nullptr && !pattern.has_field() && entry->is_string()) {
+    if (!pattern.has_field() && value.type == Type::string) {
         IntegerText scratch;
-        return show(entry->text(scratch));
+        return show(value.is_integer() ? Bytes{scratch.data(), write_integer(scratch.data(), value.integer)} : value.text);
     }
-    if (entry != nullptr && pattern.has_field()) {
-        const ValueRef value = entry->value();
+    if (pattern.has_field()) {
         const auto field = type_ops(value.type).field;
         // Nothing is due while old commands are replayed (DueKeys::show).
         const UnixMs now = cx.keyspace.due_keys == DueKeys::show ? UnixMs{-1} : cx.now();
@@ -59,7 +60,7 @@ void answer_from(Context& cx, const Pattern& pattern, const Entry* entry, Item& 
 
 }  // namespace
 
-void look_up(Context& cx, std::span<const Pattern> patterns, std::span<Item> items, Answer answer) {
+Status look_up(Context& cx, std::span<const Pattern> patterns, std::span<Item> items, Answer answer) {
     const auto& table = cx.db().table();
     std::array<std::string, kBatch> names;
     std::array<std::optional<Key>, kBatch> keys;
@@ -78,12 +79,17 @@ void look_up(Context& cx, std::span<const Pattern> patterns, std::span<Item> ite
             if (keys[i]) table.prefetch_item(keys[i]->hash);
         }
         for (std::size_t i = 0; i < count; ++i) {
-            if (pattern(i).is_element())
+            if (pattern(i).is_element()) {
                 answer(item(i), item(i).element->bytes());
-            else
-                answer_from(cx, pattern(i), keys[i] ? read(cx, *keys[i]) : nullptr, item(i), answer);
+            } else if (const Entry* const entry = keys[i] ? read(cx, *keys[i]) : nullptr) {
+                KEEL_TRY(const cold::LoadedValue value, cold::value_of(cx.keyspace, *entry));
+                answer_from(cx, pattern(i), value.get(), item(i), answer);
+            } else {
+                answer(item(i), std::nullopt);
+            }
         }
     }
+    return {};
 }
 
 }  // namespace keel::generic

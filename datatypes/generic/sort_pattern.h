@@ -57,6 +57,6 @@ class Pattern {
 using Answer = absl::FunctionRef<void(Item& item, std::optional<Bytes> found)>;
 
 // Looks all of them up, a batch of keys at a time so that the waits for memory overlap.
-void look_up(Context& cx, std::span<const Pattern> patterns, std::span<Item> items, Answer answer);
+Status look_up(Context& cx, std::span<const Pattern> patterns, std::span<Item> items, Answer answer);
 
 }  // namespace keel::generic

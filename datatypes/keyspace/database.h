@@ -94,6 +94,8 @@ class Database {
 
     // Lookups compare their key with this entry's before they search the table.
     ExpectedEntry expected;
+    // Unlike the index, it does not change with SWAPDB.
+    const std::uint32_t id;
 
     // Null if the database has had no key of an indexed type since the last flush.
     [[nodiscard]] const std::shared_ptr<KeyIndex>& key_index() const { return key_index_; }

@@ -7,7 +7,7 @@
 //       |          |        `- bit 7: has a deadline; bits 0-6: key length, 126: a u16 follows, 127: a u32 follows
 //       |          `- seconds of last access (LRU), or minutes and a counter (LFU): see age.h
 //       `- bits 0-2: Type; bit 3: belongs to the age; high half: form
-//          Type code 5 is an extension type, which the form identifies. Code 7 is reserved for values not in memory.
+//          Type code 5 is an extension type, which the form identifies. Code 7 is a cold value, likewise.
 //
 //     value, for strings:   text and edited: | length u8 (255: a u16 follows) | bytes |
 //                           integers:        1, 2, 3, 4, 6 or 8 bytes, little-endian, signed
@@ -74,6 +74,9 @@ class Entry {
     }
     [[nodiscard]] std::uint8_t form() const noexcept { return static_cast<std::uint8_t>(byte(0) >> 4); }
     [[nodiscard]] bool is_string() const noexcept { return (byte(0) & 7) == 0; }
+    [[nodiscard]] bool is_cold() const noexcept { return (byte(0) & 7) == static_cast<unsigned>(Type::cold); }
+    // The type that clients see, also while the value is cold.
+    [[nodiscard]] Type logical_type() const noexcept { return is_cold() ? static_cast<Type>(form()) : type(); }
 
     // 25 bits; the highest is the one in `kind`.
     [[nodiscard]] std::uint32_t age() const noexcept {

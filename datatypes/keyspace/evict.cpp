@@ -31,7 +31,7 @@ std::int64_t Evictor::slice_us() const {
 
 Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     if (!over_limit()) return Room::enough;
-    if (!may_evict()) return Room::none;
+    if (!may_evict()) return waits_for_tier() ? Room::coming : Room::none;
     constexpr int kBetweenClockReadings = 16;
     const std::int64_t start = clock_.steady_us();
     const std::uint64_t used_before = used_();

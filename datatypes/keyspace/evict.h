@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "conf/settings/memory.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/keyspace/keyspace.h"
 
 namespace keel {
@@ -55,6 +56,7 @@ class Evictor {
           used_(std::move(used)) {}
 
     [[nodiscard]] bool over_limit() const { return settings_.max_bytes != 0 && used_() > settings_.max_bytes; }
+    [[nodiscard]] std::uint64_t used_bytes() const { return used_(); }
     // Bytes up to maxmemory, which must be set.
     [[nodiscard]] std::uint64_t free_bytes() const { return settings_.max_bytes - std::min(settings_.max_bytes, used_()); }
     // Bytes above maxmemory, which must be set.
@@ -65,7 +67,11 @@ class Evictor {
     // Memory is above the limit, but will be within it once the background thread has freed what it was given.
     [[nodiscard]] bool waits_for_background() const {
         const std::uint64_t coming = keyspace_.bytes_being_freed();
-        return coming != 0 && used_() <= settings_.max_bytes + coming;
+        return (coming != 0 && used_() <= settings_.max_bytes + coming) || waits_for_tier();
+    }
+    // Values are being cooled in place of eviction.
+    [[nodiscard]] bool waits_for_tier() const {
+        return keyspace_.cold_store != nullptr && keyspace_.cold_store->is_making_room();
     }
     // Whether keys may go at all.
     [[nodiscard]] bool may_evict() const {

@@ -88,9 +88,10 @@ void KeySizes::count_some() {
         Counts& counts = fresh_[db_];
         for (const Entry* entry : batch_) {
             const std::uint64_t size = size_of(*entry);
-            fresh_big_keys_.offer(db, *entry, size);
-            if (entry->type() == Type::stream || is_extension(entry->type())) continue;
-            ++counts[static_cast<std::size_t>(entry->type())][class_of(size)];
+            if (!entry->is_cold()) fresh_big_keys_.offer(db, *entry, size);
+            const Type type = entry->logical_type();
+            if (type == Type::stream || is_extension(type)) continue;
+            ++counts[static_cast<std::size_t>(type)][class_of(size)];
         }
     }
     if (cursor_ == 0 && ++db_ == keyspace_.count()) end();

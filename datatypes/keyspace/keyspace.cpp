@@ -70,6 +70,7 @@ UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadli
 
 Database::Database(Keyspace& home, int index)
     : expected(home.last_version_),
+      id(static_cast<std::uint32_t>(index)),
       home_(home),
       index_(index),
       deadlines_(std::make_unique<KeyDeadlines<EntryTraits>>()),
@@ -516,6 +517,7 @@ void Keyspace::pause_resize(bool on) {
 
 void Keyspace::set_beside_child(bool on) {
     beside_child_ = on;
+    if (on) ++forks_;
     update_read_touching();
     pause_resize(on);
 }

@@ -23,6 +23,10 @@
 
 namespace keel {
 
+namespace cold {
+class Store;
+}
+
 // Who is told of keys that go by themselves. The entry is still in place during the call.
 class KeyspaceListener {
   public:
@@ -98,6 +102,7 @@ class Keyspace {
     // than most commands: tables are not rearranged, and what is only read keeps its age (as in Redis).
     void set_beside_child(bool on);
     [[nodiscard]] bool beside_child() const { return beside_child_; }
+    [[nodiscard]] std::uint64_t forks() const { return forks_; }
     // Whether looking up refreshes ages: off for clients with NO-TOUCH.
     void set_touching(bool on) { touching_ = on, touching_reads_ = on && reads_may_touch_; }
     // The LRM policies: only write commands refresh the age of a key.
@@ -115,6 +120,7 @@ class Keyspace {
     KeyspaceCounters counters;
     LagHistogram expiry_lag;
     ReadViewState views;
+    cold::Store* cold_store = nullptr;  // null while no value can be cold
 
   private:
     friend class Database;
@@ -129,6 +135,7 @@ class Keyspace {
 
     std::unique_ptr<SlotFilter> hidden_slots_;
     std::uint64_t flushes_ = 0;
+    std::uint64_t forks_ = 0;
     std::uint64_t last_version_ = 0;  // ExpectedEntry::version()
 
     LazyFree& lazy_free_;

@@ -99,11 +99,15 @@ bool Recorder::step() {
 }
 
 void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) {
-    const TapeWriter& out = current_.empty() ? tape_ : side_tape_;
+    TapeWriter& out = current_.empty() ? tape_ : side_tape_;
     const std::uint64_t enough_bytes = out.recorded_bytes() + kLargeValueBytes;
     for (const Entry* const entry : entries) {
         Result<rdb::SavedKey> key = rdb::describe_key(stream_.plan(), keyspace_.ages, from.index, *entry);
         if (!key) return stream_.abort(key.error());
+        if (entry->is_cold()) {
+            out.add_cold_key(*key, cold::View{entry->payload()}, *keyspace_.cold_store);
+            continue;
+        }
         const ValueRef value = entry->value();
         const bool large = value.payload != nullptr && is_large(value);
         if (large || (value.payload != nullptr && out.recorded_bytes() >= enough_bytes)) {

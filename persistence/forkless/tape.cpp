@@ -52,11 +52,18 @@ void TapeWriter::flush() {
     emit_(std::exchange(chunk_, {}));
 }
 
-void TapeWriter::begin_key(const rdb::SavedKey& key) {
-    char* const to =
-        put(TapeOp::key, sizeof(key.header) + 2 * kNumberBytes + key.name.size() + key.active_times.size());
+void TapeWriter::put_key(TapeOp op, const rdb::SavedKey& key) {
+    char* const to = put(op, sizeof(key.header) + 2 * kNumberBytes + key.name.size() + key.active_times.size());
     std::memcpy(to, &key.header, sizeof(key.header));
     commit(write_text(write_text(to + sizeof(key.header), key.name), key.active_times));
+}
+
+void TapeWriter::add_cold_key(const rdb::SavedKey& key, cold::View value, const cold::Store& store) {
+    put_key(TapeOp::cold, key);
+    if (!chunk_.cold_reader) chunk_.cold_reader = store.bulk_reader();
+    chunk_.cold_values.emplace_back(value);
+    chunk_.memory_bytes += sizeof(value) + (value.is_on_disk() ? 0 : value.stored_bytes());
+    if (chunk_.memory_bytes >= 4 * chunk_bytes_) flush();
 }
 
 void TapeWriter::end_value() { put(TapeOp::end_of_value, 0); }

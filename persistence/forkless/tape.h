@@ -14,18 +14,21 @@
 #include <memory>
 #include <vector>
 
+#include "datatypes/cold/store.h"
 #include "datatypes/core/serde.h"
 #include "persistence/rdb/snapshot_stream.h"
 
 namespace keel::forkless {
 
-enum class TapeOp : std::uint8_t { key, length, string, integer, squeezed, raw, block, end_of_value, end };
+enum class TapeOp : std::uint8_t { key, length, string, integer, squeezed, raw, block, cold, end_of_value, end };
 
 struct TapeChunk {
     std::unique_ptr<char[]> data;
     std::size_t size = 0;
     std::vector<BlockPtr>
         blocks;  // large strings, which are shared instead of copied; in the order of their operations
+    std::vector<cold::Ref> cold_values;  // likewise; the sink reads them
+    std::shared_ptr<const cold::BulkReader> cold_reader;
     std::size_t memory_bytes = 0;  // including the blocks
 };
 
@@ -35,7 +38,9 @@ class TapeWriter final : public Saver {
     TapeWriter(std::size_t chunk_bytes, std::function<void(TapeChunk)> emit)
         : chunk_bytes_(chunk_bytes), emit_(std::move(emit)) {}
 
-    void begin_key(const rdb::SavedKey& key);
+    void begin_key(const rdb::SavedKey& key) { put_key(TapeOp::key, key); }
+    // A key with its value.
+    void add_cold_key(const rdb::SavedKey& key, cold::View value, const cold::Store& store);
     void end_value();
     // Also flushes.
     void end_tape();
@@ -55,6 +60,7 @@ class TapeWriter final : public Saver {
     // Appends `op`, and returns where up to `most` more bytes go. commit() takes their end.
     char* put(TapeOp op, std::size_t most);
     void commit(const char* end) { chunk_.size = static_cast<std::size_t>(end - chunk_.data.get()); }
+    void put_key(TapeOp op, const rdb::SavedKey& key);
     void put_text(TapeOp op, Bytes text);
 
     const std::size_t chunk_bytes_;
@@ -69,12 +75,15 @@ class TapeReader {
   public:
     TapeReader() = default;
     explicit TapeReader(const TapeChunk& chunk)
-        : at_(chunk.data.get()), end_(at_ + chunk.size), block_(chunk.blocks.data()) {}
+        : at_(chunk.data.get()), end_(at_ + chunk.size), block_(chunk.blocks.data()), cold_(chunk.cold_values.data()) {}
+    // For operations without blocks and cold values.
+    explicit TapeReader(Bytes bytes) : at_(bytes.data()), end_(at_ + bytes.size()) {}
 
     [[nodiscard]] bool at_end() const { return at_ == end_; }
     [[nodiscard]] TapeOp next_op() { return static_cast<TapeOp>(*at_++); }
-    // After TapeOp::key. The name points into the chunk.
+    // After TapeOp::key or cold. The name points into the chunk.
     [[nodiscard]] rdb::SavedKey read_key();
+    [[nodiscard]] const cold::Ref& read_cold_value() { return *cold_++; }
     // After an operation of a value.
     void replay(TapeOp op, Saver& out);
 
@@ -85,6 +94,7 @@ class TapeReader {
     const char* at_ = nullptr;
     const char* end_ = nullptr;
     const BlockPtr* block_ = nullptr;
+    const cold::Ref* cold_ = nullptr;
 };
 
 }  // namespace keel::forkless

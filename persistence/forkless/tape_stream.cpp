@@ -4,9 +4,46 @@
 #include <chrono>
 #include <utility>
 
+#include "persistence/rdb/cold_keys.h"
 #include "protocol/base/check.h"
 
 namespace keel::forkless {
+
+namespace {
+
+// Collects cold keys, so that their values are read in parallel.
+class ColdBatch {
+  public:
+    void add(const rdb::SavedKey& key, const cold::Ref& value, const std::shared_ptr<const cold::BulkReader>& reader) {
+        if (!reader_) reader_ = reader;
+        keys_.push_back({key.header, std::string{key.name}, value});
+        bytes_ += sizeof(ColdKey) + key.name.size() + (value.is_on_disk() ? 0 : value.stored_bytes());
+    }
+    [[nodiscard]] bool is_full() const { return bytes_ >= kMaxBytes; }
+
+    Status flush(rdb::SnapshotStream::KeyVisitor visit) {
+        if (std::exchange(bytes_, 0) == 0) return {};
+        const std::vector<ColdKey> keys = std::exchange(keys_, {});
+        std::vector<cold::View> values;
+        values.reserve(keys.size());
+        for (const ColdKey& key : keys) values.push_back(key.value);
+        const auto key_at = [&keys](std::size_t i) { return rdb::SavedKey{keys[i].header, keys[i].name}; };
+        return rdb::each_cold_key(*reader_, values, key_at, visit);
+    }
+
+  private:
+    static constexpr std::size_t kMaxBytes = std::size_t{128} * 1024;
+    struct ColdKey {
+        rdb::SavedKey::Header header;
+        std::string name;
+        cold::Ref value;
+    };
+    std::shared_ptr<const cold::BulkReader> reader_;
+    std::vector<ColdKey> keys_;
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace
 
 void TapeStream::push(TapeChunk chunk) {
     if (is_aborted()) return;
@@ -53,13 +90,28 @@ Status TapeStream::each_key(KeyVisitor visit) {
     };
     std::string name;  // the value may continue in another chunk
     std::uint64_t keys = 0;
-    for (auto op = next_op(); op && op != TapeOp::end; op = next_op()) {
-        KEEL_CHECK(op == TapeOp::key);
-        rdb::SavedKey key = reader_.read_key();
-        key.name = name.assign(key.name);
-        KEEL_TRY(visit(key, save_value));
+    const auto show = [&](const rdb::SavedKey& key, SaveValue save) -> Status {
+        KEEL_TRY(visit(key, save));
         keys_read_.store(++keys, std::memory_order_relaxed);
         if (const std::int64_t delay_us = plan().delay_after_us(keys); delay_us != 0) sleep(delay_us);
+        return {};
+    };
+    ColdBatch cold_keys;
+    for (auto op = next_op(); op && op != TapeOp::end; op = next_op()) {
+        KEEL_CHECK(op == TapeOp::key || op == TapeOp::cold);
+        rdb::SavedKey key = reader_.read_key();
+        if (op == TapeOp::key) {
+            key.name = name.assign(key.name);
+            KEEL_TRY(show(key, save_value));
+            continue;
+        }
+        cold_keys.add(key, reader_.read_cold_value(), chunk_.cold_reader);
+        if (cold_keys.is_full()) {
+            KEEL_TRY(cold_keys.flush(show));
+        }
+    }
+    if (!is_aborted()) {
+        KEEL_TRY(cold_keys.flush(show));
     }
     consumed_bytes_ += std::exchange(chunk_, {}).memory_bytes;
     return status();

@@ -8,6 +8,7 @@
 #include <limits>
 #include <thread>
 
+#include "datatypes/cold/store.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/extension/module_format.h"
 #include "datatypes/keyspace/lazy_free.h"
@@ -337,6 +338,7 @@ Status SnapshotLoader::settle() {
         db_->adopt(one.entry, one.hash);
         --waiting_count_;
     }
+    if (keyspace_.cold_store != nullptr) keyspace_.cold_store->make_room_now();
     return {};
 }
 

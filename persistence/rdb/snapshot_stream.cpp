@@ -10,6 +10,7 @@
 #include "conf/settings/memory.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
+#include "persistence/rdb/cold_keys.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -115,7 +116,7 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
 Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db, const Entry& entry) {
     const ValueRef value = entry.value();
     const RdbDialect dialect = plan.dialect ? *plan.dialect : dialect_for(plan.form, value);
-    const Result<RdbTag> tag = type_ops(value.type).tag(value, dialect);
+    const Result<RdbTag> tag = entry.is_cold() ? RdbTag::string : type_ops(value.type).tag(value, dialect);
     if (!tag) return Error{fmt::format("key {}: {}", user_data(quoted(entry.key())), tag.error().text())};
     SavedKey key{.header = {.deadline = entry.deadline(), .age = 0, .db = db, .version = dialect.version, .tag = *tag},
                  .name = entry.key()};
@@ -128,11 +129,8 @@ Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db
 Status KeyspaceStream::each_key(KeyVisitor visit) {
     constexpr std::uint64_t kTellEach = 1024;
     std::uint64_t keys = 0;
-    const auto show = [&](int db, const Entry& entry) -> Status {
-        const Result<SavedKey> key = describe_key(plan(), keyspace_.ages, db, entry);
-        if (!key) return key.error();
-        KEEL_TRY(visit(*key,
-                       [&](Saver& out) { type_ops(entry.type()).save(entry.value(), key->header.tag, out).finish(); }));
+    const auto show = [&](const SavedKey& key, SaveValue save_value) -> Status {
+        KEEL_TRY(visit(key, save_value));
         if (++keys % kTellEach == 0 && tell_) tell_(kTellEach);
         if (const std::int64_t delay_us = plan().delay_after_us(keys); delay_us != 0)
             std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
@@ -140,12 +138,47 @@ Status KeyspaceStream::each_key(KeyVisitor visit) {
     };
     for (const SnapshotPlan::DatabaseSize& database : plan().databases) {
         Status status;
+        std::size_t cold_keys = 0;
         each_entry(keyspace_.db(database.db), plan().slots, [&](const Entry& entry) {
-            if (status) status = show(database.db, entry);
+            cold_keys += entry.is_cold() ? 1 : 0;
+            if (!status || entry.is_cold()) return;
+            const Result<SavedKey> key = describe_key(plan(), keyspace_.ages, database.db, entry);
+            const auto save = [&](Saver& out) {
+                type_ops(entry.type()).save(entry.value(), key->header.tag, out).finish();
+            };
+            status = key ? show(*key, save) : Status{key.error()};
         });
         KEEL_TRY(std::move(status));
+        if (cold_keys != 0) {
+            KEEL_TRY(each_cold_key_of(database.db, cold_keys, show));
+        }
     }
     if (tell_) tell_(keys % kTellEach);
+    return {};
+}
+
+// Each pass over the table takes the keys of some segments of the log. So the log is read in long runs, and the list
+// takes only a few bytes per key.
+Status KeyspaceStream::each_cold_key_of(int db, std::size_t count, KeyVisitor visit) {
+    constexpr std::size_t kKeysPerPass = 65'536;
+    constexpr std::size_t kMaxPasses = 12;
+    const std::size_t passes = std::min(count / kKeysPerPass + 1, kMaxPasses);
+    std::vector<const Entry*> entries;
+    std::vector<cold::View> values;
+    const auto key_at = [&](std::size_t index) { return *describe_key(plan(), keyspace_.ages, db, *entries[index]); };
+    for (std::size_t pass = 0; pass < passes; ++pass) {
+        std::size_t blobs = 0;
+        each_entry(keyspace_.db(db), plan().slots, [&](const Entry& entry) {
+            if (!entry.is_cold()) return;
+            const cold::View value{entry.payload()};
+            if ((value.is_on_disk() ? value.location().segment() : blobs++) % passes != pass) return;
+            entries.push_back(&entry);
+            values.push_back(value);
+        });
+        KEEL_TRY(each_cold_key(*keyspace_.cold_store->bulk_reader(), values, key_at, visit));
+        entries.clear();
+        values.clear();
+    }
     return {};
 }
 

@@ -80,7 +80,7 @@ struct SavedKey {
     std::string active_times{};  // of a stream's consumers, if `tag` cannot hold them
 };
 
-// The error names the key.
+// The error names the key. The tag of a cold value is known only when it is read.
 [[nodiscard]] Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db, const Entry& entry);
 
 class SnapshotStream {
@@ -116,6 +116,8 @@ class KeyspaceStream final : public SnapshotStream {
     Status each_key(KeyVisitor visit) override;
 
   private:
+    Status each_cold_key_of(int db, std::size_t count, KeyVisitor visit);
+
     const Keyspace& keyspace_;
     KeysWritten tell_;
 };

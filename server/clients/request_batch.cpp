@@ -227,6 +227,7 @@ void RequestBatch::run() {
         running_ = nullptr;
         deps_.write_queue.add(*connection);
         if (ran == Ran::parked) [[unlikely]] {
+            look_ahead(*connection);
             take_back(*connection, running_index());
             continue;
         }
@@ -253,6 +254,12 @@ bool RequestBatch::run_before(Bytes rest) {
     rest_ = rest;
     run();
     return std::exchange(rest_, std::nullopt).has_value();
+}
+
+[[gnu::noinline]] void RequestBatch::look_ahead(const Connection& connection) {
+    for (const Item& later : std::span{items_}.subspan(running_index() + 1)) {
+        if (later.connection == &connection && !deps_.dispatcher.look_ahead(connection, later.call)) return;
+    }
 }
 
 // Returns the connection's requests, from index `from` on, to the front of its pending input.

@@ -105,6 +105,7 @@ class RequestBatch {
     void keep_rest(Connection& connection, Bytes rest);
     void prepare();
     bool run_before(Bytes rest);
+    void look_ahead(const Connection& connection);
     void take_back(Connection& connection, std::size_t from);
     void postpone(std::size_t from);
     [[nodiscard]] std::size_t running_index() const { return static_cast<std::size_t>(running_item_ - items_.data()); }

@@ -82,7 +82,7 @@ std::vector<Bytes> scan_slots(const Database& db, const cluster::Nodes& nodes, c
     std::int64_t seen = 0;
     const auto visit = [&](const Entry& entry) {
         ++seen;
-        const bool has_type = !options.type || equal_nocase(type_ops(entry.type()).name, *options.type);
+        const bool has_type = !options.type || equal_nocase(type_ops(entry.logical_type()).name, *options.type);
         if (has_type && options.matches(entry.key()) && !db.due(entry)) keys.push_back(entry.key());
     };
     for (std::int64_t steps = 0; seen < options.count && steps / kStepsPerKey < options.count;) {

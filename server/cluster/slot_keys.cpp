@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 
@@ -30,6 +31,7 @@ std::uint64_t estimate_slot_memory(const Keyspace& keyspace, unsigned slot, std:
                 if (seen == samples) return;
                 ++seen;
                 bytes += entry.allocated_bytes() + estimated_bytes(entry.value());
+                if (cold::is_on_disk(&entry)) bytes += cold::View{entry.payload()}.stored_bytes();
             });
         } while (cursor != 0 && seen < samples);
         total += bytes * keys / std::max<std::uint64_t>(seen, 1) + db.table().memory_bytes() * keys / db.size();

@@ -160,7 +160,8 @@ std::uint64_t SlotTransfers::buffer_bytes() const {
 Status SlotTransfers::check_memory(std::uint64_t bytes) const {
     if (deps_.settings.memory.max_bytes == 0) return {};
     const bool may_evict = deps_.evictor.may_evict();
-    const std::uint64_t free = deps_.evictor.free_bytes();
+    const cold::Store* const tier = deps_.keyspace.cold_store;
+    const std::uint64_t free = deps_.evictor.free_bytes() + (tier != nullptr ? tier->spare_bytes() : 0);
     const bool evicts = may_evict && deps_.settings.cluster.slot_import_evicts;
     // Imported keys cannot be evicted. A larger import could evict all other keys, and then still fail.
     if (bytes <= free || (evicts && bytes <= deps_.settings.memory.max_bytes / 2)) return {};

@@ -8,11 +8,13 @@
 #include <algorithm>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/list/families.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/debug/digest.h"
 #include "server/debug/populate.h"
+#include "server/debug/tier_faults.h"
 #include "server/server.h"
 
 namespace keel {
@@ -86,6 +88,9 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
          "Matches the pattern with so many letters a."},
         {"STRINGMATCH-TEST", 0, 0, &C::string_match_test, "", "Matches random patterns with random texts."},
         {"STRUCTSIZE", 0, 0, &C::struct_size, "", "Sizes of structures in bytes."},
+        {"TIER-FAULT", 1, 3, &C::tier_fault,
+         "<READ-DELAY|WRITE-DELAY> <ms> | <FAIL-READS|FAIL-WRITES> <skip> <count> | SPACE <bytes> | THREADS <0|1> | RESET",
+         "Makes the disk tier slow, failing or full."},
         {"HELP", 0, 0, &C::help, "", "Prints this help."},
     };
     return kTable;
@@ -159,7 +164,8 @@ std::string describe_table(std::size_t slots, std::size_t elements, std::size_t 
 Status DebugCommands::object(Context& cx) {
     const Entry* entry = cx.db().peek(Key{cx.args.next<Bytes>()});
     if (entry == nullptr) return errors::kNoSuchKey;
-    const ValueRef value = entry->value();
+    KEEL_TRY(const cold::LoadedValue loaded, cold::value_of(cx.keyspace, *entry));
+    const ValueRef& value = loaded.get();
     const TypeOps& ops = type_ops(value.type);
     const std::size_t length = value.type == Type::string ? serialized_length(value) : ops.memory(value, 0);
     std::string text = fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
@@ -180,7 +186,8 @@ Status DebugCommands::object(Context& cx) {
 Status DebugCommands::sds_length(Context& cx) {
     const Entry* entry = cx.db().peek(Key{cx.args.next<Bytes>()});
     if (entry == nullptr) return errors::kNoSuchKey;
-    const ValueRef value = entry->value();
+    KEEL_TRY(const cold::LoadedValue loaded, cold::value_of(cx.keyspace, *entry));
+    const ValueRef& value = loaded.get();
     if (value.type != Type::string || value.is_integer()) return Error{"ERR Not an sds encoded string."};
     const auto* block = static_cast<const Block*>(value.payload);
     const std::size_t spare = block == nullptr ? 0 : block->capacity - block->size;
@@ -249,6 +256,13 @@ Status DebugCommands::load_log(Context& cx) {
     return {};
 }
 
+// TIER-FAULT kind [argument ...]
+Status DebugCommands::tier_fault(Context& cx) {
+    KEEL_TRY(inject_tier_fault(server_.tier.get(), cx.args));
+    cx.reply().ok();
+    return {};
+}
+
 // DIGEST
 Status DebugCommands::digest(Context& cx) {
     cx.reply().simple(digest_of(cx.keyspace).hex());
@@ -261,7 +275,7 @@ Status DebugCommands::digest_value(Context& cx) {
     cx.reply().array(keys.size());
     for (const Bytes key : keys) {
         Digest digest;
-        if (const Entry* entry = cx.db().peek(Key{key})) digest.add_value(*entry);
+        if (const Entry* entry = cx.db().peek(Key{key})) digest.add_value(cx.keyspace, *entry);
         cx.reply().simple(digest.hex());
     }
     return {};

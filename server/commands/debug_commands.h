@@ -58,6 +58,7 @@ class DebugCommands {
     Status protocol(Context& cx);
     Status string_match(Context& cx);
     Status string_match_test(Context& cx);
+    Status tier_fault(Context& cx);
     Status struct_size(Context& cx);
     Status allocator_number(Context& cx);
     Status allocator_text(Context& cx);

@@ -4,6 +4,8 @@
 #include <fmt/core.h>
 #include <openssl/sha.h>
 
+#include "datatypes/cold/store.h"
+
 namespace keel {
 
 namespace {
@@ -49,8 +51,10 @@ void Digest::unordered(std::initializer_list<Bytes> pieces) {
     add(member.bytes());
 }
 
-void Digest::add_value(const Entry& entry) {
-    const ValueRef value = entry.value();
+void Digest::add_value(const Keyspace& keyspace, const Entry& entry) {
+    const Result<cold::LoadedValue> loaded = cold::value_of(keyspace, entry);
+    if (!loaded) return mix(loaded.error().text());
+    const ValueRef& value = loaded->get();
     mix(static_cast<std::uint32_t>(value.type));
     type_ops(value.type).digest(value, *this);
     if (entry.has_deadline()) add("!!expire!!");
@@ -68,10 +72,10 @@ Digest digest_of(const Keyspace& keyspace) {
         const Database& db = keyspace.db(i);
         if (db.size() == 0) continue;
         all.mix(static_cast<std::uint32_t>(i));
-        db.each([&all](const Entry& entry) {
+        db.each([&](const Entry& entry) {
             Digest key;
             key.mix(entry.key());
-            key.add_value(entry);
+            key.add_value(keyspace, entry);
             all.add(key.bytes());
         });
     }

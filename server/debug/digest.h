@@ -30,8 +30,8 @@ class Digest final : public DigestSink {
     void add(Bytes bytes);
     void mix(Bytes bytes);
     void mix(std::uint32_t number);
-    // The value of an entry with its deadline.
-    void add_value(const Entry& entry);
+    // The value of an entry with its deadline. An unreadable cold value counts as its error.
+    void add_value(const Keyspace& keyspace, const Entry& entry);
 
     void ordered(Bytes piece) override { mix(piece); }
     void unordered(std::initializer_list<Bytes> pieces) override;

@@ -29,6 +29,7 @@ constexpr Section kSections[] = {
     {"server", "Server", Shown::usually, info::server, true},
     {"clients", "Clients", Shown::usually, info::clients, true},
     {"memory", "Memory", Shown::usually, info::memory},
+    {"tier", "Tier", Shown::if_all, info::tiers},
     {"persistence", "Persistence", Shown::usually, info::persistence},
     {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},

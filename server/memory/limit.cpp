@@ -17,6 +17,10 @@ constexpr int kKeysOfSmallExcess = 16;
 Room MemoryLimit::ask() {
     if (!evictor_.over_limit()) [[likely]]
         return closing_holes_() ? Room::coming : Room::enough;
+    if (evictor_.waits_for_tier()) {
+        note(Room::coming);
+        return Room::coming;
+    }
     // Most of the work is for the end of the turn: the time of commands is that of all clients.
     const std::int64_t left_us = evictor_.slice_us() / 10 - spent_us_;
     const bool is_small = spent_us_ < evictor_.slice_us() && waiting_.empty() &&

@@ -15,6 +15,7 @@
 #include "server/metrics/catalog/prometheus.h"
 #include "server/metrics/catalog/replication.h"
 #include "server/metrics/catalog/stats.h"
+#include "server/metrics/catalog/tier.h"
 #include "server/metrics/metric.h"
 
 namespace keel {
@@ -23,6 +24,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## server", "", catalog::kServer},
     {"## clients", "", catalog::kClients},
     {"## memory", "", catalog::kMemory},
+    {"## tier", "See [More data than memory](../guides/tiering.md).", catalog::kTier},
     {"## persistence", "", catalog::kPersistence},
     {"## threads", "", catalog::kThreads},
     {"## stats", "", catalog::kStats},

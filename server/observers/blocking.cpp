@@ -167,7 +167,7 @@ Blocking::Waiter* Blocking::next_for(const Queue& queue, std::uint64_t behind_ti
     if (entry == nullptr && queue.gone_waiters == 0) return nullptr;
     for (auto at = queue.waiters.upper_bound(behind_ticket); at != queue.waiters.end(); ++at) {
         Waiter* waiter = at->second;
-        const bool wanted = entry != nullptr && entry->type() == waiter->type;
+        const bool wanted = entry != nullptr && entry->logical_type() == waiter->type;
         if (wanted || waiter->also_when_gone) return waiter;
     }
     return nullptr;

@@ -20,6 +20,7 @@ class Dialer;
 class Effects;
 class Executor;
 class SnapshotSource;
+class KeyGate;
 class Keyspace;
 class Loading;
 class Migrations;
@@ -56,6 +57,7 @@ struct ReplicationDependencies {
     Pause& pause;
     Executor& executor;
     Waiters& waiters;
+    KeyGate& key_gate;
     Role& role;
     Loading& loading;
     Blocking& blocking;

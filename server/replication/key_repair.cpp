@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conf/settings/snapshot.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -58,7 +59,9 @@ std::vector<std::string> repair_command(const ReplicationDependencies& deps, con
     // An expired key counts until the primary deletes it.
     const Entry* const entry = deps.keyspace.db(key.db).table().find(key.name, hash_key(key.name));
     if (entry == nullptr) return {"UNLINK", key.name};
-    const std::optional<std::string> payload = repair_payload(deps, entry->value());
+    const Result<cold::LoadedValue> value = cold::value_of(deps.keyspace, *entry);
+    if (!value) return {};
+    const std::optional<std::string> payload = repair_payload(deps, value->get());
     if (!payload) return {};
     const UnixMs expiry = entry->has_deadline() ? std::max<UnixMs>(entry->deadline(), 1) : 0;
     return {"RESTORE", key.name, std::to_string(expiry), *payload, "REPLACE", "ABSTTL"};

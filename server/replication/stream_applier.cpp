@@ -11,6 +11,7 @@
 #include "protocol/base/log.h"
 #include "replication/node.h"
 #include "server/core/executor.h"
+#include "server/core/key_gate.h"
 #include "server/core/role.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
@@ -43,23 +44,42 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
     return outcome;
 }
 
-bool StreamApplier::may_wait() const { return deps_.keyspace.views.databases != 0 && allows_waiting_; }
+bool StreamApplier::may_wait() const {
+    return (deps_.keyspace.views.databases != 0 || deps_.keyspace.cold_store != nullptr) && allows_waiting_;
+}
 
 bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
     waits_since_.reset();
+    waits_for_tier_ = false;
     Call call{.words = words};
     resolve(call);
     const bool writes = call.command != nullptr && call.command->is(Flag::write) && db >= 0 &&
                         db < deps_.keyspace.count() && call.command->spec().arity.accepts(words.size());
+    if (const cold::Store* const tier = deps_.keyspace.cold_store; tier != nullptr && writes) {
+        waits_for_tier_ = tier->must_writers_wait() || deps_.key_gate.must_stream_wait(db, call);
+        if (waits_for_tier_) return true;
+    }
     KeyList keys;
-    if (!writes || !call.command->find_keys(words, keys)) return false;
+    if (!writes || deps_.keyspace.views.databases == 0 || !call.command->find_keys(words, keys)) return false;
     const auto is_ready = [&](const KeyPosition& key) { return deps_.keyspace.db(db).prepare_write(words[key.index]); };
     if (std::ranges::all_of(keys.all(), is_ready)) return false;
     waits_since_ = deps_.keyspace.views.releases;
     return true;
 }
 
-bool StreamApplier::is_waiting() const { return may_wait() && waits_since_ == deps_.keyspace.views.releases; }
+bool StreamApplier::look_ahead(std::span<const Bytes> words, int db) {
+    if (!deps_.key_gate.is_stream_waiting() || db < 0 || db >= deps_.keyspace.count()) return false;
+    Call call{.words = words};
+    resolve(call);
+    deps_.key_gate.look_ahead_in_stream(db, call);
+    return true;
+}
+
+bool StreamApplier::is_waiting() const {
+    if (!may_wait()) return false;
+    if (waits_for_tier_) return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
+    return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
+}
 
 Status StreamApplier::run(Call& call) {
     const std::uint64_t errors_before = session_.reply.errors_written();

@@ -17,8 +17,10 @@ class StreamApplier final : public CommandApplier {
     explicit StreamApplier(const ReplicationDependencies& deps);
     [[nodiscard]] Outcome apply(ArgumentList& words, std::span<const Request> batch) override;
     // A write waits for a snapshot or a sliced command, as that of a client does (server/request/write_gate.h).
+    // It also waits for its cold values, and for the tier to make room.
     [[nodiscard]] bool may_wait() const override;
     [[nodiscard]] bool must_wait(std::span<const Bytes> words, int db) override;
+    [[nodiscard]] bool look_ahead(std::span<const Bytes> words, int db) override;
 
     // Whether the last command had to wait, and nothing has been released since.
     [[nodiscard]] bool is_waiting() const;
@@ -30,6 +32,7 @@ class StreamApplier final : public CommandApplier {
 
     const ReplicationDependencies& deps_;
     bool allows_waiting_ = true;
+    bool waits_for_tier_ = false;
     std::optional<std::uint64_t> waits_since_;  // ReadViewState::releases
 };
 

@@ -45,6 +45,7 @@ class DatasetScanner final : public repl::verify::Scanner {
     }
     void stop_scan() override { scan_.reset(); }
     [[nodiscard]] bool is_scanning() const { return scan_.has_value(); }
+    [[nodiscard]] bool awaits_disk() const { return scan_ && scan_->awaits_disk(); }
 
     // Returns true if this step has completed a scan.
     bool step() {
@@ -60,6 +61,8 @@ class DatasetScanner final : public repl::verify::Scanner {
 
 struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify::Responder::Host {
     explicit Parts(const ReplicationDependencies& the_deps) : deps(the_deps) {}
+
+    [[nodiscard]] bool awaits_disk() const { return primary_scanner.awaits_disk() || replica_scanner.awaits_disk(); }
 
     [[nodiscard]] bool is_online(std::uint64_t session) const override {
         const repl::Replica* const replica = deps.replicator.node().replicas().find(session);
@@ -159,12 +162,15 @@ bool Verification::work() {
         }
         if (parts.replica_scanner.step()) parts.responder.on_scanned();
         update_has_work();
-        return has_work_;
+        return has_work_ && !parts.awaits_disk();
     });
     return has_advanced;
 }
 
-std::int64_t Verification::next_work_us() const { return parts_->pacer.next_us(); }
+std::int64_t Verification::next_work_us() const {
+    constexpr std::int64_t kDiskPollUs = 1000;
+    return parts_->awaits_disk() ? deps_.clock.steady_us() + kDiskPollUs : parts_->pacer.next_us();
+}
 
 void Verification::cron() {
     constexpr std::int64_t kUsPerSecond = 1'000'000;

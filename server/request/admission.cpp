@@ -9,6 +9,7 @@
 
 #include "conf/settings/acl.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/tier.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/request/audit_hooks.h"
@@ -41,7 +42,7 @@ Verdict Admission::check(Session& session, Call& call) {
                &Admission::gate_protected, &Admission::gate_queueable, &Admission::gate_permitted,
                &Admission::gate_locked_keys, &Admission::gate_slot, &Admission::gate_memory, &Admission::gate_disk,
                &Admission::gate_subscribed, &Admission::gate_loading, &Admission::gate_replica, &Admission::gate_paused,
-               &Admission::gate_consistency>(session, call);
+               &Admission::gate_values, &Admission::gate_consistency>(session, call);
 }
 
 Verdict Admission::check_while_busy(Session& session, Call& call) {
@@ -97,6 +98,11 @@ bool passes_at_once(const Session& session, const Call& call) {
             user->allows_single_key(*call.command, call.words));
 }
 }  // namespace
+
+bool Admission::is_plainly_permitted(const Session& session, const Call& call) {
+    return call.command != nullptr && call.command->spec().arity.accepts(call.words.size()) &&
+           passes_at_once(session, call);
+}
 
 [[gnu::always_inline]] inline Verdict Admission::gate_permitted(Session& session, Call& call) {
     if (session.rights != nullptr && session.rights->unrestricted()) [[likely]]
@@ -188,6 +194,9 @@ Admission::Need Admission::need_of_memory(const Session& session, const Call& ca
         return Need::must;
     const Flag flags = wanted_flags(session, call);
     if (has(flags, Flag::denyoom)) return Need::must;
+    // Any write makes its values hot.
+    if (server_.tier && has(flags, Flag::write | Flag::may_replicate) && server_.key_gate.has_cold_value(session, call))
+        return Need::may;
     return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
 }
 
@@ -230,7 +239,16 @@ void Admission::wait_for_room(Session& session) {
     const Error* const log_fails = server_.append_log.refusal();
     const bool writes = has(wanted_flags(session, call), Flag::write);
     if (!writes && call.command->spec().name != "ping") return Verdict::pass;
+    if (log_fails == nullptr && deletes_from_disk(session, call)) return Verdict::pass;
     return refuse(snapshot_fails ? Error{errors::kMisconfSnapshot} : Error{*log_fails});
+}
+
+// Snapshots fail until a key with a corrupt record is gone.
+bool Admission::deletes_from_disk(const Session& session, const Call& call) const {
+    const KeyTable& table = server_.keyspace.db(session.db_index).table();
+    const auto is_on_disk = [&table](Bytes key) { return cold::is_on_disk(table.find(key, hash_key(key))); };
+    return (call.command->name() == "del" || call.command->name() == "unlink") &&
+           std::ranges::all_of(call.words.subspan(1), is_on_disk);
 }
 
 // RESP2 has no way to tell a reply from a message: once subscribed, only a few commands may be sent.
@@ -301,6 +319,19 @@ void Admission::wait_for_room(Session& session) {
     return refuse(*refusal);
 }
 
+// Behind all refusals, so that a refused request reads nothing.
+[[gnu::always_inline]] inline Verdict Admission::gate_values(Session& session, Call& call) {
+    if (!server_.tier) [[likely]]
+        return Verdict::pass;
+    return check_values(session, call);
+}
+
+[[gnu::noinline]] Verdict Admission::check_values(Session& session, Call& call) {
+    Result<Ran> admitted = server_.key_gate.admit(session, call);
+    if (!admitted) return refuse(std::move(admitted).error());
+    return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
+}
+
 // Last, as it prepares the request to run.
 [[gnu::always_inline]] inline Verdict Admission::gate_consistency(Session& session, Call& call) {
     if (session.is_eventual) [[likely]]
@@ -335,12 +366,17 @@ bool Admission::admits_simple_commands(const Session& session) const {
 
 bool Admission::depends_on_request(const Session& session) const {
     return session.rights == nullptr || !session.rights->unrestricted() || server_.cluster ||
-           server_.settings.memory.max_bytes != 0;
+           server_.settings.memory.max_bytes != 0 || server_.tier;
+}
+
+[[gnu::noinline]] bool Admission::needs_tier(const Session& session, const Call& call) const {
+    return server_.settings.tier.always || server_.key_gate.has_cold_value(session.db_index, call);
 }
 
 bool Admission::admits_request(const Session& session, const Call& call) const {
     return passes_at_once(session, call) && (!server_.cluster || server_.cluster->router().is_local(session, call)) &&
-           (server_.settings.memory.max_bytes == 0 || !lacks_memory(call));
+           (server_.settings.memory.max_bytes == 0 || !lacks_memory(call)) &&
+           (!server_.tier || !needs_tier(session, call));
 }
 
 }  // namespace keel

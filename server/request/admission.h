@@ -38,6 +38,8 @@ class Admission {
 
     // The ACL check alone: see Executor::permit().
     Status permit(Session& session, const Call& call, acl::Where where);
+    // A quick ACL check without effects. False does not mean that the request is denied.
+    [[nodiscard]] static bool is_plainly_permitted(const Session& session, const Call& call);
     // The session's next request waits until there is memory for it.
     void wait_for_room(Session& session);
 
@@ -45,7 +47,7 @@ class Admission {
 
     // The checks of the session and the server, whose result no simple command changes.
     [[nodiscard]] bool admits_simple_commands(const Session& session) const;
-    // Whether admits_request() can be false: for a restricted user, in cluster mode, and with maxmemory.
+    // Whether admits_request() can be false: for a restricted user, in cluster mode, with maxmemory or a tier.
     [[nodiscard]] bool depends_on_request(const Session& session) const;
     [[nodiscard]] bool admits_request(const Session& session, const Call& call) const;
 
@@ -73,6 +75,7 @@ class Admission {
     Verdict gate_loading(Session& session, Call& call);
     Verdict gate_paused(Session& session, Call& call);
     Verdict gate_replica(Session& session, Call& call);
+    Verdict gate_values(Session& session, Call& call);
     Verdict gate_consistency(Session& session, Call& call);
     Verdict gate_busy(Session& session, Call& call);
     // The rest of a gate, if its first test does not pass the request.
@@ -86,10 +89,13 @@ class Admission {
     Verdict check_loading(Call& call);
     Verdict check_paused(Session& session, Call& call);
     Verdict check_replica(Session& session, Call& call);
+    Verdict check_values(Session& session, Call& call);
     Verdict check_consistency(Session& session, Call& call);
 
     Status look_up_rights(Session& session, const Call& call, acl::Where where);
     [[nodiscard]] bool lacks_memory(const Call& call) const;
+    [[nodiscard]] bool needs_tier(const Session& session, const Call& call) const;
+    [[nodiscard]] bool deletes_from_disk(const Session& session, const Call& call) const;
     enum class Need : std::uint8_t { no, may, must };
     [[nodiscard]] Need need_of_memory(const Session& session, const Call& call) const;
     [[nodiscard]] Flag wanted_flags(const Session& session, const Call& call) const;

@@ -15,6 +15,7 @@
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/session/secrets.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -67,6 +68,12 @@ void Dispatcher::prefetch(std::span<Call> calls, const Session& session) {
     }
 }
 
+bool Dispatcher::look_ahead(const Session& session, const Call& call) {
+    if (!server_.key_gate.is_loading_for(session)) return false;
+    if (Admission::is_plainly_permitted(session, call)) server_.key_gate.look_ahead(session, call);
+    return true;
+}
+
 Status Dispatcher::permit(Session& session, const Call& call, acl::Where where) {
     return admission_.permit(session, call, where);
 }
@@ -81,6 +88,12 @@ namespace {
     cx.list = call.list;
     cx.first_word = call.first_word;
     cx.database->expected.set(call.entry, call.entry_version);
+}
+
+[[gnu::always_inline]] inline Status run_handler(Server& server, Context& cx, const Call& call) {
+    if (server.tier) [[unlikely]]
+        return server.tier->run(cx, call);
+    return call.command->run(cx);
 }
 
 [[gnu::always_inline]] inline void set_session(Context& cx, Session& session) {
@@ -186,7 +199,7 @@ template <Dispatcher::Time time>
 
     const Before before{lap_, session.reply.errors_written(), session.output.bytes()};
     const std::uint64_t reply_at = logged ? session.output_end() : 0;
-    if (const Status status = command.run(cx); !status) session.reply.error(status.error());
+    if (const Status status = run_handler(server_, cx, call); !status) session.reply.error(status.error());
     // Afterwards, so that SELECT is shown with the database it chose, and RESET not to the monitor it was.
     const bool shown = time != Time::again && !command.is(Flag::skip_monitor) && !command.is(Flag::admin);
     if (server_.monitors.any() && shown) [[unlikely]]
@@ -501,7 +514,7 @@ void Dispatcher::replay(Session& session, Call& call) {
     server_.keyspace.due_keys = DueKeys::show;
     // Commands of scripts run in a copy of the dispatcher's own context.
     auto* const outer = std::exchange(cx_.caller, &session);
-    if (const Status status = call.command->run(*replay_); !status) session.reply.error(status.error());
+    if (const Status status = run_handler(server_, *replay_, call); !status) session.reply.error(status.error());
     replaying_ = false;
     cx_.caller = outer;
     server_.effects.clear();

@@ -61,6 +61,8 @@ class Dispatcher final : public Executor {
     // ---- Requests of clients
 
     [[nodiscard]] Prefetcher& prefetcher() { return prefetcher_; }
+    // After Ran::parked: loads the values of a later request too. False if the session does not wait for values.
+    bool look_ahead(const Session& session, const Call& call);
 
     // Commands that run one right after the other share the reading of the clock between them: to be called before the
     // first of several execute(), and after other work between them. Ends a simple run.

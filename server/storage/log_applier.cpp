@@ -10,6 +10,7 @@
 
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -220,9 +221,12 @@ Status LogApplier::run(Call& call) {
         return {};
     const std::uint64_t errors_before = session_.reply.errors_written();
     replay_.executor.replay(session_, call);
+    if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return {};
+    // The command is valid, so skipping it would lose a write.
+    if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};
     // What follows would go to another database than it was meant for.
     if (call.command->spec().name == "select")
         return Error{fmt::format("Can't SELECT the database {} ({} are configured)", quoted(call.words[1]),

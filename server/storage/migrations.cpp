@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/dump.h"
@@ -198,7 +199,8 @@ std::int64_t Migrations::Job::next_look_us() const {
 Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t key) {
     const Entry* found = entry(key);
     if (found == nullptr) return std::optional<Dumped>{};
-    KEEL_TRY(std::string payload, rdb::dump_value(found->value(), deps_.settings));
+    KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *found));
+    KEEL_TRY(std::string payload, rdb::dump_value(value.get(), deps_.settings));
     const UnixMs deadline = found->deadline();
     // Life is sent as what is left of it, as clocks differ; but not where the target's clock, somewhat ahead, would
     // lead over the largest number (redis-server 7.0 does not see that, and takes the key for one that is due).

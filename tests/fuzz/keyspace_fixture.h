@@ -51,7 +51,7 @@ class KeyspaceFixture final : private KeyspaceListener {
     }
     std::string digest() {
         Digest digest;
-        if (const Entry* entry = keyspace.db(0).peek(Key{"k"})) digest.add_value(*entry);
+        if (const Entry* entry = keyspace.db(0).peek(Key{"k"})) digest.add_value(keyspace, *entry);
         return digest.hex();
     }
 

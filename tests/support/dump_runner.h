@@ -23,7 +23,7 @@ class DumpRunner : public CommandRunner {
     // Of the value, as DEBUG DIGEST-VALUE.
     [[nodiscard]] std::string digest(Bytes key) {
         Digest digest;
-        if (const Entry* entry = keyspace.db(0).peek(Key{key})) digest.add_value(*entry);
+        if (const Entry* entry = keyspace.db(0).peek(Key{key})) digest.add_value(keyspace, *entry);
         return digest.hex();
     }
 

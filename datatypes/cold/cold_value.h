@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A value that the tier has serialized. Its entry has Type::cold, the original type as its form, and one word of payload:
+//
+//     in memory   pointer to a blob:  | references u32 | size u24 | size class u8 | envelope |
+//     on disk     | offset / 16, 40 bits | length / 16, 18 bits | size class, 5 bits | 1 |
+//
+// The envelope starts with its codec (persistence/tier/codec.h). The size class is that of INFO keysizes.
+//
+// Invariant: while an entry or a Ref holds a payload, its bytes do not change and its address is not reused. So a key
+// still has the value that a Ref was taken from exactly if the payloads are equal.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "datatypes/cold/usage.h"
+#include "datatypes/core/type.h"
+
+namespace keel::cold {
+
+inline constexpr std::uint32_t kRecordAlignment = 16;
+inline constexpr std::uint8_t kUncompressedCodec = 0;
+
+struct Location {
+    std::uint64_t offset;
+    std::uint32_t bytes;
+
+    [[nodiscard]] std::uint32_t segment() const { return static_cast<std::uint32_t>(offset / kSegmentBytes); }
+    [[nodiscard]] std::uint64_t end() const { return offset + bytes; }
+    bool operator==(const Location&) const = default;
+};
+
+// A payload, without ownership.
+class View {
+  public:
+    explicit View(const void* payload = nullptr) : word_(reinterpret_cast<std::uintptr_t>(payload)) {}
+
+    [[nodiscard]] bool is_on_disk() const { return (word_ & 1) != 0; }
+    [[nodiscard]] unsigned size_class() const;
+    // Of the blob or the record.
+    [[nodiscard]] std::size_t stored_bytes() const;
+    // Only on disk.
+    [[nodiscard]] Location location() const {
+        const auto units = static_cast<std::uint32_t>(word_ % (1U << kOffsetShift) >> kLengthShift);
+        return {(word_ >> kOffsetShift) * kRecordAlignment, units * kRecordAlignment};
+    }
+    // Only in memory.
+    [[nodiscard]] Bytes envelope() const;
+    [[nodiscard]] std::uint8_t codec() const { return static_cast<std::uint8_t>(envelope().front()); }
+    [[nodiscard]] bool is_shared() const;
+
+    bool operator==(const View&) const = default;
+
+  protected:
+    static constexpr unsigned kLengthShift = 6;
+    static constexpr unsigned kOffsetShift = 24;
+    static constexpr unsigned kMaxSizeClass = 31;
+
+    std::uintptr_t word_;
+};
+
+// Shared ownership of a payload. It may be released on any thread.
+class Ref : public View {
+  public:
+    Ref() = default;
+    explicit Ref(View view);
+    Ref(const Ref& other) : Ref(View{other}) {}
+    Ref(Ref&& other) noexcept { std::swap(word_, other.word_); }
+    Ref& operator=(Ref other) noexcept {
+        std::swap(word_, other.word_);
+        return *this;
+    }
+    ~Ref();
+
+    [[nodiscard]] static Ref in_memory(Bytes envelope, unsigned size_class);
+    [[nodiscard]] static Ref on_disk(Location location, unsigned size_class);
+
+    // A new value for an entry, which owns it.
+    [[nodiscard]] ValueRef make_value(Type original) const;
+    // TypeOps::destroy of such a value.
+    static void destroy_value(const ValueRef& value) noexcept;
+};
+
+// Only for freeing, measuring and defragmenting. It is not among all_types().
+extern const TypeOps kOps;
+
+}  // namespace keel::cold

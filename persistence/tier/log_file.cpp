@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "persistence/tier/log_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <system_error>
+#include <thread>
+
+#include "persistence/file_system.h"
+#include "persistence/tier/record.h"
+#include "protocol/base/log.h"
+
+namespace keel::tier {
+
+namespace {
+
+template <typename SystemCall>
+int transfer_all(SystemCall call, int descriptor, const Extent& extent) {
+    for (std::size_t done = 0; done < extent.size();) {
+        const ssize_t bytes =
+            call(descriptor, extent.data() + done, extent.size() - done, static_cast<off_t>(extent.offset() + done));
+        if (bytes == 0) return ENODATA;
+        if (bytes < 0 && errno != EINTR) return errno;
+        if (bytes > 0) done += static_cast<std::size_t>(bytes);
+    }
+    return 0;
+}
+
+}  // namespace
+
+Extent::Extent(cold::Location covered)
+    : offset_(covered.offset / kBlockBytes * kBlockBytes),
+      size_(static_cast<std::uint32_t>(round_up_to_block(covered.end()) - offset_)),
+      data_(static_cast<char*>(std::aligned_alloc(kBlockBytes, size_))) {
+    if (!data_) throw std::bad_alloc{};
+}
+
+bool InjectedFault::apply() {
+    using std::chrono::milliseconds;
+    using std::chrono::steady_clock;
+    if (!is_set()) return false;
+    const auto start = steady_clock::now();
+    while (duration_cast<milliseconds>(steady_clock::now() - start).count() < delay_ms)
+        std::this_thread::sleep_for(milliseconds{std::min<std::int64_t>(delay_ms, 20)});
+    return failing_calls > 0 && good_calls-- <= 0 && failing_calls-- > 0;
+}
+
+void InjectedFaults::reset() {
+    reads.failing_calls = writes.failing_calls = 0;
+    reads.delay_ms = writes.delay_ms = 0;
+    forbids_io_uring = false;
+    space_bytes = std::numeric_limits<std::int64_t>::max();
+}
+
+LogFile::~LogFile() {
+    if (is_open()) ::close(descriptor_);
+}
+
+Status LogFile::open(const std::string& directory) {
+    if (::mkdir(directory.c_str(), S_IRWXU) != 0 && errno != EEXIST) return io_error("Can't create", directory, errno);
+    std::error_code error;
+    path_ = std::filesystem::absolute(directory, error) / "values.log";
+    if (error) return io_error("Can't resolve", directory, error.value());
+    if (!lock_.held()) {
+        KEEL_TRY(lock_.take(directory));
+    }
+    if (::unlink(path_.c_str()) != 0 && errno != ENOENT) return io_error("Can't replace", path_, errno);
+    descriptor_ = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOATIME, S_IRUSR | S_IWUSR);
+    if (!is_open()) return io_error("Can't create", path_, errno);
+    if (::fcntl(descriptor_, F_SETFL, O_DIRECT | O_NOATIME) != 0)
+        log_warning("The file system of {} has no direct I/O: cold values also take memory in the page cache", path_);
+    return {};
+}
+
+void LogFile::unlink() const {
+    if (is_open()) ::unlink(path_.c_str());
+}
+
+int LogFile::read(Extent& extent) const {
+    return faults.reads.apply() ? EIO : transfer_all(::pread, descriptor_, extent);
+}
+
+int LogFile::write(const Extent& extent) const {
+    if (faults.writes.apply()) return EIO;
+    const auto offset = static_cast<off_t>(extent.offset());
+    const bool starts_segment = offset % cold::kSegmentBytes == 0;
+    if (offset + (starts_segment ? cold::kSegmentBytes : extent.size()) > faults.space_bytes) return ENOSPC;
+    // Also because a write that extends the file blocks all reads of it.
+    if (starts_segment && ::fallocate(descriptor_, 0, offset, cold::kSegmentBytes) != 0 && errno != EOPNOTSUPP)
+        return errno;
+    return transfer_all(::pwrite, descriptor_, extent);
+}
+
+void LogFile::discard(std::uint32_t segment) const {
+    const off_t offset = off_t{segment} * cold::kSegmentBytes;
+    static_cast<void>(
+        ::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, cold::kSegmentBytes));
+}
+
+Result<Bytes> LogFile::envelope_in(const Extent& extent, int error, cold::Location location) {
+    if (error != 0) return Error{error == ENODATA ? "the file was truncated" : std::generic_category().message(error)};
+    KEEL_TRY(const Record record, decode_record(extent.bytes_at(location), location.offset));
+    return record.envelope;
+}
+
+}  // namespace keel::tier

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The file of the disk tier: sparse, with direct I/O where the file system has it, and never fsynced. It is scratch space
+// that only this process and its forked children read. After open(), all methods are thread-safe.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <cstdlib>
+#include <limits>
+#include <memory>
+#include <string>
+
+#include "datatypes/cold/cold_value.h"
+#include "persistence/folder_lock.h"
+
+namespace keel::tier {
+
+inline constexpr std::uint32_t kBlockBytes = 4096;
+
+[[nodiscard]] constexpr std::uint64_t round_up_to_block(std::uint64_t bytes) {
+    return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
+}
+
+// A buffer for the whole blocks that cover a part of the file, as direct I/O requires.
+class Extent {
+  public:
+    Extent() = default;
+    explicit Extent(cold::Location covered);
+
+    [[nodiscard]] std::uint64_t offset() const { return offset_; }
+    [[nodiscard]] std::uint32_t size() const { return size_; }
+    [[nodiscard]] char* data() const { return data_.get(); }
+    [[nodiscard]] Bytes bytes_at(cold::Location part) const { return {data() + (part.offset - offset_), part.bytes}; }
+
+  private:
+    struct Free {
+        void operator()(char* data) const { std::free(data); }
+    };
+    std::uint64_t offset_ = 0;
+    std::uint32_t size_ = 0;
+    std::unique_ptr<char, Free> data_;
+};
+
+// DEBUG TIER-FAULT, for reads or for writes.
+struct InjectedFault {
+    std::atomic<std::int64_t> delay_ms = 0;
+    std::atomic<std::int64_t> good_calls = 0;
+    std::atomic<std::int64_t> failing_calls = 0;  // after the good ones
+
+    [[nodiscard]] bool is_set() const { return delay_ms > 0 || failing_calls > 0; }
+    // Sleeps. Returns true if this call must fail.
+    bool apply();
+};
+
+struct InjectedFaults {
+    InjectedFault reads;
+    InjectedFault writes;
+    std::atomic<std::int64_t> space_bytes = std::numeric_limits<std::int64_t>::max();
+    std::atomic<bool> forbids_io_uring = false;
+
+    void reset();
+};
+
+class LogFile {
+  public:
+    LogFile() = default;
+    ~LogFile();
+    LogFile(const LogFile&) = delete;
+    LogFile& operator=(const LogFile&) = delete;
+
+    // Creates and locks the directory, and replaces the file of an earlier process.
+    Status open(const std::string& directory);
+    // The open file stays readable.
+    void unlink() const;
+    [[nodiscard]] bool is_open() const { return descriptor_ != -1; }
+    [[nodiscard]] int descriptor() const { return descriptor_; }
+    [[nodiscard]] const std::string& path() const { return path_; }
+
+    // These return 0 or an errno value. A write to the start of a segment first reserves all of its space.
+    [[nodiscard]] int read(Extent& extent) const;
+    [[nodiscard]] int write(const Extent& extent) const;
+    // Returns the space to the file system, if that can.
+    void discard(std::uint32_t segment) const;
+
+    // Checks a record after a read that returned `error`.
+    static Result<Bytes> envelope_in(const Extent& extent, int error, cold::Location location);
+
+    mutable InjectedFaults faults;
+    std::atomic<bool> allows_io_uring = true;
+
+  private:
+    FolderLock lock_;
+    std::string path_;
+    int descriptor_ = -1;
+};
+
+}  // namespace keel::tier

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Finds the cold values that a command needs, from its key specs.
+#pragma once
+
+#include <algorithm>
+
+#include "conf/settings/memory.h"
+#include "conf/settings_view.h"
+#include "datatypes/cold/store.h"
+#include "server/session/call.h"
+
+namespace keel {
+
+inline constexpr ErrorText kTooManyColdValues{
+    "OOM the cold values of this request do not fit in 'maxmemory'. Use fewer keys per request"};
+
+[[nodiscard]] inline std::uint64_t max_request_load_bytes(const SettingsView& settings) {
+    const std::uint64_t limit = settings.memory.max_bytes;
+    return limit == 0 ? UINT64_MAX : std::max(limit, std::uint64_t{16} << 20);
+}
+
+class ColdKeys {
+  public:
+    // Calls visit(const Key&, Entry&, Use), also for expired keys. It may replace the entry. The call has a valid arity.
+    template <typename F>
+    void each(Database& db, const Call& call, F&& visit) {
+        const Command& command = *call.command;
+        if (!command.may_need_values()) return;
+        if (command.first_key() == command.last_key() && !command.is(Flag::movablekeys) && call.first_key_at != 0) {
+            db.expected.set(call.entry, call.entry_version);
+            const Entry* const entry = db.expected.find(db.table(), call.words[call.first_key_at], call.first_key_hash);
+            if (entry == nullptr || !entry->is_cold()) [[likely]]
+                return;
+        }
+        each_declared(db, call, visit);
+    }
+
+  private:
+    void each_declared(Database& db, const Call& call, absl::FunctionRef<void(const Key&, Entry&, Use)> visit);
+
+    KeyList keys_;
+};
+
+}  // namespace keel

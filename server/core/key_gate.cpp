@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/core/key_gate.h"
+
+#include <algorithm>
+
+#include "protocol/base/number.h"
+
+namespace keel {
+
+namespace {
+// A request whose keys others keep rewriting then runs with blocking reads.
+constexpr unsigned kMaxLoadRounds = 8;
+// For a request that was refused after it was resumed, or that waits for something else.
+constexpr std::int64_t kUnusedLoadUs = 200'000;
+constexpr std::size_t kMaxLoadingClients = 1024;
+constexpr int kAdmittedPerIteration = 32;
+}  // namespace
+
+bool KeyGate::Hold::is_done() const {
+    while (done < loads.size() && loads[done]->is_done) ++done;
+    return done == loads.size();
+}
+
+void KeyGate::each_cold(const Session& session, const Call& call, absl::FunctionRef<void(const Entry&)> visit) {
+    int db = session.db_index;
+    const auto visit_call = [&](const Call& one) {
+        cold_keys_.each(keyspace_.db(db), one, [&](const Key&, const Entry& entry, Use) {
+            if (!entry.due(keyspace_.now())) visit(entry);
+        });
+        if (one.command->name() != "select") return;
+        const std::int64_t index = parse_integer(one.words[1]).value_or(-1);
+        if (index >= 0 && index < keyspace_.count()) db = static_cast<int>(index);
+    };
+    if (!session.in_transaction()) return visit_call(call);
+    if (call.command->name() != "exec" || session.transaction->aborted || session.transaction->broken) return;
+    for (const Call& queued : session.transaction->queue.kept()) visit_call(queued);
+    for (const Call* const queued : session.transaction->queue.lent()) visit_call(*queued);
+}
+
+bool KeyGate::has_cold_value(const Session& session, const Call& call) {
+    bool found = false;
+    each_cold(session, call, [&found](const Entry&) { found = true; });
+    return found;
+}
+
+void KeyGate::add_load(Hold& hold, const Entry& entry) const {
+    if (cold::is_on_disk(&entry))
+        hold.loads.push_back(keyspace_.cold_store->prefetch(cold::View{entry.payload()}, entry.key()));
+}
+
+bool KeyGate::is_over_budget() const {
+    const std::uint64_t budget = std::clamp<std::uint64_t>(settings_.memory.max_bytes / 32, 4 << 20, 256 << 20);
+    return keyspace_.cold_store->prefetched_bytes() >= budget;
+}
+
+// A load that nobody holds at the end of the iteration is never submitted.
+Result<Ran> KeyGate::admit(Session& session, const Call& call) {
+    if (cold::usage.disk.keys == 0 || session.deny_blocking) return Ran::done;
+    const cold::Store& store = *keyspace_.cold_store;
+    const bool must_queue = is_over_budget() || holds_.size() >= kMaxLoadingClients;
+    const std::uint64_t bytes_before = store.prefetched_bytes();
+    const auto fits = [&] { return store.prefetched_bytes() - bytes_before <= max_request_load_bytes(settings_); };
+    Hold wanted{.loads = {}, .commands = session.commands};
+    each_cold(session, call, [&](const Entry& entry) {
+        if (fits()) add_load(wanted, entry);
+    });
+    if (!fits()) return kTooManyColdValues;
+    for (const auto& load : wanted.loads) {
+        if (load->status) continue;
+        holds_.erase(session.id);  // so that the next request reads again
+        return load->status.error();
+    }
+    if (wanted.is_done()) return Ran::done;
+    return wait_for(session, std::move(wanted), must_queue);
+}
+
+Result<Ran> KeyGate::wait_for(Session& session, Hold wanted, bool must_queue) {
+    const auto held = holds_.find(session.id);
+    const bool is_retry = held != holds_.end() && held->second.commands == session.commands;
+    if (is_retry) wanted.rounds = held->second.rounds + 1;
+    if (wanted.rounds == kMaxLoadRounds) return Ran::done;
+    // A client that has had its turn goes behind those that wait for theirs.
+    if (!is_retry && (must_queue || (held != holds_.end() && !awaiting_budget_.empty()))) {
+        holds_.erase(session.id);
+        awaiting_budget_.push_back(session.id);
+    } else {
+        holds_.insert_or_assign(session.id, std::move(wanted));
+    }
+    waiters_.defer(session, WaitReason::key_load);
+    return Ran::parked;
+}
+
+bool KeyGate::is_loading_for(const Session& session) const {
+    const auto held = holds_.find(session.id);
+    return held != holds_.end() && held->second.resumed_us == 0;
+}
+
+void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
+    if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return;
+    cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) {
+        if (!is_over_budget()) add_load(hold, entry);
+    });
+}
+
+bool KeyGate::must_stream_wait(int db, const Call& call) {
+    Hold wanted;
+    cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) { add_load(wanted, entry); });
+    if (wanted.is_done()) return false;
+    previous_stream_ = std::exchange(stream_, std::move(wanted));
+    return true;
+}
+
+void KeyGate::work() {
+    previous_stream_.loads.clear();
+    if (holds_.empty() && awaiting_budget_.empty() && stream_.loads.empty()) return;
+    const std::int64_t now_us = clock_.steady_us();
+    for (auto at = holds_.begin(); at != holds_.end();)
+        at = keeps(at->first, at->second, now_us) ? ++at : holds_.erase(at);
+    if (stream_.is_done() && stream_.resumed_us == 0) stream_.resumed_us = now_us;
+    if (stream_.is_done() && now_us - stream_.resumed_us > kUnusedLoadUs) stream_ = {};
+    for (int i = 0; i < kAdmittedPerIteration && has_work(); ++i) {
+        waiters_.readmit(awaiting_budget_.front());
+        awaiting_budget_.pop_front();
+    }
+}
+
+bool KeyGate::has_work() const {
+    return !awaiting_budget_.empty() && !is_over_budget() && holds_.size() < kMaxLoadingClients;
+}
+
+bool KeyGate::keeps(std::uint64_t session_id, Hold& hold, std::int64_t now_us) {
+    if (!hold.is_done()) return true;
+    const Session* const session = sessions_.find(session_id);
+    if (session == nullptr) return false;
+    if (hold.resumed_us == 0) {
+        hold.resumed_us = now_us;
+        waiters_.readmit(session_id);
+        return true;
+    }
+    if (session->commands == hold.commands) return now_us - hold.resumed_us < kUnusedLoadUs;
+    return session->parked == Parked::blocked && session->last_command->name() == "migrate";
+}
+
+}  // namespace keel

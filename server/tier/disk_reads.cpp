@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/tier/disk_reads.h"
+
+#include <algorithm>
+
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+
+namespace keel::tier {
+
+namespace {
+constexpr std::size_t kMaxReadThreads = 16;
+constexpr std::size_t kLoggedKeyBytes = 128;
+}  // namespace
+
+DiskReads::Read::Read(DiskReads& reads, cold::View value, Bytes name)
+    : owner(reads), record(value), key(name.substr(0, kLoggedKeyBytes)), started_us(reads.shared_.clock.steady_us()) {
+    owner.reserved_bytes_ += reserved_bytes();
+}
+
+DiskReads::Read::~Read() {
+    owner.by_offset_.erase(record.location().offset);
+    owner.reserved_bytes_ -= reserved_bytes();
+    owner.buffer_bytes_ -= buffer_bytes;
+}
+
+std::shared_ptr<const KeyLoad> DiskReads::start(cold::View value, Bytes key) {
+    std::weak_ptr<Read>& known = by_offset_[value.location().offset];
+    if (std::shared_ptr<Read> read = known.lock()) return read;
+    auto read = std::make_shared<Read>(*this, value, key);
+    known = read;
+    queued_.push_back(read);
+    return read;
+}
+
+Result<cold::Ref> DiskReads::get(cold::View value, Bytes key) {
+    if (const auto found = by_offset_.find(value.location().offset); found != by_offset_.end()) {
+        const std::shared_ptr<Read> read = found->second.lock();
+        if (!read->status) return read->status.error();
+        if (read->is_done) return read->blob;
+    }
+    ++shared_.counters.blocking_reads;
+    const std::int64_t started_us = shared_.clock.steady_us();
+    Extent extent{value.location()};
+    const int error = shared_.storage->file.read(extent);
+    return decode(extent, error, value, key, started_us);
+}
+
+bool DiskReads::take_results() {
+    const std::size_t before = running_.size();
+    if (running_.size() != ring_.in_progress()) {
+        for (const auto& thread : threads_) thread->run_completions();
+    }
+    ring_.take_completions([this](std::uint64_t offset, std::int64_t bytes) {
+        Read& read = *running_.at(offset);
+        if (bytes == read.extent.size())
+            complete(read, 0);
+        else
+            read_on_thread(read);
+    });
+    return running_.size() != before;
+}
+
+void DiskReads::submit_queued() {
+    for (; has_unsubmitted(); queued_.pop_front()) {
+        if (const std::shared_ptr<Read> read = queued_.front().lock()) submit(read);
+    }
+    ring_.submit();
+}
+
+void DiskReads::submit(const std::shared_ptr<Read>& read) {
+    const cold::Location location = read->record.location();
+    read->extent = Extent{location};
+    buffer_bytes_ += read->buffer_bytes = read->extent.size();
+    running_.emplace(location.offset, read);
+    if (ring_.is_usable())
+        ring_.add(read->extent, location.offset);
+    else
+        read_on_thread(*read);
+}
+
+void DiskReads::read_on_thread(Read& read) {
+    const auto job = [&file = shared_.storage->file, &read] { return file.read(read.extent); };
+    if (Background* const thread = least_busy_thread())
+        return thread->submit(job, [this, &read](int error) { complete(read, error); });
+    ++shared_.counters.blocking_reads;
+    complete(read, job());
+}
+
+// Null if the system has no thread to give.
+Background* DiskReads::least_busy_thread() {
+    Background* best = nullptr;
+    std::size_t fewest = 0;
+    for (const auto& thread : threads_) {
+        const std::size_t pending = thread->pending();
+        if (pending == 0) return thread.get();
+        if (best != nullptr && pending >= fewest) continue;
+        best = thread.get();
+        fewest = pending;
+    }
+    if (threads_.size() == kMaxReadThreads) return best;
+    auto added = std::make_unique<Background>(shared_.wake, "tier_read");
+    return added->started() ? threads_.emplace_back(std::move(added)).get() : best;
+}
+
+void DiskReads::complete(Read& read, int error) {
+    Result<cold::Ref> blob = decode(std::exchange(read.extent, {}), error, read.record, read.key, read.started_us);
+    if (blob)
+        read.blob = *std::move(blob);
+    else
+        read.status = std::move(blob).error();
+    read.is_done = true;
+    buffer_bytes_ -= std::exchange(read.buffer_bytes, read.status ? read.reserved_bytes() : 0);
+    buffer_bytes_ += read.buffer_bytes;
+    running_.erase(read.record.location().offset);
+}
+
+Result<cold::Ref> DiskReads::decode(const Extent& extent, int error, cold::View value, Bytes key,
+                                    std::int64_t started_us) {
+    const std::int64_t now_us = shared_.clock.steady_us();
+    ++shared_.counters.reads;
+    shared_.counters.read_us += static_cast<std::uint64_t>(now_us - started_us);
+    const Result<Bytes> envelope = LogFile::envelope_in(extent, error, value.location());
+    if (envelope) return cold::Ref::in_memory(*envelope, value.size_class());
+    ++shared_.counters.errors;
+    if (warnings_.allows(now_us)) {
+        log_warning(
+            "Can't read the value of key {} from {} at offset {}: {}. Check the disk. Overwrite or delete the "
+            "key, or fail over to a replica",
+            user_data(quoted(key.substr(0, kLoggedKeyBytes))), shared_.storage->file.path(), value.location().offset,
+            envelope.error().text());
+    }
+    return cold::read_error(envelope.error());
+}
+
+}  // namespace keel::tier

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What the parts of the tier have in common.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "conf/settings/memory.h"
+#include "conf/settings/tier.h"
+#include "conf/settings_view.h"
+#include "persistence/tier/storage.h"
+#include "protocol/base/log.h"
+
+namespace keel::tier {
+
+// Until CONFIG RESETSTAT.
+struct Counters {
+    std::uint64_t compressed_hits = 0;
+    std::uint64_t disk_hits = 0;
+    std::uint64_t reads = 0;
+    std::uint64_t read_us = 0;
+    std::uint64_t blocking_reads = 0;
+    std::uint64_t written_bytes = 0;
+    std::uint64_t compactions = 0;
+    std::uint64_t cooled = 0;
+    std::uint64_t promoted = 0;
+    std::uint64_t errors = 0;
+};
+
+struct Shared {
+    Keyspace& keyspace;
+    const SettingsView& settings;
+    const Clock& clock;
+    Random& random;
+    std::function<void()> wake;  // for Background
+    std::shared_ptr<Storage> storage = std::make_shared<Storage>();
+    Counters counters{};
+};
+
+// Limits one kind of warning to one in ten seconds.
+class WarningLimit {
+  public:
+    [[nodiscard]] bool allows(std::int64_t now_us) {
+        constexpr std::int64_t kIntervalUs = 10'000'000;
+        if (now_us < next_us_) return false;
+        next_us_ = now_us + kIntervalUs;
+        return true;
+    }
+
+  private:
+    std::int64_t next_us_ = 0;
+};
+
+[[nodiscard]] constexpr std::uint64_t saturating_minus(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
+
+// Stores the same content in another form. This is no write, so it passes no hook: a snapshot may read either form. The
+// key must not point into the entry.
+inline Entry* change_form(Database& db, const Key& key, Entry& entry, const ValueRef& value) {
+    return db.put(key, &entry, value, entry.deadline());
+}
+
+// A blob on its way through another thread. Its key may change or be removed meanwhile.
+struct PendingValue {
+    Database* db;
+    std::string key;
+    std::uint64_t hash;
+    cold::Ref blob;
+    bool is_relocated = false;  // by compaction
+
+    // Null if the key no longer has this value.
+    [[nodiscard]] Entry* entry() const {
+        Entry* const found = db->table().find(key, hash);
+        return found != nullptr && found->is_cold() && cold::View{found->payload()} == blob ? found : nullptr;
+    }
+    bool replace_with(const cold::Ref& other) const {
+        Entry* const found = entry();
+        if (found != nullptr) change_form(*db, {key, hash}, *found, other.make_value(found->logical_type()));
+        return found != nullptr;
+    }
+    [[nodiscard]] std::size_t bytes() const { return blob.stored_bytes() + key.size() + sizeof(PendingValue); }
+};
+
+}  // namespace keel::tier

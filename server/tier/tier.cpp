@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/tier/tier.h"
+
+#include <algorithm>
+
+#include "conf/settings/network.h"
+#include "persistence/tier/value_image.h"
+#include "server/core/scheduler.h"
+#include "server/net/poller.h"
+
+namespace keel {
+
+namespace {
+constexpr std::int64_t kCoolingSliceUs = 200;
+
+std::int64_t signed_bytes(std::uint64_t bytes) {
+    return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 60));
+}
+}  // namespace
+
+Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
+           std::function<std::uint64_t()> used_bytes)
+    : poller_(poller),
+      used_bytes_(std::move(used_bytes)),
+      shared_{keyspace, settings, clock, random,
+              [this] {
+                  if (!has_completions_.exchange(true)) poller_.post([] {});
+              }},
+      decompressor_(shared_.storage->dictionaries),
+      cooler_(shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); }),
+      walk_(shared_, cooler_),
+      lender_(shared_, [this] { return pressure(); }) {
+    keyspace.cold_store = this;
+}
+
+Tier::~Tier() {
+    shared_.keyspace.cold_store = nullptr;
+    file().faults.reset();  // the threads are joined
+}
+
+// ---- Settings
+
+Status Tier::check_settings(const SettingsView& settings) {
+    constexpr std::uint64_t kMinDiskBytes = std::uint64_t{8} * cold::kSegmentBytes;
+    const TierSettings& own = settings.tier;
+    if (own.mode == TierMode::off) return {};
+    if (settings.memory.max_bytes == 0 && !own.always)
+        return Error{"tier-mode needs maxmemory. Set maxmemory, or set tier-mode to off"};
+    if (own.mode == TierMode::disk && own.max_disk_bytes < kMinDiskBytes)
+        return Error{"tier-mode disk needs a tier-max-size of at least 32mb"};
+    if (own.min_value_bytes > own.max_value_bytes) return Error{"tier-min-value is greater than tier-max-value"};
+    return {};
+}
+
+Status Tier::apply_settings() {
+    KEEL_TRY(Status{cooler_.thread().started()});
+    file().allows_io_uring = shared_.settings.network.io_uring;
+    if (shared_.settings.tier.mode == TierMode::disk && !disk_) {
+        KEEL_TRY(open_disk());
+    }
+    if (disk_) disk_->writer.apply_size_limit();
+    walk_.restart();
+    has_unnamed_keys_ = true;
+    return {};
+}
+
+Status Tier::open_disk() {
+    if (!file().is_open()) {
+        if (const Status opened = file().open(shared_.settings.tier.directory); !opened)
+            return Error{fmt::format("{}. Check tier-dir", opened.error().text())};
+    }
+    tier::DiskLog& disk = disk_.emplace(shared_, segments_);
+    Status started = disk.writer.thread().started();
+    if (started) started = disk.compactor.thread().started();
+    if (started && disk.reads.descriptor() != -1) poller_.add_wakeup(disk.reads.descriptor());
+    if (!started) disk_.reset();
+    return started;
+}
+
+// In the middle of CONFIG SET, the mode may be `disk` before the file exists.
+bool Tier::is_on() const {
+    const TierMode mode = shared_.settings.tier.mode;
+    return shared_.settings.memory.max_bytes != 0 && (mode == TierMode::compress || (mode == TierMode::disk && disk_));
+}
+
+// ---- Reading
+
+Status Tier::run(Context& cx, const Call& call) {
+    if (shared_.settings.tier.cools_everything()) [[unlikely]] {
+        cool_named_keys();  // not right after their command, whose effects may point into the values
+        KeyList keys;
+        static_cast<void>(call.command->find_keys(call.words, keys));
+        for (const KeyPosition& key : keys.all()) named_keys_.emplace_back(call.words[key.index]);
+        has_unnamed_keys_ = has_unnamed_keys_ || call.command->name() == "debug";
+    }
+    return lender_.run(cx, call);
+}
+
+std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) { return disk_->reads.start(value, key); }
+
+Result<cold::LoadedValue> Tier::load(cold::View value, Bytes key) {
+    cold::Ref from_disk;
+    if (value.is_on_disk()) {
+        KEEL_TRY(from_disk, disk_->reads.get(value, key));
+    }
+    const Result<Bytes> image = decompressor_.image_of(value.is_on_disk() ? from_disk.envelope() : value.envelope());
+    Result<cold::LoadedValue> loaded =
+        image ? tier::load_image(*image, shared_.settings.encodings) : Result<cold::LoadedValue>{image.error()};
+    if (loaded) return loaded;
+    ++shared_.counters.errors;
+    return cold::read_error(loaded.error());
+}
+
+// ---- Cooling
+
+std::uint64_t Tier::pending_bytes() const {
+    return cooler_.pending_bytes() + (disk_ ? disk_->writer.cooled_bytes() : 0);
+}
+
+tier::Pressure Tier::pressure() const {
+    const cold::Usage& usage = cold::usage;
+    const bool uses_disk = disk_ && shared_.settings.tier.mode == TierMode::disk;
+    tier::Pressure now{
+        .max_bytes = signed_bytes(shared_.settings.memory.max_bytes),
+        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), shared_.keyspace.bytes_being_freed())),
+        .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
+        .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
+        .hot_percent = shared_.settings.tier.hot_percent,
+        .is_exhausted = walk_.is_exhausted()};
+    if (uses_disk) {
+        now.disk_free_bytes = signed_bytes(segments_.capacity_bytes()) - now.pending_bytes -
+                              signed_bytes(usage.disk.bytes + disk_->writer.relocated_bytes());
+        now.is_log_full = disk_->compactor.is_log_full();
+        now.is_disk_failing = disk_->writer.is_failing();
+    } else {
+        const std::uint64_t blob_bytes = usage.compressed.bytes + usage.uncompressed.bytes;
+        now.cold_bytes += signed_bytes(tier::saturating_minus(blob_bytes, cooler_.pending_bytes()));
+    }
+    return now;
+}
+
+// Cooled collections are freed in the background, which Pressure counts as done.
+bool Tier::is_making_room() const {
+    if (!is_on()) return false;
+    const tier::Pressure now = pressure();
+    return now.used_bytes <= now.max_bytes || now.is_making_room();
+}
+
+bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
+
+void Tier::work() {
+    has_progressed_ = is_cooling_;
+    advance_jobs();
+    const bool was_cooling = std::exchange(is_cooling_, false);
+    if (is_on()) {
+        const tier::Pressure now = pressure();
+        update_exhaustion(now);
+        if (was_cooling ? now.wanted_bytes() > 0 : now.should_start()) cool_slice(now);
+    }
+    if (!is_cooling_) cooler_.flush();
+    if (disk_) disk_->writer.work();
+}
+
+void Tier::advance_jobs() {
+    segments_.set_child(shared_.keyspace.forks(), shared_.keyspace.beside_child());
+    if (has_completions_ && has_completions_.exchange(false)) {
+        has_progressed_ = true;
+        cooler_.thread().run_completions();
+        if (disk_) disk_->writer.thread().run_completions();
+        if (disk_) disk_->compactor.thread().run_completions();
+    }
+    if (!disk_) return;
+    has_progressed_ = disk_->reads.take_results() || has_progressed_;
+    disk_->reads.submit_queued();
+    disk_->writer.work();
+    disk_->compactor.work();
+}
+
+// The further memory is above the target, the less choosy the walk is.
+void Tier::cool_slice(const tier::Pressure& before) {
+    constexpr double kMinShare = 0.25;
+    constexpr std::int64_t kSearchPauseUs = 50 * kCoolingSliceUs;
+    const std::int64_t started_us = shared_.clock.steady_us();
+    const bool was_exhausted = walk_.is_exhausted();
+    if (was_exhausted && started_us < next_search_us_) return;
+    const auto hot_bytes = static_cast<double>(before.used_bytes - before.cold_bytes);
+    const double share = std::clamp(static_cast<double>(before.above_target()) / hot_bytes, kMinShare, 1.0);
+    const std::uint64_t enough_bytes = pending_bytes() + static_cast<std::uint64_t>(before.wanted_bytes());
+    const auto wants_more = [&] { return pending_bytes() < enough_bytes; };
+    const std::uint64_t passes = walk_.passes();
+    do walk_.step(share, [&] { return wants_more() && shared_.clock.steady_us() - started_us < 2 * kCoolingSliceUs; });
+    while (wants_more() && walk_.passes() == passes && shared_.clock.steady_us() - started_us < kCoolingSliceUs);
+    is_cooling_ = wants_more() && !walk_.is_exhausted();
+    next_search_us_ = started_us + kSearchPauseUs;
+    if (!was_exhausted) used_when_exhausted_ = before.used_bytes;
+}
+
+// The slow search may be far behind when much data has come or gone.
+void Tier::update_exhaustion(const tier::Pressure& now) {
+    if (now.is_exhausted && std::abs(now.used_bytes - used_when_exhausted_) > used_when_exhausted_ / 16)
+        walk_.restart();
+}
+
+std::int64_t Tier::next_work_us(std::int64_t now_us) const {
+    if (is_cooling_ || has_progressed_ || (disk_ && (disk_->compactor.has_work() || disk_->reads.has_unsubmitted())))
+        return now_us;
+    const bool awaits_space = disk_ && disk_->writer.lacks_space() && !disk_->compactor.is_log_full();
+    return awaits_space ? now_us + 1000 : kNeverUs;
+}
+
+void Tier::cron() {
+    cooler_.update_dictionary();
+    if (!disk_) return;
+    segments_.set_child(shared_.keyspace.forks(), shared_.keyspace.beside_child());
+    static_cast<void>(segments_.sweep(shared_.clock.steady_us(), false));
+    disk_->writer.cron();
+}
+
+void Tier::make_room_now() {
+    has_unnamed_keys_ = true;
+    if (!is_on()) return;
+    for (work();; work()) {
+        const tier::Pressure now = pressure();
+        if (now.used_bytes <= now.max_bytes || !now.is_making_room()) return;
+        if ((now.is_exhausted || !now.should_start()) && !wait_for_a_job()) return;
+    }
+}
+
+// False if there is none.
+bool Tier::wait_for_a_job() {
+    const auto wait_for = [](Background& thread) {
+        const bool is_busy = thread.pending() != 0;
+        thread.drain();
+        return is_busy;
+    };
+    cooler_.flush();
+    if (!disk_) return wait_for(cooler_.thread());
+    disk_->writer.work();
+    return disk_->compactor.has_work() || wait_for(disk_->writer.thread()) || wait_for(cooler_.thread()) ||
+           wait_for(disk_->compactor.thread());
+}
+
+// ---- tier-always
+
+void Tier::settle() {
+    if (shared_.settings.tier.cools_everything()) [[unlikely]] {
+        cool_named_keys();
+        if (std::exchange(has_unnamed_keys_, false)) cool_all_keys();
+        do advance_jobs();
+        while (wait_for_a_job());
+    }
+    if (disk_) disk_->reads.submit_queued();  // the disk works while replies are sent
+}
+
+// In all databases, because of MOVE, COPY and SELECT.
+void Tier::cool_named_keys() {
+    for (const std::string& name : std::exchange(named_keys_, {})) {
+        const Key key{name};
+        for (int i = 0; i < shared_.keyspace.count(); ++i) {
+            Database& db = shared_.keyspace.db(i);
+            Entry* const entry = db.size() == 0 ? nullptr : db.table().find(key.text, key.hash);
+            if (entry != nullptr && cooler_.coolable_bytes(*entry) != 0) cooler_.cool(db, *entry);
+        }
+    }
+}
+
+void Tier::cool_all_keys() {
+    walk_.restart();
+    for (const std::uint64_t end = walk_.passes() + 2; walk_.passes() < end;) walk_.step(1, [] { return true; });
+}
+
+// ---- Figures
+
+std::uint64_t Tier::coolable_bytes() const {
+    return std::min(spare_bytes(), static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0)));
+}
+
+std::uint64_t Tier::spare_bytes() const {
+    if (!is_on()) return 0;
+    const tier::Pressure now = pressure();
+    if (now.is_disk_blocked() || now.is_exhausted) return 0;
+    const std::int64_t for_cold_keys = now.max_bytes / 100 * (100 - now.hot_percent) - now.cold_bytes - now.headroom();
+    // Assumes that compression halves a value, and that a key on disk keeps a twentieth of its memory.
+    const std::int64_t bytes = shared_.settings.tier.mode == TierMode::disk
+                                   ? std::min(now.disk_free_bytes / 20, for_cold_keys) * 20
+                                   : for_cold_keys;
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 0));
+}
+
+std::uint64_t Tier::buffer_bytes() const {
+    const std::uint64_t samples = cooler_.trainer().buffer_bytes();
+    if (!disk_) return samples;
+    return samples + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
+}
+
+Tier::Figures Tier::figures() const {
+    Figures out{.counters = shared_.counters,
+                .filled_bytes = segments_.filled_bytes(),
+                .file_bytes = std::uint64_t{segments_.allocated()} * cold::kSegmentBytes,
+                .capacity_bytes = segments_.capacity_bytes(),
+                .pending_bytes = pending_bytes() + (disk_ ? disk_->writer.relocated_bytes() : 0),
+                .dictionaries = cooler_.trainer().trained_count()};
+    if (is_on()) out.limit = pressure().limit();
+    if (disk_) out.read_method = disk_->reads.uses_io_uring() ? "io_uring" : "threads";
+    return out;
+}
+
+}  // namespace keel

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Keeps more data than fits in maxmemory, by compressing rarely used values or moving them to disk. It exists from the
+// moment that `tier-mode` is first not `off`, and connects the parts that README.md lists.
+//
+// Invariant: entries change their form only in run(), work(), settle() and make_room_now(); never in a completion that
+// the poller runs in the middle of a command.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/tier/disk_log.h"
+#include "server/tier/value_lender.h"
+#include "server/tier/victim_walk.h"
+
+namespace keel {
+
+class Poller;
+
+class Tier final : public cold::Store {
+  public:
+    // `used_bytes` returns the memory that counts against maxmemory.
+    Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
+         std::function<std::uint64_t()> used_bytes);
+    ~Tier();
+    Tier(const Tier&) = delete;
+    Tier& operator=(const Tier&) = delete;
+
+    static Status check_settings(const SettingsView& settings);
+    Status apply_settings();
+
+    // In place of Command::run().
+    Status run(Context& cx, const Call& call);
+
+    // ---- Tasks of the Scheduler
+
+    void settle();
+    void work();
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+    void cron();
+
+    // ---- cold::Store
+
+    [[nodiscard]] std::shared_ptr<const KeyLoad> prefetch(cold::View value, Bytes key) override;
+    [[nodiscard]] std::uint64_t prefetched_bytes() const override { return disk_ ? disk_->reads.reserved_bytes() : 0; }
+    Result<cold::LoadedValue> load(cold::View value, Bytes key) override;
+    [[nodiscard]] std::shared_ptr<const cold::BulkReader> bulk_reader() const override { return shared_.storage; }
+    [[nodiscard]] bool is_making_room() const override;
+    [[nodiscard]] bool must_writers_wait() const override;
+    void make_room_now() override;
+    [[nodiscard]] std::uint64_t coolable_bytes() const override;
+    [[nodiscard]] std::uint64_t spare_bytes() const override;
+
+    // ---- Administration
+
+    // Bounded, and not counted against maxmemory.
+    [[nodiscard]] std::uint64_t buffer_bytes() const;
+    struct Figures {
+        tier::Counters counters{};
+        tier::Limit limit = tier::Limit::nothing;
+        std::uint64_t filled_bytes = 0;
+        std::uint64_t file_bytes = 0;
+        std::uint64_t capacity_bytes = 0;
+        std::uint64_t pending_bytes = 0;
+        std::uint64_t dictionaries = 0;
+        Bytes read_method = "none";
+    };
+    [[nodiscard]] Figures figures() const;
+    void reset_counters() { shared_.counters = {}; }
+    [[nodiscard]] tier::LogFile& file() const { return shared_.storage->file; }
+
+  private:
+    [[nodiscard]] bool is_on() const;
+    [[nodiscard]] tier::Pressure pressure() const;
+    [[nodiscard]] std::uint64_t pending_bytes() const;
+    Status open_disk();
+    void advance_jobs();
+    [[nodiscard]] bool wait_for_a_job();
+    void cool_slice(const tier::Pressure& before);
+    void update_exhaustion(const tier::Pressure& now);
+    // For tier-always.
+    void cool_named_keys();
+    void cool_all_keys();
+
+    Poller& poller_;
+    std::function<std::uint64_t()> used_bytes_;
+    std::atomic<bool> has_completions_ = false;
+    tier::Shared shared_;
+    tier::Decompressor decompressor_;
+    tier::Segments segments_;
+    std::optional<tier::DiskLog> disk_;
+    tier::Cooler cooler_;
+    tier::VictimWalk walk_;
+    tier::ValueLender lender_;
+    bool is_cooling_ = false;
+    bool has_progressed_ = false;      // in the last work(): somebody may be able to continue
+    std::int64_t next_search_us_ = 0;  // while the walk is exhausted
+    std::int64_t used_when_exhausted_ = 0;
+    std::vector<std::string> named_keys_;  // by commands since cool_named_keys()
+    bool has_unnamed_keys_ = false;
+};
+
+}  // namespace keel

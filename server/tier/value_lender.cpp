@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/tier/value_lender.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "server/session/session.h"
+
+namespace keel::tier {
+
+Status ValueLender::run(Context& cx, const Call& call) {
+    const Command& command = *call.command;
+    // The commands of a script come here one by one. MIGRATE reads its values later.
+    if (cold::usage.keys() == 0 || command.spec().group == Group::scripting || command.name() == "migrate")
+        return command.run(cx);
+    Database& db = cx.db();
+    Loaded loaded;
+    Status status;
+    cold_keys_.each(db, call, [&](const Key& key, Entry& entry, Use use) {
+        if (status && !db.due(entry)) status = load(cx, key, entry, use, loaded);
+    });
+    const std::uint64_t hits_before = cx.keyspace.counters.hits;
+    if (status) status = command.run(cx);
+
+    const std::uint64_t hits = cx.keyspace.counters.hits - hits_before;
+    shared_.counters.disk_hits += std::min(hits, loaded.from_disk);
+    shared_.counters.compressed_hits += std::min(saturating_minus(hits, loaded.from_disk), loaded.decompressed);
+    for (const Loan& loan : loaded.loans) {
+        if (Entry* const entry = db.table().find(loan.key.text, loan.key.hash))
+            change_form(db, loan.key, *entry, loan.value.make_value(entry->type()));
+    }
+    return status;
+}
+
+Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded) {
+    if (loaded.bytes > max_request_load_bytes(shared_.settings) && !cx.caller->is_obeyed) return kTooManyColdValues;
+    const cold::View stored{entry.payload()};
+    KEEL_TRY(cold::LoadedValue value, cx.keyspace.cold_store->load(stored, key.text));
+    const std::size_t bytes = value.get().type == Type::string ? value.get().text.size() : estimated_bytes(value.get());
+    loaded.bytes += bytes;
+    if (stored.is_on_disk())
+        ++loaded.from_disk;
+    else if (stored.codec() != cold::kUncompressedCodec)
+        ++loaded.decompressed;
+    const bool only_reads = cx.command->is(Flag::readonly) && has(use, Use::ro);
+    // OBJECT ENCODING does not count as an access.
+    const bool is_access = !static_cast<const Session*>(cx.caller)->no_touch && cx.command->parent() == nullptr;
+    if (only_reads && !(is_access && should_promote(key.hash, bytes)))
+        loaded.loans.push_back({key, cold::Ref{stored}});
+    else
+        ++shared_.counters.promoted;
+    change_form(cx.db(), key, entry, value.release());
+    return {};
+}
+
+bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes) {
+    if (shared_.settings.tier.cools_everything() || shared_.keyspace.beside_child()) return false;
+    const Pressure now = pressure_();
+    if (now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom()) return true;
+    // Another value has to become cold in exchange. A full server is usually one write above its limit.
+    const bool can_exchange = shared_.settings.tier.mode != TierMode::off && !now.is_disk_blocked() &&
+                              now.disk_free_bytes > -now.batch_bytes() && !now.is_exhausted &&
+                              now.used_bytes <= now.max_bytes + (now.limit() == Limit::keys ? now.batch_bytes() : 0);
+    return can_exchange && was_read_recently(hash);
+}
+
+bool ValueLender::was_read_recently(std::uint64_t hash) {
+    const std::size_t slots =
+        std::bit_floor(std::clamp<std::uint64_t>(shared_.settings.memory.max_bytes >> 13, 1024, 1 << 20));
+    if (recent_reads_.size() != slots) recent_reads_ = std::vector<std::uint16_t>(slots);
+    const std::uint64_t mixed = (hash ^ hash >> 32) * 0x9E3779B97F4A7C15;  // some bits of a hash are its slot
+    const auto fingerprint = static_cast<std::uint16_t>(mixed >> 24 | 1);
+    std::uint16_t& slot = recent_reads_[mixed >> 44 & (slots - 1)];
+    const bool is_known = slot == fingerprint;
+    // By chance, or two keys that are read in turn would always displace each other.
+    if (is_known || slot == 0 || shared_.random.below(4) != 0) slot = is_known ? 0 : fingerprint;
+    return is_known;
+}
+
+}  // namespace keel::tier

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Runs a command's handler with the values that it needs in their ordinary form.
+//
+// A write promotes a value: it stays hot. A read borrows it: afterwards the entry points to its blob or record again, so
+// the read costs no disk write and no memory, and a scan displaces nothing. A read promotes only if there is free memory,
+// or if the key was read a short while ago.
+//
+// Invariant: if a value cannot be loaded, the handler does not run.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "datatypes/command/context.h"
+#include "server/core/cold_keys.h"
+#include "server/tier/pressure.h"
+#include "server/tier/shared.h"
+
+namespace keel::tier {
+
+class ValueLender {
+  public:
+    ValueLender(Shared& shared, std::function<Pressure()> pressure) : shared_(shared), pressure_(std::move(pressure)) {}
+
+    Status run(Context& cx, const Call& call);
+
+  private:
+    struct Loan {
+        Key key;
+        cold::Ref value;
+    };
+    struct Loaded {
+        std::vector<Loan> loans;
+        std::uint64_t bytes = 0;
+        std::uint64_t from_disk = 0;
+        std::uint64_t decompressed = 0;
+    };
+    Status load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded);
+    [[nodiscard]] bool should_promote(std::uint64_t hash, std::size_t bytes);
+    [[nodiscard]] bool was_read_recently(std::uint64_t hash);
+
+    Shared& shared_;
+    std::function<Pressure()> pressure_;
+    ColdKeys cold_keys_;
+    std::vector<std::uint16_t> recent_reads_;  // direct-mapped fingerprints
+};
+
+}  // namespace keel::tier
