@@ -13,6 +13,7 @@ const std::vector<Parameter>& parameters() {
         add_process_rows(rows);
         add_data_rows(rows);
         add_tier_rows(rows);
+        add_store_rows(rows);
         add_persistence_rows(rows);
         add_replication_rows(rows);
         add_cluster_rows(rows);

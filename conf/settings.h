@@ -31,6 +31,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
+#include "conf/settings/stores.h"
 #include "conf/settings/tier.h"
 #include "conf/settings/timeseries.h"
 #include "conf/settings/tls.h"
@@ -49,6 +50,7 @@ struct Settings {
     FilterSettings filters;
     TimeSeriesSettings timeseries;
     TierSettings tier;
+    BackingStoreSettings stores;
     Snapshot snapshot;
     Aof aof;
     Replication replication;

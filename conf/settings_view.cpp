@@ -17,6 +17,7 @@ SettingsView::SettingsView(const Settings& settings)
       filters(settings.filters),
       timeseries(settings.timeseries),
       tier(settings.tier),
+      stores(settings.stores),
       snapshot(settings.snapshot),
       aof(settings.aof),
       replication(settings.replication),

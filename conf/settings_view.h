@@ -23,6 +23,7 @@ struct TierSettings;
 struct TimeSeriesSettings;
 struct Snapshot;
 struct Aof;
+struct BackingStoreSettings;
 struct Replication;
 struct Cluster;
 struct Scripting;
@@ -48,6 +49,7 @@ struct SettingsView {
     const FilterSettings& filters;
     const TimeSeriesSettings& timeseries;
     const TierSettings& tier;
+    const BackingStoreSettings& stores;
     const Snapshot& snapshot;
     const Aof& aof;
     const Replication& replication;

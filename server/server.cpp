@@ -23,6 +23,7 @@
 #include "server/process/version.h"
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
+#include "server/stores/backing_stores.h"
 #include "server/tasks.h"
 #include "server/tier/tier.h"
 
@@ -77,6 +78,28 @@ std::uint64_t memory_against_limit(const script::Scripting& scripting, std::uint
     const std::uint64_t used = all - std::min(all, buffers + untold);
     const std::uint64_t held = scripting.vm_bytes();
     return held <= kUsual ? used : used - std::min(used, held - kUsual);
+}
+
+std::unique_ptr<BackingStores> make_stores(Server& server) {
+    if (server.settings.stores.all.empty() || server.sentinel) return nullptr;
+    const auto admit_write = [&server]() -> Status {
+        KEEL_TRY(server.script_host.admit_write());
+        const bool has_limit = server.settings.memory.max_bytes != 0;
+        if (has_limit && server.reclaimer.make_room(server.dispatcher.running()) == Room::none) return errors::kOom;
+        return {};
+    };
+    return std::make_unique<BackingStores>(stores::Dependencies{.settings = server.settings,
+                                                                .clock = server.clock,
+                                                                .random = server.random,
+                                                                .keyspace = server.keyspace,
+                                                                .effects = server.effects,
+                                                                .clients = server.clients,
+                                                                .waiters = server.waiters,
+                                                                .executor = server.dispatcher,
+                                                                .role = server.role,
+                                                                .loading = server.loading,
+                                                                .pause = server.pause,
+                                                                .admit_write = admit_write});
 }
 
 }  // namespace
@@ -287,6 +310,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         tracking.disable(session);
         pubsub.forget(session);
         waiters.on_disconnect(session);
+        if (stores) stores->on_disconnect(session);
         audit.record_disconnect(session);
         replicator.forget(session);
     });
@@ -302,6 +326,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().blocker = &blocking;
     dispatcher.context().slicer = &sliced_replies;
     apply_settings();
+    stores = make_stores(*this);
+    loads_keys = stores != nullptr;
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
     clients.oversized().set_baseline(facts.memory_at_start);
@@ -338,6 +364,7 @@ Status Server::apply_tier_settings() {
     KEEL_TRY(Tier::check_settings(settings));
     if (!tier && settings.tier.mode != TierMode::off && !sentinel)
         tier = std::make_unique<Tier>(keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); });
+    loads_keys = tier || stores;
     return tier ? tier->apply_settings() : Status{};
 }
 
@@ -356,6 +383,7 @@ void Server::reset_statistics() {
     stats.reset();
     keyspace.counters = {};
     if (tier) tier->reset_counters();
+    if (stores) stores->reset_counters();
     keyspace.views.forced_reads = 0;
     keyspace.expiry_lag.reset();
     lazy_free.reset_freed();

@@ -97,6 +97,7 @@ struct ProcessFacts {
     std::shared_ptr<sentinel::Setup> sentinel;  // what the file says to a Sentinel; null: the process holds data
 };
 
+class BackingStores;
 class ClusterNode;
 class CommandFamilies;
 class MetricsPort;
@@ -146,6 +147,8 @@ struct Server {
     ClientSet clients;
     Waiters waiters;
     KeyGate key_gate;
+    std::unique_ptr<BackingStores> stores;  // null if none is configured
+    bool loads_keys = false;                // there is a tier or a backing store
     Loading loading;
     Reclaimer reclaimer;
     Blocking blocking;

@@ -40,6 +40,7 @@
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/setting_hooks.h"
+#include "server/stores/backing_stores.h"
 
 namespace keel {
 
@@ -132,6 +133,7 @@ int serve(Config& config, ProcessFacts facts) {
     const SystemClock clock;
     if (const Status opened = open_log(settings.logging); !opened) return fail(opened.error().text());
     if (const Status safe = refuse_unsafe(settings); !safe) return fail_logged(safe.error().text());
+    if (const Status valid = BackingStores::check_settings(settings); !valid) return fail_logged(valid.error().text());
     if (facts.sentinel) log_role('X');
     const bool supervised = greet_supervisor(settings.process);
     if (settings.process.daemonize && !supervised) daemonize();

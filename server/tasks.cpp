@@ -12,6 +12,7 @@
 #include "server/process/crash_report.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -128,6 +129,13 @@ void schedule_background_tasks(Server& server) {
         });
 }
 
+void schedule_store_tasks(Scheduler& scheduler, BackingStores& stores) {
+    scheduler.add_settle([&stores] { stores.settle(); });
+    scheduler.add_background([&stores] { return stores.work(); },
+                             [&stores](std::int64_t now_us) { return stores.next_work_us(now_us); });
+    scheduler.add_periodic([&stores] { stores.gate().drop_unused(); });
+}
+
 void sample_statistics(Stats& stats, const Clock& clock) {
     const std::int64_t now_us = clock.steady_us();
     if (const std::uint64_t used = used_memory(); used > stats.peak_memory) {
@@ -189,6 +197,7 @@ void schedule_periodic_tasks(Server& server) {
 }  // namespace
 
 void schedule_tasks(Server& server) {
+    if (server.stores) schedule_store_tasks(server.scheduler, *server.stores);
     schedule_settle_tasks(server);
     schedule_read_view_tasks(server);
     schedule_background_tasks(server);

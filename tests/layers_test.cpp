@@ -42,7 +42,7 @@ constexpr std::array<std::string_view, 7> kExtensionTypes = {"json",      "times
 // the wiring, and may include all of them.
 constexpr std::array<std::string_view, 18> kServerLayers = {
     "metrics", "process",          "net",     "session", "acl",  "audit", "core",  "memory observers", "script", "storage",
-    "replication", "sentinel cluster tier", "request", "clients", "info", "http", "debug", "commands"};
+    "replication", "sentinel cluster tier stores", "request", "clients", "info", "http", "debug", "commands"};
 constexpr std::array<std::string_view, 5> kUsersOfServer = {"request", "info", "http", "debug", "commands"};
 
 // Where a file stands: whole numbers order the layers, `place` tells apart those that stand beside one another.

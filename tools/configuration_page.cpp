@@ -27,6 +27,7 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Process, logging and access control", add_process_rows},
     {"Memory and encodings", add_data_rows},
     {"Compression and the disk tier", add_tier_rows},
+    {"Backing stores", add_store_rows},
     {"Bloom and cuckoo filters", add_filter_rows},
     {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},

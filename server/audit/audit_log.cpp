@@ -43,8 +43,11 @@ Bytes login_method_name(LoginMethod method) {
     return method == LoginMethod::certificate ? "certificate" : "http";
 }
 
-// Replicas and voters send these continuously.
-bool is_replication_heartbeat(const Call& call) {
+// Replicas, voters and the connectors of backing stores send these continuously.
+bool is_routine_traffic(const Call& call) {
+    const Bytes name = call.command->name();
+    if (name == "store|next" || name == "store|done" || (name == "store|invalidate" && call.words.size() > 3))
+        return true;
     return call.command->name() == "replconf" && call.words.size() > 1 &&
            (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter") ||
             equal_nocase(call.words[1], "keel-verify"));
@@ -187,7 +190,7 @@ void AuditLog::record_fatal_command(const AuditOrigin& origin, const Call& call)
 
 bool AuditLog::selects(const Session& client, const Call& call) const {
     if (!is_on_ || call.command == nullptr || !selected_.test(call.command->id())) return false;
-    return client.is_obeyed ? starts_slot_import(client, call) : !is_replication_heartbeat(call);
+    return client.is_obeyed ? starts_slot_import(client, call) : !is_routine_traffic(call);
 }
 
 // Clients can still log in and see the failure in INFO. A transaction is refused as a whole.

@@ -31,6 +31,7 @@
 #include "server/request/consistency_prefix.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/server.h"
+#include "server/stores/store_commands.h"
 
 namespace keel {
 
@@ -74,6 +75,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
     add<VerifyCommands>(server);
+    add<StoreCommands>(server, server.stores);
     add<ClusterCommands>(server, server.cluster_deps);
     add<ClusterScan>(server, server.cluster_deps);
     add<ConsistencyCommands>(server);

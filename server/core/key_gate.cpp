@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "protocol/base/number.h"
+#include "server/core/request_calls.h"
 
 namespace keel {
 
@@ -22,19 +22,11 @@ bool KeyGate::Hold::is_done() const {
 }
 
 void KeyGate::each_cold(const Session& session, const Call& call, absl::FunctionRef<void(const Entry&)> visit) {
-    int db = session.db_index;
-    const auto visit_call = [&](const Call& one) {
+    each_call_of(session, call, keyspace_.count(), [&](int db, const Call& one) {
         cold_keys_.each(keyspace_.db(db), one, [&](const Key&, const Entry& entry, Use) {
             if (!entry.due(keyspace_.now())) visit(entry);
         });
-        if (one.command->name() != "select") return;
-        const std::int64_t index = parse_integer(one.words[1]).value_or(-1);
-        if (index >= 0 && index < keyspace_.count()) db = static_cast<int>(index);
-    };
-    if (!session.in_transaction()) return visit_call(call);
-    if (call.command->name() != "exec" || session.transaction->aborted || session.transaction->broken) return;
-    for (const Call& queued : session.transaction->queue.kept()) visit_call(queued);
-    for (const Call* const queued : session.transaction->queue.lent()) visit_call(*queued);
+    });
 }
 
 bool KeyGate::has_cold_value(const Session& session, const Call& call) {

@@ -30,6 +30,7 @@ constexpr Section kSections[] = {
     {"clients", "Clients", Shown::usually, info::clients, true},
     {"memory", "Memory", Shown::usually, info::memory},
     {"tier", "Tier", Shown::if_all, info::tiers},
+    {"stores", "Stores", Shown::if_all, info::backing_stores},
     {"persistence", "Persistence", Shown::usually, info::persistence},
     {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},

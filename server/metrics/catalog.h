@@ -15,6 +15,7 @@
 #include "server/metrics/catalog/prometheus.h"
 #include "server/metrics/catalog/replication.h"
 #include "server/metrics/catalog/stats.h"
+#include "server/metrics/catalog/stores.h"
 #include "server/metrics/catalog/tier.h"
 #include "server/metrics/metric.h"
 
@@ -25,6 +26,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## clients", "", catalog::kClients},
     {"## memory", "", catalog::kMemory},
     {"## tier", "See [More data than memory](../guides/tiering.md).", catalog::kTier},
+    {"## stores", "See [Backing stores](../guides/backing-stores.md).", catalog::kStores},
     {"## persistence", "", catalog::kPersistence},
     {"## threads", "", catalog::kThreads},
     {"## stats", "", catalog::kStats},

@@ -15,6 +15,7 @@
 #include "server/request/audit_hooks.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 
 namespace keel {
 
@@ -194,6 +195,7 @@ Admission::Need Admission::need_of_memory(const Session& session, const Call& ca
         return Need::must;
     const Flag flags = wanted_flags(session, call);
     if (has(flags, Flag::denyoom)) return Need::must;
+    if (call.command->name() == "store|done") return Need::may;
     // Any write makes its values hot.
     if (server_.tier && has(flags, Flag::write | Flag::may_replicate) && server_.key_gate.has_cold_value(session, call))
         return Need::may;
@@ -321,13 +323,15 @@ bool Admission::deletes_from_disk(const Session& session, const Call& call) cons
 
 // Behind all refusals, so that a refused request reads nothing.
 [[gnu::always_inline]] inline Verdict Admission::gate_values(Session& session, Call& call) {
-    if (!server_.tier) [[likely]]
+    if (!server_.loads_keys) [[likely]]
         return Verdict::pass;
     return check_values(session, call);
 }
 
 [[gnu::noinline]] Verdict Admission::check_values(Session& session, Call& call) {
-    Result<Ran> admitted = server_.key_gate.admit(session, call);
+    Result<Ran> admitted =
+        server_.stores && !session.is_obeyed ? server_.stores->gate().admit(session, call) : Ran::done;
+    if (admitted && *admitted == Ran::done && server_.tier) admitted = server_.key_gate.admit(session, call);
     if (!admitted) return refuse(std::move(admitted).error());
     return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
 }
@@ -366,17 +370,19 @@ bool Admission::admits_simple_commands(const Session& session) const {
 
 bool Admission::depends_on_request(const Session& session) const {
     return session.rights == nullptr || !session.rights->unrestricted() || server_.cluster ||
-           server_.settings.memory.max_bytes != 0 || server_.tier;
+           server_.settings.memory.max_bytes != 0 || server_.loads_keys;
 }
 
-[[gnu::noinline]] bool Admission::needs_tier(const Session& session, const Call& call) const {
-    return server_.settings.tier.always || server_.key_gate.has_cold_value(session.db_index, call);
+[[gnu::noinline]] bool Admission::needs_loading(const Session& session, const Call& call) const {
+    if (server_.tier && (server_.settings.tier.always || server_.key_gate.has_cold_value(session.db_index, call)))
+        return true;
+    return server_.stores && !server_.stores->gate().admits_at_once(session, call);
 }
 
 bool Admission::admits_request(const Session& session, const Call& call) const {
     return passes_at_once(session, call) && (!server_.cluster || server_.cluster->router().is_local(session, call)) &&
            (server_.settings.memory.max_bytes == 0 || !lacks_memory(call)) &&
-           (!server_.tier || !needs_tier(session, call));
+           (!server_.loads_keys || !needs_loading(session, call));
 }
 
 }  // namespace keel

@@ -47,7 +47,7 @@ class Admission {
 
     // The checks of the session and the server, whose result no simple command changes.
     [[nodiscard]] bool admits_simple_commands(const Session& session) const;
-    // Whether admits_request() can be false: for a restricted user, in cluster mode, with maxmemory or a tier.
+    // Whether admits_request() can be false: for a restricted user, in cluster mode, with maxmemory or key loading.
     [[nodiscard]] bool depends_on_request(const Session& session) const;
     [[nodiscard]] bool admits_request(const Session& session, const Call& call) const;
 
@@ -94,7 +94,7 @@ class Admission {
 
     Status look_up_rights(Session& session, const Call& call, acl::Where where);
     [[nodiscard]] bool lacks_memory(const Call& call) const;
-    [[nodiscard]] bool needs_tier(const Session& session, const Call& call) const;
+    [[nodiscard]] bool needs_loading(const Session& session, const Call& call) const;
     [[nodiscard]] bool deletes_from_disk(const Session& session, const Call& call) const;
     enum class Need : std::uint8_t { no, may, must };
     [[nodiscard]] Need need_of_memory(const Session& session, const Call& call) const;

@@ -15,6 +15,7 @@
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/session/secrets.h"
+#include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -69,8 +70,14 @@ void Dispatcher::prefetch(std::span<Call> calls, const Session& session) {
 }
 
 bool Dispatcher::look_ahead(const Session& session, const Call& call) {
-    if (!server_.key_gate.is_loading_for(session)) return false;
-    if (Admission::is_plainly_permitted(session, call)) server_.key_gate.look_ahead(session, call);
+    const bool waits_for_store = server_.stores && server_.stores->gate().is_loading_for(session);
+    if (!waits_for_store && !server_.key_gate.is_loading_for(session)) return false;
+    if (!Admission::is_plainly_permitted(session, call)) return true;
+    if (call.command->spec().group == Group::connection) return false;  // it may change the database or the user
+    if (waits_for_store)
+        server_.stores->gate().look_ahead(session, call);
+    else
+        server_.key_gate.look_ahead(session, call);
     return true;
 }
 
@@ -90,12 +97,6 @@ namespace {
     cx.database->expected.set(call.entry, call.entry_version);
 }
 
-[[gnu::always_inline]] inline Status run_handler(Server& server, Context& cx, const Call& call) {
-    if (server.tier) [[unlikely]]
-        return server.tier->run(cx, call);
-    return call.command->run(cx);
-}
-
 [[gnu::always_inline]] inline void set_session(Context& cx, Session& session) {
     cx.caller = &session;
     cx.out = &session.reply;
@@ -103,6 +104,14 @@ namespace {
     cx.keyspace.set_touching(!session.no_touch);
 }
 }  // namespace
+
+// In place of the handler alone, if Server::loads_keys. `is_admitted`: the call has just passed Admission::check().
+[[gnu::noinline]] Status Dispatcher::run_with_keys(Context& cx, const Session& session, const Call& call, bool is_admitted) {
+    if (server_.stores && !replaying_ && !session.is_obeyed) {
+        KEEL_TRY(server_.stores->gate().before_command(session, call, !is_admitted));
+    }
+    return server_.tier ? server_.tier->run(cx, call) : call.command->run(cx);
+}
 
 // Every request passes these one after the other: as one function they save their registers once.
 [[gnu::always_inline]] inline void Dispatcher::set_request(Context& cx, Session& session, const Call& call) {
@@ -199,7 +208,10 @@ template <Dispatcher::Time time>
 
     const Before before{lap_, session.reply.errors_written(), session.output.bytes()};
     const std::uint64_t reply_at = logged ? session.output_end() : 0;
-    if (const Status status = run_handler(server_, cx, call); !status) session.reply.error(status.error());
+    if (const Status status = server_.loads_keys ? run_with_keys(cx, session, call, time == Time::first && depth_ == 0)
+                                                 : command.run(cx);
+        !status)
+        session.reply.error(status.error());
     // Afterwards, so that SELECT is shown with the database it chose, and RESET not to the monitor it was.
     const bool shown = time != Time::again && !command.is(Flag::skip_monitor) && !command.is(Flag::admin);
     if (server_.monitors.any() && shown) [[unlikely]]
@@ -514,7 +526,7 @@ void Dispatcher::replay(Session& session, Call& call) {
     server_.keyspace.due_keys = DueKeys::show;
     // Commands of scripts run in a copy of the dispatcher's own context.
     auto* const outer = std::exchange(cx_.caller, &session);
-    if (const Status status = run_handler(server_, *replay_, call); !status) session.reply.error(status.error());
+    if (const Status status = run_with_keys(*replay_, session, call, false); !status) session.reply.error(status.error());
     replaying_ = false;
     cx_.caller = outer;
     server_.effects.clear();

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The directive `backing-store`. Each line adds a store, or replaces the one of the same name.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "conf/parameters.h"
+#include "conf/settings.h"
+#include "protocol/base/number.h"
+#include "protocol/base/words.h"
+
+namespace keel {
+namespace {
+
+struct StoreOption {
+    Bytes name;
+    std::int32_t StoreSettings::*member;
+    std::int32_t least;
+};
+constexpr StoreOption kStoreOptions[] = {{"db", &StoreSettings::db, 0},
+                                         {"fresh", &StoreSettings::fresh_s, 1},
+                                         {"stale", &StoreSettings::stale_s, 0},
+                                         {"absent", &StoreSettings::absent_s, 1},
+                                         {"timeout", &StoreSettings::timeout_ms, 1}};
+
+Status set_store_option(StoreSettings& store, Bytes name, Bytes value) {
+    if (equal_nocase(name, "type")) {
+        store.holds_hashes = equal_nocase(value, "hash");
+        if (!equal_nocase(value, store.type_name())) return Error{"type must be string or hash"};
+        return {};
+    }
+    for (const StoreOption& option : kStoreOptions) {
+        if (!equal_nocase(name, option.name)) continue;
+        const std::int64_t number = parse_integer(value).value_or(-1);
+        if (number < option.least || number > std::int64_t{kMaxInt})
+            return Error{fmt::format("{} must be between {} and {}", option.name, option.least, kMaxInt)};
+        store.*option.member = static_cast<std::int32_t>(number);
+        return {};
+    }
+    return Error{fmt::format("unknown option {}: expected type, db, fresh, stale, absent or timeout", quoted(name))};
+}
+
+Result<StoreSettings> parse_store(std::span<const std::string> words) {
+    constexpr Bytes kNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+    if (words.size() < 3 || words.size() % 2 == 0)
+        return Error{"expected a name, a key prefix, read-through, and options with their values"};
+    StoreSettings store{.name = words[0], .prefix = words[1]};
+    if (store.name.empty() || store.name.find_first_not_of(kNameCharacters) != std::string::npos)
+        return Error{"the name may only have letters, digits, _ and -"};
+    if (!equal_nocase(words[2], "read-through"))
+        return Error{fmt::format("the mode {} is not supported: only read-through is", quoted(Bytes{words[2]}))};
+    for (std::size_t i = 3; i < words.size(); i += 2) {
+        KEEL_TRY(set_store_option(store, words[i], words[i + 1]));
+    }
+    return store;
+}
+
+class StoreLines final : public Kind {
+  public:
+    Status set(Settings& settings, std::span<const std::string> words, Origin /*origin*/) const override {
+        std::vector<StoreSettings>& all = settings.stores.all;
+        if (words.empty() || (words.size() == 1 && words[0].empty())) {
+            all.clear();
+            return {};
+        }
+        KEEL_TRY(StoreSettings store, parse_store(words));
+        for (const StoreSettings& other : all) {
+            const bool overlaps = other.prefix.starts_with(store.prefix) || store.prefix.starts_with(other.prefix);
+            if (overlaps && other.db == store.db && other.name != store.name)
+                return Error{fmt::format("the prefix overlaps that of the store '{}'", other.name)};
+        }
+        std::erase_if(all, [&store](const StoreSettings& other) { return other.name == store.name; });
+        all.push_back(std::move(store));
+        return {};
+    }
+    [[nodiscard]] std::string accepted_values() const override { return "name, prefix, `read-through`, options"; }
+    [[nodiscard]] std::string text(const Settings& settings) const override {
+        std::string out;
+        for (const std::string& line : file_values(settings)) out += (out.empty() ? "" : " ") + line;
+        return out;
+    }
+    [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
+        std::vector<std::string> lines;
+        for (const StoreSettings& store : settings.stores.all) {
+            lines.push_back(
+                fmt::format("{} {} read-through type {}", store.name, quoted(Bytes{store.prefix}), store.type_name()));
+            for (const StoreOption& option : kStoreOptions)
+                lines.back() += fmt::format(" {} {}", option.name, store.*option.member);
+        }
+        return lines;
+    }
+};
+
+}  // namespace
+
+void add_store_rows(Rows& rows) {
+    rows.emplace_back(
+        "backing-store", std::make_unique<StoreLines>(),
+        ParameterFlags{ParameterFlag::immutable, ParameterFlag::multi_word},
+        "Keys with this prefix are loaded from a database by keel-store. One line per store. Options and "
+        "defaults: type string (or hash); db 0; fresh 300, seconds until a value is loaded again; stale 0, "
+        "further seconds in which it is served if that fails; absent 5, seconds for which a missing row is "
+        "remembered; timeout 1000, milliseconds that a client waits. Not in cluster mode.");
+}
+
+}  // namespace keel

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The metrics of backing stores.
+#pragma once
+
+#include "server/metrics/metric.h"
+
+namespace keel::catalog {
+
+inline constexpr Metric kStores[] = {
+    describe("One line per store, with the numbers below"),
+    info_only("store_<name>"),
+    describe("`breaker`: `open` (1) while the database is considered down, else `closed`"),
+    series(MetricKind::gauge, "keel_store_breaker_open", "store"),
+    describe("`connectors`: connections that have asked for jobs; `queued`: keys being loaded; `absent_keys`: keys in "
+             "the negative cache"),
+    series(MetricKind::gauge, "keel_store_connectors", "store"),
+    series(MetricKind::gauge, "keel_store_queued_loads", "store"),
+    series(MetricKind::gauge, "keel_store_absent_keys", "store"),
+    describe("`hits`, `absent_hits`, `misses`: keys of requests that were fresh, known to have no row, or neither"),
+    series(MetricKind::counter, "keel_store_hits_total", "store"),
+    series(MetricKind::counter, "keel_store_absent_hits_total", "store"),
+    series(MetricKind::counter, "keel_store_misses_total", "store"),
+    describe(
+        "`coalesced`: misses that joined another's load; `loads`: answered queries; `load_usec`: their total time"),
+    series(MetricKind::counter, "keel_store_coalesced_total", "store"),
+    series(MetricKind::counter, "keel_store_loads_total", "store"),
+    series(MetricKind::counter, "keel_store_load_seconds_total", "store", kMicro),
+    describe("`stale_reads`: stale values served; `errors`: failed, rejected and timed-out queries; `invalidations`: "
+             "by DEL and STORE INVALIDATE"),
+    series(MetricKind::counter, "keel_store_stale_reads_total", "store"),
+    series(MetricKind::counter, "keel_store_errors_total", "store"),
+    series(MetricKind::counter, "keel_store_invalidations_total", "store"),
+};
+
+}  // namespace keel::catalog

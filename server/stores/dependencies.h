@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What the backing stores use of the server.
+#pragma once
+
+#include <functional>
+
+#include "conf/settings_view.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/core/waiters.h"
+#include "server/session/pause.h"
+
+namespace keel::stores {
+
+struct Dependencies {
+    const SettingsView& settings;
+    const Clock& clock;
+    Random& random;
+    Keyspace& keyspace;
+    Effects& effects;
+    Sessions& clients;
+    Waiters& waiters;
+    Executor& executor;
+    const Role& role;
+    const Loading& loading;
+    const Pause& pause;
+    // Fails as a client's SET would: OOM, MISCONF, NOREPLICAS.
+    std::function<Status()> admit_write;
+};
+
+}  // namespace keel::stores

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/row_cache.h"
+
+#include <algorithm>
+
+#include "conf/settings/memory.h"
+#include "datatypes/digest/value_digest.h"
+#include "datatypes/string/string_value.h"
+#include "persistence/rdb/reader.h"
+#include "persistence/rdb/value_loader.h"
+#include "persistence/rdb/writer.h"
+#include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+
+namespace keel::stores {
+
+namespace {
+
+// Through the RDB form, whose loader chooses the encoding and finds duplicates.
+Result<ValueRef> hash_of_row(std::span<const Bytes> row, const Encodings& encodings) {
+    rdb::Writer out{{.squeeze = false, .checksum = false}};
+    out.length(row.size() / 2);
+    for (const Bytes text : row) out.string(text);
+    rdb::Reader in{out.bytes()};
+    Result<ValueRef> hash = rdb::load_value(RdbTag::hash, in, encodings);
+    if (!hash) return Error{"STOREREJECTED the row has two fields of the same name"};
+    return hash;
+}
+
+bool have_same_content(const ValueRef& a, const ValueRef& b, std::uint64_t salt) {
+    const auto digest = [salt](const ValueRef& value) {
+        HashChain chain{salt};
+        digest_value(value, chain).finish();
+        return chain.value();
+    };
+    return a.type == b.type && digest(a) == digest(b);
+}
+
+}  // namespace
+
+RowCache::State RowCache::state_of(const Key& key) const {
+    const Entry* const entry = db().expected.find(db().table(), key.text, key.hash);
+    if (entry == nullptr) return absent_.contains(key.text) ? State::absent : State::missing;
+    if (!entry->has_deadline()) return State::fresh;
+    if (entry->deadline() <= stale_from_now()) return entry->due(deps_.keyspace.now()) ? State::missing : State::stale;
+    if (!is_sweeping_ || loaded_in_sweep_.contains(key.text)) [[likely]]
+        return State::fresh;
+    return settings_.stale_s == 0 ? State::missing : State::stale;
+}
+
+// Also an expired key: what replaces or removes it here is replicated.
+Entry* RowCache::find_to_change(const Key& key) const {
+    return db().modify(key, db().table().find(key.text, key.hash));
+}
+
+Status RowCache::put(Bytes key, std::span<const Bytes> row) {
+    const Key name{key};
+    Entry* const existing = find_to_change(name);
+    if (existing != nullptr && !existing->has_deadline()) return {};
+    ValueRef value = string::value_of(row.front());
+    if (settings_.holds_hashes) {
+        KEEL_TRY(value, hash_of_row(row, deps_.settings.encodings));
+    }
+    // WATCH and client-side caches are not told of a reload that changes nothing.
+    if (existing != nullptr && have_same_content(existing->value(), value, deps_.random.next()))
+        deps_.effects.count(1);
+    else
+        deps_.effects.changed(settings_.db, key, events::kNone);
+    const UnixMs deadline = stale_from_now() + UnixMs{settings_.fresh_s} * 1000;
+    db().put(name, existing, value, deadline);
+    replicate(key, row, deadline);
+    absent_.remove(key);
+    if (is_sweeping_) loaded_in_sweep_.emplace(key);
+    return {};
+}
+
+void RowCache::replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const {
+    Effects& effects = deps_.effects;
+    if (!effects.heard()) return;
+    const std::string at = std::to_string(deadline);
+    if (!settings_.holds_hashes) return effects.replicate_as(settings_.db, {"SET", key, row.front(), "PXAT", at});
+    std::vector<std::string> fields{"HSET", std::string{key}};
+    for (const Bytes text : row) fields.emplace_back(text);
+    effects.replicate_as(settings_.db, {"UNLINK", key});
+    effects.replicate_as(settings_.db, std::move(fields));
+    effects.replicate_as(settings_.db, {"PEXPIREAT", key, at});
+}
+
+void RowCache::put_absent(Bytes key) {
+    drop(key);
+    absent_.add(key, deps_.clock.steady_us() + std::int64_t{settings_.absent_s} * 1'000'000);
+}
+
+bool RowCache::drop(Bytes key) {
+    const Key name{key};
+    const Entry* const entry = db().table().find(name.text, name.hash);
+    if (entry == nullptr || !entry->has_deadline()) return false;
+    db().erase(name, entry, true);
+    deps_.effects.changed(settings_.db, key, events::kDel);
+    deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
+    return true;
+}
+
+// A client may have cached the null reply.
+void RowCache::forget_absent(Bytes key) {
+    if (!absent_.contains(key)) return;
+    absent_.remove(key);
+    deps_.effects.also_changed(settings_.db, key, events::kNone);
+}
+
+std::size_t RowCache::max_absent_bytes() const {
+    constexpr std::uint64_t kMaxBytes = std::uint64_t{16} << 20;
+    const std::uint64_t limit = deps_.settings.memory.max_bytes;
+    return limit == 0 ? kMaxBytes : std::clamp(limit / 32, kMaxBytes / 64, kMaxBytes);
+}
+
+void RowCache::expire_absent(std::int64_t now_us) {
+    constexpr int kKeysPerStep = 1024;
+    for (int i = 0; i < kKeysPerStep; ++i) {
+        const std::optional<std::string> key = absent_.take_expired(now_us, max_absent_bytes());
+        if (!key) break;
+        deps_.effects.also_changed(settings_.db, deps_.effects.keep(*key), events::kNone);
+    }
+}
+
+void RowCache::make_all_stale() {
+    stop_sweep();
+    absent_.expire_all();
+    is_sweeping_ = true;
+}
+
+void RowCache::stop_sweep() {
+    is_sweeping_ = false;
+    cursor_ = 0;
+    loaded_in_sweep_.clear();
+}
+
+void RowCache::sweep() {
+    constexpr int kLinesPerStep = 32;
+    std::vector<Bytes> keys;
+    const auto collect = [&](const Entry* entry) {
+        if (entry->key().starts_with(settings_.prefix) && !loaded_in_sweep_.contains(entry->key()))
+            keys.push_back(deps_.effects.keep(entry->key()));
+    };
+    int lines = 0;
+    do cursor_ = db().table().scan(cursor_, collect);
+    while (cursor_ != 0 && ++lines < kLinesPerStep);
+    for (const Bytes key : keys) make_stale(key);
+    if (cursor_ == 0) stop_sweep();
+}
+
+void RowCache::make_stale(Bytes key) {
+    if (settings_.stale_s == 0 && drop(key)) return;
+    const Key name{key};
+    Entry* const entry = find_to_change(name);
+    if (entry == nullptr) return;
+    if (entry->has_deadline()) {
+        const UnixMs deadline = std::min(entry->deadline(), stale_from_now());
+        db().set_deadline(name, entry, deadline);
+        deps_.effects.changed(settings_.db, key, events::kExpire);
+        deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});
+    } else if (!std::exchange(has_warned_, true)) {
+        log_warning(
+            "The prefix of backing store '{}' has keys without a TTL, such as {}. They hide the rows of the "
+            "database until you delete them",
+            settings_.name, user_data(quoted(key.substr(0, 128))));
+    }
+}
+
+}  // namespace keel::stores

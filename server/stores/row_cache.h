@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The keys of one backing store. They are ordinary data, so RDB files, the AOF and replicas need no new format:
+//
+//     loaded ├──────── fresh ────────┼──── stale ────┤ expires
+//
+// To make all keys stale, a sweep cuts their TTLs, which also tells replicas and client-side caches. Until it ends, only
+// the keys that were loaded since it began are fresh. This compares no clocks, so it also holds after a failover.
+//
+// Invariant: a key without a TTL was not loaded by a store, and is never replaced or dropped here.
+#pragma once
+
+#include <set>
+#include <span>
+#include <string>
+
+#include "conf/settings/stores.h"
+#include "server/stores/absent_keys.h"
+#include "server/stores/dependencies.h"
+
+namespace keel::stores {
+
+class RowCache {
+  public:
+    RowCache(const Dependencies& deps, const StoreSettings& settings) : deps_(deps), settings_(settings) {}
+
+    enum class State : std::uint8_t { fresh, absent, stale, missing };
+    [[nodiscard]] State state_of(const Key& key) const;
+
+    // The changes below leave effects for the caller to drain. `key` must live until then.
+
+    // `row`: the string, or the fields and values of the hash.
+    Status put(Bytes key, std::span<const Bytes> row);
+    void put_absent(Bytes key);
+    // Returns true if a value was dropped.
+    bool drop(Bytes key);
+    void forget_absent(Bytes key);
+    void make_all_stale();
+    void stop_sweep();
+
+    // A short step of each.
+    void expire_absent(std::int64_t now_us);
+    void sweep();
+    [[nodiscard]] bool is_sweeping() const { return is_sweeping_; }
+    [[nodiscard]] std::int64_t next_absent_expiry_us() const { return absent_.next_expiry_us(max_absent_bytes()); }
+    [[nodiscard]] std::size_t absent_count() const { return absent_.size(); }
+
+  private:
+    [[nodiscard]] Database& db() const { return deps_.keyspace.db(settings_.db); }
+    [[nodiscard]] UnixMs stale_from_now() const { return deps_.keyspace.now() + UnixMs{settings_.stale_s} * 1000; }
+    [[nodiscard]] std::size_t max_absent_bytes() const;
+    [[nodiscard]] Entry* find_to_change(const Key& key) const;
+    void replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const;
+    void make_stale(Bytes key);
+
+    const Dependencies& deps_;
+    const StoreSettings& settings_;
+    AbsentKeys absent_;
+    bool is_sweeping_ = false;
+    std::uint64_t cursor_ = 0;
+    std::set<std::string, std::less<>> loaded_in_sweep_;
+    bool has_warned_ = false;
+};
+
+}  // namespace keel::stores

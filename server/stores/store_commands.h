@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// STORE: the connector protocol (docs/reference/connector-protocol.md), and invalidation.
+#pragma once
+
+#include <memory>
+
+#include "datatypes/command/context.h"
+
+namespace keel {
+
+class BackingStores;
+namespace stores {
+struct Store;
+}
+
+class StoreCommands {
+  public:
+    explicit StoreCommands(const std::unique_ptr<BackingStores>& stores) : stores_(stores) {}
+    static std::span<const CommandSpec> rows();
+
+    Status describe(Context& cx);
+    Status next(Context& cx);
+    Status done(Context& cx);
+    Status invalidate(Context& cx);
+
+  private:
+    Result<stores::Store*> find(Bytes name) const;
+
+    const std::unique_ptr<BackingStores>& stores_;  // null without a store
+};
+
+}  // namespace keel
