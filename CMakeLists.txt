@@ -142,7 +142,7 @@ set(KEEL_JOINED_FOLDERS
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage tests/server/tier tests/server/stores"
   "tests/server/commands tests/server/debug tests/server/http tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
-  "tools/cluster_tool tools/client"
+  "tools/cluster_tool tools/client tools/store"
   "tools tools/check_aof tools/check_rdb")
 function(keel_join_sources target)
   if(NOT KEEL_UNITY)

@@ -6,8 +6,8 @@
 #include "tools/backup/archive/header.h"
 #include "tools/backup/restore/log_filter.h"
 #include "tools/backup/restore/snapshot_filter.h"
-#include "tools/backup/server_url.h"
 #include "tools/backup/time_text.h"
+#include "tools/client/server_url.h"
 
 namespace {
 
@@ -31,7 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (const auto name = ObjectName::parse(input)) KEEL_CHECK(name->text() == input);
     if (const auto time = parse_time(input); time && *time < 250'000'000'000'000)
         KEEL_CHECK(parse_time(time_text(*time)) == time);
-    if (const auto url = parse_server_url(input, 6379)) KEEL_CHECK(url->address.port != 0);
+    if (const auto url = client::parse_server_url(input, 6379)) KEEL_CHECK(url->address.port != 0);
     KEEL_CHECK(parse_duration(input).value_or(1) > 0);
     KEEL_CHECK(filter_log(input, 1) == filter_log(input, size));
 

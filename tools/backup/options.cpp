@@ -10,8 +10,8 @@
 #include "persistence/posix_file_system.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
-#include "tools/backup/server_url.h"
 #include "tools/backup/time_text.h"
+#include "tools/client/server_url.h"
 
 namespace keel::backup {
 
@@ -105,7 +105,7 @@ Status set_spool_size(Options& options, Bytes value) {
 }
 
 Status set_address(client::Address& address, Options& options, Bytes value, bool is_sentinel = false) {
-    KEEL_TRY(const ServerUrl url, parse_server_url(value, is_sentinel ? 26379 : 6379));
+    KEEL_TRY(const client::ServerUrl url, client::parse_server_url(value, is_sentinel ? 26379 : 6379));
     address = url.address;
     options.connection.tls = options.connection.tls || url.tls;
     if (!url.password) return {};

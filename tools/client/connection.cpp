@@ -10,6 +10,7 @@
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -62,15 +63,9 @@ Status configure_tls(SSL_CTX* context, const ConnectionOptions& options) {
     return {};
 }
 
-Result<std::unique_ptr<Connection>> connect_socket(const std::string& ip, std::uint16_t port, double timeout_s) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICHOST;
-    addrinfo* found = nullptr;
-    if (const int code = ::getaddrinfo(ip.c_str(), std::to_string(port).c_str(), &hints, &found); code != 0)
-        return Error{::gai_strerror(code)};
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> target{found, ::freeaddrinfo};
-    const int socket = ::socket(target->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+Result<std::unique_ptr<Connection>> connect_socket(const sockaddr* target, socklen_t size, const std::string& ip,
+                                                   double timeout_s) {
+    const int socket = ::socket(target->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (socket < 0) return Error{std::strerror(errno)};
     auto connection = std::make_unique<Connection>(socket, ip);
 
@@ -80,11 +75,22 @@ Result<std::unique_ptr<Connection>> connect_socket(const std::string& ip, std::u
     ::setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);  // also limits connect()
     ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    while (::connect(socket, target->ai_addr, target->ai_addrlen) != 0 && errno != EISCONN) {
+    while (::connect(socket, target, size) != 0 && errno != EISCONN) {
         if (errno == EINPROGRESS || errno == EALREADY) return Error{"timed out while connecting"};
         if (errno != EINTR) return Error{std::strerror(errno)};
     }
     return connection;
+}
+
+Result<std::unique_ptr<Connection>> connect_tcp(const std::string& ip, std::uint16_t port, double timeout_s) {
+    addrinfo hints{};
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = AI_NUMERICHOST;
+    addrinfo* found = nullptr;
+    if (const int code = ::getaddrinfo(ip.c_str(), std::to_string(port).c_str(), &hints, &found); code != 0)
+        return Error{::gai_strerror(code)};
+    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> target{found, ::freeaddrinfo};
+    return connect_socket(target->ai_addr, target->ai_addrlen, ip, timeout_s);
 }
 
 }  // namespace
@@ -197,7 +203,7 @@ Result<std::unique_ptr<Connection>> Connector::connect(const Address& address) c
     KEEL_TRY(const auto ips, resolve(address.host));
     Result<std::unique_ptr<Connection>> connection = Error{"the host has no IP address"};
     for (const std::string& ip : ips) {
-        connection = connect_socket(ip, address.port, options_.timeout_s);
+        connection = connect_tcp(ip, address.port, options_.timeout_s);
         if (connection) break;
     }
     if (!connection) return connection;
@@ -206,6 +212,16 @@ Result<std::unique_ptr<Connection>> Connector::connect(const Address& address) c
         KEEL_TRY((*connection)->start_tls(*tls_, options_.server_name, uses_system_cas(options_) ? name : ""));
     }
     KEEL_TRY(authenticate(**connection));
+    return connection;
+}
+
+Result<std::unique_ptr<Connection>> Connector::connect_unix(const std::string& path) const {
+    sockaddr_un target{.sun_family = AF_UNIX, .sun_path = {}};
+    if (path.size() >= sizeof target.sun_path) return Error{"the path of the socket is too long"};
+    path.copy(target.sun_path, path.size());
+    KEEL_TRY(auto connection,
+             connect_socket(reinterpret_cast<const sockaddr*>(&target), sizeof target, "", options_.timeout_s));
+    KEEL_TRY(authenticate(*connection));
     return connection;
 }
 

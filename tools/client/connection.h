@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A blocking RESP2 client for command-line tools, over TCP or TLS.
+// A blocking RESP2 client for command-line tools, over TCP, TLS or a Unix socket.
 //
 //     KEEL_TRY(const Connector connector, Connector::create(options));
 //     KEEL_TRY(const auto connection, connector.connect(address));      // authenticated
@@ -76,6 +76,8 @@ class Connector {
     // Like redis-cli, it accepts any certificate of a CA that the options name, because cluster nodes are reached by IP
     // address. With the system's CAs, the certificate must also match the server name or the host.
     [[nodiscard]] Result<std::unique_ptr<Connection>> connect(const Address& address) const;
+    // Without TLS.
+    [[nodiscard]] Result<std::unique_ptr<Connection>> connect_unix(const std::string& path) const;
 
   private:
     Status authenticate(Connection& connection) const;

@@ -8,10 +8,10 @@
 
 #include "tools/client/address.h"
 
-namespace keel::backup {
+namespace keel::client {
 
 struct ServerUrl {
-    client::Address address;
+    Address address;
     bool tls = false;
     std::string user;
     std::optional<std::string> password;
@@ -20,4 +20,4 @@ struct ServerUrl {
 // The error does not repeat the text, which may contain a password.
 [[nodiscard]] Result<ServerUrl> parse_server_url(Bytes text, std::uint16_t default_port);
 
-}  // namespace keel::backup
+}  // namespace keel::client

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/backup/server_url.h"
+#include "tools/client/server_url.h"
 
 #include <fmt/core.h>
 
 #include <charconv>
 
-namespace keel::backup {
+namespace keel::client {
 
 namespace {
 
@@ -43,10 +43,10 @@ Result<ServerUrl> parse_server_url(Bytes text, std::uint16_t default_port) {
     if (text.ends_with('/')) text.remove_suffix(1);
     if (text.empty() || text.find_first_of("/?, ") != Bytes::npos) return kInvalid;
     const bool has_port = text.find(':') != Bytes::npos && !text.ends_with(']');
-    const auto address = client::parse_address(has_port ? std::string{text} : fmt::format("{}:{}", text, default_port));
+    const auto address = parse_address(has_port ? std::string{text} : fmt::format("{}:{}", text, default_port));
     if (!address) return kInvalid;
     url.address = *address;
     return url;
 }
 
-}  // namespace keel::backup
+}  // namespace keel::client

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// keel-store.conf. An error names its line, but never quotes it: any word might be part of a password.
+#pragma once
+
+#include <fmt/core.h>
+
+#include "tools/store/endpoint.h"
+
+namespace keel::connector {
+
+// A line of the file.
+struct Place {
+    std::string file;
+    int line = 0;
+
+    [[nodiscard]] Error error(Bytes text) const { return Error{fmt::format("{}:{}: {}", file, line, text)}; }
+};
+
+enum class Driver : std::uint8_t { sqlite, postgres, redis };
+
+struct StoreConfig {
+    std::string name;
+    Place place;
+    Driver driver = Driver::sqlite;
+    std::string location;  // SQLite's file, or PostgreSQL's URL with its password
+    Endpoint redis;
+    std::uint64_t redis_db = 0;
+    std::uint64_t connections = 2;
+
+    std::string load;
+    Place load_place;
+    std::string channel;  // empty without `listen`
+    Place listen_place;
+};
+
+struct Config {
+    Endpoint server;
+    std::vector<StoreConfig> stores;
+};
+
+[[nodiscard]] Result<Config> read_config(const std::string& path);
+
+}  // namespace keel::connector

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Loads from PostgreSQL with a prepared statement. A batch is pipelined. Each key has its own synchronization point,
+// and so its own transaction: an error does not abort the queries after it.
+#include "tools/store/postgres_connection.h"
+#include "tools/store/row.h"
+#include "tools/store/statement.h"
+
+namespace keel::connector {
+
+namespace {
+
+constexpr char kPreparedName[] = "keel_load";
+
+// From the catalog pg_type.
+enum TypeOid : Oid { kBytea = 17, kInt8 = 20, kInt2 = 21, kInt4 = 23, kNumeric = 1700, kUuid = 2950 };
+
+IdType id_type_of(Oid type) {
+    if (type == kInt2 || type == kInt4 || type == kInt8 || type == kNumeric) return IdType::integer;
+    if (type == kUuid) return IdType::uuid;
+    return type == kBytea ? IdType::binary : IdType::text;
+}
+
+// The SQLSTATE classes for cardinality, data, program limits, and exceptions raised by PL/pgSQL.
+bool is_caused_by_key(const PGresult* result) {
+    const char* const state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    const Bytes kind = Bytes{state != nullptr ? state : ""}.substr(0, 2);
+    return kind == "21" || kind == "22" || kind == "54" || kind == "P0";
+}
+
+Result<std::string> decode_bytea(const char* text) {
+    std::size_t size = 0;
+    const std::unique_ptr<void, void (*)(void*)> bytes{
+        PQunescapeBytea(reinterpret_cast<const unsigned char*>(text), &size), PQfreemem};
+    if (!bytes) return Error{"out of memory"};
+    return std::string{static_cast<const char*>(bytes.get()), size};
+}
+
+Result<Row> first_row(const PGresult* result) {
+    Row row;
+    for (int i = 0; i < PQnfields(result); ++i) {
+        Column& column = row.emplace_back(Column{PQfname(result, i), std::nullopt});
+        if (PQgetisnull(result, 0, i) == 1) continue;
+        const char* const text = PQgetvalue(result, 0, i);
+        KEEL_TRY(column.value, PQftype(result, i) == kBytea ? decode_bytea(text) : std::string{text});
+    }
+    return row;
+}
+
+class PostgresBackend final : public Backend {
+  public:
+    PostgresBackend(PostgresConnection db, bool is_hash) : db_(std::move(db)), is_hash_(is_hash) {}
+
+    Status prepare(const std::string& sql) {
+        KEEL_TRY(db_.complete(PQsendPrepare(db_.get(), kPreparedName, Statement{sql}.numbered().c_str(), 0, nullptr)));
+        KEEL_TRY(const PostgresResult shape, db_.complete(PQsendDescribePrepared(db_.get(), kPreparedName)));
+        if (PQnparams(shape.get()) != 1) return kOtherParameter;
+        id_type_ = id_type_of(PQparamtype(shape.get(), 0));
+        std::vector<Bytes> names;
+        for (int i = PQnfields(shape.get()); i-- > 0;) names.emplace_back(PQfname(shape.get(), i));
+        KEEL_TRY(check_columns(names, is_hash_));
+        return PQenterPipelineMode(db_.get()) == 1 ? Status{} : db_.last_error();
+    }
+
+    Status load(std::span<const std::string> keys, const Report& report) override {
+        for (const std::string& key : keys) {
+            if (check_id(key, id_type_) && !send(key)) return db_.last_error();
+        }
+        for (const std::string& key : keys) {
+            const Status valid = check_id(key, id_type_);
+            KEEL_TRY(const Outcome outcome, valid ? receive() : Outcome::rejected(valid.error().text()));
+            report(outcome);
+        }
+        return {};
+    }
+
+  private:
+    bool send(const std::string& key) {
+        const char* const value = key.c_str();
+        const int size = static_cast<int>(key.size());
+        const int format = id_type_ == IdType::binary ? 1 : 0;
+        return PQsendQueryPrepared(db_.get(), kPreparedName, 1, &value, &size, &format, 0) == 1 &&
+               PQpipelineSync(db_.get()) == 1;
+    }
+
+    Result<Outcome> receive() {
+        KEEL_TRY(const PostgresResult result, db_.next_result());
+        const bool succeeded = PQresultStatus(result.get()) == PGRES_TUPLES_OK;
+        if (!succeeded && !is_caused_by_key(result.get())) return db_.error_of(result.get());
+        KEEL_TRY(db_.next_result());  // the null that ends the query
+        KEEL_TRY(const PostgresResult sync, db_.next_result());
+        if (PQresultStatus(sync.get()) != PGRES_PIPELINE_SYNC) return db_.error_of(sync.get());
+
+        if (!succeeded) return Outcome::rejected(db_.error_of(result.get()).text());
+        if (PQntuples(result.get()) == 0) return Outcome::absent();
+        if (PQntuples(result.get()) > 1) return Outcome::rejected(kSeveralRows);
+        KEEL_TRY(Row row, first_row(result.get()));
+        return outcome_of(std::move(row), is_hash_);
+    }
+
+    PostgresConnection db_;
+    bool is_hash_;
+    IdType id_type_ = IdType::text;
+};
+
+}  // namespace
+
+Result<BackendPtr> open_postgres(const StoreConfig& store, const StoreDescription& description) {
+    auto db = PostgresConnection::open(store.location, description.timeout_ms);
+    if (!db) return store.place.error(db.error().text());
+    auto backend = std::make_unique<PostgresBackend>(std::move(*db), description.is_hash);
+    if (const Status ready = backend->prepare(store.load); !ready) return store.load_place.error(ready.error().text());
+    return BackendPtr{std::move(backend)};
+}
+
+}  // namespace keel::connector

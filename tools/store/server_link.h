@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A connection to keel for one store, with the STORE commands (docs/reference/connector-protocol.md).
+// After an Error it must be discarded. The server then hands its unfinished jobs out again.
+#pragma once
+
+#include "tools/store/backend.h"
+
+namespace keel::connector {
+
+// Parallel arrays.
+struct Jobs {
+    std::vector<std::int64_t> ids;
+    std::vector<std::string> keys;
+};
+
+class ServerLink {
+  public:
+    [[nodiscard]] static Result<ServerLink> open(const Endpoint& server, const std::string& store);
+
+    [[nodiscard]] Result<StoreDescription> describe();
+    // Empty after a second without jobs.
+    [[nodiscard]] Result<Jobs> next_jobs();
+    // Only buffers the request, until flush() or the next command.
+    void finish(std::int64_t id, const Outcome& outcome);
+    // The next command reports a failure.
+    void flush();
+    // Takes full keys. Without any, the whole store becomes stale.
+    [[nodiscard]] Status invalidate(std::span<const std::string> keys);
+
+  private:
+    Result<ReplyValue> call(const std::vector<Bytes>& command);
+
+    std::unique_ptr<client::Connection> connection_;
+    std::string store_;
+    std::string output_;
+    Status written_;
+    std::size_t unread_replies_ = 0;  // of STORE DONE
+};
+
+}  // namespace keel::connector

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tools/store/statement.h"
+
+#include <algorithm>
+#include <cctype>
+
+namespace keel::connector {
+
+namespace {
+
+constexpr Bytes kKeyParameter = "$key";
+
+bool is_word_byte(char c) {
+    const auto byte = static_cast<unsigned char>(c);
+    return std::isalnum(byte) != 0 || c == '_' || byte >= 0x80;
+}
+
+bool is_identifier(Bytes token) {
+    return !token.empty() && (is_word_byte(token[0]) || token[0] == '"' || token[0] == '`');
+}
+
+bool is_one_of(Bytes token, std::initializer_list<Bytes> words) {
+    return std::ranges::any_of(words, [token](Bytes word) { return equal_nocase(token, word); });
+}
+
+std::size_t size_through(Bytes text, Bytes end, std::size_t from) {
+    const std::size_t at = text.find(end, from);
+    return at == Bytes::npos ? text.size() : at + end.size();
+}
+
+std::size_t quoted_size(Bytes text, bool has_escapes) {
+    for (std::size_t at = 1; at < text.size(); ++at) {
+        const bool is_quote = text[at] == text[0];
+        if (is_quote && !text.substr(at + 1).starts_with(text[0])) return at + 1;
+        if (is_quote || (has_escapes && text[at] == '\\')) ++at;
+    }
+    return text.size();
+}
+
+std::size_t token_size(Bytes text) {
+    if (text.starts_with("--")) return size_through(text, "\n", 2);
+    if (text.starts_with("/*")) return size_through(text, "*/", 2);
+    if (equal_nocase(text.substr(0, 2), "e'")) return 1 + quoted_size(text.substr(1), true);
+    if (is_one_of(text.substr(0, 1), {"'", "\"", "`"})) return quoted_size(text, false);
+    if (text[0] != '$' && !is_word_byte(text[0])) return 1;
+    std::size_t size = 1;
+    for (; size < text.size() && (is_word_byte(text[size]) || text[size] == '$'); ++size) {
+        const bool opens_literal = text[0] == '$' && text[size] == '$';  // $tag$...$tag$
+        if (opens_literal) return size_through(text, text.substr(0, size + 1), size + 1);
+    }
+    return size;
+}
+
+}  // namespace
+
+Statement::Statement(Bytes sql) : sql_(sql) {
+    while (!sql.empty()) {
+        const Bytes next = sql.substr(0, token_size(sql));
+        sql.remove_prefix(next.size());
+        if (!is_one_of(next.substr(0, 2), {" ", "\t", "\r", "\n", "--", "/*"})) tokens_.push_back(next);
+    }
+}
+
+bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParameter) > 0; }
+
+std::string Statement::numbered() const {
+    std::string text{sql_};
+    for (auto it = tokens_.rbegin(); it != tokens_.rend(); ++it) {
+        if (*it == kKeyParameter) text.replace(static_cast<std::size_t>(it->data() - sql_.data()), it->size(), "$1");
+    }
+    return text;
+}
+
+Bytes Statement::key_column() const {
+    for (std::size_t key = 0; key < tokens_.size(); ++key) {
+        if (token(key) != kKeyParameter || token(key + 1) == "|") continue;
+        std::size_t at = key - 1;
+        while (is_one_of(token(at), {"(", "cast"})) --at;
+        if (is_one_of(token(at), {"=", "in", "is"})) {
+            at -= token(at - 1) == "=" ? 2U : 1U;
+            if (is_identifier(token(at)) && !is_one_of(token(at - 1), {":", "|"})) return token(at);
+        } else if (token(key + 1) == "=") {
+            for (at = key + 2; token(at + 1) == ".";) at += 2;
+            if (is_identifier(token(at)) && !is_one_of(token(at + 1), {"(", "|"})) return token(at);
+        }
+    }
+    return {};
+}
+
+std::string Statement::table() const {
+    const auto is_source = [](Bytes word) { return is_one_of(word, {"from", "join"}); };
+    if (std::ranges::count_if(tokens_, is_source) != 1) return {};
+    auto at = static_cast<std::size_t>(std::ranges::find_if(tokens_, is_source) - tokens_.begin()) + 1;
+    if (equal_nocase(token(at), "only")) ++at;
+    std::string name{token(at)};
+    for (; token(at + 1) == "."; at += 2) name.append(".").append(token(at + 2));
+    while (!equal_nocase(token(at), "where")) {
+        if (!is_identifier(token(at++))) return {};
+    }
+    return name;
+}
+
+}  // namespace keel::connector

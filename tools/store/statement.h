@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The SQL of a `load` line, split into tokens. This finds $key outside literals and comments, and recognizes the usual
+// form `... FROM table WHERE column = $key`. Only the database parses the statement.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "protocol/base/bytes.h"
+
+namespace keel::connector {
+
+class Statement {
+  public:
+    // `sql` must outlive the object.
+    explicit Statement(Bytes sql);
+
+    [[nodiscard]] bool uses_key() const;
+    // The text with $1 for each $key.
+    [[nodiscard]] std::string numbered() const;
+    // The column that is compared with $key, as it is written but without its table. Empty if there is none.
+    [[nodiscard]] Bytes key_column() const;
+    // As it is written, with its schema. Empty unless the statement reads exactly one table.
+    [[nodiscard]] std::string table() const;
+
+  private:
+    // Empty outside the statement.
+    [[nodiscard]] Bytes token(std::size_t index) const { return index < tokens_.size() ? tokens_[index] : Bytes{}; }
+
+    Bytes sql_;
+    std::vector<Bytes> tokens_;  // views of sql_, without blanks and comments
+};
+
+}  // namespace keel::connector

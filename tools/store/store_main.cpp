@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// keel-store: the connector between a server and the databases of its backing stores.
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <thread>
+
+#include "protocol/base/log.h"
+#include "protocol/base/single_line.h"
+#include "server/process/version.h"
+#include "tools/store/listener.h"
+#include "tools/store/server_link.h"
+#include "tools/store/subscription.h"
+#include "tools/store/trigger.h"
+#include "tools/store/worker.h"
+
+namespace keel::connector {
+namespace {
+
+constexpr Bytes kUsage = R"(Usage: keel-store [--check | --print-sql] FILE
+
+Loads the keys of a keel server's backing stores from SQLite, PostgreSQL or Redis.
+
+  --check      connect to the server and the databases, prepare each statement, and exit
+  --print-sql  print the PostgreSQL triggers for the stores with a listen line, and exit
+  --help       print this text
+  --version    print the version
+
+Lines of FILE:
+  server ADDRESS            HOST:PORT, a redis[s]:// URL, or the path of a Unix socket
+  user NAME                 the ACL user, which needs +store
+  pass PASSWORD
+  tls yes                   also: cacert FILE, cacertdir DIRECTORY, cert FILE, key FILE, sni NAME
+  store NAME URL            sqlite:FILE, postgresql://USER@HOST/DATABASE or redis[s]://HOST[:PORT][/DB]
+  load NAME "SELECT ..."    returns at most one row; $key is the key without its prefix
+  listen NAME CHANNEL       invalidate keys on PostgreSQL's NOTIFY
+  connections NAME COUNT    connections that load in parallel (2)
+
+Each store also needs a backing-store line in keel.conf. See keel-store(1).
+)";
+
+void print_error(const Error& error) { fmt::print(stderr, "keel-store: {}\n", single_line(error.text())); }
+
+Result<StoreDescription> ask_server(const Endpoint& server, const StoreConfig& store) {
+    KEEL_TRY(ServerLink link, ServerLink::open(server, store.name));
+    return link.describe();
+}
+
+// The statement is checked even if the server is down.
+Status check_store(const Endpoint& server, const StoreConfig& store) {
+    const auto description = ask_server(server, store);
+    KEEL_TRY(open_backend(store, description.value_or({})));
+    if (!store.channel.empty()) {
+        const auto subscription = Subscription::open(store.location, store.channel);
+        if (!subscription) return store.listen_place.error(subscription.error().text());
+    }
+    if (description) return {};
+    return store.place.error(fmt::format("the database is ready, but keel is not: {}", description.error().text()));
+}
+
+bool check_stores(const Config& config) {
+    bool passed = true;
+    for (const StoreConfig& store : config.stores) {
+        if (const Status status = check_store(config.server, store)) {
+            fmt::print("{}: OK\n", store.name);
+        } else {
+            print_error(status.error());
+            passed = false;
+        }
+    }
+    return passed;
+}
+
+Status print_triggers(const Config& config) {
+    std::string script;
+    for (const StoreConfig& store : config.stores) {
+        if (store.channel.empty()) continue;
+        KEEL_TRY(const std::string sql, trigger_sql(store));
+        script += sql;
+    }
+    if (script.empty()) return Error{"no store has a listen line"};
+    fmt::print("{}", script);
+    return {};
+}
+
+[[noreturn]] void run_stores(const Config& config) {
+    sigset_t stop;
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGINT);
+    sigaddset(&stop, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+    std::signal(SIGHUP, SIG_IGN);
+    log_notice("keel-store {} started for {}", kKeelVersion, config.server.text());
+    for (const StoreConfig& store : config.stores) {
+        for (std::uint64_t number = 1; number <= store.connections; ++number)
+            std::thread{run_worker, config.server, store, number}.detach();
+        if (!store.channel.empty()) std::thread{run_listener, config.server, store}.detach();
+    }
+    int received = 0;
+    sigwait(&stop, &received);
+    log_notice("Received {}, exiting", received == SIGINT ? "SIGINT" : "SIGTERM");
+    // A thread may be waiting for a frozen peer. None has anything to save: the server hands its jobs out again.
+    std::_Exit(0);
+}
+
+int run_command_line(std::vector<Bytes> arguments) {
+    const auto take = [&arguments](Bytes option) { return std::erase(arguments, option) > 0; };
+    if (take("--help") || take("-h")) {
+        fmt::print("{}", kUsage);
+        return 0;
+    }
+    if (take("--version")) {
+        fmt::print("keel-store {}\n", kKeelVersion);
+        return 0;
+    }
+    const bool checks = take("--check");
+    const bool prints = !checks && take("--print-sql");
+    const bool has_file = arguments.size() == 1 && !arguments[0].starts_with('-');
+    const auto config = has_file ? read_config(std::string{arguments[0]})
+                                 : Error{"expected [--check | --print-sql] FILE; see keel-store --help"};
+    if (!config) {
+        print_error(config.error());
+        return 2;
+    }
+    if (checks) return check_stores(*config) ? 0 : 1;
+    if (!prints) run_stores(*config);
+    const Status printed = print_triggers(*config);
+    if (!printed) print_error(printed.error());
+    return printed ? 0 : 1;
+}
+
+}  // namespace
+}  // namespace keel::connector
+
+int main(int argc, char** argv) try {
+    std::setvbuf(stdout, nullptr, _IONBF, 0);
+    std::signal(SIGPIPE, SIG_IGN);
+    return keel::connector::run_command_line({argv + 1, argv + argc});
+} catch (const std::exception& failure) {  // no output, or no thread
+    std::fprintf(stderr, "keel-store: %s\n", failure.what());
+    std::_Exit(1);
+}
