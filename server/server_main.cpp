@@ -40,6 +40,7 @@
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/setting_hooks.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -115,6 +116,7 @@ Status configure_access(Server& server) {
 Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(log_open({}));  // standard output
     KEEL_TRY(refuse_unsafe(config.settings()));
+    KEEL_TRY(Tier::check_settings(config.settings()));
     KEEL_TRY(check_log_file(config.settings().logging.file));
     KEEL_TRY(apply_locale(config.settings().process));
     const SystemClock clock;

@@ -71,12 +71,16 @@ class Store {
     [[nodiscard]] virtual std::uint64_t prefetched_bytes() const = 0;
     // A copy of the value. The error is a reply; `key` is for the log.
     virtual Result<LoadedValue> load(View value, Bytes key) = 0;
+    // Of all values that were loaded for commands so far.
+    [[nodiscard]] virtual std::uint64_t loaded_bytes() const = 0;
     [[nodiscard]] virtual std::shared_ptr<const BulkReader> bulk_reader() const = 0;
 
     // Whether memory above maxmemory is being freed by cooling, so that no key should be evicted for it.
     [[nodiscard]] virtual bool is_making_room() const = 0;
     // The same, and memory is above maxmemory now.
     [[nodiscard]] virtual bool must_writers_wait() const = 0;
+    // Whether evicting keys on disk relieves what is short: disk space, or memory for their entries.
+    [[nodiscard]] virtual bool is_full() const = 0;
     // Blocks until memory is within maxmemory, or cooling cannot help. For loading. Invalidates all Entry pointers.
     virtual void make_room_now() = 0;
     // About how much memory cooling can still free.

@@ -141,6 +141,8 @@ struct TypeOps {
     bool (*find)(const ValueRef&, Bytes member, double* score) = nullptr;
     // The table that finds members by hash_bytes(), for prefetching. Null if this form has none.
     const table::TableCore* (*member_table)(std::uint8_t form, const void* payload) = nullptr;
+    // Table::reorder() of what member_table has returned.
+    void (*reorder_members)(table::TableCore&, std::uint64_t order) = nullptr;
     // The earliest deadline of a member; kNoDeadline if none has one. O(1).
     UnixMs (*next_deadline)(const ValueRef&) = nullptr;
     // Removes members that are due by `now`, the earliest first, at most `most`; returns how many. The payload of the

@@ -153,6 +153,12 @@ class Table : public table::TableCore {
         const Table taken{std::move(*this)};
         taken.each(visit);
     }
+    // Rebuilds the table with the order() of another. O(n)
+    void reorder(std::uint64_t order) {
+        const Table taken{std::move(*this)};
+        set_order(order);
+        taken.each([this](Item* item) { insert(item, hash_of(item)); });
+    }
 
     // Visits some items (those of one home line: mostly 4 to 8, sometimes none) and returns the cursor to go on
     // with. Begins at 0 and has ended when 0 is returned. Cursors need no end, and stay below 2^46.
@@ -312,5 +318,11 @@ class Table : public table::TableCore {
         }
     }
 };
+
+// For TypeOps::reorder_members.
+template <class Traits>
+void reorder_table(table::TableCore& table, std::uint64_t order) {
+    static_cast<Table<Traits>&>(table).reorder(order);
+}
 
 }  // namespace keel

@@ -37,6 +37,8 @@ class TableCore {
 
     // Every segment is selected by this many low bits of the hash, or by one more.
     [[nodiscard]] unsigned level() const noexcept { return level_; }
+    // Tables with the same order understand each other's scan cursors.
+    [[nodiscard]] std::uint64_t order() const noexcept { return spread_; }
 
     // A partition of the hashes that splits and merges do not affect: 2^level buckets for a fixed `level`, and 256 marks
     // within each. It changes only when the table becomes empty.
@@ -118,6 +120,7 @@ class TableCore {
 
   protected:
     using Rehash = std::uint64_t (*)(const void* item);
+    void set_order(std::uint64_t order) noexcept { spread_ = order | 1; }  // only while empty
 
     // A table's own use of a hash: an item's place in one table says nothing of its place in another, nor in this one
     // after it was empty. Without that, filling a table in the order in which another was walked (a SCAN whose keys go

@@ -125,6 +125,7 @@ const TypeOps kOps{
     .count = count,
     .field = field,
     .member_table = member_table,
+    .reorder_members = reorder_table<FieldTraits>,
     .next_deadline = next_deadline,
     .remove_due = remove_due,
 };

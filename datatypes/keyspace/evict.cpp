@@ -59,6 +59,13 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     return room;
 }
 
+// A key on disk is the oldest, but frees only its entry: a little missing memory would cost much data. So unless the tier
+// is full, no more bytes are evicted from disk than from memory.
+bool Evictor::spares_disk() const {
+    return keyspace_.cold_store != nullptr && disk_credit_ <= 0 && cold::usage.disk.keys != 0 &&
+           !keyspace_.cold_store->is_full();
+}
+
 bool Evictor::evict_one() {
     if (settings_.policy == EvictionPolicy::volatile_ttl) return evict_next_due();
     do {
@@ -69,6 +76,7 @@ bool Evictor::evict_one() {
             const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
             if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || db.is_hidden(entry->key())) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
+            if (cold::is_on_disk(entry) && spares_disk()) continue;
             evict(db, entry);
             return true;
         }
@@ -87,6 +95,7 @@ bool Evictor::evict_next_due() {
         chosen = &keyspace_.db(i);
     }
     if (first == nullptr) return false;
+    if (settings_.policy != EvictionPolicy::volatile_ttl && cold::is_on_disk(first) && spares_disk()) return false;
     evict(*chosen, first);
     return true;
 }
@@ -131,6 +140,7 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
     samples.reserve(3 * kEnough);
     int passed = 0;
     int in_vain = 0;
+    const bool skips_disk = spares_disk();
     while (samples.size() < kEnough && in_vain < kMostInVain && passed <= databases) {
         const Database& db = keyspace_.db(db_);
         segment_ = db.table().segment_from(segment_);
@@ -149,7 +159,7 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
         db.table().each_of(segment_++, [&](Entry* entry) {
             if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
-            if (needs_deadline && !entry->has_deadline()) return;
+            if ((needs_deadline && !entry->has_deadline()) || (skips_disk && cold::is_on_disk(entry))) return;
             samples.push_back({score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry});
         });
         if (!empty && samples.size() == before) ++in_vain;
@@ -178,6 +188,13 @@ void Evictor::keep_names() {
 
 void Evictor::evict(Database& db, const Entry* entry) {
     ++keyspace_.counters.evicted;
+    if (keyspace_.cold_store != nullptr) [[unlikely]] {
+        constexpr std::int64_t kMaxCredit = cold::kSegmentBytes;
+        disk_credit_ += cold::is_on_disk(entry)
+                            ? -static_cast<std::int64_t>(cold::View{entry->payload()}.stored_bytes())
+                            : static_cast<std::int64_t>(entry->size() + estimated_bytes(entry->value()));
+        disk_credit_ = std::clamp(disk_credit_, -kMaxCredit, kMaxCredit);
+    }
     listener_.on_evicted(db, *entry);
     const Key key{entry->key()};
     if (Ages& ages = keyspace_.ages; ages.tracks_reuse()) ages.reuse.on_evict(key.hash, ages.reuse_stamp(*entry));

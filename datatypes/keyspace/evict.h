@@ -100,6 +100,7 @@ class Evictor {
     };
 
     [[nodiscard]] bool volatile_only() const;
+    [[nodiscard]] bool spares_disk() const;
     bool evict_one();
     bool evict_next_due();
     bool find_candidates();
@@ -121,6 +122,7 @@ class Evictor {
     std::uint64_t segment_ = 0;
     bool walked_ = false;  // since the clock was last read
     std::uint64_t freed_bytes_ = 0;
+    std::int64_t disk_credit_ = 0;  // bytes evicted from memory, less those from disk
     bool importing_ = false;
 };
 

@@ -106,6 +106,7 @@ const TypeOps kOps{
     .each = each,
     .find = find,
     .member_table = member_table,
+    .reorder_members = reorder_table<MemberTraits>,
 };
 
 }  // namespace keel::set

@@ -128,6 +128,7 @@ const TypeOps kOps{
     .walk = walk,
     .find = find,
     .member_table = member_table,
+    .reorder_members = reorder_table<MemberTraits>,
 };
 
 }  // namespace keel::zset

@@ -76,7 +76,9 @@ std::optional<cold::Location> Segments::sweep(std::int64_t now_us, bool is_urgen
         const bool was_abandoned = segment.filled_bytes < kSegmentBytes / 4;
         const std::uint32_t dead_bytes = (was_abandoned ? kSegmentBytes : segment.filled_bytes) - live_bytes;
         if (dead_bytes < kMinDeadBytes) continue;
-        if ((has_child_ && segment.forks != forks_) || (live_bytes == 0 && usage.references != 0)) {
+        // Beside a child only the new segments can be compacted, and they would be again and again.
+        if ((has_child_ && (segment.forks != forks_ || dead_bytes < kSegmentBytes / 4)) ||
+            (live_bytes == 0 && usage.references != 0)) {
             awaits_readers_ = true;
         } else if (live_bytes == 0) {
             filled_bytes_ -= std::exchange(segment, {}).filled_bytes;

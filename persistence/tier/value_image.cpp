@@ -2,6 +2,8 @@
 #include "persistence/tier/value_image.h"
 
 #include "conf/settings/encodings.h"
+#include "datatypes/encodings/hash.h"
+#include "datatypes/encodings/table.h"
 #include "datatypes/string/string_value.h"
 #include "persistence/forkless/tape.h"
 #include "persistence/rdb/reader.h"
@@ -13,6 +15,12 @@ namespace keel::tier {
 namespace {
 
 constexpr std::size_t kImageHeaderBytes = 2;
+constexpr std::size_t kOrderBytes = sizeof(std::uint64_t);
+
+table::TableCore* member_table_of(const ValueRef& value) {
+    const auto find = type_ops(value.type).member_table;
+    return find == nullptr ? nullptr : const_cast<table::TableCore*>(find(value.form, value.payload));
+}
 
 cold::LoadedValue load_string(StringForm form, Bytes text) {
     if (form >= StringForm::int8) return cold::LoadedValue::owning(string::value_of(text));
@@ -42,8 +50,12 @@ void append_image(const ValueRef& value, std::string& out) {
             out += value.text;
         return;
     }
-    const Bytes encoding = ops.encoding_name(value);
-    out += static_cast<char>(encoding == "hashtable" || encoding == "skiplist");
+    const table::TableCore* const members = member_table_of(value);
+    out += static_cast<char>(members != nullptr);
+    if (members != nullptr) {
+        out.resize(out.size() + kOrderBytes);
+        store(&out[out.size() - kOrderBytes], members->order());
+    }
     forkless::TapeWriter tape{kChunkBytes, [&out](const forkless::TapeChunk& chunk) {
                                   KEEL_CHECK(chunk.blocks.empty());  // only strings share their memory
                                   out.append(chunk.data.get(), chunk.size);
@@ -55,7 +67,8 @@ void append_image(const ValueRef& value, std::string& out) {
 void save_image(Bytes image, Saver& out) {
     const Bytes body = image.substr(kImageHeaderBytes);
     if (tag_of_image(image) == RdbTag::string) return out.string(body);
-    for (forkless::TapeReader tape{body}; !tape.at_end();) tape.replay(tape.next_op(), out);
+    for (forkless::TapeReader tape{body.substr(image[1] != 0 ? kOrderBytes : 0)}; !tape.at_end();)
+        tape.replay(tape.next_op(), out);
 }
 
 Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
@@ -69,6 +82,11 @@ Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
     save_image(image, rdb_form);
     rdb::Reader in{rdb_form.bytes()};
     KEEL_TRY(const ValueRef value, rdb::load_value(tag_of_image(image), in, limits));
+    if (table::TableCore* const members = member_table_of(value)) {
+        // A packed value gets a table if the limits were lowered. That too must be the same each time.
+        const auto order = image[1] != 0 ? load<std::uint64_t>(&image[kImageHeaderBytes]) : hash_bytes(image);
+        type_ops(value.type).reorder_members(*members, order);
+    }
     return cold::LoadedValue::owning(value);
 }
 

@@ -3,9 +3,10 @@
 // The serialized form of a cold value, before compression. The format is private to one process.
 //
 //     string   | RDB tag | StringForm | text |
-//     others   | RDB tag | 1 if the encoding was not compact | the calls of TypeOps::save, as a tape |
+//     others   | RDB tag | 0, or 1 and the order of its hash table | the calls of TypeOps::save, as a tape |
 //
 // It keeps the calls and not their RDB bytes, because a slot migration turns the calls into commands.
+// The order keeps the cursors of HSCAN, SSCAN and ZSCAN valid.
 #pragma once
 
 #include <string>

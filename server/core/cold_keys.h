@@ -20,6 +20,11 @@ inline constexpr ErrorText kTooManyColdValues{
     return limit == 0 ? UINT64_MAX : std::max(limit, std::uint64_t{16} << 20);
 }
 
+// How far writes such as HDEL, which Redis never refuses for memory, may exceed maxmemory by making values hot.
+[[nodiscard]] inline std::uint64_t max_promotion_excess(const SettingsView& settings) {
+    return std::max(settings.memory.max_bytes / 16, std::uint64_t{4} << 20);
+}
+
 class ColdKeys {
   public:
     // Calls visit(const Key&, Entry&, Use), also for expired keys. It may replace the entry. The call has a valid arity.

@@ -53,9 +53,24 @@ bool KeyGate::is_over_budget() const {
     return keyspace_.cold_store->prefetched_bytes() >= budget;
 }
 
+// A pipeline of cheap commands is slow if each rebuilds a large value. The rest of it runs in the next iteration.
+bool KeyGate::ends_turn(Session& session) {
+    constexpr std::uint64_t kTurnBytes = std::uint64_t{256} << 10;
+    const std::uint64_t loaded_bytes = keyspace_.cold_store->loaded_bytes();
+    if (std::exchange(turn_session_, session.id) != session.id) turn_start_bytes_ = loaded_bytes;
+    if (loaded_bytes - turn_start_bytes_ < kTurnBytes) return false;
+    Hold& hold = holds_[session.id];
+    hold = {.loads = std::move(hold.loads), .commands = session.commands};
+    if (is_over_budget() && !awaiting_budget_.empty()) hold.loads.clear();
+    waiters_.defer(session, WaitReason::key_load);
+    return true;
+}
+
 // A load that nobody holds at the end of the iteration is never submitted.
 Result<Ran> KeyGate::admit(Session& session, const Call& call) {
-    if (cold::usage.disk.keys == 0 || session.deny_blocking) return Ran::done;
+    if (session.deny_blocking) return Ran::done;
+    if (ends_turn(session)) return Ran::parked;
+    if (cold::usage.disk.keys == 0) return Ran::done;
     const cold::Store& store = *keyspace_.cold_store;
     const bool must_queue = is_over_budget() || holds_.size() >= kMaxLoadingClients;
     const std::uint64_t bytes_before = store.prefetched_bytes();
@@ -76,8 +91,8 @@ Result<Ran> KeyGate::admit(Session& session, const Call& call) {
 
 Result<Ran> KeyGate::wait_for(Session& session, Hold wanted, bool must_queue) {
     const auto held = holds_.find(session.id);
-    const bool is_retry = held != holds_.end() && held->second.commands == session.commands;
-    if (is_retry) wanted.rounds = held->second.rounds + 1;
+    const bool is_retry = held != holds_.end() && held->second.commands == session.commands && held->second.rounds != 0;
+    wanted.rounds = is_retry ? held->second.rounds + 1 : 1;
     if (wanted.rounds == kMaxLoadRounds) return Ran::done;
     // A client that has had its turn goes behind those that wait for theirs.
     if (!is_retry && (must_queue || (held != holds_.end() && !awaiting_budget_.empty()))) {
@@ -92,32 +107,44 @@ Result<Ran> KeyGate::wait_for(Session& session, Hold wanted, bool must_queue) {
 
 bool KeyGate::is_loading_for(const Session& session) const {
     const auto held = holds_.find(session.id);
-    return held != holds_.end() && held->second.resumed_us == 0;
+    return held != holds_.end() && held->second.resumed_us == 0 && held->second.rounds != 0;
 }
 
 void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
     if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return;
     cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) {
-        if (!is_over_budget()) add_load(hold, entry);
+        // A transaction of the stream is one request, which may exceed the budget.
+        const bool is_one_request = &hold == &stream_ && is_stream_in_transaction_;
+        if (is_one_request ? keyspace_.cold_store->prefetched_bytes() < max_request_load_bytes(settings_)
+                           : !is_over_budget())
+            add_load(hold, entry);
     });
 }
 
 bool KeyGate::must_stream_wait(int db, const Call& call) {
     Hold wanted;
     cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) { add_load(wanted, entry); });
-    if (wanted.is_done()) return false;
-    previous_stream_ = std::exchange(stream_, std::move(wanted));
-    return true;
+    if (!wanted.is_done()) {
+        stream_ = std::move(wanted);
+        return true;
+    }
+    if (keyspace_.cold_store->prefetched_bytes() < max_request_load_bytes(settings_))
+        accepted_loads_.insert(accepted_loads_.end(), wanted.loads.begin(), wanted.loads.end());
+    return false;
 }
 
 void KeyGate::work() {
-    previous_stream_.loads.clear();
-    if (holds_.empty() && awaiting_budget_.empty() && stream_.loads.empty()) return;
+    turn_session_ = 0;
+    if (!is_stream_in_transaction_) accepted_loads_.clear();
+    if (holds_.empty() && awaiting_budget_.empty() && stream_.loads.empty() && accepted_loads_.empty()) return;
     const std::int64_t now_us = clock_.steady_us();
     for (auto at = holds_.begin(); at != holds_.end();)
         at = keeps(at->first, at->second, now_us) ? ++at : holds_.erase(at);
     if (stream_.is_done() && stream_.resumed_us == 0) stream_.resumed_us = now_us;
-    if (stream_.is_done() && now_us - stream_.resumed_us > kUnusedLoadUs) stream_ = {};
+    if (stream_.is_done() && now_us - stream_.resumed_us > kUnusedLoadUs) {
+        stream_ = {};
+        accepted_loads_.clear();
+    }
     for (int i = 0; i < kAdmittedPerIteration && has_work(); ++i) {
         waiters_.readmit(awaiting_budget_.front());
         awaiting_budget_.pop_front();

@@ -49,6 +49,7 @@ class KeyGate {
     // ---- The replication stream
 
     [[nodiscard]] bool must_stream_wait(int db, const Call& call);
+    void set_stream_in_transaction(bool is_inside) { is_stream_in_transaction_ = is_inside; }
     void look_ahead_in_stream(int db, const Call& call) { look_ahead(stream_, db, call); }
     [[nodiscard]] bool is_stream_waiting() const { return !stream_.is_done(); }
 
@@ -62,12 +63,13 @@ class KeyGate {
         std::vector<std::shared_ptr<const KeyLoad>> loads;
         mutable std::size_t done = 0;  // of the first loads
         std::uint64_t commands = 0;    // Session::commands, which identifies the request
-        unsigned rounds = 0;
-        std::int64_t resumed_us = 0;  // 0 while it waits
+        unsigned rounds = 0;           // 0: it only waits for its next turn
+        std::int64_t resumed_us = 0;   // 0 while it waits
 
         [[nodiscard]] bool is_done() const;
     };
     void each_cold(const Session& session, const Call& call, absl::FunctionRef<void(const Entry&)> visit);
+    [[nodiscard]] bool ends_turn(Session& session);
     Result<Ran> wait_for(Session& session, Hold wanted, bool must_queue);
     void look_ahead(Hold& hold, int db, const Call& call);
     void add_load(Hold& hold, const Entry& entry) const;
@@ -83,7 +85,11 @@ class KeyGate {
     std::unordered_map<std::uint64_t, Hold> holds_;  // by session
     std::deque<std::uint64_t> awaiting_budget_;
     Hold stream_;
-    Hold previous_stream_;  // for the commands before the one that waits, which are about to run
+    std::vector<std::shared_ptr<const KeyLoad>>
+        accepted_loads_;  // of the stream's commands that are about to run, or queued
+    bool is_stream_in_transaction_ = false;
+    std::uint64_t turn_session_ = 0;
+    std::uint64_t turn_start_bytes_ = 0;
 };
 
 }  // namespace keel

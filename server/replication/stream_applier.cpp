@@ -55,6 +55,8 @@ bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
     resolve(call);
     const bool writes = call.command != nullptr && call.command->is(Flag::write) && db >= 0 &&
                         db < deps_.keyspace.count() && call.command->spec().arity.accepts(words.size());
+    if (call.command != nullptr && call.command->is(Flag::unqueued))
+        deps_.key_gate.set_stream_in_transaction(call.command->name() == "multi");
     if (const cold::Store* const tier = deps_.keyspace.cold_store; tier != nullptr && writes) {
         waits_for_tier_ = tier->must_writers_wait() || deps_.key_gate.must_stream_wait(db, call);
         if (waits_for_tier_) return true;

@@ -196,7 +196,7 @@ Admission::Need Admission::need_of_memory(const Session& session, const Call& ca
     if (has(flags, Flag::denyoom)) return Need::must;
     // Any write makes its values hot.
     if (server_.tier && has(flags, Flag::write | Flag::may_replicate) && server_.key_gate.has_cold_value(session, call))
-        return Need::may;
+        return server_.evictor.excess_bytes() > max_promotion_excess(server_.settings) ? Need::must : Need::may;
     return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
 }
 

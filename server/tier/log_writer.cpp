@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint32_t kMaxWriteBytes = std::uint32_t{1} << 20;
 constexpr std::size_t kMaxWriteRecords = 512;  // the event loop updates their entries at once
 constexpr std::int64_t kWriteRetryUs = 1'000'000;
+constexpr unsigned kImmediateAttempts = 3;  // so that a transient error evicts nothing
 
 Record record_of(const PendingValue& value, std::uint64_t offset = 0) {
     return {value.db->id, value.key, value.blob.envelope(), offset};
@@ -85,6 +86,7 @@ void LogWriter::on_written() {
     }
     segments_.commit(extent_.offset() + extent_.size(), codecs);
     shared_.counters.written_bytes += extent_.size();
+    failures_in_a_row_ = 0;
     is_failing_ = false;
 }
 
@@ -93,14 +95,15 @@ void LogWriter::on_failed(int error) {
     segments_.abandon_open();
     const std::int64_t now_us = shared_.clock.steady_us();
     retry_us_ = now_us + kWriteRetryUs;
-    is_failing_ = error != ENOSPC && error != EDQUOT && error != EFBIG;
-    if (!is_failing_) available_segments_ = segments_.allocated();
+    const bool is_full = error == ENOSPC || error == EDQUOT || error == EFBIG;
+    is_failing_ = !is_full && ++failures_in_a_row_ >= kImmediateAttempts;
+    if (is_full) available_segments_ = segments_.allocated();
     apply_size_limit();
     ++shared_.counters.errors;
     if (!warnings_.allows(now_us)) return;
-    log_warning("Can't write to {}: {}. The values stay in memory, and maxmemory-policy applies. {}",
+    log_warning("Can't write to {}: {}. The values stay in memory. If this lasts, maxmemory-policy applies. {}",
                 shared_.storage->file.path(), std::generic_category().message(error),
-                is_failing_ ? "Check the disk" : "Free disk space, or lower tier-max-size");
+                !is_full ? "Check the disk" : "Free disk space, or lower tier-max-size");
 }
 
 void LogWriter::apply_size_limit() {

@@ -34,7 +34,7 @@ class LogWriter {
     [[nodiscard]] std::uint64_t relocated_bytes() const { return relocated_bytes_; }
     [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.size() + relocated_bytes_; }
     [[nodiscard]] bool lacks_space() const { return lacks_space_; }
-    // From an I/O error until a write succeeds, or nothing is left to write.
+    // From the third I/O error in a row until a write succeeds, or nothing is left to write.
     [[nodiscard]] bool is_failing() const { return is_failing_; }
     [[nodiscard]] Background& thread() { return thread_; }
 
@@ -57,6 +57,7 @@ class LogWriter {
     std::int64_t retry_us_ = 0;                        // after any error; 0 once it has passed
     bool lacks_space_ = false;
     bool is_failing_ = false;
+    unsigned failures_in_a_row_ = 0;
     WarningLimit warnings_;
     Background thread_;  // after what it reads
 };

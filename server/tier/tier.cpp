@@ -93,6 +93,10 @@ Status Tier::run(Context& cx, const Call& call) {
         for (const KeyPosition& key : keys.all()) named_keys_.emplace_back(call.words[key.index]);
         has_unnamed_keys_ = has_unnamed_keys_ || call.command->name() == "debug";
     }
+    // Inside a transaction or a script, a write cannot wait for room in any other way.
+    if (call.command->is(Flag::write) && cx.caller->deny_blocking &&
+        loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings))
+        make_room_now();
     return lender_.run(cx, call);
 }
 
@@ -139,7 +143,7 @@ tier::Pressure Tier::pressure() const {
     return now;
 }
 
-// Cooled collections are freed in the background, which Pressure counts as done.
+// Pressure counts lazy freeing as done.
 bool Tier::is_making_room() const {
     if (!is_on()) return false;
     const tier::Pressure now = pressure();
@@ -148,7 +152,13 @@ bool Tier::is_making_room() const {
 
 bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
 
+bool Tier::is_full() const {
+    const tier::Pressure now = pressure();
+    return now.limit() == tier::Limit::disk_size || now.above_reserve() <= now.headroom();
+}
+
 void Tier::work() {
+    loaded_before_work_ = loaded_bytes();
     has_progressed_ = is_cooling_;
     advance_jobs();
     const bool was_cooling = std::exchange(is_cooling_, false);
@@ -293,6 +303,13 @@ std::uint64_t Tier::buffer_bytes() const {
     return samples + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
 }
 
+bool Tier::are_hot_values_small() const {
+    constexpr std::uint64_t kKeyBytes = 256;  // generous, as memory besides the data counts too
+    const tier::Pressure now = pressure();
+    const std::uint64_t keys = tier::saturating_minus(shared_.keyspace.keys(), cold::usage.keys());
+    return now.used_bytes - now.cold_bytes <= signed_bytes(keys * (shared_.settings.tier.min_value_bytes + kKeyBytes));
+}
+
 Tier::Figures Tier::figures() const {
     Figures out{.counters = shared_.counters,
                 .filled_bytes = segments_.filled_bytes(),
@@ -301,6 +318,7 @@ Tier::Figures Tier::figures() const {
                 .pending_bytes = pending_bytes() + (disk_ ? disk_->writer.relocated_bytes() : 0),
                 .dictionaries = cooler_.trainer().trained_count()};
     if (is_on()) out.limit = pressure().limit();
+    if (out.limit == tier::Limit::large_values && are_hot_values_small()) out.limit = tier::Limit::keys;
     if (disk_) out.read_method = disk_->reads.uses_io_uring() ? "io_uring" : "threads";
     return out;
 }

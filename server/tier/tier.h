@@ -52,6 +52,8 @@ class Tier final : public cold::Store {
     [[nodiscard]] std::shared_ptr<const cold::BulkReader> bulk_reader() const override { return shared_.storage; }
     [[nodiscard]] bool is_making_room() const override;
     [[nodiscard]] bool must_writers_wait() const override;
+    [[nodiscard]] bool is_full() const override;
+    [[nodiscard]] std::uint64_t loaded_bytes() const override { return lender_.loaded_bytes(); }
     void make_room_now() override;
     [[nodiscard]] std::uint64_t coolable_bytes() const override;
     [[nodiscard]] std::uint64_t spare_bytes() const override;
@@ -78,6 +80,7 @@ class Tier final : public cold::Store {
     [[nodiscard]] bool is_on() const;
     [[nodiscard]] tier::Pressure pressure() const;
     [[nodiscard]] std::uint64_t pending_bytes() const;
+    [[nodiscard]] bool are_hot_values_small() const;
     Status open_disk();
     void advance_jobs();
     [[nodiscard]] bool wait_for_a_job();
@@ -98,6 +101,7 @@ class Tier final : public cold::Store {
     tier::VictimWalk walk_;
     tier::ValueLender lender_;
     bool is_cooling_ = false;
+    std::uint64_t loaded_before_work_ = 0;
     bool has_progressed_ = false;      // in the last work(): somebody may be able to continue
     std::int64_t next_search_us_ = 0;  // while the walk is exhausted
     std::int64_t used_when_exhausted_ = 0;

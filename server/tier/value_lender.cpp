@@ -38,11 +38,12 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     KEEL_TRY(cold::LoadedValue value, cx.keyspace.cold_store->load(stored, key.text));
     const std::size_t bytes = value.get().type == Type::string ? value.get().text.size() : estimated_bytes(value.get());
     loaded.bytes += bytes;
+    loaded_bytes_ += bytes;
     if (stored.is_on_disk())
         ++loaded.from_disk;
     else if (stored.codec() != cold::kUncompressedCodec)
         ++loaded.decompressed;
-    const bool only_reads = cx.command->is(Flag::readonly) && has(use, Use::ro);
+    const bool only_reads = (cx.command->is(Flag::readonly) && has(use, Use::ro)) || cx.command->name() == "getex";
     // OBJECT ENCODING does not count as an access.
     const bool is_access = !static_cast<const Session*>(cx.caller)->no_touch && cx.command->parent() == nullptr;
     if (only_reads && !(is_access && should_promote(key.hash, bytes)))
@@ -54,14 +55,14 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
 }
 
 bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes) {
-    if (shared_.settings.tier.cools_everything() || shared_.keyspace.beside_child()) return false;
+    if (shared_.settings.tier.cools_everything()) return false;
     const Pressure now = pressure_();
-    if (now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom()) return true;
-    // Another value has to become cold in exchange. A full server is usually one write above its limit.
-    const bool can_exchange = shared_.settings.tier.mode != TierMode::off && !now.is_disk_blocked() &&
-                              now.disk_free_bytes > -now.batch_bytes() && !now.is_exhausted &&
-                              now.used_bytes <= now.max_bytes + (now.limit() == Limit::keys ? now.batch_bytes() : 0);
-    return can_exchange && was_read_recently(hash);
+    const bool has_room = now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom();
+    if (has_room && !shared_.keyspace.beside_child()) return true;
+    // Another value becomes cold in exchange, or is evicted. A full server is usually just above its limit; but while
+    // writers wait for room, reads must not take it.
+    const std::int64_t limit = now.max_bytes + (now.is_making_room() ? 0 : now.headroom());
+    return (has_room || now.used_bytes <= limit) && was_read_recently(hash);
 }
 
 bool ValueLender::was_read_recently(std::uint64_t hash) {

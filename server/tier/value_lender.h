@@ -24,6 +24,7 @@ class ValueLender {
     ValueLender(Shared& shared, std::function<Pressure()> pressure) : shared_(shared), pressure_(std::move(pressure)) {}
 
     Status run(Context& cx, const Call& call);
+    [[nodiscard]] std::uint64_t loaded_bytes() const { return loaded_bytes_; }
 
   private:
     struct Loan {
@@ -43,6 +44,7 @@ class ValueLender {
     Shared& shared_;
     std::function<Pressure()> pressure_;
     ColdKeys cold_keys_;
+    std::uint64_t loaded_bytes_ = 0;
     std::vector<std::uint16_t> recent_reads_;  // direct-mapped fingerprints
 };
 

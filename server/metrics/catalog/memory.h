@@ -76,7 +76,7 @@ inline constexpr Metric kMemory[] = {
     describe("The replication stream that a replica buffers during a full resync"),
     gauge("mem_replica_full_sync_buffer", "keel_mem_replica_full_sync_buffer_bytes"),
     describe("The sum of the AOF buffer, the backlog, the full resync buffer, the buffer of a forkless snapshot, "
-             "and deleted data that a snapshot or a sliced command still reads"),
+             "the buffers of the tier, and deleted data that a snapshot or a sliced command still reads"),
     gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes"),
     describe("Buffers of the cluster bus"),
     gauge("mem_cluster_links", "redis_mem_cluster_links_bytes"),
