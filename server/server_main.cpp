@@ -41,6 +41,7 @@
 #include "server/server.h"
 #include "server/setting_hooks.h"
 #include "server/stores/backing_stores.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -116,6 +117,7 @@ Status configure_access(Server& server) {
 Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(log_open({}));  // standard output
     KEEL_TRY(refuse_unsafe(config.settings()));
+    KEEL_TRY(Tier::check_settings(config.settings()));
     KEEL_TRY(check_log_file(config.settings().logging.file));
     KEEL_TRY(apply_locale(config.settings().process));
     const SystemClock clock;

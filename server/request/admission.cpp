@@ -198,7 +198,7 @@ Admission::Need Admission::need_of_memory(const Session& session, const Call& ca
     if (call.command->name() == "store|done") return Need::may;
     // Any write makes its values hot.
     if (server_.tier && has(flags, Flag::write | Flag::may_replicate) && server_.key_gate.has_cold_value(session, call))
-        return Need::may;
+        return server_.evictor.excess_bytes() > max_promotion_excess(server_.settings) ? Need::must : Need::may;
     return call.command->spec().group == Group::scripting && has(flags, Flag::may_replicate) ? Need::may : Need::no;
 }
 
