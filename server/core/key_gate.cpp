@@ -136,6 +136,8 @@ bool KeyGate::must_stream_wait(int db, const Call& call) {
 void KeyGate::work() {
     turn_session_ = 0;
     if (!is_stream_in_transaction_) accepted_loads_.clear();
+    const std::size_t used = std::min(std::exchange(loads_before_transaction_, 0), accepted_loads_.size());
+    accepted_loads_.erase(accepted_loads_.begin(), accepted_loads_.begin() + static_cast<std::ptrdiff_t>(used));
     if (holds_.empty() && awaiting_budget_.empty() && stream_.loads.empty() && accepted_loads_.empty()) return;
     const std::int64_t now_us = clock_.steady_us();
     for (auto at = holds_.begin(); at != holds_.end();)

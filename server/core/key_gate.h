@@ -49,7 +49,10 @@ class KeyGate {
     // ---- The replication stream
 
     [[nodiscard]] bool must_stream_wait(int db, const Call& call);
-    void set_stream_in_transaction(bool is_inside) { is_stream_in_transaction_ = is_inside; }
+    void set_stream_in_transaction(bool is_inside) {
+        is_stream_in_transaction_ = is_inside;
+        loads_before_transaction_ = accepted_loads_.size();
+    }
     void look_ahead_in_stream(int db, const Call& call) { look_ahead(stream_, db, call); }
     [[nodiscard]] bool is_stream_waiting() const { return !stream_.is_done(); }
 
@@ -88,6 +91,7 @@ class KeyGate {
     std::vector<std::shared_ptr<const KeyLoad>>
         accepted_loads_;  // of the stream's commands that are about to run, or queued
     bool is_stream_in_transaction_ = false;
+    std::size_t loads_before_transaction_ = 0;  // in accepted_loads_
     std::uint64_t turn_session_ = 0;
     std::uint64_t turn_start_bytes_ = 0;
 };
