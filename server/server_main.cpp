@@ -118,6 +118,7 @@ Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(log_open({}));  // standard output
     KEEL_TRY(refuse_unsafe(config.settings()));
     KEEL_TRY(Tier::check_settings(config.settings()));
+    KEEL_TRY(BackingStores::check_settings(config.settings()));
     KEEL_TRY(check_log_file(config.settings().logging.file));
     KEEL_TRY(apply_locale(config.settings().process));
     const SystemClock clock;

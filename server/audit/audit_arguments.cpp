@@ -46,6 +46,7 @@ std::vector<Bytes> audit_arguments(const Call& call, bool was_accepted) {
 
     if (names_users) redact_password_rules(arguments);
     if (name == "config|set") redact_unknown_settings(arguments);
+    if (name == "store|done") redact_all_after(arguments, 2);  // the job and the kind of result
     if (name == "acl|dryrun") redact_all_after(arguments, 2);  // the user and the command
     const bool takes_passwords = name == "acl|setuser" || name == "sentinel|set" || name == "sentinel|config";
     const bool takes_any_text = name == "debug" || name.starts_with("module|");

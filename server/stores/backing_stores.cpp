@@ -53,7 +53,7 @@ void BackingStores::settle() {
     settled_us_ = deps.clock.steady_us();
     bool has_job = false;
     for (stores::Store& store : all()) {
-        store.loads.tick(settled_us_);
+        store.loads.tick(settled_us_, deps.pause.active());
         report_breaker(store);
         has_job = has_job || store.loads.has_job(settled_us_);
     }
@@ -63,7 +63,7 @@ void BackingStores::settle() {
 
 bool BackingStores::work() {
     for (stores::Store& store : all()) {
-        store.cache.expire_absent(settled_us_);
+        store.cache.run_timers(settled_us_);
         if (store.cache.is_sweeping() && may_sweep()) store.cache.sweep();
     }
     if (deps.effects.empty()) return false;
@@ -75,7 +75,7 @@ std::int64_t BackingStores::next_work_us(std::int64_t now_us) const {
     std::int64_t next_us = kNeverUs;
     for (const stores::Store& store : stores_) {
         if (store.cache.is_sweeping() && may_sweep()) return now_us;
-        next_us = std::min({next_us, store.loads.next_tick_us(), store.cache.next_absent_expiry_us()});
+        next_us = std::min({next_us, store.loads.next_tick_us(), store.cache.next_timer_us()});
         // A job that was due in settle() waits for a connector to ask.
         if (!store.loads.has_job(settled_us_)) next_us = std::min(next_us, store.loads.next_job_us());
     }

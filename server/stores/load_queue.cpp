@@ -98,6 +98,16 @@ std::optional<std::string> LoadQueue::on_answer(std::uint64_t job, std::int64_t 
     ++counters.answers;
     counters.answer_us += static_cast<std::uint64_t>(now_us - load->taken_us);
     failures_in_a_row_ = 0;
+    return key_unless_invalidated(load);
+}
+
+// After a rejected probe, the next load decides.
+std::optional<std::string> LoadQueue::on_rejection(std::uint64_t job) {
+    failures_in_a_row_ = std::min(failures_in_a_row_, kBreakerFailures - 1);
+    return key_unless_invalidated(running_.at(job));
+}
+
+std::optional<std::string> LoadQueue::key_unless_invalidated(Position load) {
     load->was_answered = true;
     if (!load->is_invalidated) return load->key;
     enqueue(load, 0);
@@ -140,20 +150,21 @@ void LoadQueue::on_connector_lost(std::uint64_t connector) {
     }
 }
 
-void LoadQueue::tick(std::int64_t now_us) {
-    while (!loads_.empty() && loads_.front().deadline_us <= now_us) time_out(loads_.begin(), now_us);
+void LoadQueue::tick(std::int64_t now_us, bool is_paused) {
+    while (!loads_.empty() && loads_.front().deadline_us <= now_us) time_out(loads_.begin(), now_us, is_paused);
     if (!is_breaker_open() || !loads_.empty() || now_us < next_probe_us_) return;
     next_probe_us_ = now_us + kProbeIntervalUs;
     start(probe_key_, now_us);
 }
 
-void LoadQueue::time_out(Position load, std::int64_t now_us) {
+void LoadQueue::time_out(Position load, std::int64_t now_us, bool is_paused) {
+    if (is_paused) return end(load, down_error("writes are paused"));
     if (load->was_answered) {  // the database works
         ++counters.errors;
         return end(load, down_error("the key was invalidated while it was being loaded"));
     }
     std::string key = load->key;
-    const Bytes cause = load->job == 0 ? "no connector took the job in time (is keel-store running?)"
+    const Bytes cause = load->job == 0 ? "no connector took the job in time (keel-store is busy or not running)"
                                        : "the database did not answer in time";
     end(load, down_error(cause));
     note_failure(std::move(key), std::string{cause}, now_us);

@@ -51,16 +51,19 @@ class LoadQueue {
     [[nodiscard]] bool has_job(std::int64_t now_us) const { return next_job_us() <= now_us; }
     [[nodiscard]] std::vector<Job> take(std::uint64_t connector, std::size_t count, std::int64_t now_us);
     [[nodiscard]] bool is_running(std::uint64_t job, std::uint64_t connector) const;
-    // The next three require is_running().
+    // The next four require is_running().
     // The database has answered. Returns the key if the answer is to be used; then finish() must follow.
     [[nodiscard]] std::optional<std::string> on_answer(std::uint64_t job, std::int64_t now_us);
+    // The same if the key cannot be loaded. A connector may know that without asking the database.
+    [[nodiscard]] std::optional<std::string> on_rejection(std::uint64_t job);
     void finish(std::uint64_t job, Status status);
     void on_failure(std::uint64_t job, Bytes cause, std::int64_t now_us);
     void on_connector_lost(std::uint64_t connector);
 
     // ---- Time
 
-    void tick(std::int64_t now_us);
+    // `is_paused`: the server takes no answers now, so timeouts say nothing about the database.
+    void tick(std::int64_t now_us, bool is_paused = false);
     [[nodiscard]] std::int64_t next_tick_us() const;
     [[nodiscard]] std::int64_t next_job_us() const { return queued_.empty() ? INT64_MAX : queued_.begin()->first; }
 
@@ -96,8 +99,9 @@ class LoadQueue {
     };
     Position start(Bytes key, std::int64_t now_us);
     void enqueue(Position load, std::int64_t due_us);
+    std::optional<std::string> key_unless_invalidated(Position load);
     void end(Position load, Status status);
-    void time_out(Position load, std::int64_t now_us);
+    void time_out(Position load, std::int64_t now_us, bool is_paused);
     void note_failure(std::string key, std::string cause, std::int64_t now_us);
 
     const std::string store_name_;

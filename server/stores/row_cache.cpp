@@ -49,6 +49,15 @@ RowCache::State RowCache::state_of(const Key& key) const {
     return settings_.stale_s == 0 ? State::missing : State::stale;
 }
 
+// A stale value may be cached until the next whole second.
+void RowCache::note_tracked_read(const Key& key) {
+    const Entry* const entry = settings_.stale_s == 0 ? nullptr : db().table().find(key.text, key.hash);
+    if (entry == nullptr || !entry->has_deadline()) return;
+    const UnixMs now = deps_.keyspace.now();
+    const UnixMs stale_at = entry->deadline() - UnixMs{settings_.stale_s} * 1000;
+    timers_.add(key.text, stale_at > now ? stale_at : (now / 1000 + 1) * 1000);
+}
+
 // Also an expired key: what replaces or removes it here is replicated.
 Entry* RowCache::find_to_change(const Key& key) const {
     return db().modify(key, db().table().find(key.text, key.hash));
@@ -109,23 +118,25 @@ void RowCache::forget_absent(Bytes key) {
     deps_.effects.also_changed(settings_.db, key, events::kNone);
 }
 
-std::size_t RowCache::max_absent_bytes() const {
+std::size_t RowCache::max_list_bytes() const {
     constexpr std::uint64_t kMaxBytes = std::uint64_t{16} << 20;
     const std::uint64_t limit = deps_.settings.memory.max_bytes;
     return limit == 0 ? kMaxBytes : std::clamp(limit / 32, kMaxBytes / 64, kMaxBytes);
 }
 
-void RowCache::expire_absent(std::int64_t now_us) {
+void RowCache::run_timers(std::int64_t now_us) {
     constexpr int kKeysPerStep = 1024;
     for (int i = 0; i < kKeysPerStep; ++i) {
-        const std::optional<std::string> key = absent_.take_expired(now_us, max_absent_bytes());
+        std::optional<std::string> key = absent_.take_expired(now_us, max_list_bytes());
+        if (!key) key = timers_.take_due(deps_.keyspace.now(), max_list_bytes());
         if (!key) break;
         deps_.effects.also_changed(settings_.db, deps_.effects.keep(*key), events::kNone);
     }
 }
 
 void RowCache::make_all_stale() {
-    stop_sweep();
+    sweeps_again_ = cursor_ != 0;
+    loaded_in_sweep_.clear();
     absent_.expire_all();
     is_sweeping_ = true;
 }
@@ -147,16 +158,22 @@ void RowCache::sweep() {
     do cursor_ = db().table().scan(cursor_, collect);
     while (cursor_ != 0 && ++lines < kLinesPerStep);
     for (const Bytes key : keys) make_stale(key);
-    if (cursor_ == 0) stop_sweep();
+    if (cursor_ != 0 || std::exchange(sweeps_again_, false)) return;
+    stop_sweep();
+    if (const std::uint64_t count = std::exchange(swept_keys_, 0); count != 0)
+        log_notice("Backing store '{}': {} cached keys were invalidated, and are loaded again when read",
+                   settings_.name, count);
 }
 
 void RowCache::make_stale(Bytes key) {
-    if (settings_.stale_s == 0 && drop(key)) return;
     const Key name{key};
     Entry* const entry = find_to_change(name);
     if (entry == nullptr) return;
     if (entry->has_deadline()) {
-        const UnixMs deadline = std::min(entry->deadline(), stale_from_now());
+        const UnixMs deadline = stale_from_now();
+        if (entry->deadline() <= deadline) return;
+        ++swept_keys_;
+        if (settings_.stale_s == 0 && drop(key)) return;
         db().set_deadline(name, entry, deadline);
         deps_.effects.changed(settings_.db, key, events::kExpire);
         deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});

@@ -17,6 +17,7 @@
 #include "conf/settings/stores.h"
 #include "server/stores/absent_keys.h"
 #include "server/stores/dependencies.h"
+#include "server/stores/freshness_timers.h"
 
 namespace keel::stores {
 
@@ -26,6 +27,8 @@ class RowCache {
 
     enum class State : std::uint8_t { fresh, absent, stale, missing };
     [[nodiscard]] State state_of(const Key& key) const;
+    // A client with a cache of its own reads the key.
+    void note_tracked_read(const Key& key);
 
     // The changes below leave effects for the caller to drain. `key` must live until then.
 
@@ -39,16 +42,18 @@ class RowCache {
     void stop_sweep();
 
     // A short step of each.
-    void expire_absent(std::int64_t now_us);
+    void run_timers(std::int64_t now_us);
     void sweep();
     [[nodiscard]] bool is_sweeping() const { return is_sweeping_; }
-    [[nodiscard]] std::int64_t next_absent_expiry_us() const { return absent_.next_expiry_us(max_absent_bytes()); }
+    [[nodiscard]] std::int64_t next_timer_us() const {
+        return timers_.has_due(deps_.keyspace.now(), max_list_bytes()) ? 0 : absent_.next_expiry_us(max_list_bytes());
+    }
     [[nodiscard]] std::size_t absent_count() const { return absent_.size(); }
 
   private:
     [[nodiscard]] Database& db() const { return deps_.keyspace.db(settings_.db); }
     [[nodiscard]] UnixMs stale_from_now() const { return deps_.keyspace.now() + UnixMs{settings_.stale_s} * 1000; }
-    [[nodiscard]] std::size_t max_absent_bytes() const;
+    [[nodiscard]] std::size_t max_list_bytes() const;
     [[nodiscard]] Entry* find_to_change(const Key& key) const;
     void replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const;
     void make_stale(Bytes key);
@@ -56,7 +61,10 @@ class RowCache {
     const Dependencies& deps_;
     const StoreSettings& settings_;
     AbsentKeys absent_;
+    FreshnessTimers timers_;
     bool is_sweeping_ = false;
+    bool sweeps_again_ = false;  // it was restarted in the middle of a pass
+    std::uint64_t swept_keys_ = 0;
     std::uint64_t cursor_ = 0;
     std::set<std::string, std::less<>> loaded_in_sweep_;
     bool has_warned_ = false;

@@ -33,6 +33,7 @@ struct Store {
     LoadQueue loads;
     std::set<std::uint64_t> connectors;  // the sessions that have asked for jobs
     bool is_reported_down = false;
+    bool serves_stale = false;  // to the running request, for which a load has failed
     struct Counters {
         std::uint64_t hits = 0;
         std::uint64_t absent_hits = 0;

@@ -49,26 +49,35 @@ Result<bool> apply_job_result(const stores::Dependencies& deps, Store& store, st
         store.loads.on_failure(job, printable_message(result.words[0]), deps.clock.steady_us());
         return true;
     }
-    // A connector may reject a key without asking the database, so this does not close the breaker.
+    const std::optional<std::string> key = result.kind == Kind::rejected
+                                               ? store.loads.on_rejection(job)
+                                               : store.loads.on_answer(job, deps.clock.steady_us());
+    if (!key) return false;
+    // The database has answered, so a stale copy must not be served any more.
+    const auto fail = [&](const Error& error) {
+        store.cache.drop(deps.effects.keep(*key));
+        store.loads.finish(job, error);
+    };
+    Status status;
     if (result.kind == Kind::rejected) {
-        store.loads.finish(job, Error{"STOREREJECTED " + printable_message(result.words[0])});
+        fail(Error{"STOREREJECTED " + printable_message(result.words[0])});
         return true;
     }
-    const std::optional<std::string> key = store.loads.on_answer(job, deps.clock.steady_us());
-    if (!key) return false;
-    Status status;
     if (result.kind == Kind::absent) {
         store.cache.put_absent(deps.effects.keep(*key));
     } else if ((result.kind == Kind::fields) != store.settings.holds_hashes) {
         status = Error{fmt::format("STOREREJECTED the connector's result is not a {}", store.settings.type_name())};
-    } else if (Status admitted = deps.admit_write(); !admitted) {
-        store.loads.finish(job, std::move(admitted));
+    } else if (const Status admitted = deps.admit_write(); !admitted) {
+        fail(admitted.error());
         return false;
     } else {
         status = store.cache.put(deps.effects.keep(*key), result.words);
     }
-    store.loads.finish(job, status);
-    KEEL_TRY(std::move(status));
+    if (!status) {
+        fail(status.error());
+        return std::move(status).error();
+    }
+    store.loads.finish(job, {});
     return true;
 }
 

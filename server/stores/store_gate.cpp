@@ -13,6 +13,7 @@ namespace keel::stores {
 namespace {
 
 using State = RowCache::State;
+constexpr unsigned kMaxRounds = 4;  // for a request whose keys do not fit in the cache together
 
 bool is_current(State state) { return state == State::fresh || state == State::absent; }
 
@@ -51,6 +52,7 @@ Result<Ran> StoreGate::admit(Session& session, const Call& call) {
         if (status && !is_current(read.state)) status = prepare(session, read);
     }
     if (status && is_loading_for(session)) {
+        begin_round(waits_.at(session.id));
         deps_.waiters.defer(session, WaitReason::key_load);
         return Ran::parked;
     }
@@ -59,15 +61,23 @@ Result<Ran> StoreGate::admit(Session& session, const Call& call) {
     return std::move(status).error();
 }
 
+// Forgets the loads of later requests. Those that still follow look ahead again.
+void StoreGate::begin_round(Wait& wait) const {
+    ++wait.rounds;
+    auto earlier = std::exchange(wait.loads, {});
+    for (const Read& read : reads_) wait.loads.insert(earlier.extract({read.store, std::string{read.key}}));
+}
+
 void StoreGate::end_request(const Session& session, bool runs) {
     const auto wait = waits_.find(session.id);
-    reads_stale_ = false;
+    for (Store& store : stores_) store.serves_stale = false;
     for (const Read& read : reads_) {
         const bool was_miss =
             wait != waits_.end() && wait->second.loads.erase({read.store, std::string{read.key}}) != 0;
+        if (runs && session.tracker) read.store->cache.note_tracked_read(read.key);
         Store::Counters& counters = read.store->counters;
         if (runs && read.state == State::stale) {
-            reads_stale_ = true;
+            read.store->serves_stale = true;
             ++counters.stale_reads;
         } else if (runs && !was_miss) {
             ++(read.state == State::absent ? counters.absent_hits : counters.hits);
@@ -76,6 +86,7 @@ void StoreGate::end_request(const Session& session, bool runs) {
     if (wait == waits_.end()) return;
     wait->second.awaited.clear();
     wait->second.started_us = 0;
+    wait->second.rounds = 0;
     if (wait->second.loads.empty()) waits_.erase(wait);
 }
 
@@ -86,8 +97,7 @@ Status StoreGate::prepare(const Session& session, const Read& read) {
         return miss_error(*read.store, true);
     }
     Status loaded = load(session, read);
-    // A rejection is an answer of the database, so the old value is known to be wrong.
-    if (!loaded && read.state == State::stale && !loaded.error().text().starts_with("STOREREJECTED")) return {};
+    if (read.state == State::stale) return {};
     return loaded;
 }
 
@@ -100,7 +110,8 @@ Status StoreGate::load(const Session& session, const Read& read) {
     std::shared_ptr<const KeyLoad>& held = wait.loads[{&store, std::string{read.key}}];
     if (!held) ++store.counters.misses;
     if (!held || (held->is_done && held->status)) {
-        if (held && now_us - wait.started_us >= std::int64_t{store.settings.timeout_ms} * 1000)
+        if (held &&
+            (wait.rounds >= kMaxRounds || now_us - wait.started_us >= std::int64_t{store.settings.timeout_ms} * 1000))
             return store.loads.down_error("the keys were evicted or invalidated before the request could run");
         held = store.loads.request(read.key, now_us);
     }
@@ -133,7 +144,8 @@ Status StoreGate::before_command(const Session& session, const Call& call, bool 
     KEEL_TRY(keys_.each(db, call, [&](Store& store, Bytes key, Access access) {
         if (access == Access::invalidate) return store.forget(key);
         const State state = store.cache.state_of(key);
-        if (is_current(state) || (state == State::stale && (reads_stale_ || store.loads.is_breaker_open()))) return;
+        if (is_current(state) || (state == State::stale && (store.serves_stale || store.loads.is_breaker_open())))
+            return;
         ++store.counters.misses;
         if (!deps_.role.is_replica) store.loads.request(key, deps_.clock.steady_us());  // for the client's next attempt
         status = miss_error(store, deps_.role.is_replica);

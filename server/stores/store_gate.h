@@ -41,6 +41,7 @@ class StoreGate {
         std::vector<std::shared_ptr<const KeyLoad>> awaited;
         std::int64_t started_us = 0;  // of the first request
         std::int64_t resumed_us = 0;
+        unsigned rounds = 0;
     };
     struct Read {
         Store* store;
@@ -49,6 +50,7 @@ class StoreGate {
     };
     Status prepare(const Session& session, const Read& read);
     Status load(const Session& session, const Read& read);
+    void begin_round(Wait& wait) const;
     void end_request(const Session& session, bool runs);
 
     const Dependencies& deps_;
@@ -57,7 +59,6 @@ class StoreGate {
     std::vector<Read> reads_;                        // of the request that admit() saw last
     std::unordered_map<std::uint64_t, Wait> waits_;  // by session
     std::uint64_t seen_ended_count_ = 0;
-    bool reads_stale_ = false;  // the running request
 };
 
 }  // namespace keel::stores
