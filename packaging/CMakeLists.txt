@@ -61,3 +61,12 @@ if(TARGET keel-backup)
   install(FILES completion/keel-backup.zsh RENAME _keel-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
   install(SCRIPT install_backup_service.cmake)
 endif()
+
+# The same for libpq and SQLite.
+if(TARGET keel-store)
+  set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME keel-store)
+  install(TARGETS keel-store RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+  install(FILES man/keel-store.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+  install(FILES copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/keel-store)
+  install(SCRIPT install_store_service.cmake)
+endif()

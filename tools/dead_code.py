@@ -19,7 +19,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 LAYERS = ["protocol", "conf", "datatypes", "persistence", "replication", "sentinel", "cluster", "server"]
 PROGRAMS = ["keel-server", "tools/keel-check-aof", "tools/keel-check-rdb", "tools/keel-cluster", "tools/keel-reference",
-            "tools/keel-backup"]
+            "tools/keel-backup", "tools/keel-store"]
 COMMENT_OR_LITERAL = re.compile(r"""//.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])'""")
 DEFINITION = re.compile(r"^(.*[\w>&*]) ([a-z]\w*)\([^(){};]*\)(?: const| noexcept)* \{", re.M)
 SCOPE = re.compile(r"\b(?:class|struct|namespace) (?:\S+[)\]] )?(?:\w+::)*(\w+)")

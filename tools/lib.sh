@@ -51,6 +51,11 @@ BACKUP_NEEDS=(
     "libcurl (keel-backup)     | has_header curl/curl.h                 | libcurl4-openssl-dev"
     "pugixml (keel-backup)     | has_header pugixml.hpp                 | libpugixml-dev"
 )
+# Only keel-store needs these.
+STORE_NEEDS=(
+    "libpq (keel-store)        | has_header postgresql/libpq-fe.h libpq-fe.h | libpq-dev"
+    "SQLite (keel-store)       | has_header sqlite3.h                   | libsqlite3-dev"
+)
 TEST_NEEDS=(
     "redis-cli, redis-benchmark and the server to compare with | has_peer   | redis-tools"
     "python3 of the system     | has_python sys                         | python3"
@@ -67,6 +72,8 @@ WISHED_NEEDS=(
     "logrotate                 | has_program /usr/sbin/logrotate        | logrotate"
     "valgrind (instructions a request) | has_program valgrind           | valgrind"
     "python3-seccomp (refused system calls) | has_python seccomp        | python3-seccomp"
+    "python3-psycopg2 (keel-store) | has_python psycopg2                | python3-psycopg2"
+    "sqlite3 (keel-store)      | has_program sqlite3                    | sqlite3"
 )
 # The same for tools/test --extended.
 EXTENDED_NEEDS=(
@@ -100,6 +107,22 @@ use_prometheus() {
     done
 }
 
+# Unpacks the PostgreSQL server into build/postgresql, for the same reason. Only its libraries are installed.
+use_postgresql() {
+    local directory=$KEEL_ROOT/build/postgresql package library needs=()
+    if compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || [ -d "$directory/usr" ]; then return; fi
+    system_is_known && can_install || return 0
+    apt_update_once
+    package=$(apt-cache depends postgresql | sed -n 's/^ *Depends: \(postgresql-[0-9]*\)$/\1/p')
+    for library in $(apt-cache depends "$package" | sed -nE '/llvm/d; s/^ *Depends: (lib.*|tzdata)$/\1/p'); do
+        needs+=("$library (PostgreSQL) | has_package $library | $library")
+    done
+    ensure wished "${needs[@]}"
+    mkdir -p "$directory"
+    (cd "$directory" && apt-get download -qq $package 2>/dev/null && dpkg-deb -x ${package}_*.deb . && rm ${package}_*.deb) ||
+        note "going on without PostgreSQL: it cannot be downloaded"
+}
+
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.
 newest_peers() {
     if "$KEEL_ROOT/tools/newest_peers" >"$KEEL_ROOT/build/newest_peers.log" 2>&1; then
@@ -110,6 +133,7 @@ newest_peers() {
 }
 
 has_program() { command -v "$1" >/dev/null 2>&1; }
+has_package() { [[ $(dpkg-query -W -f '${Status}' "$1" 2>/dev/null) == *"ok installed"* ]]; }
 has_header() {
     local header dir
     for header in "$@"; do
@@ -128,6 +152,7 @@ has_cmake() {
     [ -n "$version" ] && [ "$(printf '%s\n3.22\n' "$version" | sort -V | head -1)" = 3.22 ]
 }
 has_backup_libraries() { pkg-config --exists libcurl 'libzstd >= 1.4.0' pugixml; }
+has_store_libraries() { pkg-config --exists 'libpq >= 14' sqlite3; }
 has_compiler() { find_compiler >/dev/null; }
 has_fuzzer()   { find_fuzzer >/dev/null; }
 

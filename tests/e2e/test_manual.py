@@ -37,7 +37,7 @@ def shell(tmp_path):
     directory.mkdir()
     for name in ("keel-server", "keel-sentinel"):
         (programs / name).symlink_to(keel.BINARY)
-    for name in ("keel-check-aof", "keel-check-rdb", "keel-cluster", "keel-backup"):
+    for name in ("keel-check-aof", "keel-check-rdb", "keel-cluster", "keel-backup", "keel-store"):
         (programs / name).symlink_to(os.path.join(os.path.dirname(keel.BINARY), "tools", name))
     shell = manual.Shell(directory, programs)
     yield shell
@@ -47,7 +47,8 @@ def shell(tmp_path):
 @for_pages_with("console", GUIDES)
 def test_guide_examples(shell, page):
     steps = manual.parse_steps(page.read_text())
-    for program in set(re.findall(r"\b(?:keel-check-\w+|keel-backup|openssl)\b", " ".join(step.command for step in steps))):
+    commands = " ".join(step.command for step in steps)
+    for program in set(re.findall(r"\b(?:keel-check-\w+|keel-backup|keel-store|openssl|sqlite3)\b", commands)):
         if shell.run(f"command -v {program}")[0] != 0:
             pytest.skip(f"{program} is not built or not installed")
     for step in steps:

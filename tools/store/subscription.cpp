@@ -7,7 +7,7 @@ namespace keel::connector {
 
 namespace {
 
-constexpr std::int64_t kSelfTestIntervalMs = 10'000;
+constexpr std::int64_t kSelfTestIntervalMs = 5'000;
 constexpr std::int64_t kSelfTestTimeoutMs = 5'000;
 constexpr std::size_t kMaxPayloads = 1000;  // keeps one STORE INVALIDATE short
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // LISTEN on a PostgreSQL channel, with a self-test. A connection pooler or a broken network can lose notifications
-// without an error, so a second connection sends one on a private channel every 10 seconds.
+// without an error, so a second connection sends one on a private channel every 5 seconds.
 #pragma once
 
 #include <vector>
