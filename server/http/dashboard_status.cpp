@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <algorithm>
 #include <array>
+#include <charconv>
 
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
@@ -11,6 +12,7 @@
 #include "server/http/health.h"
 #include "server/http/json_writer.h"
 #include "server/info/info.h"
+#include "server/info/sections.h"
 #include "server/process/version.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
@@ -55,6 +57,30 @@ void write_totals(const Server& server, JsonWriter& json) {
     std::uint64_t keys = 0;
     for (int db = 0; db < server.keyspace.count(); ++db) keys += server.keyspace.db(db).size();
     json.member("keys", keys);
+}
+
+// Writes the fields of INFO tier as JSON members, without their prefix.
+class TierMembers final : public MetricSink {
+  public:
+    explicit TierMembers(JsonWriter& json) : MetricSink(true), json_(json) {}
+
+  private:
+    void add_line(Bytes name, Bytes value) override {
+        json_.key(name.substr(name.find('_') + 1));
+        std::uint64_t number = 0;
+        if (std::from_chars(value.data(), value.data() + value.size(), number).ec == std::errc{})
+            json_.value(number);
+        else
+            json_.value(value);
+    }
+
+    JsonWriter& json_;
+};
+
+void write_tier(const Server& server, JsonWriter& json) {
+    if (!server.tier) return json.null();
+    TierMembers members{json};
+    json.object([&] { info::tiers(server, members); });
 }
 
 // The histogram of all commands together: [upper bound in microseconds, calls].
@@ -153,6 +179,7 @@ std::string dashboard_status(const Server& server, const acl::User& user) {
         json.member("user", user.name());
         json.key("server").object([&] { write_identity(server, json); });
         write_totals(server, json);
+        write_tier(server, json.key("tier"));
         write_latency(server, json.key("latency"));
         json.key("problems").array([&] { write_problems(server, json); });
         write_primary(server, json.key("primary"));

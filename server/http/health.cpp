@@ -8,6 +8,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/replication.h"
+#include "conf/settings/tier.h"
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
@@ -16,6 +17,7 @@
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -66,6 +68,49 @@ void check_memory(const Server& server, Problems& out) {
                    fmt::format("{} of maxmemory {} are in use. At the limit, writes fail with OOM.", human_bytes(used),
                                human_bytes(memory.max_bytes)),
                    "Raise maxmemory or delete keys. For a cache, set a maxmemory-policy that evicts."});
+}
+
+// Empty while the tier can take more data. Requires that memory is near maxmemory.
+Bytes remedy_for_full_tier(const Server& server) {
+    const TierSettings& settings = server.settings.tier;
+    const Tier::Figures figures = server.tier->figures();
+    if (figures.limit == tier::Limit::disk_error) return "Repair the disk of tier-dir, or raise maxmemory.";
+    if (figures.limit == tier::Limit::disk_size ||
+        (settings.mode == TierMode::disk && is_near_limit(cold::usage.disk.bytes, figures.capacity_bytes)))
+        return "Raise tier-max-size, free disk space or delete keys.";
+    if (figures.limit == tier::Limit::large_values)
+        return "The remaining values cannot become cold. Raise maxmemory, or check tier-min-value and tier-max-value.";
+    const std::uint64_t cold_share =
+        server.settings.memory.max_bytes / 100 * static_cast<std::uint64_t>(100 - settings.hot_percent);
+    if (figures.limit == tier::Limit::keys || server.tier->coolable_bytes() < cold_share / 10)
+        return "Raise maxmemory, lower tier-hot-percent or delete keys.";
+    return {};
+}
+
+// A tier keeps memory near maxmemory, so only its remaining capacity matters.
+void check_tiered_memory(const Server& server, Problems& out) {
+    const Memory& memory = server.settings.memory;
+    const std::uint64_t used = server.evictor.used_bytes();
+    const bool is_replica = server.role.is_replica;
+    if (memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes)) return;
+    const Bytes remedy = remedy_for_full_tier(server);
+    if (remedy.empty()) return;
+    out.push_back(
+        {"memory_near_limit", is_replica || server.tier->is_making_room() ? kWarning : kCritical,
+         fmt::format("{} of maxmemory {} are in use, and the tier can take little or no more data. {}",
+                     human_bytes(used), human_bytes(memory.max_bytes),
+                     is_replica ? "This replica can exceed the limit." : "At the limit, writes fail with OOM."),
+         remedy});
+}
+
+void check_tier_disk(const Tier::Figures& figures, Problems& out) {
+    if (figures.limit == tier::Limit::disk_error)
+        out.push_back({"tier_write_failed", kCritical, "The disk tier cannot be written, so maxmemory-policy applies.",
+                       "See the log for the error. Repair the disk of tier-dir, or fail over to a replica."});
+    if (figures.counters.errors != 0)
+        out.push_back({"tier_errors", kWarning,
+                       fmt::format("Failed reads and writes of the tier: {}.", figures.counters.errors),
+                       "The log names the cause and unreadable keys. Check the disk, then run CONFIG RESETSTAT."});
 }
 
 void check_persistence(const Server& server, Problems& out) {
@@ -199,7 +244,11 @@ std::vector<Problem> current_problems(const Server& server) {
         check_sentinel(server.sentinel->rules(), problems);
     } else {
         const repl::Node& node = server.replicator.node();
-        check_memory(server, problems);
+        if (server.tier && server.settings.tier.mode != TierMode::off)
+            check_tiered_memory(server, problems);
+        else
+            check_memory(server, problems);
+        if (server.tier) check_tier_disk(server.tier->figures(), problems);
         check_persistence(server, problems);
         if (reports_as_replica(server)) check_primary_link(node.link(), problems);
         check_replicas(server, problems);

@@ -160,8 +160,31 @@ def test_single_server(page, start):
         page.hover("#memory .plot")
         page.wait_text("#activity-note", "Values at")
         page.hover("h1")
-        assert page.texts("#slots, #voters, #monitored, .stale-mark") == []
+        assert page.texts("#slots, #tiers, #voters, #monitored, .stale-mark") == []
         check_page(page, "single")
+
+
+def test_tiers(page, start):
+    server = with_metrics(start)({"maxmemory": "1gb", "tier-mode": "compress", "tier-max-size": "48mb", "tier-always": "yes"})
+    c = server.client()
+    c.pipeline(["SET", "page:%d" % i, "v" * 2000] for i in range(100))
+    c("XADD", "always-hot", "*", "field", "value")
+    open_dashboard(page, server)
+    wait_rows(page, "tier-contents", lambda found: [row[:2] for row in found] == [["Memory", "1"], ["Compressed", "100"]])
+    assert rows(page, "tier-capacity") == [["Compress", "nothing", "–"]]
+
+    assert c("CONFIG", "SET", "tier-mode", "disk") == "OK"
+    c.pipeline([["GET", "page:1"], ["GET", "page:2"], ["XLEN", "always-hot"], ["GET", "missing"]])
+    expected = [["Memory", "1", "25%"], ["Compressed", "0", "0%"], ["Disk", "100", "50%"]]
+    wait_rows(page, "tier-contents", lambda found: [[*row[:2], row[3]] for row in found] == expected)
+    page.wait_text("#tier-capacity", "of 32 MiB")
+    assert c.pipeline([["DEBUG", "TIER-FAULT", "FAIL-WRITES", 0, 1000000], ["SET", "unwritten", "v" * 2000]]) == ["OK"] * 2
+    page.wait_text("#tier-capacity", "disk-error")
+    check_page(page, "tiers")
+
+    assert c("CONFIG", "SET", "tier-mode", "off") == "OK"
+    page.wait_text("#tier-capacity", "Off")
+    assert rows(page, "tier-contents")[2][:2] == ["Disk", "100"]
 
 
 def test_voter_group(page, start):

@@ -2,6 +2,7 @@
 """What the metrics port reports in each deployment: metrics, readiness and problems. Prometheus itself accepts it."""
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -92,6 +93,52 @@ def is_reported(server, problem):
         return any('problem="%s"' % problem in labels for labels in family(scrape(server), "keel_problem"))
     except ConnectionError:
         return None
+
+
+@pytest.mark.parametrize("mode, remedy", [("compress", "tier-hot-percent"), ("disk", "tier-max-size")])
+def test_full_memory_is_a_problem_only_if_the_tier_is_nearly_full(start, mode, remedy):
+    server = start(monitored({"tier-max-size": "32mb"}))
+    generator = random.Random(1)
+    with server.client() as c:
+        limit = int(info_of(c, "memory")["used_memory"]) + (24 << 20)
+        assert c("CONFIG", "SET", "maxmemory", limit, "tier-mode", mode) == "OK"
+
+        def write_until(condition):
+            for _ in range(2000):
+                replies = c.pipeline(["SET", generator.getrandbits(64), generator.randbytes(4000) * 2] for _ in range(20))
+                if condition(replies == ["OK"] * 20):
+                    return [problem for problem in api(server, "status")["problems"] if problem["id"] == "memory_near_limit"]
+            raise AssertionError(info_of(c, "tier"))
+
+        assert write_until(lambda _: int(info_of(c, "tier")["tier_cooled_values"]) > 500) == []
+        assert int(info_of(c, "memory")["used_memory"]) > 0.9 * limit
+        write_until(lambda _: "memory_near_limit" in problems(server))
+        assert "errorstat_OOM" not in info_of(c, "errorstats")
+        [problem] = write_until(lambda succeeded: not succeeded)
+        assert remedy in problem["remedy"]
+        assert c("FLUSHALL", "SYNC") == "OK"
+        wait_for(lambda: is_reported(server, "memory_near_limit") is False)
+
+
+def test_a_failing_tier_disk_is_a_problem(start):
+    server = start(monitored({"maxmemory": "1gb", "tier-mode": "disk", "tier-max-size": "32mb", "tier-always": "yes"}))
+    with server.client() as c:
+        assert c("SET", "key", "v" * 1000) == "OK"
+        samples = checked(server)
+        assert samples["keel_tier_disk_keys"] == 1
+        assert samples["redis_mem_not_counted_for_eviction_bytes"] >= 1000  # the sample for the dictionary
+        assert problems(server) - {"certificate_expiring"} == set()
+
+        assert c("DEBUG", "TIER-FAULT", "FAIL-READS", 0, 1000000) == "OK"
+        assert "IOERR" in str(c("GET", "key"))
+        assert problems(server) - {"certificate_expiring"} == {"tier_errors"}
+        assert c.pipeline([["DEBUG", "TIER-FAULT", "FAIL-WRITES", 0, 1000000], ["SET", "other", "v" * 1000]]) == ["OK"] * 2
+        wait_for(lambda: is_reported(server, "tier_write_failed"))
+
+        assert c("DEBUG", "TIER-FAULT", "RESET") == "OK"
+        wait_for(lambda: is_reported(server, "tier_write_failed") is False)
+        assert c("CONFIG", "RESETSTAT") == "OK"
+        assert problems(server) - {"certificate_expiring"} == set()
 
 
 def test_a_loading_server_is_healthy_but_not_ready(start):

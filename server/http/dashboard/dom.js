@@ -2,6 +2,8 @@
 //
 // Builds DOM nodes. Invariant: a string becomes a text node or an attribute value, and is never parsed as HTML.
 
+import * as format from "./format.js";
+
 const MAX_NAME_LENGTH = 120;
 const MAX_TOOLTIP_LENGTH = 2000;
 // Control and format characters are invisible, and the bidirectional ones reorder the text around them.
@@ -50,6 +52,12 @@ export function badge(text, tone = "") {
 
 export function detail(...children) {
     return element("span", {class: "detail"}, ...children);
+}
+
+export function shareBar(share) {
+    const fill = element("span");
+    fill.style.width = format.percent(Math.min(share, 1));
+    return [element("span", {class: "share"}, fill), element("span", {}, format.percent(share))];
 }
 
 // Replaces only the children that differ, so that selected text and a screen reader's position survive a poll.

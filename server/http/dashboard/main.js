@@ -15,6 +15,7 @@ import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
 import {SlotMap} from "./slots.js";
 import {showSummary} from "./summary.js";
+import {Tiers} from "./tiers.js";
 import {Workload} from "./workload.js";
 
 const STATUS_INTERVAL_MS = 1000;
@@ -23,6 +24,7 @@ const TABLES_INTERVAL_MS = 5000;
 const activity = new Activity();
 const replication = new Replication();
 const slotMap = new SlotMap();
+const tiers = new Tiers();
 const workload = new Workload();
 const statusPoller = new Poller("api/status", STATUS_INTERVAL_MS, onStatus, onStatusFailure);
 const tablesPoller = new Poller("api/tables", TABLES_INTERVAL_MS, onTables, onTablesFailure);
@@ -50,6 +52,7 @@ function onStatus(status) {
     showLive();
     showSummary(status);
     activity.update(status);
+    tiers.update(status);
     replication.update(status);
     tablesPoller.start();
 }

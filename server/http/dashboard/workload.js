@@ -2,18 +2,12 @@
 //
 // The tables of keys and commands. Each id is a member of the reply of /api/tables.
 
-import {badge, detail, element, name} from "./dom.js";
+import {badge, detail, name, shareBar} from "./dom.js";
 import * as format from "./format.js";
 import {Table} from "./table.js";
 
 const MAX_CLIENT_NAME_LENGTH = 40;
 const SIZE_UNITS = {hash: "field", list: "element", set: "member", zset: "member"};
-
-function shareBar(share) {
-    const fill = element("span");
-    fill.style.width = format.percent(Math.min(share, 1));
-    return [element("span", {class: "share"}, fill), element("span", {}, format.percent(share))];
-}
 
 function size(row) {
     if (row.type === "string") return format.bytes(row.size);
