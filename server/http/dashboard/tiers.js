@@ -10,7 +10,7 @@ import {Table} from "./table.js";
 // By tier_limited_by.
 const LIMITS = {
     "nothing": {tone: "good", note: ""},
-    "keys": {tone: "warning", note: "Cold keys fill their share of memory. Raise maxmemory."},
+    "keys": {tone: "warning", note: "Cold keys or small values fill the memory. Raise maxmemory."},
     "large-values": {tone: "warning", note: "The remaining values cannot become cold, because of their size or type."},
     "disk-size": {tone: "warning", note: "The disk tier is full. Raise tier-max-size, or free disk space."},
     "disk-speed": {tone: "warning", note: "Writes are waiting for compression or the disk."},
