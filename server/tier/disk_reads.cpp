@@ -125,7 +125,7 @@ Result<cold::Ref> DiskReads::decode(const Extent& extent, int error, cold::View 
     ++shared_.counters.errors;
     if (warnings_.allows(now_us)) {
         log_warning(
-            "Can't read the value of key {} from {} at offset {}: {}. Check the disk. Overwrite or delete the "
+            "Can't read the value of key {} from {} at offset {}: {}. Check the disk. Delete the "
             "key, or fail over to a replica",
             user_data(quoted(key.substr(0, kLoggedKeyBytes))), shared_.storage->file.path(), value.location().offset,
             envelope.error().text());

@@ -282,7 +282,8 @@ void Tier::cool_all_keys() {
 // ---- Figures
 
 std::uint64_t Tier::coolable_bytes() const {
-    return std::min(spare_bytes(), static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0)));
+    return std::min({spare_bytes(), walk_.found_bytes(),
+                     static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0))});
 }
 
 std::uint64_t Tier::spare_bytes() const {
