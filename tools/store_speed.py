@@ -32,7 +32,7 @@ def report_latency(name: str, seconds: list[float]) -> None:
 
 
 def measure_hits(server: Any, client: Any) -> None:
-    requests = 500_000
+    requests = 200_000
     client("SET", "mine:0", client("GET", "user:0"), "EX", 300)
     costs: dict[str, list[float]] = {"user:0": [], "mine:0": []}
     for key in list(costs) * 5:
@@ -130,7 +130,7 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench store", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", default=os.path.join(ROOT, "build/release/keel-server"))
     parser.add_argument("--connector", default=os.path.join(ROOT, "build/release/tools/keel-store"))
-    parser.add_argument("--keys", type=int, default=5000, help="the number of misses (5000)")
+    parser.add_argument("--keys", type=int, default=2000, help="the number of misses (2000)")
     options = parser.parse_args(arguments)
     if options.keys < 100:
         parser.error("--keys must be at least 100")

@@ -80,7 +80,8 @@ def wait_for_user(client, number):
     """Until the load succeeds, the only acceptable reply is STOREDOWN."""
     def is_loaded():
         reply = client("HGET", f"user:{number}", "name")
-        return reply == b"name%d" % number or code(reply) != "STOREDOWN" and pytest.fail(reply)
+        assert reply == b"name%d" % number or code(reply) == "STOREDOWN"
+        return isinstance(reply, bytes)
     keel.wait_for(is_loaded)
 
 
@@ -210,11 +211,16 @@ def test_the_connector_may_start_first(database, cache):
 def test_a_load_survives_faults_of_connector_and_server(database, cache):
     server, c, connector = cache()
 
+    def wait_for_blocked(count):
+        keel.wait_for(lambda: int(server.info("clients")["blocked_clients"]) == count)
+
     @contextlib.contextmanager
     def during_load(number):
+        wait_for_blocked(2)  # the connector's idle connections
         with database.frozen():
             c.send("HGET", f"user:{number}", "name")
-            keel.wait_for(lambda: statistic(server, "misses") == number and statistic(server, "queued") == 0)
+            keel.wait_for(lambda: statistic(server, "misses") == number)
+            wait_for_blocked(2)  # the client, in place of the connection that took its job
             yield
 
     for number, end in enumerate([connector.kill, connector.close], 1):
