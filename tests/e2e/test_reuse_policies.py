@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+import aof
 import clusters
 import group
 from keel import info_of, keel_only, plain_only, wait_for
@@ -136,3 +137,33 @@ def test_keys_from_lru_get_no_advantage_over_new_keys(start):
         limit_memory(c, 0)
         insert(c, HOT)
         assert c("EXISTS", *HOT) > 0.95 * len(HOT)
+
+
+@pytest.mark.parametrize("preamble", ["yes", "no"])
+def test_a_restart_from_the_aof(start, snapshot_method, preamble):
+    """Evicted keys stay deleted. Only an RDB preamble keeps the reuse counts."""
+    server = aof.log_of(start, {"maxmemory-policy": "allkeys-reuse", "aof-use-rdb-preamble": preamble, "appendfsync": "no"})
+    with server.client() as c:
+        warm_up(c)
+        c("BGREWRITEAOF")
+        aof.rewritten(server)
+        assert hot_share_after_scan(c) > 0.95
+        assert c("CONFIG", "SET", "maxmemory", 0) == "OK"
+        before = c("DEBUG", "DIGEST")
+    with server.restart().client() as c:
+        assert c("DEBUG", "DIGEST") == before
+        if preamble == "no":
+            warm_up(c)
+        assert hot_share_after_scan(c) > 0.95
+
+
+@pytest.mark.parametrize("policy", ["allkeys-reuse", "volatile-reuse"])
+def test_the_working_set_stays_when_maxmemory_drops_to_a_fifth(start, policy):
+    with start({"maxmemory-policy": policy}).client() as c:
+        scan(c, 16_000)
+        warm_up(c)
+        assert c("CONFIG", "SET", "maxmemory", stat(c, "used_memory") // 5) == "OK"
+        wait_for(lambda: stat(c, "evicted_keys") > 14_000 and stat(c, "used_memory") < stat(c, "maxmemory") + 100_000)
+        assert c("DBSIZE") > 2000
+        assert c("EXISTS", *HOT) > 0.95 * len(HOT)
+        assert hot_share_after_scan(c) > 0.95
