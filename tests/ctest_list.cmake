@@ -190,7 +190,7 @@ set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
 # Files that keep a core busy.
 set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test_hashes test_limits test_memory_kept test_scan
-                  test_scripts test_sorted_sets test_unauthenticated test_backup_faults test_backup_moments)
+                  test_scripts test_sorted_sets test_unauthenticated test_backup_faults test_backup_moments test_tier)
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
@@ -221,7 +221,8 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
-             test_forkless test_sliced_commands test_snapshot_model test_metrics_port)
+             test_forkless test_sliced_commands test_snapshot_model test_metrics_port
+             test_tier_faults test_tier_loading test_tier_persistence)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
@@ -292,6 +293,20 @@ if(long)
   set_tests_properties(crashes PROPERTIES LABELS e2e TIMEOUT 3600
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_CRASHES=300;PYTHONDONTWRITEBYTECODE=1")
 endif()
+# The same with every value cold after every command.
+set(tier_crashes 3)
+set(tier_crash_tests_disk "kill_at_any_moment and not everysec")
+set(tier_crash_tests_compress "kill_at_any_moment and always")
+foreach(tier disk compress)
+  if(long)
+    set(tier_crashes 100)
+    set(tier_crash_tests_${tier} "kill_at_any_moment or after_a_crash")
+  endif()
+  add_test(NAME crashes.tier_${tier} COMMAND ${pytest} test_append_log.py -k "${tier_crash_tests_${tier}}"
+           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(crashes.tier_${tier} PROPERTIES LABELS e2e TIMEOUT 3600
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_TEST_TIER=${tier};KEEL_CRASHES=${tier_crashes}")
+endforeach()
 # Servers killed, stopped and cut off under confirmed writes: four times in e2e.voters, here a hundred times.
 if(long)
   add_test(NAME voters COMMAND ${pytest} test_voters.py
@@ -345,9 +360,11 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
   # Every family in one stream: in CI always the same, in the long form a longer one.
   set(stream --replies 240000 --seed 14)
   set(newest_stream --replies 120000 --seed 13)
+  set(tier_stream --replies 60000 --seed 14)
   if(long)
     set(stream --replies 1200000)
     set(newest_stream ${stream})
+    set(tier_stream ${stream})
   endif()
   add_test(NAME differential.self_test COMMAND ${differential} --peer ${KEEL_PEER_SERVER} --self-test --seed 14)
   set_tests_properties(differential.self_test PROPERTIES LABELS differential TIMEOUT 1200 PROCESSORS ${core_slots})
@@ -359,6 +376,8 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
       set_tests_properties(${name} PROPERTIES LABELS differential TIMEOUT 3600 SKIP_RETURN_CODE 77 PROCESSORS ${core_slots})
     endfunction()
     add_differential(differential ${KEEL_PEER_SERVER} ${stream})
+    add_differential(differential.tier_disk ${KEEL_PEER_SERVER} ${tier_stream} --tier disk)
+    add_differential(differential.tier_compress ${KEEL_PEER_SERVER} ${tier_stream} --tier compress)
     function(add_newest_differential name program)
       if(EXISTS ${KEEL_NEWEST_PEERS}/${program})
         add_differential(${name} ${KEEL_NEWEST_PEERS}/${program} ${newest_stream})
@@ -411,6 +430,7 @@ endif()
 if(long)
   add_chaos(chaos.long test_seeds.py::test_long chaos ${core_slots} 7200)
   add_chaos(chaos.consistency.long test_seeds.py::test_consistency_long chaos ${core_slots} 7200)
+  add_chaos(chaos.tier test_seeds.py::test_tier chaos ${core_slots} 7200)
   add_chaos(chaos.migrations test_seeds.py::test_migrations chaos ${core_slots} 7200)
   add_chaos(chaos.migrations.checks test_migration_checks.py chaos 1 1200)
   add_chaos(chaos.kubernetes.long test_kubernetes.py::test_long chaos ${core_slots} 7200)

@@ -65,3 +65,9 @@ def test_the_summary_counts_forkless_snapshots(chaos):
     saves, rewrites, resyncs = map(int, re.search(r"forkless: (\d+) saves, (\d+) AOF rewrites, (\d+) full resyncs", output).groups())
     assert saves + rewrites > 0 and resyncs > 1
     assert "forked: 0 saves, 0 AOF rewrites, 0 full resyncs" in output
+
+
+def test_faults_of_the_disk_tier(chaos):
+    status, output = chaos(*SMALL, "--set=tier=disk", "--actions", "fail_tier_writes,fail_replica_tier_reads")
+    assert status == 0
+    assert re.search(r"up to [1-9]\d+ cold keys", output)

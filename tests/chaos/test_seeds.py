@@ -29,6 +29,10 @@ def test_long(passes):
     passes("--seeds", "1-100")
 
 
+def test_tier(passes):
+    passes("--set=tier=disk", "--seeds", "101-120")
+
+
 def test_consistency_short(passes):
     passes("--consistency", "--steps", 1, "--seeds", SHORT_CONSISTENCY_SEEDS)
 

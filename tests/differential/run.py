@@ -3,6 +3,7 @@
 """Sends one generated stream of commands to keel and to a peer (redis-server 7.0, 8.0 or 8.8, valkey-server 9.1) and compares every reply.
 
     run.py --server BINARY [--peer BINARY] [--replies 120000] [--seed N] [--family NAME ...]
+    run.py --server BINARY --tier disk       every value of keel is cold after every command; also: compress
     run.py --replay FILE --server BINARY     the commands of a replay file again, replies side by side
     run.py --self-test                       redis-server against itself: no difference; then against servers that lie: found
 
@@ -27,6 +28,7 @@ from compare import Step  # noqa: E402
 from generate import Generator  # noqa: E402
 from servers import Faulty, Process, name_of  # noqa: E402
 from stream import Pair, Stream, brief, show  # noqa: E402
+from tier import TierCheck, tier_options  # noqa: E402
 
 # Every module in families/ is one. A module with PEERS runs only against those.
 FAMILIES = sorted(name[:-3] for name in os.listdir(os.path.join(HERE, "families")) if name.endswith(".py") and name != "__init__.py")
@@ -43,6 +45,7 @@ def compare_servers(ours, theirs, arguments, wrap=lambda client: client, quiet=F
     pair = Pair(ours, theirs, families_of(FAMILIES), wrap)
     stream = Stream(pair, Generator(arguments.seed, peer), families, arguments.failures)
     began, told = time.monotonic(), time.monotonic()
+    tier = TierCheck(ours, arguments.tier) if arguments.tier else None
     stream.survey()
     while pair.compared < arguments.replies and len(stream.differences) < arguments.most:
         stream.epoch()
@@ -50,10 +53,14 @@ def compare_servers(ours, theirs, arguments, wrap=lambda client: client, quiet=F
             print("\nA SERVER DIED: %s\n%s" % ((ours if not ours.alive() else theirs).binary, (ours if not ours.alive() else theirs).said()))
             stream.differences["died"] = None
             break
+        if tier:
+            tier.sample()
         if not quiet and time.monotonic() - told > 5:
             told = time.monotonic()
             print("   %d replies compared, %d differences" % (pair.compared, len(stream.differences)), flush=True)
     pair.close()
+    if tier and not tier.report():
+        stream.differences["tier"] = None
     if not quiet:
         print("\n%d replies compared in %.0f s, %d kinds of difference" % (pair.compared, time.monotonic() - began, len(stream.differences)))
         for row, count in sorted(pair.used.items()):
@@ -131,6 +138,7 @@ def main():
     p.add_argument("--family", action="append", choices=FAMILIES)
     p.add_argument("--failures", default=os.path.join(HERE, "..", "..", "build", "differential_failures"))
     p.add_argument("--most", type=int, default=25, help="stop after so many kinds of difference")
+    p.add_argument("--tier", choices=["compress", "disk"])
     p.add_argument("--replay")
     p.add_argument("--self-test", action="store_true")
     arguments = p.parse_args()
@@ -148,7 +156,7 @@ def main():
         p.error("no server: give --server or set KEEL_SERVER")
     servers = []
     try:
-        servers = [Process(arguments.server), Process(arguments.peer)]
+        servers = [Process(arguments.server, tier_options(arguments.tier)), Process(arguments.peer)]
         if arguments.replay:
             return 1 if replay(arguments, *servers) else 0
         found = compare_servers(*servers, arguments).differences

@@ -28,12 +28,12 @@ def name_of(binary):
 class Process:
     """One server; stopped by its process id."""
 
-    def __init__(self, binary):
+    def __init__(self, binary, options=()):
         self.binary = binary = os.path.abspath(binary)
         self.dir = tempfile.mkdtemp(prefix="keel-diff-")
         self.port = free_port()
         self.log = open(os.path.join(self.dir, "log"), "wb")
-        self.process = subprocess.Popen([binary, "--port", str(self.port), "--dir", self.dir] + ARGUMENTS, stdin=subprocess.DEVNULL,
+        self.process = subprocess.Popen([binary, "--port", str(self.port), "--dir", self.dir, *options] + ARGUMENTS, stdin=subprocess.DEVNULL,
                                         stdout=self.log, stderr=subprocess.STDOUT, cwd=self.dir)
         end = time.monotonic() + 30
         while True:

@@ -3,6 +3,7 @@
 
 With KEEL_TEST_TLS set, servers listen for TLS only, and Server.client() speaks it. With KEEL_TEST_THREADS=N, N I/O threads
 take every single request. KEEL_TEST_SNAPSHOT_METHOD sets `snapshot-method` for servers whose test does not set it.
+With KEEL_TEST_TIER=disk or compress, every value is cold after every command.
 
 The program comes from the environment: KEEL_SERVER, else the newest build/*/keel-server. It may be redis-server 7.0
 as well: most facts here are facts about Redis, and running the suite against it shows that they are
@@ -88,6 +89,7 @@ SNAPSHOT_METHOD = os.environ.get("KEEL_TEST_SNAPSHOT_METHOD")
 fork_only = pytest.mark.skipif(SNAPSHOT_METHOD == "forkless", reason="a fact about the child process")
 # A test of crashes or failing disks. It runs once for each `snapshot-method`.
 both_snapshot_methods = pytest.mark.usefixtures("snapshot_method")
+TIER = os.environ.get("KEEL_TEST_TIER")
 needs_redis_7_0 = pytest.mark.skipif(not PEER_IS_7_0, reason="needs Redis 7.0, which has no hash field TTLs")
 
 _tls = {}
@@ -199,6 +201,8 @@ class Server:
             directives.update({"io-threads": os.environ["KEEL_TEST_THREADS"], "io-threads-always-active": "yes"})
         if SNAPSHOT_METHOD and base and self.binary == BINARY:
             directives["snapshot-method"] = SNAPSHOT_METHOD
+        if TIER and base and self.binary == BINARY:
+            directives.update({"tier-mode": TIER, "tier-always": "yes", "tier-max-size": "1gb", "tier-dir": self.file("tier")})
         directives.update(config or {})
         self.tls = None
         if tls_by_default() and directives.get("port") and "tls-port" not in directives:

@@ -931,6 +931,15 @@ def test_a_copy_of_the_folder_while_clients_write(start):
             assert int(c("GET", "w%d" % number)) >= single and a == b >= pairs
 
 
+def check_tier_is_used(c):
+    """With KEEL_TEST_TIER, all values are cold again after a crash."""
+    if keel.TIER:
+        info = keel.info_of(c, "tier")
+        counts = ["tier_disk_keys"] if keel.TIER == "disk" else ["tier_compressed_keys", "tier_uncompressed_keys"]
+        assert sum(int(info[name]) for name in counts) == c("DBSIZE") > 0
+        assert info["tier_errors"] == "0"
+
+
 CHILDREN = (None, "BGREWRITEAOF", "BGSAVE")
 
 
@@ -966,6 +975,7 @@ def test_kill_at_any_moment(start, fsync):
             assert len(c("KEYS", "filler:*")) == 100
             for w in writers:
                 w.check(c, fsync, killed_at)
+            check_tier_is_used(c)
 
 
 FILLER_KEYS = 300
@@ -1053,6 +1063,7 @@ def test_kill_at_any_moment_of_a_snapshot(start, snapshot_method, command, pream
             assert read_generation(c) in (new, later)
             for w in writers:
                 w.check(c, "always", None)
+            check_tier_is_used(c)
 
 
 @plain_only  # a trace of system calls shows no reply of TLS

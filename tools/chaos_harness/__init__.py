@@ -8,6 +8,7 @@
     workload, driver       the client threads, and the writes of the ledger
     clients                the clients that use redis-py; ioredis_client uses ioredis
     snapshot_load          saves and AOF rewrites during the actions; snapshot_settings selects each node's method
+    tiers                  selects each node's tier, and checks that its values are cold
     migration              one atomic slot migration and its checks; migration_timing stops it at a chosen moment, and
                            migration_counts records the outcomes
     consistency/           the clients and checks of --consistency

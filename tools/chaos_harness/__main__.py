@@ -104,6 +104,8 @@ def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]
         return [make_kubernetes_plan(seed, arguments.kubernetes, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
     if not keel and fixed.setdefault("snapshot-method", "fork") != "fork":
         raise ValueError("forkless snapshots need keel-server")
+    if not keel and fixed.setdefault("tier", "off") != "off":
+        raise ValueError("a tier needs keel-server")
     is_plain = not arguments.consistency and not arguments.control
     if is_plain and fixed.keys() & CONSISTENCY_CHOICES.keys():
         raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")

@@ -9,9 +9,8 @@ from pathlib import Path
 
 from . import config
 from .network import Network
-from .node import Node
+from .node import Node, NodeSettings
 from .options import Options
-from .snapshot_settings import SnapshotSettings
 from .violation import Check, Violation, poll, require
 
 FAILOVER_ATTEMPTS = 3
@@ -32,7 +31,7 @@ class Shard:
 
 
 class Deployment(abc.ABC):
-    def __init__(self, options: Options, binary: Path, logs: Path, note: Callable[[str], None], snapshots: SnapshotSettings) -> None:
+    def __init__(self, options: Options, binary: Path, logs: Path, note: Callable[[str], None], settings: list[NodeSettings]) -> None:
         self.options = options
         self.binary = binary
         self.keel = is_keel(binary)
@@ -43,7 +42,7 @@ class Deployment(abc.ABC):
         self.sentinels: list[Node] = []
         self.unplanned_failovers = 0
         self.logs = logs
-        self._snapshots = snapshots
+        self._settings = settings
         self._created = 0
 
     @abc.abstractmethod
@@ -94,7 +93,7 @@ class Deployment(abc.ABC):
     def new_node(self, address: str | None = None, sentinel: bool = False) -> Node:
         self._created += 1
         node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self.logs, sentinel,
-                    self._snapshots)
+                    self._settings)
         self.network.attach(node.name, address or self.network.new_address())
         self.nodes.append(node)
         return node

@@ -14,7 +14,6 @@ import redis  # type: ignore[import]
 from . import config, sandbox
 from .network import DOMAIN, Network
 from .options import Options
-from .snapshot_settings import SnapshotSettings
 from .violation import PATIENCE, Check, CommandFailed, Violation, require
 from .volume import Volume
 
@@ -30,9 +29,15 @@ class Server(Protocol):
     def pipeline(self, commands: list[tuple[Argument, ...]]) -> list[Any]: ...
 
 
+class NodeSettings(Protocol):
+    """Settings that differ between the nodes of a run."""
+
+    def arguments(self, node_name: str, binary: Path) -> list[str]: ...
+
+
 class Node:
     def __init__(self, name: str, binary: Path, options: Options, network: Network, logs: Path, sentinel: bool,
-                 snapshots: SnapshotSettings) -> None:
+                 settings: list[NodeSettings]) -> None:
         self.name = name
         self.binary = binary
         self.volume = Volume(name)
@@ -42,7 +47,7 @@ class Node:
         self._options = options
         self._network = network
         self._sentinel = sentinel
-        self._snapshots = snapshots
+        self._settings = settings
         self._socket = sandbox.ROOT / f"{name}.sock"
         self._process: subprocess.Popen[bytes] | None = None
         self._connection = self._new_connection(PATIENCE / 2)
@@ -73,7 +78,8 @@ class Node:
         """Returns when the node has loaded its files."""
         assert self._process is None
         command = [*self._network.command_prefix(self.name), str(self.binary), str(self.volume.path / CONFIG_FILE)]
-        arguments = ["--sentinel"] if self._sentinel else self._snapshots.arguments(self.name, self.binary)
+        arguments = ["--sentinel"] if self._sentinel else [
+            argument for settings in self._settings for argument in settings.arguments(self.name, self.binary)]
         with self.log.open("ab") as log:
             log.write(f"tools/chaos starts {self.binary} {' '.join(arguments)}\n".encode())
             log.flush()

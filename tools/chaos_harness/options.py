@@ -15,6 +15,7 @@ CHOICES = {
     "io-threads": ("1", "1", "2"),
     "shards": ("3", "5"),
     "snapshot-method": ("mixed",) * 4 + ("fork", "forkless"),  # "mixed": each node has its own
+    "tier": ("off",) * 4 + ("compress", "disk", "disk", "mixed"),
 }
 # With --consistency. "single" is one server with `consistency-voters 1`.
 CONSISTENCY_TOPOLOGIES = ("single",) + ("voters", "sentinel-voters", "cluster-voters") * 3
@@ -41,6 +42,7 @@ class Options:
     io_threads: int
     shards: int
     snapshot_method: str
+    tier: str
     levels: tuple[str, ...] = ()  # the consistency levels of the clients
     lease_reads: bool = False
     elections: bool = False  # the voters replace a primary and answer SENTINEL commands
@@ -74,7 +76,7 @@ class Options:
     def __str__(self) -> str:
         features = {f"{self.shards} shards": self.cluster, "IPv6": self.ipv6, "names": self.names, "TLS": self.tls, "ACL": self.acl,
                     self.persistence: self.persistent, "io-threads": self.io_threads > 1, " and ".join(self.levels): self.levels,
-                    f"{self.snapshot_method} snapshots": self.snapshot_method != "fork",
+                    f"{self.snapshot_method} snapshots": self.snapshot_method != "fork", f"{self.tier} tier": self.tier != "off",
                     "lease reads": self.lease_reads, "elections": self.elections, f"control {self.control}": self.control}
         return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled])
 
@@ -89,7 +91,7 @@ def choose_options(seed: int, fixed: dict[str, str]) -> Options:
     topology = fixed.get("topology", TOPOLOGIES[seed % len(TOPOLOGIES)])
     shards = {"cluster": int(value["shards"]), "cluster-voters": 3}.get(topology, 1)
     return Options(topology, value["ip"] == "6", value["names"] == "yes", value["tls"] == "yes", value["acl"] == "yes",
-                   value["persistence"], int(value["io-threads"]), shards, value["snapshot-method"])
+                   value["persistence"], int(value["io-threads"]), shards, value["snapshot-method"], value["tier"])
 
 
 def choose_consistency_options(seed: int, fixed: dict[str, str], control: str | None) -> Options:

@@ -19,12 +19,13 @@ from .ioredis_client import IoredisClient
 from .ledger import Ledger, Promise
 from .migration import jobs_of
 from .migration_counts import count_migrations, describe_migrations
-from .node import Node
+from .node import Node, NodeSettings
 from .options import Options
 from .plan import Plan
 from .sentinel_group import SentinelGroup
 from .snapshot_load import SnapshotLoad
 from .snapshot_settings import SnapshotSettings
+from .tiers import Tiers
 from .violation import Check, CommandFailed, Violation
 from .voter_group import VoterGroup
 from .workload import TAGS, LedgerWriter, Workload
@@ -52,7 +53,9 @@ class Run:
         if plan.options.tls:
             config.create_certificate()
         snapshot_settings = SnapshotSettings(plan.seed, plan.options.snapshot_method, server, plan.options.cluster)
-        arguments = plan.options, older_server or server, directory, self._note, snapshot_settings
+        self._tiers = Tiers(plan.seed, plan.options.tier, server)
+        settings: list[NodeSettings] = [snapshot_settings, self._tiers]
+        arguments = plan.options, older_server or server, directory, self._note, settings
         self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
         self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory)
@@ -92,6 +95,8 @@ class Run:
                 self._consistency.save_history(self._directory / "history.log")
         summary = f"{self._ledger.acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step"
         summary += f"; {self._snapshots.summary()}"
+        if self._plan.options.tier != "off":
+            summary += f"; {self._tiers.summary()}"
         if self._plan.options.migrations:
             summary += f"; {describe_migrations(count_migrations(self._directory))}"
         print(f"{summary}; {self._consistency.summary()}" if self._consistency else summary, flush=True)
@@ -131,6 +136,7 @@ class Run:
             self._consistency.verify()
         checks.check_replicas(self._deployment)
         self._ledger.verify(checks.read_data(self._deployment), promise)
+        self._tiers.check(self._deployment.servers)
         self._note(f"verified: {promise.name.lower()}")
 
     def _exit_of_a_server(self) -> Violation | None:

@@ -18,6 +18,7 @@ class Check(enum.Enum):
     COMMAND = "operator commands take effect"
     CLIENTS = "clients make progress and get only expected errors"
     MIGRATIONS = "each migration ends with one owner of its slots and keys"
+    TIER = "a node with a tier keeps its values there"
     LINEARIZABLE = "the history of each key is linearizable"
     SESSIONS = "reads with AFTER or MAXAGE see what they must"
     HANDOVER = "a pod hands the primary role over before it stops"

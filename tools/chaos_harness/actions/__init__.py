@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """All actions. To add one, write a function with the @action decorator; import a new module here."""
-from . import cluster, consistency, faults, maintenance, migration, resharding, resync, sentinel, upgrade, voters
+from . import cluster, consistency, faults, maintenance, migration, resharding, resync, sentinel, tier, upgrade, voters
 from .registry import ACTIONS
 
 __all__ = ["ACTIONS", "cluster", "consistency", "faults", "maintenance", "migration", "resharding", "resync", "sentinel",
-           "upgrade", "voters"]
+           "tier", "upgrade", "voters"]
