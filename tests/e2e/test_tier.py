@@ -3,12 +3,14 @@
 import concurrent.futures
 import os
 import random
+import subprocess
 
 import pytest
 
 import value_types
 from keel import config_get, info_of, keel_only, wait_for
-from slicing import stat, wait_for_blocked
+from resp import encode
+from slicing import WRITES, fill, on_key, stat, wait_for_blocked
 from tiers import (ALWAYS, LOG, MB, ROOMY, allocated_bytes, check, configure, cool_all, document, fault, key, noise, start_limited,
                    tier_of, wait_for_limit, wait_until_settled, write, write_until_oom)
 
@@ -44,6 +46,7 @@ def test_invalid_settings_are_refused(start, c, settings, cause):
     refusing = start(dict(zip(pairs[::2], pairs[1::2])), ready=False)
     assert refusing.wait_exit() == 1
     assert cause in refusing.log() + refusing.stderr()
+    assert subprocess.run([refusing.binary, "--check-config", refusing.config_file], capture_output=True).returncode == 1
 
 
 def test_invalid_requests_are_refused(start):
@@ -90,6 +93,24 @@ def test_all_types_give_the_same_replies(start, c, mode):
         assert tier_of(cold, "{move}set:large") != "memory"
         if mode == "disk":
             assert {name for name in value_types.TYPES if tier_of(cold, "{move}%s:small" % name) != "disk"} == {"stream", "series"}
+
+
+@pytest.mark.parametrize("kind, command", [("hash", "HSCAN"), ("set", "SSCAN"), ("zset", "ZSCAN")])
+@pytest.mark.parametrize("is_promoted", [False, True])
+def test_a_cursor_stays_valid_while_the_value_changes_tiers(start, kind, command, is_promoted):
+    with start(ROOMY).client() as c:
+        fill(c, "k", kind, 1000)
+        expected = set(c(command, "k", 0, "COUNT", 100_000)[1])
+        cursor, seen = c(command, "k", 0, "COUNT", 100)
+        while cursor != b"0":
+            configure(c, "tier-always", "yes")
+            assert tier_of(c, "k") == "disk"
+            if is_promoted:
+                configure(c, "tier-always", "no")
+                c(*on_key(WRITES[kind], "k"))
+            cursor, elements = c(command, "k", cursor, "COUNT", 100)
+            seen += elements
+        assert len(expected - set(seen)) == 0
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-reuse", "volatile-ttl"])
@@ -224,6 +245,53 @@ def test_a_request_for_more_than_fits_in_memory_is_refused(start):
         assert c("MGET", *map(key, range(1500))).code == "OOM"
         assert c("MGET", *map(key, range(400))) == [large_noise(n) for n in range(400)]
         wait_until_settled(c)
+
+
+@pytest.mark.parametrize("mode", ["compress", "disk"])
+def test_a_transaction_does_not_keep_all_its_values_in_memory(start, mode):
+    with start_limited(start, {"tier-mode": mode}, megabytes=8).client() as c:
+        assert set(c.pipeline(["SETRANGE", n, 500_000, "x"] for n in range(150))) == {500_001}
+        reply = c.pipeline([["MULTI"], *(["SETBIT", n, 0, 1] for n in range(150)), ["EXEC"]])[-1]
+        assert reply == [0] * 150
+        assert stat(c, "used_memory_peak") < 50 * MB
+
+
+@pytest.mark.parametrize("mode", ["off", "compress"])
+def test_eviction_prefers_values_in_memory_after_a_change_of_mode(start, mode):
+    """Evicting a key on disk frees almost no memory."""
+    with start_limited(start, {"maxmemory-policy": "allkeys-lru"}).client() as c:
+        write(c, range(1000), large_noise)
+        configure(c, "tier-mode", mode)
+        write(c, range(1000, 1100), large_noise)
+        assert 0 < stat(c, "evicted_keys") < 300
+
+
+def test_unread_replies_do_not_evict_the_keys_on_disk(start):
+    server = start_limited(start, {"maxmemory-policy": "allkeys-lru"})
+    with server.client() as c, server.connect(receive_buffer=4096) as slow:
+        write(c, range(4000))
+        slow.sendall(encode("MGET", *map(key, range(3500))))
+        wait_for(lambda: "cmdstat_mget" in info_of(c))
+        c.pipeline([["SET", "k", 1]] * 100)
+        server.wait_until_idle()
+        assert c("DBSIZE") > 2500
+
+
+def test_a_collection_that_is_read_often_is_promoted_during_a_forked_save(start):
+    with start({**ROOMY, "snapshot-method": "fork", "rdb-key-save-delay": 600_000_000}).client() as c:
+        fill(c, "hash", "hash")
+        cool_all(c)
+        c("BGSAVE")
+        assert all(c.pipeline([["HGET", "hash", "f1"]] * 100))
+        assert stat(c, "rdb_bgsave_in_progress") == 1 and stat(c, "tier_disk_hits") < 5
+
+
+def test_a_filter_is_reserved_only_if_cooling_can_make_room(start):
+    with start_limited(start, megabytes=24).client() as c:
+        write(c, range(1200), large_noise)
+        assert c("CF.RESERVE", "a", 16 * MB) == "OK"
+        wait_until_settled(c)
+        assert c("CF.RESERVE", "b", 16 * MB).startswith("OOM ")
 
 
 def test_concurrent_clients_under_pressure(start):

@@ -58,12 +58,13 @@ def test_each_read_fails_in_turn(start, c, step):
         assert 0 < skipped < 19
 
 
-def test_each_write_fails_in_turn(start):
+@pytest.mark.parametrize("failures", [1, 3], ids=["retried at once", "retried later"])
+def test_each_write_fails_in_turn(start, failures):
     """There is a server for each call, so that their retry delays overlap."""
     servers = [start(ALWAYS) for _ in range(6)]
     for skipped, server in enumerate(servers):
         with server.client() as c:
-            assert c("DEBUG", "TIER-FAULT", "FAIL-WRITES", skipped, 1) == "OK"
+            assert c("DEBUG", "TIER-FAULT", "FAIL-WRITES", skipped, failures) == "OK"
             for version in range(2):
                 for number in range(3):
                     write(c, [number], version=version)
@@ -71,7 +72,7 @@ def test_each_write_fails_in_turn(start):
     for server in servers:
         with server.client() as c:
             wait_for(lambda: stat(c, "tier_disk_keys") == 3)
-            assert stat(c, "tier_errors") == 1
+            assert stat(c, "tier_errors") > 0
             check(c, range(3), version=1)
 
 
@@ -89,6 +90,24 @@ def test_a_disk_that_refuses_writes(start, arguments, cause, limit):
         wait_for(lambda: c("SET", "probe", noise(0)) == "OK" and stat(c, "tier_disk_keys") > on_disk)
         write(c, range(200_000, 201_500))
         check(c, accepted)
+
+
+def test_one_failed_write_evicts_nothing(start):
+    with start_limited(start, {"maxmemory-policy": "allkeys-lru"}).client() as c:
+        write(c, range(2000))
+        with fault(c, "FAIL-WRITES", 0, 1):
+            write(c, range(2000, 3000))
+        assert c("DBSIZE") == 3000
+
+
+def test_writes_do_not_load_all_values_while_none_can_be_cooled(start):
+    """RENAME is otherwise allowed above maxmemory."""
+    with start_limited(start).client() as c:
+        write(c, range(2000), lambda number, version: noise(number, version, 20_000))
+        with fault(c, "FAIL-WRITES", 0, ALL_CALLS):
+            replies = c.pipeline(["RENAME", key(n), n] for n in range(2000))
+            assert {reply.split()[0] for reply in replies} == {"OK", "OOM"}
+            assert stat(c, "tier_disk_keys") > 800
 
 
 def test_a_full_file_system_leads_to_eviction(start):

@@ -150,6 +150,19 @@ def test_a_replica_serves_reads_while_its_stream_waits_for_a_value(start):
         group.together(primary, replica)
 
 
+def test_a_replica_loads_the_values_of_a_long_transaction_without_blocking(start):
+    primary = start(ROOMY)
+    replica = group.replica_of(start, primary, ROOMY)
+    with primary.client() as c, replica.client() as r:
+        write(c, range(1000), document)
+        group.together(primary, replica)
+        cool_all(r)
+        c.pipeline([["MULTI"], *(["APPEND", key(n), "x"] for n in range(1000)), ["EXEC"]])
+        assert c("WAIT", 1, 0) == 1
+        assert stat(r, "tier_disk_reads") > 0 and stat(r, "tier_blocking_reads") == 0
+        group.together(primary, replica)
+
+
 @plain_only
 def test_verify_compares_across_tiers(start):
     primary = start(ALWAYS)
@@ -206,6 +219,20 @@ def test_a_slot_larger_than_memory_moves(start, migrate):
         assert stat(t, "tier_disk_keys") > len(NUMBERS) / 2
         assert t("DEBUG", "DIGEST") == before
         wait_for(lambda: stat(s, "tier_disk_keys") == 0)
+
+
+@plain_only
+def test_a_target_without_a_tier_refuses_a_cold_slot_that_cannot_fit(start):
+    source, target = clusters.cluster(start, 2, config={**ROOMY, **PATIENT, "maxmemory-policy": "allkeys-lru"})
+    with source.client() as s, target.client() as t:
+        write(s, NUMBERS)
+        cool_all(s)
+        slot_migrations.put_keys(target, 1000, "v" * 1000, prefix="{a}")
+        configure(t, "tier-mode", "off", "maxmemory", stat(t, "used_memory") + 4 * MB)
+        slot_migrations.begin(source, target)
+        job = slot_migrations.wait_state(source, "failed")
+        assert (s("DBSIZE"), t("DBSIZE")) == (len(NUMBERS), 1000)
+        assert "the slots need about" in job["message"]
 
 
 @plain_only
