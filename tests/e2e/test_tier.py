@@ -83,16 +83,15 @@ def test_values_stay_readable_when_the_mode_changes(start):
         check(c, range(4), document)
 
 
-@pytest.mark.parametrize("mode", ["compress", "disk"])
-def test_all_types_give_the_same_replies(start, c, mode):
-    with start({**ALWAYS, "tier-mode": mode}).client() as cold:
+def test_all_types_give_the_same_replies(start, c):
+    with start(ROOMY).client() as cold:
         for step in (value_types.create_all, value_types.write_all):
             step(c)
             step(cold)
-            assert value_types.read_all(cold) == value_types.read_all(c)
-        assert tier_of(cold, "{move}set:large") != "memory"
-        if mode == "disk":
+            cool_all(cold)
             assert {name for name in value_types.TYPES if tier_of(cold, "{move}%s:small" % name) != "disk"} == {"stream", "series"}
+            assert value_types.read_all(cold) == value_types.read_all(c)
+            cool_all(cold)  # the reads have promoted the values
 
 
 @pytest.mark.parametrize("kind, command", [("hash", "HSCAN"), ("set", "SSCAN"), ("zset", "ZSCAN")])

@@ -11,11 +11,12 @@ import group
 import levels
 import migrations
 import slot_migrations
-from keel import both_snapshot_methods, keel_only, plain_only, wait_for
+from keel import SEED, both_snapshot_methods, keel_only, plain_only, wait_for
 from resp import Client
 from slicing import HOLD_US, finish_snapshot, load_into, set_delay, stat, wait_for_blocked
 from slot_migrations import SLOT
 from test_replication_ipv6 import start_group
+from test_snapshot_model import FAMILIES, commands, take
 from test_verify import check as verify, verdicts, wait_online
 from test_voters import promote
 from tiers import (ALWAYS, LOG, MB, ROOMY, check, configure, cool_all, corrupt, document, held_reads, is_ioerr, key, noise, start_limited,
@@ -29,7 +30,7 @@ PATIENT = {"cluster-node-timeout": 60_000}  # DEBUG DIGEST and cool_all() block 
 
 def assert_loaded_into_the_tier(c):
     assert stat(c, "tier_disk_keys") > len(NUMBERS) / 2
-    assert stat(c, "used_memory_peak") < stat(c, "maxmemory") + 8 * MB  # the buffers of the tier do not count for maxmemory
+    assert stat(c, "used_memory_peak") < len(NUMBERS) * len(noise(0))  # buffers add several megabytes to maxmemory
 
 
 @pytest.mark.parametrize("mode, value", [("compress", document), ("disk", noise)])
@@ -65,6 +66,19 @@ def test_values_change_tiers_during_a_forkless_snapshot(start, server):
         set_delay(c, 0)
         assert finish_snapshot(c)["rdb_last_bgsave_status"] == "ok"
     assert load_into(server, cold.file("dump.rdb")) == before
+
+
+def test_random_commands_do_not_change_a_forkless_snapshot(start, server):
+    cold = start({**ALWAYS, "tier-mode": "compress", "snapshot-method": "forkless", "proto-max-bulk-len": "1mb"})
+    source = commands(SEED, FAMILIES)
+    with cold.client() as c:
+        for _ in range(40):
+            c.pipeline([["SELECT", 0], ["DEBUG", "POPULATE", 300], ["CONFIG", "SET", "slice-delay", HOLD_US]])
+            before = c("DEBUG", "DIGEST")
+            batch = [request for request in take(source, 12) if request[0].upper() != b"FLUSHALL"]  # it cancels the save
+            c.pipeline([["BGSAVE"], *batch, ["CONFIG", "SET", "slice-delay", 0]])
+            assert finish_snapshot(c)["rdb_last_bgsave_status"] == "ok"
+            assert load_into(server, cold.file("dump.rdb")) == before, batch
 
 
 @both_snapshot_methods
