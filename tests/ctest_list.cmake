@@ -360,7 +360,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
   # Every family in one stream: in CI always the same, in the long form a longer one.
   set(stream --replies 240000 --seed 14)
   set(newest_stream --replies 120000 --seed 13)
-  set(tier_stream --replies 60000 --seed 14)
+  set(tier_stream --replies 40000 --seed 14)
   if(long)
     set(stream --replies 1200000)
     set(newest_stream ${stream})

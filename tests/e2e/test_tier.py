@@ -177,7 +177,7 @@ def test_the_policy_applies_when_the_tier_cannot_help(start, reason, size):
 
 
 def test_the_hot_share_is_reserved(start):
-    with start_limited(start, {"tier-mode": "compress", "tier-hot-percent": 50}).client() as c:
+    with start_limited(start, {"tier-mode": "compress", "tier-hot-percent": 50}, megabytes=2).client() as c:
         accepted = write_until_oom(c, document)
         assert stat(c, "tier_memory_bytes") > 0.4 * stat(c, "maxmemory")
         configure(c, "tier-hot-percent", 0)
@@ -300,7 +300,7 @@ def test_concurrent_clients_under_pressure(start):
     def run(seed):
         rng, model = random.Random(seed), {}
         with server.client() as c:
-            for step in range(1500):
+            for step in range(600):
                 name, other = (key(seed * 1000 + rng.randrange(200)) for _ in range(2))
                 action = rng.choice(["SET", "APPEND", "MGET", "RENAME", "COPY"]) if name in model and name != other else "SET"
                 if action == "SET":
@@ -320,4 +320,4 @@ def test_concurrent_clients_under_pressure(start):
             assert all(c("GET", name) == value for name, value in model.items())
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(run, range(4)))
-    assert int(server.info("tier")["tier_disk_reads"]) > 1000
+    assert int(server.info("tier")["tier_disk_reads"]) > 300

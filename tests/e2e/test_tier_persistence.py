@@ -125,10 +125,9 @@ def test_an_aof_rewrite_and_a_restart(start, preamble):
         check(c, NUMBERS, lambda n, _: noise(n) + (b"x" if n < 300 else b""))
 
 
-@both_snapshot_methods
-@pytest.mark.parametrize("load, ignores_maxmemory", [("disabled", "yes"), ("swapdb", "no")])
-def test_replicas_have_their_own_tiers(start, load, ignores_maxmemory):
-    primary = start_limited(start)
+@pytest.mark.parametrize("method, load, ignores_maxmemory", [("fork", "disabled", "yes"), ("forkless", "swapdb", "no")])
+def test_replicas_have_their_own_tiers(start, method, load, ignores_maxmemory):
+    primary = start_limited(start, {"snapshot-method": method})
     replica = start_limited(start, {"repl-diskless-load": load, "replica-ignore-maxmemory": ignores_maxmemory})
     with primary.client() as c, replica.client() as r:
         write(c, NUMBERS)

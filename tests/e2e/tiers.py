@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Settings, values and disk faults for the tests of the tiers."""
 import contextlib
+import functools
+import hashlib
 import json
 import os
-import random
 
 from keel import info_of, wait_for
 from resp import Error
@@ -23,9 +24,10 @@ def key(number):
 
 def noise(number, version=0, size=4000):
     """An incompressible value."""
-    return random.Random(number * 1000 + version).randbytes(size)
+    return hashlib.shake_128(b"%d/%d" % (number, version)).digest(size)
 
 
+@functools.cache
 def document(number, version=0):
     """About 1 KB of compressible JSON."""
     orders = [{"id": number * 10 + i, "status": "delivered", "currency": "EUR", "address": "%d Harbour Street" % i} for i in range(12)]
