@@ -177,7 +177,7 @@ def test_the_policy_applies_when_the_tier_cannot_help(start, reason, size):
 
 
 def test_the_hot_share_is_reserved(start):
-    with start_limited(start, {"tier-mode": "compress", "tier-hot-percent": 50}, megabytes=2).client() as c:
+    with start_limited(start, {"tier-mode": "compress", "tier-hot-percent": 50}).client() as c:
         accepted = write_until_oom(c, document)
         assert stat(c, "tier_memory_bytes") > 0.4 * stat(c, "maxmemory")
         configure(c, "tier-hot-percent", 0)
@@ -295,7 +295,7 @@ def test_a_filter_is_reserved_only_if_cooling_can_make_room(start):
 
 def test_concurrent_clients_under_pressure(start):
     """Each client has its own keys, and compares them with a model."""
-    server = start_limited(start, SMALL_LOG, megabytes=2)
+    server = start_limited(start, SMALL_LOG)
 
     def run(seed):
         rng, model = random.Random(seed), {}
