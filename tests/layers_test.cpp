@@ -84,6 +84,8 @@ std::optional<Layer> layer_of(const std::string& path) {
     const int folder = static_cast<int>(found - kFolders.begin());
     Layer layer{folder * 100, parts[0]};
     if (parts[0] == "protocol") layer = {parts[1] == "base" ? 0 : 1, "protocol/" + parts[1]};
+    // A cold value is a form of an entry, and eviction has to know it.
+    if (parts[0] == "datatypes" && parts[1] == "cold") return layer_of("datatypes/keyspace/" + parts.back());
     if (parts[0] == "datatypes") {
         const int rank = rank_within_datatypes(parts);
         layer = {folder * 100 + rank, parts.size() == 2 ? "datatypes" : "datatypes/" + parts[1]};
