@@ -16,7 +16,7 @@ groups:
 
       # These last a few seconds in a failover or a restart.
       - alert: KeelCriticalProblem
-        expr: keel_problem{severity="critical"} == 1
+        expr: keel_problem{severity="critical", problem!="store_down"} == 1
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
@@ -83,6 +83,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had a backup in the last day, but none since it restarted or became primary."
           remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."
+
+      # Instead of KeelCriticalProblem, so that the alert can be routed by store.
+      - alert: KeelStoreDown
+        expr: keel_store_breaker_open == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load from backing store {{ $labels.store }}."
+          remedy: "See the server log for the cause. Check keel-store and the database."
 
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0

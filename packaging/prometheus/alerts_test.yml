@@ -190,6 +190,23 @@ tests:
               summary: "a had a backup in the last day, but none since it restarted or became primary."
               remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."
 
+  - name: the circuit breaker of a backing store stays open
+    interval: 1m
+    input_series:
+      - {series: 'keel_store_breaker_open{job="keel", instance="a", store="users"}', values: "0 1 1 1"}
+      - {series: 'keel_store_breaker_open{job="keel", instance="b", store="users"}', values: "0 1 0 1"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="store_down", severity="critical"}', values: "_ 1 1 1"}
+    alert_rule_test:
+      - {alertname: KeelStoreDown, eval_time: 1m}
+      - alertname: KeelStoreDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, store: users, severity: critical}
+            exp_annotations:
+              summary: "a cannot load from backing store users."
+              remedy: "See the server log for the cause. Check keel-store and the database."
+      - {alertname: KeelCriticalProblem, eval_time: 3m}
+
   - name: VERIFY finds a replica different, which is then repaired
     interval: 1m
     input_series:

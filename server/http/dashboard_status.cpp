@@ -16,6 +16,7 @@
 #include "server/process/version.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 
 namespace keel {
 
@@ -81,6 +82,21 @@ void write_tier(const Server& server, JsonWriter& json) {
     if (!server.tier) return json.null();
     TierMembers members{json};
     json.object([&] { info::tiers(server, members); });
+}
+
+void write_store_rows(const Server& server, JsonWriter& json) {
+    if (!server.stores) return;
+    for (const stores::Store& store : server.stores->all()) {
+        json.object([&] {
+            json.member("name", store.settings.name);
+            json.member("breaker_open", store.loads.is_breaker_open());
+            json.member("hits", store.counters.hits + store.counters.absent_hits);
+            json.member("misses", store.counters.misses);
+            json.member("errors", store.loads.counters.errors);
+            json.member("queued", store.loads.size());
+            json.member("connectors", store.connectors.size());
+        });
+    }
 }
 
 // The histogram of all commands together: [upper bound in microseconds, calls].
@@ -180,6 +196,7 @@ std::string dashboard_status(const Server& server, const acl::User& user) {
         json.key("server").object([&] { write_identity(server, json); });
         write_totals(server, json);
         write_tier(server, json.key("tier"));
+        json.key("stores").array([&] { write_store_rows(server, json); });
         write_latency(server, json.key("latency"));
         json.key("problems").array([&] { write_problems(server, json); });
         write_primary(server, json.key("primary"));

@@ -17,6 +17,7 @@
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -111,6 +112,17 @@ void check_tier_disk(const Tier::Figures& figures, Problems& out) {
         out.push_back({"tier_errors", kWarning,
                        fmt::format("Failed reads and writes of the tier: {}.", figures.counters.errors),
                        "The log names the cause and unreadable keys. Check the disk, then run CONFIG RESETSTAT."});
+}
+
+// Without the connector's message, which may contain a key that the user may not read.
+void check_stores(const stores::StoreList& all, Problems& out) {
+    for (const stores::Store& store : all) {
+        if (!store.loads.is_breaker_open()) continue;
+        out.push_back({"store_down", kCritical,
+                       fmt::format("Backing store '{}' is down. Reads that need a load get a stale value or STOREDOWN.",
+                                   store.settings.name),
+                       "See the log for the cause. Check keel-store and the database."});
+    }
 }
 
 void check_persistence(const Server& server, Problems& out) {
@@ -249,6 +261,7 @@ std::vector<Problem> current_problems(const Server& server) {
         else
             check_memory(server, problems);
         if (server.tier) check_tier_disk(server.tier->figures(), problems);
+        if (server.stores) check_stores(server.stores->all(), problems);
         check_persistence(server, problems);
         if (reports_as_replica(server)) check_primary_link(node.link(), problems);
         check_replicas(server, problems);

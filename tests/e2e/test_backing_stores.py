@@ -482,9 +482,10 @@ def test_invalidations_reach_tracking_clients(server, c, c3):
                 assert c3.read() == [b"invalidate", [key]]
 
 
-def test_a_tracked_null_is_invalidated_when_it_expires(server, c3):
+@pytest.mark.parametrize("result, reply", [(["VALUE", "a"], b"a"), (["ABSENT"], None)], ids=["value", "null"])
+def test_a_tracked_reply_is_invalidated_when_it_is_no_longer_fresh(server, c3, result, reply):
     c3("CLIENT", "TRACKING", "ON")
-    assert PlayedConnector(server, "brief").serve(c3, ["GET", "brief:1"], "ABSENT") is None
+    assert PlayedConnector(server, "brief").serve(c3, ["GET", "brief:1"], *result) == reply
     assert c3.read() == [b"invalidate", [b"brief:1"]]
 
 
@@ -620,7 +621,7 @@ def test_a_promotion_makes_keys_stale_and_a_demotion_ends_loads(start, server, c
 
 
 def test_voters_load_at_each_level_and_again_after_an_election(start):
-    servers = test_voters.group(start, config=STORES)
+    servers = test_voters.group(start, config=DURABLE)
     for leader, value in ((servers[0], b"a"), (servers[1], b"b")):
         test_voters.promote(leader)
         assert test_voters.ready(servers) is leader
@@ -675,6 +676,18 @@ def test_prometheus_and_info_report_the_same_counters(server, c, strings):
     assert "store_s" in server.info("all")
     c("CONFIG", "RESETSTAT")
     strings.wait_info(**dict.fromkeys(counters, 0), absent_keys=1)
+
+
+def test_an_open_breaker_is_a_problem_but_the_server_stays_ready(server, c, strings, hashes):
+    metrics_port.enable(server)
+    strings.open_breaker(c, "s:1")
+    hashes.open_breaker(c, "h:1")
+    assert metrics_port.problems(server) == {"store_down"} and metrics_port.is_ready(server)
+    assert metrics_port.scrape(server)['keel_store_breaker_open{store="s"}'] == 1
+    assert [row["name"] for row in metrics_port.api(server, "status")["stores"] if row["breaker_open"]] == ["s", "h"]
+    strings.answer("ABSENT")
+    hashes.answer("ABSENT")
+    assert metrics_port.problems(server) == set()
 
 
 # ---- The example of the manual

@@ -14,6 +14,7 @@ import sentinels
 from browser import DESKTOP_WIDTH, PHONE_WIDTH, Browser
 from keel import free_port, keel_only, stopped, wait_for
 from levels import call, voter_group
+from played_connector import PlayedConnector, store_line
 
 pytestmark = keel_only
 
@@ -240,11 +241,27 @@ def test_sentinel(page, start):
         wait_for_requests(page)
         wait_rows(page, "monitored", lambda found: [row[:4] for row in found] == [["group", "OK", clusters.at(primary), "1"]])
         assert page.texts(".chart h3") == ["Requests per second", "Command latency", "Clients"]
-        assert page.texts("#replication, #slots, #hot_keys, #big_keys, #prefixes") == []
+        assert page.texts("#replication, #stores, #slots, #hot_keys, #big_keys, #prefixes") == []
 
         clusters.stop(primary)
         page.wait_text("#monitored tbody", "Subjectively down")
         check_page(page, "sentinel")
+
+
+def test_backing_stores(page, start):
+    server = with_metrics(start)({"backing-store": [store_line("users"), store_line("idle")]})
+    users = PlayedConnector(server, "users")
+    with server.client() as c:
+        users.serve(c, ["GET", "users:1"], "VALUE", "ann")
+        c.pipeline([["GET", "users:1"]] * 6)
+        users.open_breaker(c, "users:2")
+    open_dashboard(page, server)
+    expected = [["users", "Open", "75%", "5", "1", "1"], ["idle", "Closed", "–", "0", "0", "0"]]
+    wait_rows(page, "store-list", lambda found: found == expected)
+    page.wait_text("#problems", "Backing store 'users' is down")
+    check_page(page, "stores")
+    users.answer("ABSENT")
+    wait_rows(page, "store-list", lambda found: found[0][1] == "Closed")
 
 
 def test_a_restricted_user_sees_no_forbidden_name(page, start):

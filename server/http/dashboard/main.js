@@ -14,6 +14,7 @@ import {Poller} from "./poller.js";
 import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
 import {SlotMap} from "./slots.js";
+import {Stores} from "./stores.js";
 import {showSummary} from "./summary.js";
 import {Tiers} from "./tiers.js";
 import {Workload} from "./workload.js";
@@ -24,6 +25,7 @@ const TABLES_INTERVAL_MS = 5000;
 const activity = new Activity();
 const replication = new Replication();
 const slotMap = new SlotMap();
+const stores = new Stores();
 const tiers = new Tiers();
 const workload = new Workload();
 const statusPoller = new Poller("api/status", STATUS_INTERVAL_MS, onStatus, onStatusFailure);
@@ -53,6 +55,7 @@ function onStatus(status) {
     showSummary(status);
     activity.update(status);
     tiers.update(status);
+    stores.update(status);
     replication.update(status);
     tablesPoller.start();
 }
