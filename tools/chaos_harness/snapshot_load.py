@@ -18,8 +18,10 @@ from .violation import CommandFailed
 
 FILLER_KEYS = 500
 HASH_FIELDS = 2000
+# One HSET: with a tier, each command serializes the whole hash, and thousands would stall the node until it is replaced.
 FILL = ("for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, i) end "
-        "for i = 1, ARGV[2] do redis.call('HSET', KEYS[1], i, string.rep('x', 70)) end")
+        "local fields = {} for i = 1, ARGV[2] do fields[2 * i - 1], fields[2 * i] = i, string.rep('x', 70) end "
+        "redis.call('HSET', KEYS[1], unpack(fields))")
 SECONDS_BETWEEN_REQUESTS = 0.4
 REPLY_TIMEOUT = 0.3  # the node may be paused, or the write may wait for the snapshot
 # Without persistence a node must restart empty, so it gets no command that writes a file.
