@@ -94,6 +94,15 @@ def test_all_types_give_the_same_replies(start, c):
             cool_all(cold)  # the reads have promoted the values
 
 
+def test_small_collections_keep_their_compact_encodings(start):
+    with start(ALWAYS).client() as c:
+        for kind in ("hash", "list", "zset", "set"):
+            fill(c, kind, kind, 3)
+            assert c("OBJECT", "ENCODING", kind) == b"listpack", kind
+        c("SADD", "mixed", 1, 2, "a")
+        assert c("OBJECT", "ENCODING", "mixed") == b"listpack"
+
+
 @pytest.mark.parametrize("kind, command", [("hash", "HSCAN"), ("set", "SSCAN"), ("zset", "ZSCAN")])
 @pytest.mark.parametrize("is_promoted", [False, True])
 def test_a_cursor_stays_valid_while_the_value_changes_tiers(start, kind, command, is_promoted):
