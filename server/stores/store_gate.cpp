@@ -71,10 +71,11 @@ void StoreGate::begin_round(Wait& wait) const {
 void StoreGate::end_request(const Session& session, bool runs) {
     const auto wait = waits_.find(session.id);
     for (Store& store : stores_) store.serves_stale = false;
+    is_tracked_ = static_cast<bool>(session.tracker);
     for (const Read& read : reads_) {
         const bool was_miss =
             wait != waits_.end() && wait->second.loads.erase({read.store, std::string{read.key}}) != 0;
-        if (runs && session.tracker) read.store->cache.note_tracked_read(read.key);
+        if (runs && is_tracked_) read.store->cache.note_tracked_read(read.key);
         Store::Counters& counters = read.store->counters;
         if (runs && read.state == State::stale) {
             read.store->serves_stale = true;
@@ -143,6 +144,7 @@ Status StoreGate::before_command(const Session& session, const Call& call, bool 
     Status status;
     KEEL_TRY(keys_.each(db, call, [&](Store& store, Bytes key, Access access) {
         if (access == Access::invalidate) return store.forget(key);
+        if (is_tracked_) store.cache.note_tracked_read(key);
         const State state = store.cache.state_of(key);
         if (is_current(state) || (state == State::stale && (store.serves_stale || store.loads.is_breaker_open())))
             return;

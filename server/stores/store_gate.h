@@ -59,6 +59,7 @@ class StoreGate {
     std::vector<Read> reads_;                        // of the request that admit() saw last
     std::unordered_map<std::uint64_t, Wait> waits_;  // by session
     std::uint64_t seen_ended_count_ = 0;
+    bool is_tracked_ = false;  // the client of the running request has a cache of its own
 };
 
 }  // namespace keel::stores
