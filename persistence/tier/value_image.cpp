@@ -75,9 +75,10 @@ Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
     if (tag_of_image(image) == RdbTag::string)
         return load_string(static_cast<StringForm>(image[1]), image.substr(kImageHeaderBytes));
     Encodings limits = settings;
-    if (image[1] != 0)
+    if (image[1] != 0) {
         limits.hash_max_listpack_entries = limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 0;
-    if (tag_of_image(image) == RdbTag::set) limits.set_max_intset_entries = 0;
+        limits.set_max_intset_entries = 0;
+    }
     rdb::Writer rdb_form{{.squeeze = false, .checksum = false}, image.size() + 64};
     save_image(image, rdb_form);
     rdb::Reader in{rdb_form.bytes()};

@@ -282,8 +282,17 @@ void Tier::cool_all_keys() {
 // ---- Figures
 
 std::uint64_t Tier::coolable_bytes() const {
-    return std::min({spare_bytes(), walk_.found_bytes(),
-                     static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0))});
+    constexpr std::size_t kSamples = 512;
+    const std::size_t all_keys = shared_.keyspace.keys();
+    std::uint64_t sampled = 0;
+    for (int i = 0; i < shared_.keyspace.count(); ++i) {
+        const Database& db = shared_.keyspace.db(i);
+        const std::size_t samples = db.size() == 0 ? 0 : kSamples * db.size() / all_keys + 1;
+        for (std::size_t n = 0; n < samples; ++n)
+            sampled += cooler_.coolable_bytes(*db.random(shared_.random)) * db.size() / samples;
+    }
+    return std::min(
+        {spare_bytes(), sampled, static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0))});
 }
 
 std::uint64_t Tier::spare_bytes() const {

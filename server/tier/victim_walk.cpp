@@ -48,7 +48,7 @@ void VictimWalk::end_pass(double share) {
     if (!scores_.empty()) update_threshold(share);
     is_exhausted_ = std::exchange(is_whole_pass_, true) && !has_found_enough();
     fruitless_passes_ = is_exhausted_ ? 0 : fruitless_passes_ + 1;
-    last_found_bytes_ = std::exchange(found_bytes_, 0);
+    found_bytes_ = 0;
     db_ = 0;
     ++passes_;
 }

@@ -5,7 +5,6 @@
 // collecting one sample takes longer than a slice.
 #pragma once
 
-#include <algorithm>
 #include <vector>
 
 #include "server/tier/cooler.h"
@@ -23,8 +22,6 @@ class VictimWalk {
     // Forgets what the last passes have found.
     void restart();
     [[nodiscard]] std::uint64_t passes() const { return passes_; }
-    // Of the coolable values that the last pass has seen, or this one.
-    [[nodiscard]] std::uint64_t found_bytes() const { return std::max(last_found_bytes_, found_bytes_); }
 
   private:
     struct Candidate {
@@ -45,7 +42,6 @@ class VictimWalk {
     std::vector<std::uint64_t> scores_;  // since the threshold was set
     std::uint64_t threshold_ = UINT64_MAX;
     std::uint64_t found_bytes_ = 0;  // in this pass
-    std::uint64_t last_found_bytes_ = 0;
     std::uint64_t passes_ = 0;
     unsigned fruitless_passes_ = 0;
     bool is_whole_pass_ = true;
