@@ -489,6 +489,13 @@ def test_a_tracked_reply_is_invalidated_when_it_is_no_longer_fresh(server, c3, r
     assert c3.read() == [b"invalidate", [b"brief:1"]]
 
 
+def test_that_includes_an_undeclared_key_of_a_script(server, c, c3):
+    c3("CLIENT", "TRACKING", "ON")
+    PlayedConnector(server, "brief").serve(c, ["GET", "brief:1"], "VALUE", "a")
+    c3("EVAL", "return redis.call('GET', 'brief:1')", 0)  # STOREMISS on a slow machine, which is tracked too
+    assert c3.read() == [b"invalidate", [b"brief:1"]]
+
+
 def test_a_connector_needs_only_store_and_a_denied_read_loads_nothing(c, strings):
     c("ACL", "SETUSER", "connector", "on", ">secret", "+store")
     c("ACL", "SETUSER", "reader", "on", ">secret", "+@all", "-@admin", "%R~s:1")
