@@ -11,6 +11,15 @@
 
 namespace keel {
 
+namespace {
+// For a cold value, a lower bound that needs no read: of a string, at least half its length.
+std::size_t bytes_when_hot(const Entry& entry) {
+    if (!entry.is_cold()) return estimated_bytes(entry.value());
+    const std::size_t elements = is_extension(entry.logical_type()) ? 0 : cold::kOps.count(entry.value());
+    return std::max(cold::View{entry.payload()}.stored_bytes(), elements);
+}
+}  // namespace
+
 std::size_t count_keys(const Keyspace& keyspace, unsigned slot) {
     std::size_t keys = 0;
     for (int i = 0; i < keyspace.count(); ++i) keys += keyspace.db(i).slot_size(static_cast<std::uint16_t>(slot));
@@ -30,8 +39,7 @@ std::uint64_t estimate_slot_memory(const Keyspace& keyspace, unsigned slot, std:
             cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor, [&](const Entry& entry) {
                 if (seen == samples) return;
                 ++seen;
-                bytes += entry.allocated_bytes() + estimated_bytes(entry.value());
-                if (cold::is_on_disk(&entry)) bytes += cold::View{entry.payload()}.stored_bytes();
+                bytes += entry.allocated_bytes() + bytes_when_hot(entry);
             });
         } while (cursor != 0 && seen < samples);
         total += bytes * keys / std::max<std::uint64_t>(seen, 1) + db.table().memory_bytes() * keys / db.size();

@@ -235,10 +235,14 @@ def test_a_slot_larger_than_memory_moves(start, migrate):
 
 
 @plain_only
-def test_a_target_without_a_tier_refuses_a_cold_slot_that_cannot_fit(start):
+@pytest.mark.parametrize("is_compressible", [False, True])
+def test_a_target_without_a_tier_refuses_a_cold_slot_that_cannot_fit(start, is_compressible):
     source, target = clusters.cluster(start, 2, config={**ROOMY, **PATIENT, "maxmemory-policy": "allkeys-lru"})
     with source.client() as s, target.client() as t:
-        write(s, NUMBERS)
+        if is_compressible:
+            slot_migrations.put_keys(source, len(NUMBERS), "v" * (12 * MB // len(NUMBERS)))
+        else:
+            write(s, NUMBERS)
         cool_all(s)
         slot_migrations.put_keys(target, 1000, "v" * 1000, prefix="{a}")
         configure(t, "tier-mode", "off", "maxmemory", stat(t, "used_memory") + 4 * MB)
