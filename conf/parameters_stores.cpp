@@ -77,10 +77,15 @@ class StoreLines final : public Kind {
     [[nodiscard]] std::string accepted_values() const override { return "name, prefix, `read-through`, options"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         std::string out;
-        for (const std::string& line : file_values(settings)) out += (out.empty() ? "" : " ") + line;
+        for (const std::string& line : lines_of(settings)) out += (out.empty() ? "" : " ") + line;
         return out;
     }
     [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
+        return settings.stores.all.empty() ? std::vector<std::string>{"\"\""} : lines_of(settings);
+    }
+
+  private:
+    static std::vector<std::string> lines_of(const Settings& settings) {
         std::vector<std::string> lines;
         for (const StoreSettings& store : settings.stores.all) {
             lines.push_back(

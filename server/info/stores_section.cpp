@@ -29,7 +29,7 @@ void backing_stores(const Server& server, MetricSink& out) {
         add("stale_reads", "keel_store_stale_reads_total", store.counters.stale_reads);
         add("errors", "keel_store_errors_total", store.loads.counters.errors);
         add("invalidations", "keel_store_invalidations_total", store.counters.invalidations);
-        out.line("store_" + store.settings.name, "{}", line);
+        out.line(fmt::format("store_{}", store.settings.name), "{}", line);
     }
 }
 
