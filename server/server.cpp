@@ -363,13 +363,20 @@ void Server::apply_settings() {
 Status Server::apply_tier_settings() {
     KEEL_TRY(Tier::check_settings(settings));
     if (!tier && settings.tier.mode != TierMode::off && !sentinel)
-        tier = std::make_unique<Tier>(keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); });
+        tier = std::make_unique<Tier>(
+            keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); },
+            [this] { return clients.memory_bytes(); });
     loads_keys = tier || stores;
     return tier ? tier->apply_settings() : Status{};
 }
 
 Status Server::rename_commands() {
     for (const auto& [from, to] : facts.renames) {
+        // Redis has no such command, so an existing configuration may use the name.
+        if (const Command* const own = registry.find(to); own != nullptr && own->spec().since == "0.1.0" && !equal_nocase(from, to)) {
+            log_warning("rename-command hides keel's command '{}'. To use both, rename that one first", own->name());
+            registry.rename(to, "");
+        }
         if (registry.rename(from, to) || (equal_nocase(from, to) && registry.find(from) != nullptr)) continue;
         const Bytes why =
             registry.find(from) == nullptr ? "No such command in rename-command" : "Target command name already exists";

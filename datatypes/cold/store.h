@@ -63,10 +63,19 @@ class BulkReader {
     virtual Status read(std::span<const View> values, Visitor visit) const = 0;
 };
 
+// A key on disk is among the oldest, but frees only its entry. So a little missing memory can cost much data.
+enum class DiskEviction : std::uint8_t {
+    by_policy,
+    in_proportion,  // no more bytes than from memory, while there are keys in memory to evict
+    never,          // client buffers have taken the memory, and will return it
+};
+
 class Store {
   public:
     // Starts reading a value on disk. While the result is held, load() of that value does not block once it is done.
     [[nodiscard]] virtual std::shared_ptr<const KeyLoad> prefetch(View value, Bytes key) = 0;
+    // Blocks until a result of prefetch() is done. Other reads proceed meanwhile.
+    virtual void wait_for(const KeyLoad& load) = 0;
     // Of all results that are held.
     [[nodiscard]] virtual std::uint64_t prefetched_bytes() const = 0;
     // A copy of the value. The error is a reply; `key` is for the log.
@@ -79,8 +88,7 @@ class Store {
     [[nodiscard]] virtual bool is_making_room() const = 0;
     // The same, and memory is above maxmemory now.
     [[nodiscard]] virtual bool must_writers_wait() const = 0;
-    // Whether evicting keys on disk relieves what is short: disk space, or memory for their entries.
-    [[nodiscard]] virtual bool is_full() const = 0;
+    [[nodiscard]] virtual DiskEviction disk_eviction() const = 0;
     // Blocks until memory is within maxmemory, or cooling cannot help. For loading. Invalidates all Entry pointers.
     virtual void make_room_now() = 0;
     // About how much memory cooling can still free.

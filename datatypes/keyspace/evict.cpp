@@ -39,7 +39,7 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     for (int evicted = 1;; ++evicted) {
         // Large values are freed by the background thread: no further key goes for memory that is coming back.
         if (waits_for_background()) break;
-        if (!evict_one()) {
+        if (!evict_one() && !evict_from_disk()) {
             if (keyspace_.bytes_being_freed() == 0) room = Room::none;
             break;
         }
@@ -59,11 +59,18 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     return room;
 }
 
-// A key on disk is the oldest, but frees only its entry: a little missing memory would cost much data. So unless the tier
-// is full, no more bytes are evicted from disk than from memory.
 bool Evictor::spares_disk() const {
-    return keyspace_.cold_store != nullptr && disk_credit_ <= 0 && cold::usage.disk.keys != 0 &&
-           !keyspace_.cold_store->is_full();
+    if (keyspace_.cold_store == nullptr || cold::usage.disk.keys == 0) return false;
+    const cold::DiskEviction rule = keyspace_.cold_store->disk_eviction();
+    return rule == cold::DiskEviction::never || (rule == cold::DiskEviction::in_proportion && disk_credit_ <= 0);
+}
+
+// When no other key is left, so that writes are not refused beside keys that the policy may evict.
+bool Evictor::evict_from_disk() {
+    constexpr std::int64_t kCredit = 64 * 1024;  // spreads the cost of the search for others
+    if (!spares_disk()) return false;
+    disk_credit_ = kCredit;
+    return !spares_disk() && evict_one();
 }
 
 bool Evictor::evict_one() {
@@ -95,7 +102,7 @@ bool Evictor::evict_next_due() {
         chosen = &keyspace_.db(i);
     }
     if (first == nullptr) return false;
-    if (settings_.policy != EvictionPolicy::volatile_ttl && cold::is_on_disk(first) && spares_disk()) return false;
+    if (cold::is_on_disk(first) && spares_disk()) return false;
     evict(*chosen, first);
     return true;
 }

@@ -102,6 +102,7 @@ class Evictor {
     [[nodiscard]] bool volatile_only() const;
     [[nodiscard]] bool spares_disk() const;
     bool evict_one();
+    bool evict_from_disk();
     bool evict_next_due();
     bool find_candidates();
     std::vector<Sample> look_at_segments();

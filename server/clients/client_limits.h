@@ -51,6 +51,7 @@ class ClientLimits {
     void account(Connection& connection);
     // The connection was closed.
     void release(Connection& connection);
+    [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     // Closes clients, the largest first, until their memory is within maxmemory-clients.
     void evict_clients();
 

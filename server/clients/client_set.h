@@ -107,6 +107,7 @@ class ClientSet final : public Sessions {
     void check_output(Session& session) { limits_.check_output(session); }
     void check_input(Session& session) { limits_.check_input(session, 0); }
     void evict_clients() { limits_.evict_clients(); }
+    [[nodiscard]] std::size_t memory_bytes() const { return limits_.memory_bytes(); }
     [[nodiscard]] OversizedRequests& oversized() { return limits_.oversized(); }
     [[nodiscard]] std::size_t recent_max_input() const { return limits_.recent_max_input(); }
     [[nodiscard]] std::size_t recent_max_output() const { return limits_.recent_max_output(); }

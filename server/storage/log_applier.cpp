@@ -17,6 +17,7 @@
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/users.h"
+#include "server/core/cold_keys.h"
 #include "server/core/executor.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
@@ -61,6 +62,21 @@ bool means_flushall(const Call& call) { return is_named(call, "cluster|reset"); 
 // Commands that CommandApplier::execute() replaces with others.
 bool is_translated(const Call& call) { return means_flushall(call) || parse_slot_deletion(call.words); }
 
+// For a batch that cannot wait, as in AOF replay or before a failover: it blocks once, not once per command.
+std::vector<std::shared_ptr<const KeyLoad>> read_in_parallel(cold::Store& store, Database& db, std::span<const Call> calls) {
+    std::vector<std::shared_ptr<const KeyLoad>> loads;
+    ColdKeys keys;
+    for (const Call& call : calls) {
+        if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) continue;
+        if (is_named(call, "select")) break;
+        keys.each(db, call, [&](const Key& key, const Entry& entry, Use) {
+            if (cold::is_on_disk(&entry)) loads.push_back(store.prefetch(cold::View{entry.payload()}, key.text));
+        });
+    }
+    for (const auto& load : loads) store.wait_for(*load);
+    return loads;
+}
+
 }  // namespace
 
 CommandApplier::CommandApplier(const ReplayDependencies& deps) : replay_(deps), session_(0) {
@@ -103,6 +119,9 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
         call.first_word = request.first;
         resolve(call);
     }
+    std::vector<std::shared_ptr<const KeyLoad>> loads;
+    if (cold::Store* const tier = replay_.keyspace.cold_store; tier != nullptr && cold::usage.disk.keys != 0 && !queueing_)
+        loads = read_in_parallel(*tier, replay_.keyspace.db(session_.db_index), calls_);
     replay_.executor.prefetch(calls_, session_);
     Outcome outcome;
     for (Call& call : calls_) {

@@ -46,6 +46,16 @@ Result<cold::Ref> DiskReads::get(cold::View value, Bytes key) {
     return decode(extent, error, value, key, started_us);
 }
 
+void DiskReads::wait_for(const KeyLoad& load) {
+    if (!load.is_done) ++shared_.counters.blocking_reads;
+    while (!load.is_done) {
+        submit_queued();
+        if (ring_.in_progress() != 0) ring_.wait();
+        for (const auto& thread : threads_) thread->drain();
+        take_results();
+    }
+}
+
 bool DiskReads::take_results() {
     const std::size_t before = running_.size();
     if (running_.size() != ring_.in_progress()) {

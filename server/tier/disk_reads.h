@@ -27,6 +27,7 @@ class DiskReads {
     [[nodiscard]] std::shared_ptr<const KeyLoad> start(cold::View value, Bytes key);
     // The record's envelope as a blob. Blocks, unless the result of start() is there.
     Result<cold::Ref> get(cold::View value, Bytes key);
+    void wait_for(const KeyLoad& load);
     void submit_queued();
     // Returns true if a read is done.
     bool take_results();

@@ -19,9 +19,10 @@ std::int64_t signed_bytes(std::uint64_t bytes) {
 }  // namespace
 
 Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-           std::function<std::uint64_t()> used_bytes)
+           std::function<std::uint64_t()> used_bytes, std::function<std::uint64_t()> client_bytes)
     : poller_(poller),
       used_bytes_(std::move(used_bytes)),
+      client_bytes_(std::move(client_bytes)),
       shared_{keyspace, settings, clock, random,
               [this] {
                   if (!has_completions_.exchange(true)) poller_.post([] {});
@@ -152,9 +153,16 @@ bool Tier::is_making_room() const {
 
 bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
 
-bool Tier::is_full() const {
+cold::DiskEviction Tier::disk_eviction() const {
     const tier::Pressure now = pressure();
-    return now.limit() == tier::Limit::disk_size || now.above_reserve() <= now.headroom();
+    const std::int64_t excess = now.used_bytes - now.max_bytes;
+    if (excess > now.headroom() && signed_bytes(client_bytes_()) >= std::max(excess, now.max_bytes / 4))
+        return cold::DiskEviction::never;
+    const bool takes_values = shared_.settings.tier.mode == TierMode::disk && !now.is_disk_failing;
+    // Entries alone: with tier-mode compress, cold_bytes includes blobs.
+    const double entry_bytes = static_cast<double>(cold::usage.disk.keys) * cooler_.bytes_per_key();
+    const bool entries_fill_memory = static_cast<std::int64_t>(entry_bytes) >= now.max_bytes / 4 * 3;
+    return takes_values || entries_fill_memory ? cold::DiskEviction::by_policy : cold::DiskEviction::in_proportion;
 }
 
 void Tier::work() {
@@ -238,16 +246,16 @@ void Tier::make_room_now() {
 
 // False if there is none.
 bool Tier::wait_for_a_job() {
-    const auto wait_for = [](Background& thread) {
+    const auto drain = [](Background& thread) {
         const bool is_busy = thread.pending() != 0;
         thread.drain();
         return is_busy;
     };
     cooler_.flush();
-    if (!disk_) return wait_for(cooler_.thread());
+    if (!disk_) return drain(cooler_.thread());
     disk_->writer.work();
-    return disk_->compactor.has_work() || wait_for(disk_->writer.thread()) || wait_for(cooler_.thread()) ||
-           wait_for(disk_->compactor.thread());
+    return disk_->compactor.has_work() || drain(disk_->writer.thread()) || drain(cooler_.thread()) ||
+           drain(disk_->compactor.thread());
 }
 
 // ---- tier-always
@@ -313,11 +321,12 @@ std::uint64_t Tier::buffer_bytes() const {
     return samples + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
 }
 
-bool Tier::are_hot_values_small() const {
+bool Tier::do_keys_fill_memory() const {
     constexpr std::uint64_t kKeyBytes = 256;  // generous, as memory besides the data counts too
     const tier::Pressure now = pressure();
     const std::uint64_t keys = tier::saturating_minus(shared_.keyspace.keys(), cold::usage.keys());
-    return now.used_bytes - now.cold_bytes <= signed_bytes(keys * (shared_.settings.tier.min_value_bytes + kKeyBytes));
+    return now.cold_bytes > now.used_bytes / 2 ||
+           now.used_bytes - now.cold_bytes <= signed_bytes(keys * (shared_.settings.tier.min_value_bytes + kKeyBytes));
 }
 
 Tier::Figures Tier::figures() const {
@@ -328,7 +337,7 @@ Tier::Figures Tier::figures() const {
                 .pending_bytes = pending_bytes() + (disk_ ? disk_->writer.relocated_bytes() : 0),
                 .dictionaries = cooler_.trainer().trained_count()};
     if (is_on()) out.limit = pressure().limit();
-    if (out.limit == tier::Limit::large_values && are_hot_values_small()) out.limit = tier::Limit::keys;
+    if (out.limit == tier::Limit::large_values && do_keys_fill_memory()) out.limit = tier::Limit::keys;
     if (disk_) out.read_method = disk_->reads.uses_io_uring() ? "io_uring" : "threads";
     return out;
 }

@@ -24,9 +24,9 @@ class Poller;
 
 class Tier final : public cold::Store {
   public:
-    // `used_bytes` returns the memory that counts against maxmemory.
+    // `used_bytes` returns the memory that counts against maxmemory, and `client_bytes` that of client buffers.
     Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-         std::function<std::uint64_t()> used_bytes);
+         std::function<std::uint64_t()> used_bytes, std::function<std::uint64_t()> client_bytes);
     ~Tier();
     Tier(const Tier&) = delete;
     Tier& operator=(const Tier&) = delete;
@@ -52,7 +52,8 @@ class Tier final : public cold::Store {
     [[nodiscard]] std::shared_ptr<const cold::BulkReader> bulk_reader() const override { return shared_.storage; }
     [[nodiscard]] bool is_making_room() const override;
     [[nodiscard]] bool must_writers_wait() const override;
-    [[nodiscard]] bool is_full() const override;
+    [[nodiscard]] cold::DiskEviction disk_eviction() const override;
+    void wait_for(const KeyLoad& load) override { disk_->reads.wait_for(load); }
     [[nodiscard]] std::uint64_t loaded_bytes() const override { return lender_.loaded_bytes(); }
     void make_room_now() override;
     [[nodiscard]] std::uint64_t coolable_bytes() const override;
@@ -80,7 +81,7 @@ class Tier final : public cold::Store {
     [[nodiscard]] bool is_on() const;
     [[nodiscard]] tier::Pressure pressure() const;
     [[nodiscard]] std::uint64_t pending_bytes() const;
-    [[nodiscard]] bool are_hot_values_small() const;
+    [[nodiscard]] bool do_keys_fill_memory() const;
     Status open_disk();
     void advance_jobs();
     [[nodiscard]] bool wait_for_a_job();
@@ -92,6 +93,7 @@ class Tier final : public cold::Store {
 
     Poller& poller_;
     std::function<std::uint64_t()> used_bytes_;
+    std::function<std::uint64_t()> client_bytes_;
     std::atomic<bool> has_completions_ = false;
     tier::Shared shared_;
     tier::Decompressor decompressor_;

@@ -274,6 +274,17 @@ def test_eviction_prefers_values_in_memory_after_a_change_of_mode(start, mode):
         assert 0 < stat(c, "evicted_keys") < 300
 
 
+@pytest.mark.parametrize("mode", ["disk", "off"])
+def test_no_write_is_refused_while_keys_on_disk_can_be_evicted(start, mode):
+    with start_limited(start, {"maxmemory-policy": "volatile-lru"}).client() as c:
+        for first in range(0, 10_000, 100):
+            c.pipeline(["SET", "%0200d" % n, "v" * 500, "EX", 9999] for n in range(first, first + 100))
+        cool_all(c)
+        configure(c, "tier-mode", mode)
+        write_until_oom(c, lambda number: "v" * 100)
+        assert stat(c, "tier_disk_keys") == 0
+
+
 def test_unread_replies_do_not_evict_the_keys_on_disk(start):
     server = start_limited(start, {"maxmemory-policy": "allkeys-lru"})
     with server.client() as c, server.connect(receive_buffer=4096) as slow:

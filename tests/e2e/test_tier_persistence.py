@@ -288,3 +288,21 @@ def test_a_backup_is_restored_into_a_tier(start, archive):
     writer.stop()
     archive.command("restore", "--into", backups.address(target))
     assert group.digest(target) == group.digest(source)
+
+
+@plain_only
+def test_a_promotion_reads_the_values_of_the_pending_stream_in_parallel(start):
+    primary, replica = start(ROOMY), start(ROOMY)
+    with primary.client() as p, replica.client() as r:
+        write(p, range(1000))
+        r("REPLICAOF", "127.0.0.1", primary.port)
+        wait_for(lambda: replica.info("replication").get("master_link_status") == "up")
+        assert p.pipeline([["SET", "k", 1], ["WAIT", 1, 0]]) == ["OK", 1]
+        cool_all(r)
+        received, offset = stat(r, "total_net_repl_input_bytes"), stat(p, "master_repl_offset")
+        r("DEBUG", "TIER-FAULT", "READ-DELAY", 600_000)
+        p.pipeline(["APPEND", key(n), "x"] for n in range(1000))
+        wait_for(lambda: stat(r, "total_net_repl_input_bytes") - received >= stat(p, "master_repl_offset") - offset)
+        r.pipeline([["DEBUG", "TIER-FAULT", "READ-DELAY", 1], ["REPLICAOF", "NO", "ONE"]])
+        assert stat(r, "tier_blocking_reads") < 200
+        assert r("DEBUG", "DIGEST") == p("DEBUG", "DIGEST")
