@@ -20,7 +20,7 @@ TEST_CASE("help: words to be replaced stand in brackets, without their types") {
 TEST_CASE("help: containers of the types tell their subcommands from the rows, as those of the server do") {
     keel::test::CommandRunner keel;
     const std::string object = keel("OBJECT HELP");
-    CHECK(object.starts_with("*11\r\n+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n+ENCODING <key>\r\n"));
+    CHECK(object.starts_with("*13\r\n+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n+ENCODING <key>\r\n"));
     CHECK(object.ends_with("+HELP\r\n+    Prints this help.\r\n"));
     CHECK(keel("XGROUP HELP").find("\r\n+CREATECONSUMER <key> <group> <consumer>\r\n") != std::string::npos);
     CHECK(keel("XINFO HELP").find("\r\n+STREAM <key> [FULL [COUNT <count>]]\r\n") != std::string::npos);
