@@ -36,6 +36,9 @@ void DictionaryTrainer::start_training() {
             return ZDICT_trainFromBuffer(dictionary_.data(), dictionary_.size(), samples_.data(), sample_sizes_.data(),
                                          static_cast<unsigned>(sample_sizes_.size()));
         });
+#ifndef KEEL_JEMALLOC
+        training_.wait();  // other allocators count the memory of every thread
+#endif
     } catch (const std::system_error&) {  // no thread is available: the current dictionary stays
         training_ = {};
     }
