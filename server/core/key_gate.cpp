@@ -58,7 +58,7 @@ bool KeyGate::ends_turn(Session& session) {
     return true;
 }
 
-// A load that nobody holds at the end of the iteration is never submitted.
+// A load without references at the end of the iteration is never submitted.
 Result<Ran> KeyGate::admit(Session& session, const Call& call) {
     if (session.deny_blocking) return Ran::done;
     if (ends_turn(session)) return Ran::parked;

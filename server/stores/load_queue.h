@@ -10,7 +10,7 @@
 //   1. A key has at most one load, and a load at most one running job.
 //   2. An answer is used only if its job was handed out after the last invalidation of its key.
 //   3. Each load ends within the timeout.
-//   4. While the breaker is open, the only loads are probes, one a second, and nobody waits for them.
+//   4. While the breaker is open, the only loads are probes, one per second, and no client waits for them.
 #pragma once
 
 #include <cstdint>

@@ -3,9 +3,9 @@
 // Reads single records for the event loop: through an io_uring, or on threads where that is forbidden.
 //
 // A result is found by the record's position, and is not stored in the keyspace. So a write, a flush or SWAPDB need not
-// cancel a read: if no entry points to the record any more, nobody asks for it.
+// cancel a read: if no entry points to the record any more, the result is unused.
 //
-// Invariant: there is at most one read of a record, and its result is kept while somebody holds it.
+// Invariant: there is at most one read of a record, and its result is kept while it is referenced.
 #pragma once
 
 #include <deque>

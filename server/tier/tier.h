@@ -104,7 +104,7 @@ class Tier final : public cold::Store {
     tier::ValueLender lender_;
     bool is_cooling_ = false;
     std::uint64_t loaded_before_work_ = 0;
-    bool has_progressed_ = false;      // in the last work(): somebody may be able to continue
+    bool has_progressed_ = false;      // in the last work(): a waiter may be able to continue
     std::int64_t next_search_us_ = 0;  // while the walk is exhausted
     std::int64_t used_when_exhausted_ = 0;
     std::vector<std::string> named_keys_;  // by commands since cool_named_keys()

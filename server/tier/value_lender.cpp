@@ -73,7 +73,7 @@ bool ValueLender::was_read_recently(std::uint64_t hash) {
     const auto fingerprint = static_cast<std::uint16_t>(mixed >> 24 | 1);
     std::uint16_t& slot = recent_reads_[mixed >> 44 & (slots - 1)];
     const bool is_known = slot == fingerprint;
-    // By chance, or two keys that are read in turn would always displace each other.
+    // Replacement is random, or two keys that are read alternately would always displace each other.
     if (is_known || slot == 0 || shared_.random.below(4) != 0) slot = is_known ? 0 : fingerprint;
     return is_known;
 }
