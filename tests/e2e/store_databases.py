@@ -3,6 +3,12 @@
 
 A database has `users` (hashes with integer ids, prefix user:) and `pages` (strings with text ids, prefix page:).
 The program is KEEL_STORE, or tools/keel-store in the server's build directory.
+
+    lines(), write_lines()    a store's lines of keel-store.conf, for read-through and for a write mode
+    users(), pages()          all rows: {7: {b"name": b"Ada", b"visits": b"1"}} without NULLs, and {"home": b"text"}
+    rejecting_user(7)         a context in which saving this user is rejected
+    limit_visits(9)           SQL only: a constraint that rejects larger values
+    frozen(), killed()        contexts of an outage. Committed writes survive both
 """
 import contextlib
 import glob
@@ -22,6 +28,12 @@ PROGRAM = os.path.abspath(os.environ.get("KEEL_STORE") or os.path.join(os.path.d
 PASSWORD = "hunter2"
 USERS = "SELECT name, visits FROM users WHERE id = $key"
 PAGES = "SELECT body FROM pages WHERE path = $key"
+STATEMENTS = {
+    "users": {"load": USERS, "delete": "DELETE FROM users WHERE id = $key",
+              "save": "INSERT INTO users VALUES ($key, $name, $visits) ON CONFLICT (id) DO UPDATE SET name = $name, visits = $visits"},
+    "pages": {"load": PAGES, "delete": "DELETE FROM pages WHERE path = $key",
+              "save": "INSERT INTO pages VALUES ($key, $value) ON CONFLICT (path) DO UPDATE SET body = $value"},
+}
 
 
 class Connector:
@@ -61,9 +73,37 @@ class Connector:
         assert not any(text in self.log() for text in (PASSWORD, *keel.REPORTS)), self.log()
 
 
+def _statement_line(directive, name, statement):
+    return '%s %s "%s"' % (directive, name, statement.replace("\\", "\\\\").replace('"', '\\"'))
+
+
+def _as_bytes(value):
+    return bytes(value) if isinstance(value, (bytes, memoryview)) else str(value).encode()
+
+
 class SqlDatabase:
     def lines(self, name, statement):
-        return [f"store {name} {self.url}", 'load %s "%s"' % (name, statement.replace("\\", "\\\\").replace('"', '\\"'))]
+        return [f"store {name} {self.url}", _statement_line("load", name, statement)]
+
+    def write_lines(self, name, **replaced):
+        statements = {**STATEMENTS[name], **replaced}
+        return [f"store {name} {self.url}", *(_statement_line(kind, name, statements[kind]) for kind in ("load", "save", "delete"))]
+
+    def users(self):
+        return {number: {field: _as_bytes(value) for field, value in zip((b"name", b"visits"), values) if value is not None}
+                for number, *values in self.sql("SELECT id, name, visits FROM users")}
+
+    def pages(self):
+        return {path: _as_bytes(body) for path, body in self.sql("SELECT path, body FROM pages WHERE body IS NOT NULL")}
+
+    def limit_visits(self, limit):
+        self.add_constraint("too_many_visits", "visits", f"> {limit}")
+
+    @contextlib.contextmanager
+    def rejecting_user(self, number):
+        self.add_constraint(f"bad_user_{number}", "id", f"= {number}")
+        yield
+        self.drop_constraint(f"bad_user_{number}")
 
     def create_tables(self):
         self.sql("CREATE TABLE users (id integer PRIMARY KEY, name text, visits integer)")
@@ -82,22 +122,34 @@ class Sqlite(SqlDatabase):
     def __init__(self, directory):
         self.path = directory / "shop.db"
         self.url = f"sqlite:{self.path}"
-        self.connection = sqlite3.connect(self.path, isolation_level=None, timeout=30)
+        self.connection = sqlite3.connect(self.path, isolation_level=None, timeout=30, check_same_thread=False)
         self.sql("PRAGMA synchronous = OFF")
         self.create_tables()
 
     def sql(self, statement, *parameters):
         return self.connection.execute(statement, parameters).fetchall()
 
+    def add_constraint(self, name, column, violation):
+        for event in ("INSERT", "UPDATE"):  # SQLite cannot add a CHECK to a table
+            self.sql(f"CREATE TRIGGER {name}_{event} BEFORE {event} ON users WHEN NEW.{column} {violation} "
+                     f"BEGIN SELECT RAISE(ABORT, '{name}'); END")
+
+    def drop_constraint(self, name):
+        for event in ("INSERT", "UPDATE"):
+            self.sql(f"DROP TRIGGER {name}_{event}")
+
     @contextlib.contextmanager
     def frozen(self):
         self.sql("BEGIN EXCLUSIVE")
-        yield
-        self.sql("COMMIT")
+        try:
+            yield
+        finally:
+            self.sql("COMMIT")
 
     @contextlib.contextmanager
     def killed(self):
-        moved = self.path.rename(self.path.with_suffix(".moved"))
+        with self.frozen():  # a file must not be separated from the journal of a transaction
+            moved = self.path.rename(self.path.with_suffix(".moved"))
         yield
         assert not self.path.exists()
         moved.rename(self.path)
@@ -160,6 +212,12 @@ class Postgres(SqlDatabase):
             cursor.execute(statement.replace("?", "%s"), parameters or None)
             return cursor.fetchall() if cursor.description else None
 
+    def add_constraint(self, name, column, violation):
+        self.sql(f"ALTER TABLE users ADD CONSTRAINT {name} CHECK (NOT {column} {violation}) NOT VALID")
+
+    def drop_constraint(self, name):
+        self.sql(f"ALTER TABLE users DROP CONSTRAINT {name}")
+
     def sessions(self, last_query="%"):
         """The process ids of the backends that serve keel-store."""
         rows = self.sql("SELECT pid FROM pg_stat_activity WHERE application_name = 'keel-store' AND query LIKE ?", last_query)
@@ -195,15 +253,42 @@ def killed_server(server):
 
 class Redis:
     def __init__(self, start):
-        self.server = start({"requirepass": PASSWORD}, binary=keel.PEER)
+        self.server = start({"requirepass": PASSWORD, "appendonly": "yes", "appendfsync": "always"}, binary=keel.PEER)
         self.url = f"redis://:{PASSWORD}@127.0.0.1:{self.server.port}/3"
 
     def lines(self, name, statement):
         return [f"store {name} {self.url}"]
 
+    def write_lines(self, name):
+        return self.lines(name, None)
+
     def run(self, *commands):
         with self.server.client() as client:
-            assert not any(isinstance(reply, keel.Error) for reply in client.pipeline([("AUTH", PASSWORD), ("SELECT", 3), *commands]))
+            replies = client.pipeline([("AUTH", PASSWORD), ("SELECT", 3), *commands])
+        assert not any(isinstance(reply, keel.Error) for reply in replies), replies
+        return replies[2:]
+
+    def _read_all(self, prefix, kind, command):
+        script = """local rows = {}
+                    for _, key in ipairs(redis.call('KEYS', ARGV[1] .. '*')) do
+                        if redis.call('TYPE', key).ok == ARGV[2] then table.insert(rows, {key, redis.call(ARGV[3], key)}) end
+                    end
+                    return rows"""
+        return [(key[len(prefix):], value) for key, value in self.run(("EVAL", script, 0, prefix, kind, command))[0]]
+
+    def users(self):
+        return {int(number): dict(zip(row[::2], row[1::2])) for number, row in self._read_all("user:", "hash", "HGETALL")}
+
+    def pages(self):
+        return {path.decode(): body for path, body in self._read_all("page:", "string", "GET")}
+
+    @contextlib.contextmanager
+    def rejecting_user(self, number):
+        """Redis has no constraints, so a key of another type hides the row. Loads and deletes are rejected too."""
+        key = f"user:{number}"
+        self.run(["MULTI"], ("COPY", key, "hidden:" + key), ("SET", key, "another type"), ["EXEC"])
+        yield
+        self.run(["MULTI"], ("DEL", key), ("COPY", "hidden:" + key, key), ("DEL", "hidden:" + key), ["EXEC"])
 
     def add_users(self, ids):
         self.run(*(("HSET", f"user:{i}", "name", f"name{i}", "visits", i) for i in ids))
@@ -214,6 +299,10 @@ class Redis:
     def frozen(self):
         return keel.stopped(self.server)
 
+    @contextlib.contextmanager
     def killed(self):
-        self.run(["SAVE"])
-        return killed_server(self.server)
+        with killed_server(self.server):
+            yield
+        with self.server.client() as client:
+            client("AUTH", PASSWORD)
+            keel.wait_for(lambda: not isinstance(client("DBSIZE"), keel.Error), what="the end of loading")
