@@ -16,14 +16,14 @@ groups:
 
       # These last a few seconds in a failover or a restart.
       - alert: KeelCriticalProblem
-        expr: keel_problem{severity="critical", problem!="store_down"} == 1
+        expr: keel_problem{severity="critical", problem!~"store_(down|fenced|rejected)"} == 1
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
           remedy: "The dashboard on the metrics port shows the details and the remedy."
 
       - alert: KeelProblem
-        expr: keel_problem{severity="warning"} == 1
+        expr: keel_problem{severity="warning", problem!="store_rejected"} == 1
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
@@ -84,14 +84,39 @@ groups:
           summary: "{{ $labels.instance }} had a backup in the last day, but none since it restarted or became primary."
           remedy: "Check that keel-backup runs and can connect to the server: journalctl -u keel-backup."
 
-      # Instead of KeelCriticalProblem, so that the alert can be routed by store.
+      # The next three replace the alerts on keel_problem, so that they can be routed by store.
       - alert: KeelStoreDown
         expr: keel_store_breaker_open == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot load from backing store {{ $labels.store }}."
+          summary: "{{ $labels.instance }} cannot reach backing store {{ $labels.store }}."
           remedy: "See the server log for the cause. Check keel-store and the database."
+
+      - alert: KeelStoreFenced
+        expr: keel_store_fence_refused == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} was refused the fence of backing store {{ $labels.store }}."
+          remedy: "See the server log for the cause. Make a deposed primary a replica; otherwise use STORE TAKEOVER."
+
+      - alert: KeelStoreRejectedWrites
+        expr: keel_store_failed_keys > 0 unless keel_store_fence_refused == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has keys that it cannot save to backing store {{ $labels.store }}."
+          remedy: "List them with STORE FAILED. Write a valid value, or use STORE RETRY or STORE DISCARD."
+
+      # Raise the threshold for a store with a longer `delay`.
+      - alert: KeelStoreWritesDelayed
+        expr: keel_store_oldest_pending_seconds > 60 and keel_store_fence_held == 1 unless keel_store_failed_keys > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is more than a minute behind in saving to backing store {{ $labels.store }}."
+          remedy: "Check keel-store and the load of the database. At max-pending, writes get STOREFULL."
 
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0

@@ -203,9 +203,53 @@ tests:
         exp_alerts:
           - exp_labels: {job: keel, instance: a, store: users, severity: critical}
             exp_annotations:
-              summary: "a cannot load from backing store users."
+              summary: "a cannot reach backing store users."
               remedy: "See the server log for the cause. Check keel-store and the database."
       - {alertname: KeelCriticalProblem, eval_time: 3m}
+
+  - name: each cause of unsaved writes raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'keel_store_fence_refused{job="keel", instance="a", store="fenced"}', values: "0 1+0x12"}
+      - {series: 'keel_store_failed_keys{job="keel", instance="a", store="fenced"}', values: "0 9+0x12"}
+      - {series: 'keel_store_fence_held{job="keel", instance="a", store="rejected"}', values: "0 1+0x12"}
+      - {series: 'keel_store_failed_keys{job="keel", instance="a", store="rejected"}', values: "0 1+0x12"}
+      - {series: 'keel_store_oldest_pending_seconds{job="keel", instance="a", store="rejected"}', values: "0 90+0x12"}
+      - {series: 'keel_store_fence_held{job="keel", instance="a", store="slow"}', values: "0 1+0x12"}
+      - {series: 'keel_store_failed_keys{job="keel", instance="a", store="slow"}', values: "0 0+0x12"}
+      - {series: 'keel_store_oldest_pending_seconds{job="keel", instance="a", store="slow"}', values: "0 90+0x12"}
+      - {series: 'keel_store_fence_held{job="keel", instance="a", store="healthy"}', values: "0 1+0x12"}
+      - {series: 'keel_store_fence_refused{job="keel", instance="a", store="healthy"}', values: "0 0+0x12"}
+      - {series: 'keel_store_oldest_pending_seconds{job="keel", instance="a", store="healthy"}', values: "0 1+0x12"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="store_fenced", severity="critical"}', values: "_ 1+0x12"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="store_rejected", severity="warning"}', values: "_ 1+0x12"}
+    alert_rule_test:
+      - {alertname: KeelStoreFenced, eval_time: 1m}
+      - alertname: KeelStoreFenced
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, store: fenced, severity: critical}
+            exp_annotations:
+              summary: "a was refused the fence of backing store fenced."
+              remedy: "See the server log for the cause. Make a deposed primary a replica; otherwise use STORE TAKEOVER."
+      - {alertname: KeelStoreRejectedWrites, eval_time: 1m}
+      - alertname: KeelStoreRejectedWrites
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, store: rejected, severity: warning}
+            exp_annotations:
+              summary: "a has keys that it cannot save to backing store rejected."
+              remedy: "List them with STORE FAILED. Write a valid value, or use STORE RETRY or STORE DISCARD."
+      - {alertname: KeelStoreWritesDelayed, eval_time: 5m}
+      - alertname: KeelStoreWritesDelayed
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, store: slow, severity: warning}
+            exp_annotations:
+              summary: "a is more than a minute behind in saving to backing store slow."
+              remedy: "Check keel-store and the load of the database. At max-pending, writes get STOREFULL."
+      - {alertname: KeelCriticalProblem, eval_time: 12m}
+      - {alertname: KeelProblem, eval_time: 12m}
 
   - name: VERIFY finds a replica different, which is then repaired
     interval: 1m
