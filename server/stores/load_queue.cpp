@@ -70,6 +70,10 @@ void LoadQueue::invalidate_all() {
     for (const auto& [job, load] : running_) load->is_invalidated = true;
 }
 
+void LoadQueue::cancel(Bytes key) {
+    if (const auto found = by_key_.find(key); found != by_key_.end()) end(found->second, {});
+}
+
 void LoadQueue::fail_all(const Error& error) {
     while (!loads_.empty()) end(loads_.begin(), error);
 }

@@ -39,6 +39,8 @@ class LoadQueue {
     std::shared_ptr<const KeyLoad> request(Bytes key, std::int64_t now_us);
     void invalidate(Bytes key);
     void invalidate_all();
+    // The key has been written: its clients continue without a result.
+    void cancel(Bytes key);
     void fail_all(const Error& error);
     void close_breaker() { failures_in_a_row_ = 0; }
 

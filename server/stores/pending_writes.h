@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// An index of the keys whose changes the database lacks. Their values are in the keyspace, from which it can be rebuilt.
+//
+//     add() ─> queued ─ start() ─> running ─> remove()
+//                ^──── requeue() ─────┤
+//                ^─ add(), retry() ─ rejected               queued or running ─ abandon() ─> abandoned ─> remove()
+//
+// Invariants:
+//   1. A key has one write; or two if it changed while the first was running. find() returns the later one.
+//   2. all() is ordered by offset. No unsaved change of a key begins before the offset of its first write.
+#pragma once
+
+#include <cstdint>
+#include <forward_list>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "datatypes/encodings/hash.h"
+#include "datatypes/keyspace/key_load.h"
+
+namespace keel::stores {
+
+class PendingWrites {
+  public:
+    struct Write;
+    using Position = std::list<Write>::iterator;
+    enum class State : std::uint8_t { queued, running, rejected, abandoned };
+    // One key; or under write-through, the keys of one request.
+    struct Write {
+        std::uint64_t offset;
+        std::int64_t since_us;
+        std::int64_t due_us;
+        std::forward_list<std::string> keys{};
+        std::shared_ptr<KeyLoad> commit{};     // what the reply waits for
+        std::list<Position>::iterator link{};  // in the list of its state
+        State state = State::queued;
+        bool has_successor = false;
+        bool is_isolated = false;     // it has failed alone, and gets a batch of its own
+        bool is_invalidated = false;  // while running: the row may have changed again after the commit
+        bool may_be_saved = false;    // by a batch with an unknown outcome
+        bool is_forced = false;       // STORE RETRY
+    };
+
+    [[nodiscard]] std::optional<Position> find(Bytes key) const;
+    // Notes a change. Offsets never decrease, except for 0, which means "unknown".
+    Position add(Bytes key, std::uint64_t offset, std::int64_t now_us, std::int64_t due_us);
+    // Adds a key, unless it is there already, to a queued write.
+    void join(Position write, Bytes key);
+
+    void start(Position write);
+    void requeue(Position write, bool is_first);
+    // If the key has changed meanwhile, it is listed, but tried again.
+    void reject(Position write, Bytes message);
+    void retry(Position write);
+    void abandon(Position write) { move(write, State::abandoned); }
+    // Moves a queued write to the front.
+    void expedite(Position write);
+    void remove(Position write);
+
+    [[nodiscard]] const std::list<Position>& in(State state) const { return lists_[static_cast<std::size_t>(state)]; }
+    [[nodiscard]] const std::list<Write>& all() const { return writes_; }
+    [[nodiscard]] Position oldest() { return writes_.begin(); }
+    // The first write that the running batch leaves unsaved; null if there is none.
+    [[nodiscard]] const Write* oldest_waiting() const;
+    [[nodiscard]] std::size_t key_count() const { return by_key_.size(); }
+    // O(N)
+    [[nodiscard]] std::size_t key_count_before(std::uint64_t offset) const;
+    // The last message of each key that was rejected, and has not been saved since.
+    using Rejections = std::map<std::string, std::string, std::less<>>;
+    [[nodiscard]] const Rejections& rejections() const { return rejections_; }
+
+  private:
+    std::list<Position>& list_of(State state) { return lists_[static_cast<std::size_t>(state)]; }
+    void move(Position write, State state, bool is_first = false);
+    void absorb_successor(Position write);
+
+    std::list<Write> writes_;
+    std::list<Position> lists_[static_cast<std::size_t>(State::abandoned) + 1];
+    std::unordered_map<Bytes, Position, BytesHash> by_key_;
+    Rejections rejections_;
+};
+
+}  // namespace keel::stores

@@ -1,0 +1,390 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/store_writer.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace keel::stores {
+
+namespace {
+using Phase = Fence::Phase;
+constexpr std::int64_t kFenceCheckUs = 1'000'000;
+constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
+constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
+}  // namespace
+
+StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& loads, Random& random,
+                         std::uint64_t& last_job)
+    : settings_(settings),
+      host_(host),
+      loads_(loads),
+      random_(random),
+      last_job_(last_job),
+      fence_(settings.mode == StoreMode::write_through, random) {}
+
+// ---- The role
+
+void StoreWriter::adopt(Bytes key, std::int64_t now_us) {
+    if (!writes_.find(key)) writes_.add(key, 0, now_us, now_us);
+}
+
+void StoreWriter::start() {
+    KEEL_CHECK(fence_.phase() == Phase::off);
+    end_offset_ = std::max<std::uint64_t>(host_.history().first(), 1);
+    fence_.start();
+}
+
+void StoreWriter::stop() {
+    expire_replies(INT64_MAX, "the server is no longer a primary");
+    end_job();
+    fence_.stop();
+    writes_ = {};
+    request_.reset();
+    saved_offset_ = sync_offset_ = 0;
+    may_commit_late_ = drops_pending_ = must_check_ = false;
+    backoff_until_us_ = 0;
+    failures_in_a_row_ = 0;
+}
+
+// ---- Requests
+
+Status StoreWriter::check_capacity() const {
+    if (settings_.mode == StoreMode::write_through && is_breaker_open()) return wait_error("can't save");
+    if (std::cmp_less(writes_.key_count(), settings_.max_pending)) return {};
+    return Error{fmt::format("STOREFULL backing store '{}' has reached max-pending, with {} unsaved keys",
+                             settings_.name, writes_.key_count())};
+}
+
+void StoreWriter::on_write(Bytes key, std::int64_t now_us) {
+    KEEL_CHECK(has_fence());
+    loads_.cancel(key);
+    const std::uint64_t offset = std::max(host_.offset(), end_offset_ - 1);
+    end_offset_ = offset + 1;
+    if (settings_.mode == StoreMode::write_behind) {
+        writes_.add(key, offset, now_us, now_us + std::int64_t{settings_.delay_ms} * 1000);
+    } else if (request_) {
+        writes_.join(*request_, key);
+    } else {
+        KEEL_CHECK(!writes_.find(key));
+        const auto write = writes_.add(key, offset, now_us, 0);
+        write->commit = std::make_shared<KeyLoad>();
+        replies_.push_back({0, write->commit, write});
+        request_ = write;
+    }
+}
+
+std::shared_ptr<const KeyLoad> StoreWriter::end_request() {
+    const std::optional<Position> write = std::exchange(request_, std::nullopt);
+    return write ? (*write)->commit : nullptr;
+}
+
+Status StoreWriter::expedite(Bytes key) {
+    const std::optional<Position> write = writes_.find(key);
+    if (!write) return {};
+    if ((*write)->state == State::rejected)
+        return Error{"STOREREJECTED an earlier write of the key was rejected. See STORE FAILED " + settings_.name};
+    writes_.expedite(*write);
+    return {};
+}
+
+void StoreWriter::invalidate(Bytes key) {
+    if (const std::optional<Position> write = writes_.find(key)) (*write)->is_invalidated = true;
+}
+
+void StoreWriter::invalidate_all() {
+    for (const auto write : writes_.in(State::running)) write->is_invalidated = true;
+}
+
+Error StoreWriter::wait_error(Bytes what) const {
+    if (fence_.phase() == Phase::refused) {
+        return Error{fmt::format("STOREFENCED this server may not use backing store '{}': {}. See STORE TAKEOVER",
+                                 settings_.name, fence_.refusal())};
+    }
+    return Error{fmt::format("STOREDOWN backing store '{}' {}{}", settings_.name, what,
+                             failures_in_a_row_ == 0 ? "" : ": " + last_failure_)};
+}
+
+Error StoreWriter::uncertain_error(Bytes cause) const {
+    return Error{
+        fmt::format("UNCERTAIN backing store '{}' may or may not have saved the write: {}", settings_.name, cause)};
+}
+
+// ---- Operators
+
+bool StoreWriter::is_sync_stuck(std::uint64_t offset) const {
+    const auto& all = writes_.all();
+    const auto other = std::ranges::find_if(all, [](const auto& write) { return write.state != State::rejected; });
+    return !all.empty() && all.front().offset < offset && (other == all.end() || other->offset >= offset);
+}
+
+bool StoreWriter::retry(Bytes key) {
+    const std::optional<Position> write = writes_.find(key);
+    if (!write || !writes_.rejections().contains(key)) return false;
+    writes_.retry(*write);
+    return true;
+}
+
+Result<bool> StoreWriter::discard(Bytes key) {
+    const std::optional<Position> write = writes_.find(key);
+    if (!write || !writes_.rejections().contains(key)) return false;
+    if ((*write)->state != State::rejected && (may_commit_late_ || running_.is_save))
+        return Error{"TRYAGAIN the key is being saved again"};
+    finish(*write, false, {});
+    return true;
+}
+
+Status StoreWriter::take_over(bool drops_pending) {
+    if (fence_.phase() != Phase::refused)
+        return Error{fmt::format("ERR backing store '{}' has not been refused the fence", settings_.name)};
+    end_job();  // a check, whose result would be taken for that of the claim
+    fence_.take_over(drops_pending, host_.history());
+    return {};
+}
+
+// ---- Jobs
+
+std::uint64_t StoreWriter::offset_saved_by_batch() const {
+    const PendingWrites::Write* const oldest = writes_.oldest_waiting();
+    return std::max(saved_offset_, oldest != nullptr ? oldest->offset : end_offset_);
+}
+
+std::int64_t StoreWriter::next_batch_us() const {
+    if (may_commit_late_ || (saved_offset_ < sync_offset_ && offset_saved_by_batch() >= sync_offset_)) return 0;
+    const std::list<Position>& queued = writes_.in(State::queued);
+    if (queued.empty()) return INT64_MAX;
+    const bool is_full =
+        queued.size() >= kMaxBatchWrites || std::cmp_greater_equal(2 * writes_.key_count(), settings_.max_pending);
+    return is_full || saved_offset_ < sync_offset_ ? 0 : queued.front()->due_us;
+}
+
+std::int64_t StoreWriter::next_job_us() const {
+    if (running_.id != 0) return INT64_MAX;
+    switch (fence_.phase()) {
+        case Phase::off:
+        case Phase::released: return INT64_MAX;
+        case Phase::reading:
+        case Phase::claiming: return backoff_until_us_;
+        case Phase::claimed: return has_keys_to_drop() ? INT64_MAX : backoff_until_us_;
+        case Phase::refused: return std::max(backoff_until_us_, next_check_us_);
+        case Phase::held: break;
+    }
+    return std::max(backoff_until_us_, std::min(next_check_us_, next_batch_us()));
+}
+
+StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us, Encoder encode) {
+    KEEL_CHECK(has_job(now_us) && !request_ && writes_.in(State::running).empty());
+    fence_.follow(host_.history());
+    const bool is_claimed = fence_.phase() == Phase::claimed;
+    Job job{.id = ++last_job_,
+            .is_save = !must_check_ && (is_claimed || (has_fence() && next_batch_us() <= now_us)),
+            .token = fence_.token(),
+            .expected = fence_.expected()};
+    running_ = {job.id, connector, job.is_save};
+    job_deadline_us_ = now_us + 2 * timeout_us();  // the connector's own limit comes first, and names the cause
+    if (!job.is_save) return job;
+
+    // A successor that has missed the drops must repeat them.
+    if (is_claimed && drops_pending_) end_offset_ = std::max(end_offset_, host_.offset());
+    if (!is_claimed && !may_commit_late_) fill_batch(job, encode);
+    const PendingWrites::Write* const oldest = writes_.oldest_waiting();
+    const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
+    running_.saved_offset = offset_saved_by_batch();
+    job.batch = ++last_batch_;
+    job.state = FenceState{has_acknowledged, running_.saved_offset, host_.history().ids()}.text();
+    return job;
+}
+
+void StoreWriter::fill_batch(Job& job, Encoder encode) {
+    const std::list<Position>& queued = writes_.in(State::queued);
+    std::size_t cost = 0;
+    for (std::size_t i = 0; i < batch_limit_ && !queued.empty(); ++i) {
+        const auto write = queued.front();
+        if (cost >= kMaxBatchBytes || job.row_count >= kMaxBatchWrites || (write->is_isolated && i > 0)) return;
+        const std::size_t old_size = job.rows.size();
+        const auto encode_all = [&]() -> Status {
+            for (const std::string& key : write->keys) {
+                KEEL_TRY(const std::size_t bytes, encode(key, write->is_forced, job.rows));
+                cost += bytes;
+            }
+            return {};
+        };
+        if (const Status encoded = encode_all(); !encoded) {
+            job.rows.resize(old_size);
+            write->commit ? give_up(write, encoded.error().text()) : writes_.reject(write, encoded.error().text());
+            continue;
+        }
+        job.row_count += static_cast<std::size_t>(std::ranges::distance(write->keys));
+        writes_.start(write);
+        if (write->is_isolated) return;
+    }
+}
+
+// ---- Results
+
+void StoreWriter::end_job() {
+    running_ = {};
+    job_deadline_us_ = INT64_MAX;
+    ++progress_;
+}
+
+void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
+    KEEL_CHECK(running_.id != 0 && !running_.is_save);
+    end_job();
+    must_check_ = false;
+    next_check_us_ = now_us + kFenceCheckUs;
+    const bool had_fence = has_fence();
+    if (const auto succession = fence_.on_row(row, host_.history(), writes_.key_count() != 0)) {
+        drops_pending_ = succession->drops_pending;
+        saved_offset_ = succession->saved_offset;
+        may_commit_late_ = false;
+    }
+    if (had_fence && !has_fence()) {
+        may_commit_late_ = false;
+        expire_replies(INT64_MAX, "another server has taken the fence");
+    }
+    if (!may_commit_late_) failures_in_a_row_ = 0;
+}
+
+void StoreWriter::on_saved(std::int64_t now_us) {
+    KEEL_CHECK(running_.is_save && running_.saved_offset >= saved_offset_);
+    saved_offset_ = running_.saved_offset;
+    end_job();
+    may_commit_late_ = drops_pending_ = false;
+    next_check_us_ = now_us + kFenceCheckUs;
+    if (!has_fence()) {  // the previous holder may have changed any row
+        fence_.on_commit();
+        loads_.invalidate_all();
+        host_.make_all_stale();
+    }
+    const std::list<Position>& batch = writes_.in(State::running);
+    // An empty batch does not show that rows can be saved.
+    if (!batch.empty() || writes_.in(State::queued).empty()) failures_in_a_row_ = 0;
+    if (batch.empty()) return;
+    ++counters.batches;
+    batch_limit_ = std::min(2 * batch_limit_, kMaxBatchWrites);
+    while (!batch.empty()) {
+        counters.saved += static_cast<std::uint64_t>(std::ranges::distance(batch.front()->keys));
+        finish(batch.front(), !batch.front()->is_invalidated, {});
+    }
+}
+
+// The connector may have repeated a batch that had committed, so the row decides.
+void StoreWriter::on_fenced(std::int64_t now_us) {
+    on_failure("the fence row did not match", now_us);
+    if (failures_in_a_row_ == 1) backoff_until_us_ = 0;
+    must_check_ = true;
+}
+
+void StoreWriter::on_rejected(Bytes message, std::int64_t now_us) {
+    const std::list<Position>& batch = writes_.in(State::running);
+    if (batch.empty()) return on_failure(message, now_us);
+    KEEL_CHECK(!may_commit_late_);
+    end_job();
+    ++counters.errors;
+    failures_in_a_row_ = 0;
+    if (batch.size() > 1) return requeue_batch(false);
+    const auto write = batch.front();
+    if (!write->commit) return writes_.reject(write, message);
+    finish(write, false,
+           write->may_be_saved ? uncertain_error(message) : Error{fmt::format("STOREREJECTED {}", message)});
+}
+
+void StoreWriter::on_failure(Bytes cause, std::int64_t now_us) {
+    KEEL_CHECK(running_.id != 0);
+    may_commit_late_ = may_commit_late_ || running_.is_save;
+    end_job();
+    requeue_batch(true);
+    const std::int64_t backoff_us = std::min(kFirstSaveBackoffUs << failures_in_a_row_, kFenceCheckUs);
+    const auto jitter_us = static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(backoff_us / 4)));
+    backoff_until_us_ = now_us + backoff_us - jitter_us;
+    note_failure(cause);
+}
+
+void StoreWriter::on_connector_lost(std::uint64_t connector, std::int64_t now_us) {
+    if (is_running(running_.id, connector)) on_failure("the connector has disconnected", now_us);
+}
+
+void StoreWriter::note_failure(Bytes cause) {
+    ++counters.errors;
+    failures_in_a_row_ = std::min(failures_in_a_row_ + 1, kBreakerFailures);
+    last_failure_ = cause;
+}
+
+// Halving finds a rejected write, and also a size that a slow database commits in time.
+void StoreWriter::requeue_batch(bool may_be_saved) {
+    const std::list<Position>& batch = writes_.in(State::running);
+    const bool is_alone = batch.size() == 1;
+    if (batch.size() > 1) batch_limit_ = batch.size() / 2;
+    while (!batch.empty()) {
+        const auto write = batch.back();
+        write->may_be_saved = write->may_be_saved || may_be_saved;
+        write->is_isolated = is_alone;
+        write->due_us = 0;
+        writes_.requeue(write, !is_alone);
+        if (write->commit && write->commit->is_done) writes_.abandon(write);
+    }
+}
+
+void StoreWriter::finish(Position write, bool is_clean, Status reply) {
+    for (const std::string& key : write->keys) {
+        if (write->has_successor) break;
+        loads_.cancel(key);
+        is_clean ? host_.mark_saved(key) : host_.discard(key);
+    }
+    if (write->commit && !write->commit->is_done) *write->commit = {true, std::move(reply)};
+    writes_.remove(write);
+    ++progress_;
+}
+
+// ---- Time
+
+void StoreWriter::give_up(Position write, Bytes cause) {
+    *write->commit = {true, uncertain_error(cause)};
+    if (write->state == State::queued) writes_.abandon(write);
+    ++progress_;
+}
+
+void StoreWriter::expire_replies(std::int64_t until_us, Bytes cause) {
+    for (; !replies_.empty(); replies_.pop_front()) {
+        const HeldReply& reply = replies_.front();
+        if (reply.commit->is_done) continue;
+        if (reply.deadline_us > until_us) return;
+        give_up(reply.write, cause);
+    }
+}
+
+void StoreWriter::tick(std::int64_t now_us, bool is_paused) {
+    for (auto reply = replies_.rbegin(); reply != replies_.rend() && reply->deadline_us == 0; ++reply)
+        reply->deadline_us = now_us + timeout_us();
+    expire_replies(now_us, failures_in_a_row_ == 0 ? "it was not confirmed in time" : Bytes{last_failure_});
+    if (running_.id == 0 && !has_job(now_us)) {
+        job_deadline_us_ = INT64_MAX;
+    } else if (job_deadline_us_ == INT64_MAX || (is_paused && job_deadline_us_ <= now_us)) {
+        job_deadline_us_ = now_us + timeout_us();
+    } else if (job_deadline_us_ <= now_us && running_.id != 0) {
+        on_failure("the database did not answer in time", now_us);
+    } else if (job_deadline_us_ <= now_us) {
+        note_failure("no connector took the job in time (keel-store is busy or not running)");
+        job_deadline_us_ = now_us + timeout_us();
+        ++progress_;
+    }
+}
+
+std::int64_t StoreWriter::next_tick_us() const {
+    return std::min(job_deadline_us_, replies_.empty() ? INT64_MAX : replies_.front().deadline_us);
+}
+
+bool StoreWriter::has_keys_to_drop() const {
+    if (fence_.phase() == Phase::claimed && drops_pending_) return writes_.key_count() != 0;
+    return !may_commit_late_ && !writes_.in(State::abandoned).empty();
+}
+
+void StoreWriter::drop_some() {
+    const std::list<Position>& abandoned = writes_.in(State::abandoned);
+    for (std::size_t i = 0; i < kMaxBatchWrites && has_keys_to_drop(); ++i)
+        finish(abandoned.empty() ? writes_.oldest() : abandoned.front(), false, uncertain_error("the fence was lost"));
+}
+
+}  // namespace keel::stores
