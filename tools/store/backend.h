@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A connection to the database of a store. One thread uses it.
+// A connection that loads from the database of a store. One thread uses it.
 //
 // Invariants:
 //   1. An Error means that the database is unavailable. The backend must then be discarded.
@@ -21,9 +21,12 @@ struct StoreDescription {
     std::string prefix;
     bool is_hash = true;
     std::int64_t timeout_ms = 1000;
+    bool is_writable = false;  // write-through or write-behind
+
+    bool operator==(const StoreDescription&) const = default;
 };
 
-// The result of a load, as the arguments of STORE DONE.
+// The result of a job, as the arguments of STORE DONE.
 struct Outcome {
     std::vector<std::string> words;
 
@@ -35,6 +38,11 @@ struct Outcome {
         names_and_values.emplace(names_and_values.begin(), "FIELDS");
         return {std::move(names_and_values)};
     }
+    static Outcome fence(Bytes token, Bytes state) { return {{"FENCE", std::string{token}, std::string{state}}}; }
+    static Outcome saved() { return {{"SAVED"}}; }
+    static Outcome fenced() { return {{"FENCED"}}; }
+
+    [[nodiscard]] bool is_saved() const { return words[0] == "SAVED"; }
 };
 
 class Backend {
@@ -54,6 +62,7 @@ using BackendPtr = std::unique_ptr<Backend>;
 [[nodiscard]] Result<BackendPtr> open_redis(const StoreConfig& store, const StoreDescription& description);
 
 [[nodiscard]] inline Result<BackendPtr> open_backend(const StoreConfig& store, const StoreDescription& description) {
+    KEEL_TRY(store.check_mode(description.is_writable));
     if (store.driver == Driver::sqlite) return open_sqlite(store, description);
     return store.driver == Driver::postgres ? open_postgres(store, description) : open_redis(store, description);
 }

@@ -80,11 +80,11 @@ Status set_database(StoreConfig& store, const std::string& url, std::span<const 
     return {};
 }
 
-Status set_load(StoreConfig& store, const std::string& sql, const Place& place) {
+Status set_statement(const StoreConfig& store, SqlLine& line, const std::string& sql, const Place& place) {
     if (store.driver == Driver::redis) return Error{"a redis:// store takes no statement"};
     if (!Statement{sql}.uses_key()) return Error{"the statement must use $key, without quotes around it"};
-    store.load = sql;
-    store.load_place = place;
+    if (sql.find('\0') != std::string::npos) return Error{"a statement cannot contain a NUL byte"};
+    line = {sql, place};
     return {};
 }
 
@@ -104,8 +104,8 @@ class ConfigReader {
         const std::string name = lower(words[0]);
         if (name == "server" || Endpoint::is_option(name)) return set_server(name, words);
         if (name == "store") return add_store(words, place);
-        if (name == "load" || name == "listen" || name == "connections") return extend_store(name, words, place);
-        if (name == "save" || name == "delete") return Error{name + " is not supported: stores are read-through only"};
+        if (name == "load" || name == "save" || name == "delete" || name == "listen" || name == "connections")
+            return extend_store(name, words, place);
         if (name == "backing-store") return Error{"backing-store belongs in keel.conf"};
         return Error{"unknown directive; see keel-store --help"};
     }
@@ -116,8 +116,10 @@ class ConfigReader {
         if (const Status valid = config_.server.validate(); !valid)
             return Error{fmt::format("{}: {}", path, valid.error().text())};
         for (const StoreConfig& store : config_.stores) {
-            if (store.driver != Driver::redis && store.load.empty())
+            if (store.driver != Driver::redis && store.load.sql.empty())
                 return store.place.error("this store has no load line");
+            if (store.save.sql.empty() != store.remove.sql.empty())
+                return store.place.error("this store needs both a save and a delete line, or neither");
         }
         return std::move(config_);
     }
@@ -148,7 +150,9 @@ class ConfigReader {
         const auto store = std::ranges::find(config_.stores, words[1], &StoreConfig::name);
         if (store == config_.stores.end()) return Error{"no earlier store line has this name"};
         KEEL_TRY(once(name + " " + store->name));
-        if (name == "load") return set_load(*store, words[2], place);
+        if (name == "load") return set_statement(*store, store->load, words[2], place);
+        if (name == "save") return set_statement(*store, store->save, words[2], place);
+        if (name == "delete") return set_statement(*store, store->remove, words[2], place);
         if (name == "listen") return set_listen(*store, words[2], place);
         store->connections = parse_unsigned(words[2]).value_or(0);
         if (store->connections < 1 || store->connections > 64) return Error{"connections must be from 1 to 64"};
@@ -160,6 +164,12 @@ class ConfigReader {
 };
 
 }  // namespace
+
+Status StoreConfig::check_mode(bool is_writable) const {
+    if (driver == Driver::redis || is_writable == !save.sql.empty()) return {};
+    return is_writable ? place.error("a write-through or write-behind store needs a save and a delete line")
+                       : save.place.error("the store is read-through in keel.conf, so it takes no save or delete line");
+}
 
 Result<Config> read_config(const std::string& path) {
     const auto text = read_text(path);

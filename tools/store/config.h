@@ -15,6 +15,17 @@ struct Place {
     int line = 0;
 
     [[nodiscard]] Error error(Bytes text) const { return Error{fmt::format("{}:{}: {}", file, line, text)}; }
+    // Adds this line to an error.
+    template <typename T>
+    [[nodiscard]] Result<T> locate(Result<T> result) const {
+        if (!result) return error(result.error().text());
+        return result;
+    }
+};
+
+struct SqlLine {
+    std::string sql;  // empty without the line
+    Place place;
 };
 
 enum class Driver : std::uint8_t { sqlite, postgres, redis };
@@ -28,10 +39,14 @@ struct StoreConfig {
     std::uint64_t redis_db = 0;
     std::uint64_t connections = 2;
 
-    std::string load;
-    Place load_place;
+    SqlLine load;
+    SqlLine save;
+    SqlLine remove;       // `delete`, present exactly if `save` is
     std::string channel;  // empty without `listen`
     Place listen_place;
+
+    // Compares the lines with the store's mode, which only the server knows.
+    [[nodiscard]] Status check_mode(bool is_writable) const;
 };
 
 struct Config {

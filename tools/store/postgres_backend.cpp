@@ -2,9 +2,7 @@
 //
 // Loads from PostgreSQL with a prepared statement. A batch is pipelined. Each key has its own synchronization point,
 // and so its own transaction: an error does not abort the queries after it.
-#include "tools/store/postgres_connection.h"
-#include "tools/store/row.h"
-#include "tools/store/statement.h"
+#include "tools/store/postgres_pipeline.h"
 
 namespace keel::connector {
 
@@ -12,19 +10,9 @@ namespace {
 
 constexpr char kPreparedName[] = "keel_load";
 
-// From the catalog pg_type.
-enum TypeOid : Oid { kBytea = 17, kInt8 = 20, kInt2 = 21, kInt4 = 23, kNumeric = 1700, kUuid = 2950 };
-
-IdType id_type_of(Oid type) {
-    if (type == kInt2 || type == kInt4 || type == kInt8 || type == kNumeric) return IdType::integer;
-    if (type == kUuid) return IdType::uuid;
-    return type == kBytea ? IdType::binary : IdType::text;
-}
-
 // The SQLSTATE classes for cardinality, data, program limits, and exceptions raised by PL/pgSQL.
 bool is_caused_by_key(const PGresult* result) {
-    const char* const state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-    const Bytes kind = Bytes{state != nullptr ? state : ""}.substr(0, 2);
+    const Bytes kind = error_field(result, PG_DIAG_SQLSTATE).substr(0, 2);
     return kind == "21" || kind == "22" || kind == "54" || kind == "P0";
 }
 
@@ -52,14 +40,9 @@ class PostgresBackend final : public Backend {
     PostgresBackend(PostgresConnection db, bool is_hash) : db_(std::move(db)), is_hash_(is_hash) {}
 
     Status prepare(const std::string& sql) {
-        KEEL_TRY(db_.complete(PQsendPrepare(db_.get(), kPreparedName, Statement{sql}.numbered().c_str(), 0, nullptr)));
-        KEEL_TRY(const PostgresResult shape, db_.complete(PQsendDescribePrepared(db_.get(), kPreparedName)));
-        if (PQnparams(shape.get()) != 1) return kOtherParameter;
-        id_type_ = id_type_of(PQparamtype(shape.get(), 0));
-        std::vector<Bytes> names;
-        for (int i = PQnfields(shape.get()); i-- > 0;) names.emplace_back(PQfname(shape.get(), i));
-        KEEL_TRY(check_columns(names, is_hash_));
-        return PQenterPipelineMode(db_.get()) == 1 ? Status{} : db_.last_error();
+        KEEL_TRY(const StatementShape shape, PostgresPipeline{db_}.prepare_load(kPreparedName, sql, is_hash_));
+        id_type_ = id_type_of(shape.parameters[0]);
+        return {};
     }
 
     Status load(std::span<const std::string> keys, const Report& report) override {
@@ -106,10 +89,9 @@ class PostgresBackend final : public Backend {
 }  // namespace
 
 Result<BackendPtr> open_postgres(const StoreConfig& store, const StoreDescription& description) {
-    auto db = PostgresConnection::open(store.location, description.timeout_ms);
-    if (!db) return store.place.error(db.error().text());
-    auto backend = std::make_unique<PostgresBackend>(std::move(*db), description.is_hash);
-    if (const Status ready = backend->prepare(store.load); !ready) return store.load_place.error(ready.error().text());
+    KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store.location, description.timeout_ms)));
+    auto backend = std::make_unique<PostgresBackend>(std::move(db), description.is_hash);
+    KEEL_TRY(store.load.place.locate(backend->prepare(store.load.sql)));
     return BackendPtr{std::move(backend)};
 }
 

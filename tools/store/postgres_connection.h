@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A read-only libpq connection on which every wait has a time limit. libpq's blocking calls would wait forever for a
-// frozen database. After an Error, the connection must be discarded.
+// A libpq connection on which every wait has a time limit. libpq's blocking calls would wait forever for a frozen
+// database. Transactions are read-only by default. After an Error, the connection must be discarded.
 #pragma once
 
 #include <libpq-fe.h>

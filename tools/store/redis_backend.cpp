@@ -4,6 +4,7 @@
 // including its prefix.
 #include "protocol/resp/request_writer.h"
 #include "tools/store/backend.h"
+#include "tools/store/redis_connection.h"
 
 namespace keel::connector {
 
@@ -11,23 +12,20 @@ namespace {
 
 class RedisBackend final : public Backend {
   public:
-    explicit RedisBackend(StoreDescription description) : description_(std::move(description)) {}
-
-    Status open(const Endpoint& endpoint, std::uint64_t db) {
-        KEEL_TRY(connection_, endpoint.connect(description_.timeout_ms));
-        const auto greeting = db == 0 ? client::Command{"PING"} : client::Command{"SELECT", std::to_string(db)};
-        KEEL_TRY(const ReplyValue reply, connection_->send(greeting));
-        return reply.is_error() ? Error{reply.text} : Status{};
-    }
+    RedisBackend(StoreDescription description, std::unique_ptr<client::Connection> connection)
+        : description_(std::move(description)), connection_(std::move(connection)) {}
 
     Status load(std::span<const std::string> keys, const Report& report) override {
         std::string requests;
         for (const std::string& key : keys)
             append_request(requests, {description_.is_hash ? "HGETALL" : "GET", description_.prefix + key});
         KEEL_TRY(connection_->write(requests));
-        for (std::size_t i = 0; i < keys.size(); ++i) {
+        for (const std::string& key : keys) {
             KEEL_TRY(const Outcome outcome, receive());
-            report(outcome);
+            if ((description_.prefix + key).starts_with(kFenceKeyPrefix))
+                report(Outcome::rejected(kReservedKey));
+            else
+                report(outcome);
         }
         return {};
     }
@@ -58,10 +56,8 @@ class RedisBackend final : public Backend {
 }  // namespace
 
 Result<BackendPtr> open_redis(const StoreConfig& store, const StoreDescription& description) {
-    auto backend = std::make_unique<RedisBackend>(description);
-    if (const Status opened = backend->open(store.redis, store.redis_db); !opened)
-        return store.place.error(opened.error().text());
-    return BackendPtr{std::move(backend)};
+    KEEL_TRY(auto connection, connect_redis(store, description.timeout_ms));
+    return BackendPtr{std::make_unique<RedisBackend>(description, std::move(connection))};
 }
 
 }  // namespace keel::connector

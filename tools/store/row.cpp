@@ -26,7 +26,7 @@ Status check_id(Bytes key, IdType type) {
     return {};
 }
 
-Status check_columns(const std::vector<Bytes>& names, bool is_hash) {
+Status check_columns(const std::vector<std::string>& names, bool is_hash) {
     if (names.empty()) return kNotAQuery;
     if (!is_hash && names.size() > 1)
         return Error{

@@ -21,7 +21,7 @@ inline constexpr ErrorText kNotAQuery{"a load statement must be a query"};
 
 // A row must have only one key: an invalidation of user:7 would miss a copy named user:007.
 [[nodiscard]] Status check_id(Bytes key, IdType type);
-[[nodiscard]] Status check_columns(const std::vector<Bytes>& names, bool is_hash);
+[[nodiscard]] Status check_columns(const std::vector<std::string>& names, bool is_hash);
 [[nodiscard]] Outcome outcome_of(Row row, bool is_hash);
 
 }  // namespace keel::connector

@@ -11,6 +11,24 @@ namespace {
 constexpr std::int64_t kServerTimeoutMs = 10'000;
 // A larger batch saves round trips, but more keys wait behind a slow query.
 constexpr Bytes kBatchSize = "16";
+constexpr ErrorText kUnknownJob{"the server sent an unknown job"};
+
+Result<WriteJob> take_write_job(std::vector<ReplyValue>& parts) {
+    if (parts.size() >= 5 && parts[1].text == "fence")
+        return WriteJob{FenceJob{.shard = parts[2].text, .expected = parts[3].text, .token = parts[4].text}};
+    if (parts.size() < 7 || parts[1].text != "save") return kUnknownJob;
+    SaveJob job{.shard = parts[2].text,
+                .token = parts[3].text,
+                .batch = std::to_string(parts[4].integer),
+                .state = parts[5].text,
+                .changes = {}};
+    job.changes.reserve(parts[6].elements.size());
+    for (ReplyValue& row : parts[6].elements) {
+        if (row.elements.size() != 2 || row.elements[1].elements.size() % 2 != 0) return kUnknownJob;
+        job.changes.push_back({std::move(row.elements[0].text), std::move(row.elements[1])});
+    }
+    return WriteJob{std::move(job)};
+}
 
 }  // namespace
 
@@ -23,19 +41,27 @@ Result<ServerLink> ServerLink::open(const Endpoint& server, const std::string& s
 
 Result<StoreDescription> ServerLink::describe() {
     KEEL_TRY(const ReplyValue reply, call({"STORE", "DESCRIBE", store_}));
-    if (client::field(reply, "mode").text != "read-through") return Error{"only read-through stores are supported"};
+    const std::string mode = client::field(reply, "mode").text;
+    const bool is_writable = mode == "write-through" || mode == "write-behind";
+    if (!is_writable && mode != "read-through") return Error{"the store has an unknown mode; upgrade keel-store"};
     return StoreDescription{.prefix = client::field(reply, "prefix").text,
                             .is_hash = client::field(reply, "type").text == "hash",
-                            .timeout_ms = client::field(reply, "timeout").integer};
+                            .timeout_ms = client::field(reply, "timeout").integer,
+                            .is_writable = is_writable};
 }
 
 Result<Jobs> ServerLink::next_jobs() {
     KEEL_TRY(ReplyValue reply, call({"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000"}));
     Jobs jobs;
     for (ReplyValue& job : reply.elements) {
-        if (job.elements.size() < 3 || job.elements[1].text != "load") return Error{"the server sent an unknown job"};
-        jobs.ids.push_back(job.elements[0].integer);
-        jobs.keys.push_back(std::move(job.elements[2].text));
+        std::vector<ReplyValue>& parts = job.elements;
+        if (parts.size() >= 3 && parts[1].text == "load") {
+            jobs.ids.push_back(parts[0].integer);
+            jobs.keys.push_back(std::move(parts[2].text));
+        } else {
+            KEEL_TRY(WriteJob write, take_write_job(parts));
+            jobs.writes.emplace_back(parts[0].integer, std::move(write));
+        }
     }
     return jobs;
 }

@@ -4,14 +4,15 @@
 // After an Error it must be discarded. The server then hands its unfinished jobs out again.
 #pragma once
 
-#include "tools/store/backend.h"
+#include "tools/store/writer.h"
 
 namespace keel::connector {
 
-// Parallel arrays.
 struct Jobs {
+    // The loads, as parallel arrays.
     std::vector<std::int64_t> ids;
     std::vector<std::string> keys;
+    std::vector<std::pair<std::int64_t, WriteJob>> writes;
 };
 
 class ServerLink {

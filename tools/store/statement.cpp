@@ -63,10 +63,28 @@ Statement::Statement(Bytes sql) : sql_(sql) {
 
 bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParameter) > 0; }
 
+std::vector<std::string> Statement::parameters() const {
+    std::vector<std::string> names;
+    for (const Bytes word : tokens_) {
+        const bool is_parameter = word.size() > 1 && word.rfind('$') == 0;
+        if (is_parameter && std::ranges::count(names, word) == 0) names.emplace_back(word);
+    }
+    return names;
+}
+
+bool Statement::may_miss_row() const {
+    if (!equal_nocase(token(0), "insert")) return !is_one_of(token(0), {"select", "call"});
+    return std::ranges::any_of(tokens_, [](Bytes word) { return is_one_of(word, {"select", "nothing"}); });
+}
+
 std::string Statement::numbered() const {
+    const std::vector<std::string> names = parameters();
     std::string text{sql_};
     for (auto it = tokens_.rbegin(); it != tokens_.rend(); ++it) {
-        if (*it == kKeyParameter) text.replace(static_cast<std::size_t>(it->data() - sql_.data()), it->size(), "$1");
+        const auto name = std::ranges::find(names, *it);
+        if (name == names.end()) continue;
+        const auto dollar = static_cast<std::size_t>(it->data() - sql_.data());
+        text.replace(dollar + 1, it->size() - 1, std::to_string(name - names.begin() + 1));
     }
     return text;
 }

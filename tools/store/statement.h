@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The SQL of a `load` line, split into tokens. This finds $key outside literals and comments, and recognizes the usual
+// The SQL of a line, split into tokens. This finds parameters outside literals and comments, and recognizes the usual
 // form `... FROM table WHERE column = $key`. Only the database parses the statement.
 #pragma once
 
@@ -17,7 +17,11 @@ class Statement {
     explicit Statement(Bytes sql);
 
     [[nodiscard]] bool uses_key() const;
-    // The text with $1 for each $key.
+    // With their $, in the order of their first use.
+    [[nodiscard]] std::vector<std::string> parameters() const;
+    // Whether a row count of 0 can mean that the row is missing. Not for an upsert of VALUES, or a call of a routine.
+    [[nodiscard]] bool may_miss_row() const;
+    // The text with $1, $2 and so on for parameters().
     [[nodiscard]] std::string numbered() const;
     // The column that is compared with $key, as it is written but without its table. Empty if there is none.
     [[nodiscard]] Bytes key_column() const;

@@ -4,13 +4,16 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <deque>
 #include <thread>
 
 #include "protocol/base/log.h"
 #include "protocol/base/single_line.h"
 #include "server/process/version.h"
+#include "tools/store/fence_table.h"
 #include "tools/store/listener.h"
 #include "tools/store/server_link.h"
+#include "tools/store/statement.h"
 #include "tools/store/subscription.h"
 #include "tools/store/trigger.h"
 #include "tools/store/worker.h"
@@ -20,20 +23,22 @@ namespace {
 
 constexpr Bytes kUsage = R"(Usage: keel-store [--check | --print-sql] FILE
 
-Loads the keys of a keel server's backing stores from SQLite, PostgreSQL or Redis.
+Loads and saves the keys of a keel server's backing stores in SQLite, PostgreSQL or Redis.
 
-  --check      connect to the server and the databases, prepare each statement, and exit
-  --print-sql  print the PostgreSQL triggers for the stores with a listen line, and exit
+  --check      connect to the server and the databases, prepare each statement, and exit; changes nothing
+  --print-sql  print the table keel_fence for save lines and the triggers for listen lines, and exit
   --help       print this text
   --version    print the version
 
 Lines of FILE:
   server ADDRESS            HOST:PORT, a redis[s]:// URL, or the path of a Unix socket
-  user NAME                 the ACL user, which needs +store
+  user NAME                 the ACL user, which needs +store|describe +store|next +store|done +store|invalidate
   pass PASSWORD
   tls yes                   also: cacert FILE, cacertdir DIRECTORY, cert FILE, key FILE, sni NAME
   store NAME URL            sqlite:FILE, postgresql://USER@HOST/DATABASE or redis[s]://HOST[:PORT][/DB]
   load NAME "SELECT ..."    returns at most one row; $key is the key without its prefix
+  save NAME "INSERT ..."    for the write modes: writes a row from $key, and $value or a $FIELD for each column
+  delete NAME "DELETE ..."  for the write modes: deletes the row of $key
   listen NAME CHANNEL       invalidate keys on PostgreSQL's NOTIFY
   connections NAME COUNT    connections that load in parallel (2)
 
@@ -47,10 +52,22 @@ Result<StoreDescription> ask_server(const Endpoint& server, const StoreConfig& s
     return link.describe();
 }
 
-// The statement is checked even if the server is down.
+// The statements are checked even if the server is down.
+StoreDescription guess_description(const StoreConfig& store) {
+    const auto parameters = Statement{store.save.sql}.parameters();
+    StoreDescription description;
+    description.is_hash = parameters.size() != 2 || std::ranges::count(parameters, "$value") == 0;
+    description.is_writable = !store.save.sql.empty();
+    return description;
+}
+
 Status check_store(const Endpoint& server, const StoreConfig& store) {
     const auto description = ask_server(server, store);
-    KEEL_TRY(open_backend(store, description.value_or({})));
+    const StoreDescription settings = description.value_or(guess_description(store));
+    KEEL_TRY(open_backend(store, settings));
+    if (settings.is_writable) {
+        KEEL_TRY(open_writer(store, settings, Writer::Purpose::check));
+    }
     if (!store.channel.empty()) {
         const auto subscription = Subscription::open(store.location, store.channel);
         if (!subscription) return store.listen_place.error(subscription.error().text());
@@ -72,14 +89,17 @@ bool check_stores(const Config& config) {
     return passed;
 }
 
-Status print_triggers(const Config& config) {
+Status print_sql(const Config& config) {
     std::string script;
+    if (std::ranges::any_of(config.stores, [](const StoreConfig& store) { return !store.save.sql.empty(); }))
+        script =
+            fmt::format("-- keel-store needs SELECT, INSERT and UPDATE on this table.\n{};\n", fence_table::kCreate);
     for (const StoreConfig& store : config.stores) {
         if (store.channel.empty()) continue;
         KEEL_TRY(const std::string sql, trigger_sql(store));
         script += sql;
     }
-    if (script.empty()) return Error{"no store has a listen line"};
+    if (script.empty()) return Error{"no store has a save or listen line"};
     fmt::print("{}", script);
     return {};
 }
@@ -92,15 +112,17 @@ Status print_triggers(const Config& config) {
     pthread_sigmask(SIG_BLOCK, &stop, nullptr);
     std::signal(SIGHUP, SIG_IGN);
     log_notice("keel-store {} started for {}", kKeelVersion, config.server.text());
+    std::deque<SharedWriter> writers;
     for (const StoreConfig& store : config.stores) {
+        SharedWriter& writer = writers.emplace_back(store);
         for (std::uint64_t number = 1; number <= store.connections; ++number)
-            std::thread{run_worker, config.server, store, number}.detach();
+            std::thread{run_worker, config.server, store, std::ref(writer), number}.detach();
         if (!store.channel.empty()) std::thread{run_listener, config.server, store}.detach();
     }
     int received = 0;
     sigwait(&stop, &received);
     log_notice("Received {}, exiting", received == SIGINT ? "SIGINT" : "SIGTERM");
-    // A thread may be waiting for a frozen peer. None has anything to save: the server hands its jobs out again.
+    // A thread may be waiting for a frozen peer. The database rolls back, and the server hands the jobs out again.
     std::_Exit(0);
 }
 
@@ -125,7 +147,7 @@ int run_command_line(std::vector<Bytes> arguments) {
     }
     if (checks) return check_stores(*config) ? 0 : 1;
     if (!prints) run_stores(*config);
-    const Status printed = print_triggers(*config);
+    const Status printed = print_sql(*config);
     if (!printed) print_error(printed.error());
     return printed ? 0 : 1;
 }

@@ -21,8 +21,10 @@ BEGIN
     RETURN NULL;
 END
 $keel$;
+-- keel has the rows that it saves, but not those that other triggers or foreign keys change as a result.
 CREATE OR REPLACE TRIGGER "keel_rows_{0}" AFTER INSERT OR UPDATE OR DELETE ON {2}
-    FOR EACH ROW EXECUTE FUNCTION "keel_notify_{0}"();
+    FOR EACH ROW WHEN (current_setting('keel.writer', true) IS DISTINCT FROM '{4}' OR pg_trigger_depth() > 0)
+    EXECUTE FUNCTION "keel_notify_{0}"();
 CREATE OR REPLACE TRIGGER "keel_truncate_{0}" AFTER TRUNCATE ON {2}
     FOR EACH STATEMENT EXECUTE FUNCTION "keel_notify_{0}"();
 )";
@@ -33,15 +35,15 @@ constexpr Bytes kColumnCheckSql = "DO $keel$ BEGIN PERFORM t.{} FROM {} t LIMIT 
 }  // namespace
 
 Result<std::string> trigger_sql(const StoreConfig& store) {
-    const Statement statement{store.load};
+    const Statement statement{store.load.sql};
     const std::string table = statement.table();
     const Bytes column = statement.key_column();
     if (table.empty() || column.empty())
-        return store.load_place.error(
+        return store.load.place.error(
             "--print-sql needs the form SELECT ... FROM table WHERE column = $key; "
             "otherwise write triggers that call pg_notify(channel, id)");
     return "BEGIN;\n" + fmt::format(kColumnCheckSql, column, table) +
-           fmt::format(kTriggerSql, store.name, store.channel, table, column) + "COMMIT;\n";
+           fmt::format(kTriggerSql, store.name, store.channel, table, column, writer_tag(store)) + "COMMIT;\n";
 }
 
 }  // namespace keel::connector

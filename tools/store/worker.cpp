@@ -10,8 +10,9 @@ namespace {
 
 class Worker {
   public:
-    Worker(const StoreConfig& store, std::uint64_t number)
+    Worker(const StoreConfig& store, SharedWriter& writer, std::uint64_t number)
         : store_(store),
+          writer_(writer),
           server_health_(fmt::format("Store '{}', connection {}: the server", store.name, number)),
           database_health_(fmt::format("Store '{}', connection {}: the database", store.name, number)) {}
 
@@ -32,6 +33,10 @@ class Worker {
         while (true) {
             KEEL_TRY(const Jobs jobs, link.next_jobs());
             if (!jobs.ids.empty()) answer(jobs, link);
+            for (const auto& [id, job] : jobs.writes) {
+                link.flush();  // the last load must not wait for the commit
+                link.finish(id, writer_.run(job, description_));
+            }
         }
     }
 
@@ -72,6 +77,7 @@ class Worker {
     }
 
     const StoreConfig& store_;
+    SharedWriter& writer_;
     StoreDescription description_;
     BackendPtr backend_;
     Health server_health_;
@@ -80,8 +86,8 @@ class Worker {
 
 }  // namespace
 
-void run_worker(const Endpoint& server, const StoreConfig& store, std::uint64_t number) {
-    Worker{store, number}.run(server);
+void run_worker(const Endpoint& server, const StoreConfig& store, SharedWriter& writer, std::uint64_t number) {
+    Worker{store, writer, number}.run(server);
 }
 
 }  // namespace keel::connector

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Sends any number of commands to PostgreSQL in one round trip. libpq buffers what the socket does not take, and
+// finish() sends and receives together, so a large batch cannot deadlock. After an error, PostgreSQL skips the rest.
+#pragma once
+
+#include "tools/store/postgres_connection.h"
+#include "tools/store/row.h"
+
+namespace keel::connector {
+
+// From the catalog pg_type.
+enum TypeOid : Oid { kBytea = 17, kInt8 = 20, kInt2 = 21, kInt4 = 23, kNumeric = 1700, kUuid = 2950 };
+
+[[nodiscard]] IdType id_type_of(Oid type);
+// A PG_DIAG field of an error, or empty.
+[[nodiscard]] Bytes error_field(const PGresult* result, int field);
+
+struct StatementShape {
+    std::vector<Oid> parameters;  // for a domain, its base type
+    std::vector<std::string> columns;
+
+    bool operator==(const StatementShape&) const = default;
+};
+
+class PostgresPipeline {
+  public:
+    using Texts = std::initializer_list<Bytes>;  // each followed by a NUL
+    using Visit = std::function<void(std::size_t index, PGresult* result)>;
+
+    struct Failure {
+        std::size_t index;  // of the command
+        PostgresResult result;
+    };
+
+    explicit PostgresPipeline(PostgresConnection& db) : db_(db), is_sending_(PQenterPipelineMode(db.get()) == 1) {}
+
+    // ---- These add a command. finish() reports a failure to send it.
+
+    void add_sql(const char* sql, Texts values = {});
+    void add_prepared(const char* name, Texts values = {});
+    void add_prepared(const char* name, std::span<const std::string* const> values, const StatementShape& shape);
+
+    // ---- These wait for all commands.
+
+    // Visits the results of those that succeeded. An Error means that the connection is lost.
+    [[nodiscard]] Result<std::optional<Failure>> finish(const Visit& visit = {});
+    // Returns the first row of the last result that has one. A failed command is an Error.
+    [[nodiscard]] Result<std::vector<std::string>> fetch();
+    [[nodiscard]] Result<StatementShape> prepare(const char* name, const std::string& sql);
+    [[nodiscard]] Result<StatementShape> prepare_load(const char* name, const std::string& sql, bool is_hash);
+
+  private:
+    int set_texts(Texts values);
+    void count(int sent);
+
+    PostgresConnection& db_;
+    bool is_sending_;
+    std::size_t commands_ = 0;
+    // libpq's arguments, kept to avoid allocations for each row.
+    std::vector<const char*> values_;
+    std::vector<int> sizes_;
+    std::vector<int> formats_;
+};
+
+}  // namespace keel::connector

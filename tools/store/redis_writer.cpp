@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Saves to another server of the Redis protocol, with one script for each job. A script cannot roll back, so it checks
+// types and ACL permissions before its first write. With a #! line, the server checks maxmemory only at the start.
+#include <deque>
+
+#include "protocol/resp/request_writer.h"
+#include "tools/store/redis_connection.h"
+#include "tools/store/writer.h"
+
+namespace keel::connector {
+
+namespace {
+
+// Both scripts return the arguments of STORE DONE. ARGV: expected, token.
+constexpr Bytes kFenceScript = R"(#!lua flags=allow-oom
+local fence = redis.call('HMGET', KEYS[1], 'token', 'state')
+local token = fence[1] or ''
+if token == ARGV[1] and token ~= ARGV[2] then
+    token = ARGV[2]
+    redis.call('HSET', KEYS[1], 'token', token, 'batch', '0')
+end
+return {'FENCE', token, fence[2] or ''})";
+
+// KEYS: the fence, then the rows. ARGV: token, batch, state, type, then for each row a count and as many values.
+// Batch numbers are compared as text, because Lua's numbers have 53 bits. unpack() is limited by Lua's stack.
+constexpr Bytes kSaveScript = R"(#!lua
+local call, may, batch, kind = redis.call, redis.acl_check_cmd, ARGV[2], ARGV[4]
+local fence = call('HMGET', KEYS[1], 'token', 'batch')
+local last = fence[2] or '0'
+if fence[1] ~= ARGV[1] or #last > #batch or (#last == #batch and last >= batch) then return {'FENCED'} end
+for i = 2, #KEYS do
+    local key = KEYS[i]
+    local found = call('TYPE', key).ok
+    if found ~= kind and found ~= 'none' then return {'REJECTED', 'the key holds a ' .. found .. ' in the database'} end
+    local may_write = kind == 'hash' and may('HSET', key, '', '') or kind == 'string' and may('SET', key, '')
+    if not (may_write and may('DEL', key)) then return redis.error_reply('NOPERM saving needs DEL, and SET or HSET') end
+end
+call('HSET', KEYS[1], 'batch', batch, 'state', ARGV[3])
+local at = 5
+for i = 2, #KEYS do
+    local stop = at + ARGV[at]
+    if kind == 'string' and stop > at then
+        call('SET', KEYS[i], ARGV[stop])
+    else
+        call('DEL', KEYS[i])
+        for from = at + 1, stop, 1000 do call('HSET', KEYS[i], unpack(ARGV, from, math.min(from + 999, stop))) end
+    end
+    at = stop + 1
+end
+return {'SAVED'})";
+
+// KEYS: a fence and a row. ARGV: a command that writes the row.
+constexpr Bytes kCheckScript = R"(#!lua
+local fence, key = KEYS[1], KEYS[2]
+for _, command in ipairs{{'HMGET', fence, ''}, {'HSET', fence, '', ''}, {'TYPE', key}, {'DEL', key}, ARGV} do
+    if not redis.acl_check_cmd(unpack(command)) then return redis.error_reply('NOPERM for ' .. command[1]) end
+end
+return {'OK'})";
+
+class RedisWriter final : public Writer {
+  public:
+    RedisWriter(const StoreConfig& store, StoreDescription description, std::unique_ptr<client::Connection> connection)
+        : fence_prefix_(fmt::format("{}{}:", kFenceKeyPrefix, store.name)),
+          description_(std::move(description)),
+          connection_(std::move(connection)) {}
+
+    Status check() {
+        const std::string fence = fence_prefix_ + "-";
+        const std::string key = description_.prefix + "1";
+        const auto outcome = description_.is_hash ? call({"EVAL", kCheckScript, "2", fence, key, "HSET", key, "", ""})
+                                                  : call({"EVAL", kCheckScript, "2", fence, key, "SET", key, ""});
+        if (outcome) return {};
+        return Error{fmt::format("saving needs a primary with the scripts of Redis 7, and access to {}* and {}*: {}",
+                                 fence_prefix_, description_.prefix, outcome.error().text())};
+    }
+
+    Result<Outcome> run(const FenceJob& job) override {
+        return call({"EVAL", kFenceScript, "1", fence_prefix_ + job.shard, job.expected, job.token});
+    }
+
+    Result<Outcome> run(const SaveJob& job) override {
+        std::deque<std::string> texts;  // does not move its elements
+        const auto keep = [&texts](std::string text) -> Bytes { return texts.emplace_back(std::move(text)); };
+        std::vector<Bytes> command{"EVAL", kSaveScript, keep(std::to_string(job.changes.size() + 1)),
+                                   keep(fence_prefix_ + job.shard)};
+        for (const Change& change : job.changes) {
+            command.push_back(keep(description_.prefix + change.key));
+            if (command.back().starts_with(kFenceKeyPrefix)) return Outcome::rejected(kReservedKey);
+        }
+        command.insert(command.end(), {job.token, job.batch, job.state, description_.is_hash ? "hash" : "string"});
+        for (const Change& change : job.changes) {
+            if (change.value.kind == ReplyValue::Kind::bulk) {
+                command.insert(command.end(), {Bytes{"1"}, Bytes{change.value.text}});
+            } else {
+                command.push_back(keep(std::to_string(change.value.elements.size())));
+                for (const ReplyValue& element : change.value.elements) command.emplace_back(element.text);
+            }
+        }
+        return call(command);
+    }
+
+  private:
+    Result<Outcome> call(const std::vector<Bytes>& command) {
+        std::string request;
+        append_request(request, command);
+        KEEL_TRY(connection_->write(request));
+        KEEL_TRY(ReplyValue reply, connection_->receive());
+        if (reply.elements.empty()) return Error{reply.is_error() ? reply.text : "unexpected reply from the database"};
+        Outcome outcome;
+        for (ReplyValue& element : reply.elements) outcome.words.push_back(std::move(element.text));
+        return outcome;
+    }
+
+    std::string fence_prefix_;
+    StoreDescription description_;
+    std::unique_ptr<client::Connection> connection_;
+};
+
+}  // namespace
+
+Result<WriterPtr> open_redis_writer(const StoreConfig& store, const StoreDescription& description,
+                                    Writer::Purpose purpose) {
+    KEEL_TRY(auto connection, connect_redis(store, description.timeout_ms));
+    auto writer = std::make_unique<RedisWriter>(store, description, std::move(connection));
+    if (purpose == Writer::Purpose::check) {
+        KEEL_TRY(store.place.locate(writer->check()));
+    }
+    return WriterPtr{std::move(writer)};
+}
+
+}  // namespace keel::connector

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A store has one write job at a time, so its workers share one Writer. If a job that the server has given up is still
+// running, the next job opens another Writer instead of waiting. The fence row orders the two.
+#pragma once
+
+#include <mutex>
+
+#include "tools/store/health.h"
+#include "tools/store/writer.h"
+
+namespace keel::connector {
+
+class SharedWriter {
+  public:
+    explicit SharedWriter(const StoreConfig& store)
+        : store_(store), health_(fmt::format("Store '{}': saving", store.name)) {}
+
+    // Thread-safe.
+    [[nodiscard]] Outcome run(const WriteJob& job, const StoreDescription& description);
+
+  private:
+    WriterPtr take_idle(const StoreDescription& description);
+    // Connects if `writer` is null.
+    Result<Outcome> attempt(WriterPtr writer, const WriteJob& job, const StoreDescription& description);
+
+    const StoreConfig& store_;
+    std::mutex mutex_;  // guards the members below
+    WriterPtr idle_;
+    StoreDescription idle_description_;
+    Health health_;
+};
+
+}  // namespace keel::connector
