@@ -200,7 +200,8 @@ set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_start
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_store_connector test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
+set(e2e_plain test_store_connector test_store_connector_writes
+              test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
@@ -214,7 +215,7 @@ set(e2e_newest test_backup_cluster test_backup_moments test_backup_sources test_
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
-             test_links test_audit_log test_store_connector test_backup_s3 test_verify
+             test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts test_backing_stores
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""A connector for a store of strings: each key is a file in one directory. See ../reference/connector-protocol.md.
+"""A read-through connector for strings: each key is a file in one directory. See ../reference/connector-protocol.md.
 
 Usage: file_connector.py SERVER_URL STORE DIRECTORY
 """
@@ -32,10 +32,13 @@ def load(directory: str, key: bytes) -> list[Union[str, bytes]]:
 
 
 def serve(server: Any, store: str, directory: str) -> None:
+    reply = server.execute_command("STORE", "DESCRIBE", store)
+    settings = reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
+    if (settings[b"mode"], settings[b"type"]) != (b"read-through", b"string"):
+        sys.exit(f"Store '{store}' must be read-through, with type string")
     while True:
-        for job, kind, key in server.execute_command("STORE", "NEXT", store, "COUNT", 16, "BLOCK", 1000):
-            result = load(directory, key) if kind == b"load" else ["REJECTED", "unknown kind of job"]
-            server.execute_command("STORE", "DONE", job, *result)
+        for job, _, key in server.execute_command("STORE", "NEXT", store, "COUNT", 16, "BLOCK", 1000):
+            server.execute_command("STORE", "DONE", job, *load(directory, key))
 
 
 def main(url: str, store: str, directory: str) -> None:

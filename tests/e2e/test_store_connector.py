@@ -347,7 +347,7 @@ def test_a_wrong_password_is_not_repeated(database, cache, monkeypatch):
 
 
 @pytest.mark.parametrize("line, message", [
-    ("save a x", "not supported"), ("delete a x", "not supported"), ("listen a b", "needs a PostgreSQL"), ("connections a 0", "1 to 64"),
+    ("save a x", "must use $key"), ("delete a x", "must use $key"), ("listen a b", "needs a PostgreSQL"), ("connections a 0", "1 to 64"),
     ("load b $key", "no earlier store"), ("load a SELECT $key", "quote it"), ("load a \"SELECT '$key'\"", "must use $key"),
     ("store a sqlite:b", "twice"), (PASSWORD, "unknown directive"), (f'pass "{PASSWORD}', "unbalanced"),
     (f"store b mysql://u:{PASSWORD}@h", "expected sqlite:"), (f"store b redis://:{PASSWORD}@h/x", "expected redis"),
