@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 
 import pytest
 
@@ -193,6 +194,16 @@ def test_strings_are_binary_safe_in_a_large_batch(database, jobs_for):
     assert database.pages() == pages
 
 
+@only("sqlite")
+def test_a_job_may_arrive_in_pieces(database, jobs_for):
+    jobs = jobs_for("pages")
+    for byte in encode_reply([[1, "load", "a"], [2, "save", "-", "a", 1, "", [["a", "\r\n"], ["b", None], ["c", ""]]]]):
+        jobs.send_raw(bytes([byte]))
+        time.sleep(0.001)
+    assert [jobs.result(), jobs.result()] == ["ABSENT", "SAVED"]
+    assert database.pages() == {"a": b"\r\n", "c": b""}
+
+
 @only("redis")
 def test_a_large_hash(database, jobs_for):
     fields = {b"%d" % number: b"\0%d" % number for number in range(10001)}
@@ -212,8 +223,8 @@ def test_postgres_stores_bytes_only_as_bytea(database, jobs_for):
 
 @only("sqlite")
 def test_sqlite_storage_classes(database, jobs_for):
-    assert jobs_for().save({0: ["name", "é", "visits", "5"], 1: ["name", b"a\0b"], 2: ["name", b"\xff"]}) == "SAVED"
-    assert database.sql("SELECT name, visits FROM users WHERE id < 3") == [("é", 5), (b"a\0b", None), (b"\xff", None)]
+    assert jobs_for().save({0: ["name", "é", "visits", "5"], 1: ["name", b"a\0b" * 8], 2: ["name", b"\xff" * 8]}) == "SAVED"
+    assert database.sql("SELECT name, visits FROM users WHERE id < 3") == [("é", 5), (b"a\0b" * 8, None), (b"\xff" * 8, None)]
     database.connection.executescript("DROP TABLE pages; CREATE TABLE pages (path PRIMARY KEY, body blob);"
                                       "INSERT INTO pages (path) VALUES (1), ('2'), (3)")
     assert jobs_for("pages").save({1: "a", 2: "b", 3: None}) == "SAVED"

@@ -42,16 +42,16 @@ Result<Parameters> Parameters::of_delete(const Names& names) {
 Result<Parameters::Values> Parameters::values_of(const Change& change) {
     std::ranges::fill(values_, nullptr);
     values_[key_index_] = &change.key;
-    if (value_index_) values_[*value_index_] = &change.value.text;
-    const std::vector<ReplyValue>& pairs = change.value.elements;
+    if (value_index_) values_[*value_index_] = change.values.data();
+    const std::span<const Bytes> pairs = change.values;
     for (std::size_t at = 0; at + 1 < pairs.size(); at += 2) {
-        const auto field = fields_.find(pairs[at].text);
+        const auto field = fields_.find(pairs[at]);
         if (field == fields_.end())
-            return Error{fmt::format("the store has no column for the field '{}'", pairs[at].text.substr(0, 100))};
+            return Error{fmt::format("the store has no column for the field '{}'", pairs[at].substr(0, 100))};
         const std::optional<std::size_t> index = field->second;
-        if (index == key_index_ && pairs[at + 1].text != change.key)
+        if (index == key_index_ && pairs[at + 1] != change.key)
             return Error{"the field 'key' must equal the id; rename its column with AS in the load statement"};
-        if (index) values_[*index] = &pairs[at + 1].text;
+        if (index) values_[*index] = &pairs[at + 1];
     }
     return Values{values_};
 }

@@ -4,7 +4,7 @@
 // $value for a string, and the names of the load statement's columns for a hash.
 #pragma once
 
-#include <unordered_map>
+#include <map>
 
 #include "tools/store/writer.h"
 
@@ -17,7 +17,7 @@ inline constexpr Bytes kNoRowSaved = "the save statement changed no row, and the
 class Parameters {
   public:
     using Names = std::vector<std::string>;
-    using Values = std::span<const std::string* const>;  // null for NULL
+    using Values = std::span<const Bytes* const>;  // null for NULL
 
     // `names` are those of the statement's parameters, in order and with their $.
     [[nodiscard]] static Result<Parameters> of_save(const Names& names, const Names& columns, bool is_hash);
@@ -30,8 +30,8 @@ class Parameters {
   private:
     std::size_t key_index_ = 0;
     std::optional<std::size_t> value_index_;
-    std::unordered_map<std::string, std::optional<std::size_t>> fields_;  // no index for a column that is not saved
-    std::vector<const std::string*> values_;
+    std::map<std::string, std::optional<std::size_t>, std::less<>> fields_;  // no index if it is not saved
+    std::vector<const Bytes*> values_;
 };
 
 }  // namespace keel::connector

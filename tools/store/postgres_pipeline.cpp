@@ -54,14 +54,14 @@ void PostgresPipeline::add_prepared(const char* name, Texts values) {
     if (is_sending_) count(PQsendQueryPrepared(db_.get(), name, size, values_.data(), nullptr, nullptr, 0));
 }
 
-void PostgresPipeline::add_prepared(const char* name, std::span<const std::string* const> values,
+void PostgresPipeline::add_prepared(const char* name, std::span<const Bytes* const> values,
                                     const StatementShape& shape) {
     if (!is_sending_) return;
     values_.resize(values.size());
     sizes_.resize(values.size());
     formats_.resize(values.size());
     for (std::size_t i = 0; i < values.size(); ++i) {
-        values_[i] = values[i] != nullptr ? values[i]->c_str() : nullptr;
+        values_[i] = values[i] != nullptr ? values[i]->data() : nullptr;
         sizes_[i] = values[i] != nullptr ? static_cast<int>(values[i]->size()) : 0;
         formats_[i] = shape.parameters[i] == kBytea ? 1 : 0;
     }

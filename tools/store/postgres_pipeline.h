@@ -25,7 +25,7 @@ struct StatementShape {
 
 class PostgresPipeline {
   public:
-    using Texts = std::initializer_list<Bytes>;  // each followed by a NUL
+    using Texts = std::initializer_list<Bytes>;
     using Visit = std::function<void(std::size_t index, PGresult* result)>;
 
     struct Failure {
@@ -35,11 +35,11 @@ class PostgresPipeline {
 
     explicit PostgresPipeline(PostgresConnection& db) : db_(db), is_sending_(PQenterPipelineMode(db.get()) == 1) {}
 
-    // ---- These add a command. finish() reports a failure to send it.
+    // ---- These add a command. finish() reports a failure to send it. A NUL must follow each value.
 
     void add_sql(const char* sql, Texts values = {});
     void add_prepared(const char* name, Texts values = {});
-    void add_prepared(const char* name, std::span<const std::string* const> values, const StatementShape& shape);
+    void add_prepared(const char* name, std::span<const Bytes* const> values, const StatementShape& shape);
 
     // ---- These wait for all commands.
 

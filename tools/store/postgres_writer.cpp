@@ -171,7 +171,7 @@ class PostgresWriter final : public Writer {
         const bool commits_at_once = valid && (!counts_rows_ || std::ranges::all_of(job.changes, &Change::is_delete));
         if (commits_at_once) pipeline_.add_sql("COMMIT");
 
-        std::vector<const std::string*> unchanged;
+        std::vector<const Bytes*> unchanged;
         const auto note_unchanged = [&](std::size_t index, PGresult* result) {
             if (commits_at_once || index < kFirstRowIndex) return;
             const Change& change = job.changes[index - kFirstRowIndex];
@@ -207,9 +207,9 @@ class PostgresWriter final : public Writer {
         return {};
     }
 
-    Result<Outcome> commit_if_rows_exist(const std::vector<const std::string*>& keys) {
+    Result<Outcome> commit_if_rows_exist(const std::vector<const Bytes*>& keys) {
         if (!keys.empty()) {
-            for (const std::string* const& key : keys) pipeline_.add_prepared(load_.name, {&key, 1}, load_.shape);
+            for (const Bytes* const& key : keys) pipeline_.add_prepared(load_.name, {&key, 1}, load_.shape);
             bool all_exist = true;
             const auto note_missing = [&](std::size_t, const PGresult* rows) { all_exist &= PQntuples(rows) > 0; };
             KEEL_TRY(const auto failure, pipeline_.finish(note_missing));

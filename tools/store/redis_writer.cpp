@@ -85,17 +85,13 @@ class RedisWriter final : public Writer {
         std::vector<Bytes> command{"EVAL", kSaveScript, keep(std::to_string(job.changes.size() + 1)),
                                    keep(fence_prefix_ + job.shard)};
         for (const Change& change : job.changes) {
-            command.push_back(keep(description_.prefix + change.key));
+            command.push_back(keep(description_.prefix + std::string{change.key}));
             if (command.back().starts_with(kFenceKeyPrefix)) return Outcome::rejected(kReservedKey);
         }
         command.insert(command.end(), {job.token, job.batch, job.state, description_.is_hash ? "hash" : "string"});
         for (const Change& change : job.changes) {
-            if (change.value.kind == ReplyValue::Kind::bulk) {
-                command.insert(command.end(), {Bytes{"1"}, Bytes{change.value.text}});
-            } else {
-                command.push_back(keep(std::to_string(change.value.elements.size())));
-                for (const ReplyValue& element : change.value.elements) command.emplace_back(element.text);
-            }
+            command.push_back(keep(std::to_string(change.values.size())));
+            command.insert(command.end(), change.values.begin(), change.values.end());
         }
         return call(command);
     }

@@ -13,21 +13,42 @@ constexpr std::int64_t kServerTimeoutMs = 10'000;
 constexpr Bytes kBatchSize = "16";
 constexpr ErrorText kUnknownJob{"the server sent an unknown job"};
 
-Result<WriteJob> take_write_job(std::vector<ReplyValue>& parts) {
-    if (parts.size() >= 5 && parts[1].text == "fence")
-        return WriteJob{FenceJob{.shard = parts[2].text, .expected = parts[3].text, .token = parts[4].text}};
-    if (parts.size() < 7 || parts[1].text != "save") return kUnknownJob;
-    SaveJob job{.shard = parts[2].text,
-                .token = parts[3].text,
-                .batch = std::to_string(parts[4].integer),
-                .state = parts[5].text,
-                .changes = {}};
-    job.changes.reserve(parts[6].elements.size());
-    for (ReplyValue& row : parts[6].elements) {
-        if (row.elements.size() != 2 || row.elements[1].elements.size() % 2 != 0) return kUnknownJob;
-        job.changes.push_back({std::move(row.elements[0].text), std::move(row.elements[1])});
+Result<SaveJob> read_save_job(FlatReply& reply, std::vector<Bytes>& values) {
+    SaveJob job;
+    job.shard = reply.text();
+    job.token = reply.text();
+    job.batch = std::to_string(reply.integer());
+    job.state = reply.text();
+    job.changes.resize(reply.array());
+    values.reserve(reply.item_count());  // so that the spans stay valid
+    for (Change& change : job.changes) {
+        if (reply.array() != 2) return kUnknownJob;
+        change.key = reply.text();
+        const std::size_t count = reply.is_at_text() ? 1 : reply.array();
+        for (std::size_t i = 0; i < count; ++i) values.push_back(reply.text());
+        change.values = std::span{values}.last(count);
     }
-    return WriteJob{std::move(job)};
+    return job;
+}
+
+Status read_job(Jobs& jobs) {
+    FlatReply& reply = jobs.reply;
+    const std::size_t size = reply.array();
+    const std::int64_t id = reply.integer();
+    const Bytes kind = reply.text();
+    const auto text = [&reply] { return std::string{reply.text()}; };
+    if (kind == "load" && size == 3) {
+        jobs.ids.push_back(id);
+        jobs.keys.push_back(text());
+    } else if (kind == "fence" && size == 5) {
+        jobs.writes.emplace_back(id, FenceJob{.shard = text(), .expected = text(), .token = text()});
+    } else if (kind == "save" && size == 7) {
+        KEEL_TRY(SaveJob job, read_save_job(reply, jobs.values));
+        jobs.writes.emplace_back(id, std::move(job));
+    } else {
+        return kUnknownJob;
+    }
+    return {};
 }
 
 }  // namespace
@@ -51,18 +72,14 @@ Result<StoreDescription> ServerLink::describe() {
 }
 
 Result<Jobs> ServerLink::next_jobs() {
-    KEEL_TRY(ReplyValue reply, call({"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000"}));
+    KEEL_TRY(send({"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000"}));
     Jobs jobs;
-    for (ReplyValue& job : reply.elements) {
-        std::vector<ReplyValue>& parts = job.elements;
-        if (parts.size() >= 3 && parts[1].text == "load") {
-            jobs.ids.push_back(parts[0].integer);
-            jobs.keys.push_back(std::move(parts[2].text));
-        } else {
-            KEEL_TRY(WriteJob write, take_write_job(parts));
-            jobs.writes.emplace_back(parts[0].integer, std::move(write));
-        }
+    if (const Status received = jobs.reply.receive(*connection_); !received)
+        return Error{fmt::format("STORE NEXT {} failed: {}", store_, received.error().text())};
+    for (std::size_t count = jobs.reply.array(); count > 0; --count) {
+        KEEL_TRY(read_job(jobs));
     }
+    if (!jobs.reply.was_read_exactly()) return kUnknownJob;
     return jobs;
 }
 
@@ -86,7 +103,7 @@ Status ServerLink::invalidate(std::span<const std::string> keys) {
     return {};
 }
 
-Result<ReplyValue> ServerLink::call(const std::vector<Bytes>& command) {
+Status ServerLink::send(const std::vector<Bytes>& command) {
     append_request(output_, command);
     flush();
     KEEL_TRY(written_);
@@ -95,6 +112,11 @@ Result<ReplyValue> ServerLink::call(const std::vector<Bytes>& command) {
         // ERR rejects the load. After another error, such as BUSY, the job may still be assigned to this connection.
         if (done.is_error() && !done.text.starts_with("ERR ")) return Error{"STORE DONE failed: " + done.text};
     }
+    return {};
+}
+
+Result<ReplyValue> ServerLink::call(const std::vector<Bytes>& command) {
+    KEEL_TRY(send(command));
     KEEL_TRY(ReplyValue reply, connection_->receive());
     if (reply.is_error()) return Error{fmt::format("STORE {} {} failed: {}", command[1], store_, reply.text)};
     return reply;

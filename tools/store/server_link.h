@@ -4,6 +4,7 @@
 // After an Error it must be discarded. The server then hands its unfinished jobs out again.
 #pragma once
 
+#include "tools/store/flat_reply.h"
 #include "tools/store/writer.h"
 
 namespace keel::connector {
@@ -13,6 +14,9 @@ struct Jobs {
     std::vector<std::int64_t> ids;
     std::vector<std::string> keys;
     std::vector<std::pair<std::int64_t, WriteJob>> writes;
+    // What the changes refer to.
+    FlatReply reply;
+    std::vector<Bytes> values;
 };
 
 class ServerLink {
@@ -30,6 +34,8 @@ class ServerLink {
     [[nodiscard]] Status invalidate(std::span<const std::string> keys);
 
   private:
+    // Also reads the replies that precede the command's own.
+    Status send(const std::vector<Bytes>& command);
     Result<ReplyValue> call(const std::vector<Bytes>& command);
 
     std::unique_ptr<client::Connection> connection_;

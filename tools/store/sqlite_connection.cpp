@@ -35,6 +35,8 @@ int bind_bytes(sqlite3_stmt* statement, int number, Bytes bytes, bool as_blob) {
 }
 
 Status SqliteConnection::open(const std::string& path, const StoreDescription& description) {
+    // The statistics take a global mutex for each allocation.
+    [[maybe_unused]] static const int configured = sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     path_ = path.starts_with('/') ? path : "./" + path;  // never a URI or ":memory:"
     file_ = file_identity(path_);
     blocked_ = blocked_counter_of(file_);

@@ -12,6 +12,11 @@ namespace {
 
 // Other bytes are bound as a BLOB: SQL functions stop at a NUL, and drivers fail to decode invalid UTF-8.
 bool is_sqlite_text(Bytes bytes) {
+    constexpr std::uint64_t kOnes = 0x0101010101010101;
+    for (std::uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
+        std::memcpy(&word, bytes.data(), sizeof word);
+        if (((word | (word - kOnes)) & kOnes * 0x80) != 0) break;  // a byte is 0, or not ASCII
+    }
     while (!bytes.empty()) {
         const auto first = static_cast<unsigned char>(bytes.front());
         const std::size_t size = first < 0x80 ? 1 : utf8_character_size(bytes);

@@ -22,11 +22,12 @@ struct FenceJob {
     [[nodiscard]] bool only_reads() const { return expected == token; }
 };
 
+// Views of the server's reply. Each text is followed by a NUL.
 struct Change {
-    std::string key;   // without its prefix
-    ReplyValue value;  // as received: a string, an array of fields and values, or null
+    Bytes key;                      // without its prefix
+    std::span<const Bytes> values;  // a string, or fields and values
 
-    [[nodiscard]] bool is_delete() const { return value.kind != ReplyValue::Kind::bulk && value.elements.empty(); }
+    [[nodiscard]] bool is_delete() const { return values.empty(); }
 };
 
 struct SaveJob {
