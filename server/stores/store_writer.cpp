@@ -13,6 +13,9 @@ using Phase = Fence::Phase;
 constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
+
+// Keys that were pending when the server became a primary are from before this offset.
+std::uint64_t first_own_offset(const repl::History& history) { return std::max<std::uint64_t>(history.first(), 1); }
 }  // namespace
 
 StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& loads, Random& random,
@@ -32,7 +35,7 @@ void StoreWriter::adopt(Bytes key, std::int64_t now_us) {
 
 void StoreWriter::start() {
     KEEL_CHECK(fence_.phase() == Phase::off);
-    end_offset_ = std::max<std::uint64_t>(host_.history().first(), 1);
+    end_offset_ = first_own_offset(host_.history());
     fence_.start();
 }
 
@@ -51,7 +54,13 @@ void StoreWriter::stop() {
 // ---- Requests
 
 Status StoreWriter::check_capacity() const {
-    if (settings_.mode == StoreMode::write_through && is_breaker_open()) return wait_error("can't save");
+    if (settings_.mode == StoreMode::write_through) {
+        if (is_breaker_open()) return wait_error("can't save");
+        // While the fence row notes adopted keys, a successor saves its pending keys, even over later commits.
+        const bool has_adopted = !writes_.all().empty() && !writes_.all().front().commit;
+        if (has_adopted || saved_offset_ < first_own_offset(host_.history()))
+            return wait_error("must first save older pending keys (STORE FAILED lists any rejected ones)");
+    }
     if (std::cmp_less(writes_.key_count(), settings_.max_pending)) return {};
     return Error{fmt::format("STOREFULL backing store '{}' has reached max-pending, with {} unsaved keys",
                              settings_.name, writes_.key_count())};
@@ -60,7 +69,8 @@ Status StoreWriter::check_capacity() const {
 void StoreWriter::on_write(Bytes key, std::int64_t now_us) {
     KEEL_CHECK(has_fence());
     loads_.cancel(key);
-    const std::uint64_t offset = std::max(host_.offset(), end_offset_ - 1);
+    // Offset 0 stands for the adopted keys, and may count as saved already. A write is longer than one byte.
+    const std::uint64_t offset = std::max({host_.offset(), end_offset_ - 1, std::uint64_t{1}});
     end_offset_ = offset + 1;
     if (settings_.mode == StoreMode::write_behind) {
         writes_.add(key, offset, now_us, now_us + std::int64_t{settings_.delay_ms} * 1000);
@@ -153,6 +163,8 @@ std::uint64_t StoreWriter::offset_saved_by_batch() const {
 std::int64_t StoreWriter::next_batch_us() const {
     if (may_commit_late_ || (saved_offset_ < sync_offset_ && offset_saved_by_batch() >= sync_offset_)) return 0;
     const std::list<Position>& queued = writes_.in(State::queued);
+    if (settings_.mode == StoreMode::write_through && writes_.all().empty())
+        return saved_offset_ < first_own_offset(host_.history()) ? 0 : INT64_MAX;  // for check_capacity()
     if (queued.empty()) return INT64_MAX;
     const bool is_full =
         queued.size() >= kMaxBatchWrites || std::cmp_greater_equal(2 * writes_.key_count(), settings_.max_pending);
@@ -176,6 +188,7 @@ std::int64_t StoreWriter::next_job_us() const {
 StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us, Encoder encode) {
     KEEL_CHECK(has_job(now_us) && !request_ && writes_.in(State::running).empty());
     fence_.follow(host_.history());
+    end_offset_ = std::max(end_offset_, first_own_offset(host_.history()));
     const bool is_claimed = fence_.phase() == Phase::claimed;
     Job job{.id = ++last_job_,
             .is_save = !must_check_ && (is_claimed || (has_fence() && next_batch_us() <= now_us)),
@@ -237,7 +250,7 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
     const bool had_fence = has_fence();
     if (const auto succession = fence_.on_row(row, host_.history(), writes_.key_count() != 0)) {
         drops_pending_ = succession->drops_pending;
-        saved_offset_ = succession->saved_offset;
+        saved_offset_ = std::max(saved_offset_, succession->saved_offset);  // a holder may have claimed again
         may_commit_late_ = false;
     }
     if (had_fence && !has_fence()) {
