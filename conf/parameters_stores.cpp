@@ -17,12 +17,15 @@ struct StoreOption {
     Bytes name;
     std::int32_t StoreSettings::*member;
     std::int32_t least;
+    StoreMode first_mode = StoreMode::read_through;  // it applies to this one and the later ones
 };
 constexpr StoreOption kStoreOptions[] = {{"db", &StoreSettings::db, 0},
                                          {"fresh", &StoreSettings::fresh_s, 1},
                                          {"stale", &StoreSettings::stale_s, 0},
                                          {"absent", &StoreSettings::absent_s, 1},
-                                         {"timeout", &StoreSettings::timeout_ms, 1}};
+                                         {"timeout", &StoreSettings::timeout_ms, 1},
+                                         {"max-pending", &StoreSettings::max_pending, 1, StoreMode::write_through},
+                                         {"delay", &StoreSettings::delay_ms, 0, StoreMode::write_behind}};
 
 Status set_store_option(StoreSettings& store, Bytes name, Bytes value) {
     if (equal_nocase(name, "type")) {
@@ -32,24 +35,30 @@ Status set_store_option(StoreSettings& store, Bytes name, Bytes value) {
     }
     for (const StoreOption& option : kStoreOptions) {
         if (!equal_nocase(name, option.name)) continue;
+        if (store.mode < option.first_mode)
+            return Error{fmt::format("{} does not apply to {}", option.name, store.mode_name())};
         const std::int64_t number = parse_integer(value).value_or(-1);
         if (number < option.least || number > std::int64_t{kMaxInt})
             return Error{fmt::format("{} must be between {} and {}", option.name, option.least, kMaxInt)};
         store.*option.member = static_cast<std::int32_t>(number);
         return {};
     }
-    return Error{fmt::format("unknown option {}: expected type, db, fresh, stale, absent or timeout", quoted(name))};
+    return Error{fmt::format(
+        "unknown option {}: expected type, db, fresh, stale, absent, timeout, max-pending or delay", quoted(name))};
 }
 
 Result<StoreSettings> parse_store(std::span<const std::string> words) {
     constexpr Bytes kNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
     if (words.size() < 3 || words.size() % 2 == 0)
-        return Error{"expected a name, a key prefix, read-through, and options with their values"};
+        return Error{"expected a name, a key prefix, a mode, and options with their values"};
     StoreSettings store{.name = words[0], .prefix = words[1]};
     if (store.name.empty() || store.name.find_first_not_of(kNameCharacters) != std::string::npos)
         return Error{"the name may only have letters, digits, _ and -"};
-    if (!equal_nocase(words[2], "read-through"))
-        return Error{fmt::format("the mode {} is not supported: only read-through is", quoted(Bytes{words[2]}))};
+    if (equal_nocase(words[2], "write-through")) store.mode = StoreMode::write_through;
+    if (equal_nocase(words[2], "write-behind")) store.mode = StoreMode::write_behind;
+    if (!equal_nocase(words[2], store.mode_name()))
+        return Error{fmt::format("unknown mode {}: expected read-through, write-through or write-behind",
+                                 quoted(Bytes{words[2]}))};
     for (std::size_t i = 3; i < words.size(); i += 2) {
         KEEL_TRY(set_store_option(store, words[i], words[i + 1]));
     }
@@ -74,7 +83,7 @@ class StoreLines final : public Kind {
         all.push_back(std::move(store));
         return {};
     }
-    [[nodiscard]] std::string accepted_values() const override { return "name, prefix, `read-through`, options"; }
+    [[nodiscard]] std::string accepted_values() const override { return "name, prefix, mode, options"; }
     [[nodiscard]] std::string text(const Settings& settings) const override {
         std::string out;
         for (const std::string& line : lines_of(settings)) out += (out.empty() ? "" : " ") + line;
@@ -88,10 +97,12 @@ class StoreLines final : public Kind {
     static std::vector<std::string> lines_of(const Settings& settings) {
         std::vector<std::string> lines;
         for (const StoreSettings& store : settings.stores.all) {
-            lines.push_back(
-                fmt::format("{} {} read-through type {}", store.name, quoted(Bytes{store.prefix}), store.type_name()));
-            for (const StoreOption& option : kStoreOptions)
-                lines.back() += fmt::format(" {} {}", option.name, store.*option.member);
+            lines.push_back(fmt::format("{} {} {} type {}", store.name, quoted(Bytes{store.prefix}), store.mode_name(),
+                                        store.type_name()));
+            for (const StoreOption& option : kStoreOptions) {
+                if (store.mode >= option.first_mode)
+                    lines.back() += fmt::format(" {} {}", option.name, store.*option.member);
+            }
         }
         return lines;
     }
@@ -103,10 +114,12 @@ void add_store_rows(Rows& rows) {
     rows.emplace_back(
         "backing-store", std::make_unique<StoreLines>(),
         ParameterFlags{ParameterFlag::immutable, ParameterFlag::multi_word},
-        "Keys with this prefix are loaded from a database by keel-store. One line per store. Options and "
+        "Keys with this prefix are loaded from a database by keel-store (read-through), and also saved to it, "
+        "before the reply (write-through) or after it (write-behind). One line per store. Options and "
         "defaults: type string (or hash); db 0; fresh 300, seconds until a value is loaded again; stale 0, "
         "further seconds in which it is served if that fails; absent 5, seconds for which a missing row is "
-        "remembered; timeout 1000, milliseconds that a client waits. Not in cluster mode.");
+        "remembered; timeout 1000, milliseconds that a client waits; max-pending 100000, unsaved keys; "
+        "delay 100, milliseconds for which write-behind collects a batch.");
 }
 
 }  // namespace keel

@@ -137,6 +137,14 @@ void Node::begin_backlog() {
     host_.need_stream(true);
 }
 
+void Node::keep_backlog() {
+    keeps_backlog_ = true;
+    if (backlog_.active()) return;
+    begin_history();
+    begin_backlog();
+    host_.on_new_id();
+}
+
 void Node::append(Bytes bytes) {
     replicas_.note_append();
     history_.advance(bytes.size());
@@ -331,7 +339,7 @@ void Node::tick() {
     if (replicas_.count_with_backups() > 0) no_replicas_since_us_ = now_us;
     const std::int64_t ttl_us = settings_.replication.backlog_ttl_s * 1'000'000;
     if (is_replica_ || !backlog_.active() || ttl_us == 0 || now_us - no_replicas_since_us_ <= ttl_us) return;
-    if (voters_.has_list()) return;  // this server could not say any more where its data ends
+    if (voters_.has_list() || keeps_backlog_) return;  // this server could not say any more where its data ends
     log_notice("Replication backlog freed after {} seconds without connected replicas.",
                settings_.replication.backlog_ttl_s);
     backlog_.stop();

@@ -138,6 +138,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void send();
     // Several times a second.
     void tick();
+    // On a primary: from now on there is a backlog even without replicas, so snapshots and the AOF have the history.
+    void keep_backlog();
 
     [[nodiscard]] const History& history() const { return history_; }
     [[nodiscard]] const Backlog& backlog() const { return backlog_; }
@@ -216,6 +218,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     std::string successor_run_id_;           // FAILOVER: of the process that has caught up; empty: not known
     std::string diverged_from_;              // a replication ID, until a full sync or a promotion
     std::int64_t no_replicas_since_us_ = 0;  // no replica is connected
+    bool keeps_backlog_ = false;
 };
 
 }  // namespace keel::repl

@@ -88,6 +88,7 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
         if (has_limit && server.reclaimer.make_room(server.dispatcher.running()) == Room::none) return errors::kOom;
         return {};
     };
+    cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
     return std::make_unique<BackingStores>(stores::Dependencies{.settings = server.settings,
                                                                 .clock = server.clock,
                                                                 .random = server.random,
@@ -99,6 +100,12 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                                                                 .role = server.role,
                                                                 .loading = server.loading,
                                                                 .pause = server.pause,
+                                                                .held_replies = server.clients.held_replies(),
+                                                                .stream = server.stream,
+                                                                .append_log = server.append_log,
+                                                                .replicator = server.replicator,
+                                                                .quorum = server.voter_quorum,
+                                                                .cluster = node,
                                                                 .admit_write = admit_write});
 }
 
@@ -291,7 +298,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .append_log = append_log,
                    .quorum = voter_quorum,
                    .ledger = slot_ledger,
-                   .cluster = cluster},
+                   .cluster = cluster,
+                   .stores = backed_slots},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
       metrics_port(std::make_unique<MetricsPort>(*this)),
       shutdown(*this),
@@ -327,6 +335,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().slicer = &sliced_replies;
     apply_settings();
     stores = make_stores(*this);
+    backed_slots = stores.get();
     loads_keys = stores != nullptr;
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();

@@ -148,6 +148,7 @@ struct Server {
     Waiters waiters;
     KeyGate key_gate;
     std::unique_ptr<BackingStores> stores;  // null if none is configured
+    BackedSlots* backed_slots = nullptr;    // the same, for cluster mode
     bool loads_keys = false;                // there is a tier or a backing store
     Loading loading;
     Reclaimer reclaimer;

@@ -21,6 +21,7 @@
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 
 namespace keel {
 
@@ -192,6 +193,7 @@ void follow_settings(Server& server) {
                             [&server] { return apply_oom_score(server.settings.process, server.role.is_replica); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
+        KEEL_TRY(BackingStores::check_settings(server.settings));
         server.append_log.stop();
         return {};
     });

@@ -37,6 +37,8 @@ class MigrationHost {
     virtual bool start_transfer(ChannelId channel, const SlotSet& slots, const Node& target) = 0;
     // The snapshot is complete, and few writes remain to be sent.
     [[nodiscard]] virtual bool has_caught_up(ChannelId channel) const = 0;
+    // Completes what must not outlive the ownership of the slots. False: not yet. An error fails the migration.
+    [[nodiscard]] virtual Result<bool> prepare_handover(ChannelId /*channel*/) { return true; }
     // Sends the remaining writes, and no later ones.
     virtual void end_transfer(ChannelId channel) = 0;
 

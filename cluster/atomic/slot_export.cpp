@@ -103,6 +103,9 @@ void SlotExport::poll_transfer() {
     }
     if (state_ == State::pausing && cx_.host.has_caught_up(channel_) && cx_.host.can_write() &&
         !cx_.handover.context().host.data().is_migrating_keys) {
+        const Result<bool> is_prepared = cx_.host.prepare_handover(channel_);
+        if (!is_prepared) return static_cast<void>(abort(Outcome::failed, std::string{is_prepared.error().text()}));
+        if (!*is_prepared) return;
         cx_.host.end_transfer(channel_);
         cx_.host.send(channel_, {"PAUSED"});
         paused_us_ = now();

@@ -84,12 +84,13 @@ bool Evictor::evict_one() {
             if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || db.is_hidden(entry->key())) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
             if (cold::is_on_disk(entry) && spares_disk()) continue;
+            if (keyspace_.pinned.contains(best.db, *entry)) continue;
             evict(db, entry);
             return true;
         }
     } while (find_candidates());
     // Keys with a deadline may be too few among the others to be met.
-    return volatile_only() && evict_next_due();
+    return (volatile_only() || !keyspace_.pinned.empty()) && evict_next_due();
 }
 
 bool Evictor::evict_next_due() {
@@ -163,10 +164,12 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
         bool empty = true;  // as many are beside a child, when a table does not shrink
         const bool hides_keys = keyspace_.hidden_slots() != nullptr;
         const bool needs_deadline = volatile_only();
+        const bool pins_keys = !keyspace_.pinned.empty();
         db.table().each_of(segment_++, [&](Entry* entry) {
             if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
             if ((needs_deadline && !entry->has_deadline()) || (skips_disk && cold::is_on_disk(entry))) return;
+            if (pins_keys && keyspace_.pinned.contains(db_, *entry)) return;
             samples.push_back({score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry});
         });
         if (!empty && samples.size() == before) ++in_vain;

@@ -20,6 +20,7 @@
 #include "datatypes/keyspace/expiry_tree.h"
 #include "datatypes/keyspace/lag_histogram.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/keyspace/pinned_keys.h"
 
 namespace keel {
 
@@ -121,6 +122,7 @@ class Keyspace {
     LagHistogram expiry_lag;
     ReadViewState views;
     cold::Store* cold_store = nullptr;  // null while no value can be cold
+    PinnedKeys pinned;
 
   private:
     friend class Database;

@@ -35,13 +35,19 @@ void HeldOutput::decide(Connection& connection) {
     replies.start_timeouts(now_us);
     while (!replies.empty()) {
         const UnconfirmedReplies::Hold hold = replies.first();
+        if (hold.level == ConsistencyLevel::eventual) {
+            if (!hold.commit->is_done) return;
+            if (!hold.commit->status) return replies.fail_first();
+            replies.remove_first();
+            continue;
+        }
         const bool is_confirmed = committed_.covers(hold.needed);
         const bool is_lost = hold.needed.epoch == 0 || hold.needed.epoch != committed_.epoch;
         if (hold.has_failed || (!is_confirmed && !is_lost && hold.deadline_us() > expired_us_)) return;
         deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].wait_us +=
             static_cast<std::uint64_t>(now_us - hold.since_us) * hold.replies;
         if (!is_confirmed) return replies.fail_first();
-        replies.remove_first();
+        hold.commit ? replies.confirm_first() : replies.remove_first();
     }
 }
 
@@ -64,11 +70,14 @@ void HeldOutput::replace_failed(Connection& connection) {
         if (!hold.has_failed || hold.begin - connection.bytes_out > kMaxCopiedBytes) break;
         move_front(connection.output, hold.begin - connection.bytes_out - front.bytes(), front);
         connection.output.consume(hold.end - hold.begin);
+        const bool is_for_voters = hold.level != ConsistencyLevel::eventual;
+        const Bytes error = is_for_voters ? Bytes{kUncertain.text} : hold.commit->status.error().text();
         for (std::uint32_t i = 0; i < hold.replies; ++i) {
-            errors.error(kUncertain);
-            deps_.stats.count_error(kUncertain.text);
+            errors.error(error);
+            deps_.stats.count_error(error);
         }
-        deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
+        if (is_for_voters)
+            deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
         const std::uint64_t new_end = connection.bytes_out + front.bytes();
         connection.reply_marks.replace(hold.begin, hold.end, new_end);
         replies.remove_first();
@@ -87,8 +96,10 @@ bool HeldOutput::must_wait(Connection& connection) {
 
 void HeldOutput::note_wait(const Connection& connection) {
     waits_for_aof_ = waits_for_aof_ || !connection.reply_marks.empty();
-    if (connection.unconfirmed.empty() || connection.unconfirmed.first().has_failed) return;
-    next_timeout_us_ = std::min(next_timeout_us_, connection.unconfirmed.first().deadline_us());
+    if (connection.unconfirmed.empty()) return;
+    const UnconfirmedReplies::Hold hold = connection.unconfirmed.first();
+    if (hold.has_failed || hold.level == ConsistencyLevel::eventual) return;
+    next_timeout_us_ = std::min(next_timeout_us_, hold.deadline_us());
 }
 
 void HeldOutput::hold(Connection& connection) {

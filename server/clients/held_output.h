@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Output that may not be sent until the AOF is durable up to some offset (appendfsync always), or until a majority of the voters
-// has acknowledged one (QUORUM, STRONG).
+// has acknowledged one (QUORUM, STRONG), or until a write-through backing store has committed.
 //
 //     OutputWriter::write ── nothing is sendable ─> held_ ── set_durable, set_committed ─> WriteQueue
 //
@@ -59,6 +59,7 @@ class HeldOutput final : public HeldReplies {
     void release_held() override;
     [[nodiscard]] bool holds_replies() const override { return waits_for_aof_; }
     void set_committed(const repl::Watermark& committed) override;
+    void release_saved() override { resume_unblocked(); }
     [[nodiscard]] std::int64_t next_timeout_us() const override { return next_timeout_us_; }
 
   private:

@@ -192,6 +192,11 @@ void ClusterNode::end() {
     if (has_begun_) static_cast<void>(file_.save_now());
 }
 
+void ClusterNode::on_change() {
+    has_changed_ = true;
+    if (deps_.stores != nullptr) deps_.stores->on_slots_changed();
+}
+
 // ---- Replies that wait for the disk
 
 void ClusterNode::answer_when_saved(Context& cx) {

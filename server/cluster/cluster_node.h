@@ -84,7 +84,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] bool has_keys_outside_db0(unsigned slot) const override;
     std::uint64_t save() override;
     [[nodiscard]] cluster::Saved saved(std::uint64_t save) const override { return file_.saved(save); }
-    void on_change() override { has_changed_ = true; }
+    void on_change() override;
     void on_publish(Bytes channel, Bytes text, bool to_shard) override;
 
     // ---- BusLinks::Owner

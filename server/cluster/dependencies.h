@@ -7,6 +7,7 @@
 
 #include "conf/settings_view.h"
 #include "protocol/base/clock.h"
+#include "server/core/backed_slots.h"
 
 namespace keel {
 
@@ -67,6 +68,7 @@ struct ClusterDependencies {
     MigrationQuorum& quorum;
     cluster::MigrationLedger& ledger;
     const std::unique_ptr<ClusterNode>& cluster;
+    BackedSlots* const& stores;  // null without backing stores
 };
 
 }  // namespace keel

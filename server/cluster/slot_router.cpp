@@ -170,7 +170,9 @@ void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
                            nodes.arrives_from(static_cast<unsigned>(slot)) != nullptr;
         if (!moves || has(position.use, Use::not_key)) continue;
         if (deps_.keyspace.count() > 1 && writes_to_other_database(call, db)) keys.crosses_databases = true;
-        ++(deps_.keyspace.db(db).peek(key) == nullptr ? keys.missing : keys.here);
+        const bool is_here = deps_.keyspace.db(db).peek(key) != nullptr ||
+                             (deps_.stores != nullptr && deps_.stores->counts_as_present(db, name));
+        ++(is_here ? keys.here : keys.missing);
         const Flag flags = deps_.scripting.flags_of(call);
         const bool may_write = has(flags, Flag::write) || has(flags, Flag::may_replicate);
         if (may_write && lacks_linked_key(call, deps_.keyspace.db(db), name)) {

@@ -70,7 +70,10 @@ void SlotTransfers::run_senders() {
 }
 
 void SlotTransfers::publish_slots() {
-    if (std::exchange(hidden_, migrations_.hidden()) != hidden_) deps_.keyspace.hide_slots(hidden_.filter());
+    if (std::exchange(hidden_, migrations_.hidden()) != hidden_) {
+        deps_.keyspace.hide_slots(hidden_.filter());
+        if (deps_.stores != nullptr) deps_.stores->on_slots_changed();
+    }
     if (std::exchange(paused_, migrations_.paused()) == paused_) return;
     has_paused_slots_ = !paused_.empty();
     deps_.waiters.readmit_all(WaitReason::slot_handover);
@@ -126,6 +129,11 @@ void SlotTransfers::on_write(int db, std::span<const Bytes> words) {
 
 bool SlotTransfers::has_caught_up(ChannelId channel) const { return transfers_.at(channel).sender->has_caught_up(); }
 
+Result<bool> SlotTransfers::prepare_handover(ChannelId channel) {
+    if (deps_.stores == nullptr) return true;
+    return deps_.stores->drain(channel, transfers_.at(channel).sender->slots().filter());
+}
+
 void SlotTransfers::end_transfer(ChannelId channel) {
     Transfer& transfer = transfers_.at(channel);
     transfer.sender->flush(*channels_.link(channel));
@@ -137,6 +145,7 @@ void SlotTransfers::close(ChannelId channel) {
         SlotSender::Progress& progress = progress_[found->second.name] = found->second.sender->progress();
         progress.backlog_bytes = 0;
         transfers_.erase(found);
+        if (deps_.stores != nullptr) deps_.stores->end_drain(channel);
     }
     channels_.close(channel);
 }

@@ -59,6 +59,7 @@ class SlotTransfers final : public cluster::MigrationHost {
     [[nodiscard]] std::uint64_t memory_of(const SlotSet& slots) const override;
     bool start_transfer(ChannelId channel, const SlotSet& slots, const cluster::Node& target) override;
     [[nodiscard]] bool has_caught_up(ChannelId channel) const override;
+    [[nodiscard]] Result<bool> prepare_handover(ChannelId channel) override;
     void end_transfer(ChannelId channel) override;
     [[nodiscard]] Status check_memory(std::uint64_t bytes) const override;
     void start_import(ChannelId channel, const SlotSet& slots) override { channels_.start_import(channel, slots); }

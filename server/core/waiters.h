@@ -42,6 +42,7 @@ enum class WaitReason : std::uint8_t {
     locked_keys,       // a request that has not started, for a MIGRATE of its keys
     key_load,          // a request that has not started, for values that are not in memory
     store_job,         // STORE NEXT
+    store_sync,        // STORE SYNC
     read_view,         // a write that has not started, for a snapshot or a sliced command
     sliced_reply,      // KEYS, HGETALL and the like, which run in slices
     session_read,      // a request that has not started, for AFTER or MAXAGE

@@ -89,12 +89,16 @@ void write_store_rows(const Server& server, JsonWriter& json) {
     for (const stores::Store& store : server.stores->all()) {
         json.object([&] {
             json.member("name", store.settings.name);
-            json.member("breaker_open", store.loads.is_breaker_open());
+            json.member("breaker_open", store.is_down());
             json.member("hits", store.counters.hits + store.counters.absent_hits);
             json.member("misses", store.counters.misses);
             json.member("errors", store.loads.counters.errors);
             json.member("queued", store.loads.size());
             json.member("connectors", store.connectors.size());
+            json.member("mode", Bytes{store.settings.mode_name()});
+            json.member("fence", Bytes{store.writes ? store.writes->lifecycle.fence_name() : "none"});
+            json.member("pending", store.writes ? store.writes->writer.pending().key_count() : 0);
+            json.member("failed", store.writes ? store.writes->writer.pending().rejections().size() : 0);
         });
     }
 }

@@ -114,14 +114,33 @@ void check_tier_disk(const Tier::Figures& figures, Problems& out) {
                        "The log names the cause and unreadable keys. Check the disk, then run CONFIG RESETSTAT."});
 }
 
+void check_store_writes(const stores::Store& store, Problems& out) {
+    const std::string& name = store.settings.name;
+    const stores::StoreWriter& writer = store.writes->writer;
+    if (store.is_fenced())
+        out.push_back({"store_fenced", kCritical,
+                       fmt::format("Backing store '{}' answers STOREFENCED: {}.", name, writer.fence().refusal()),
+                       "If this server is the only primary, use STORE TAKEOVER."});
+    if (std::cmp_greater_equal(writer.pending().key_count(), store.settings.max_pending))
+        out.push_back({"store_full", kCritical,
+                       fmt::format("Backing store '{}' has reached max-pending. Writes get STOREFULL.", name),
+                       "Check keel-store and the database, and look for rejected keys with STORE FAILED."});
+    if (const std::size_t count = writer.pending().rejections().size(); count != 0)
+        out.push_back({"store_rejected", kWarning, fmt::format("Backing store '{}' cannot save {} keys.", name, count),
+                       "List them with STORE FAILED. Correct them, or use STORE RETRY or STORE DISCARD."});
+}
+
 // Without the connector's message, which may contain a key that the user may not read.
 void check_stores(const stores::StoreList& all, Problems& out) {
     for (const stores::Store& store : all) {
-        if (!store.loads.is_breaker_open()) continue;
-        out.push_back({"store_down", kCritical,
-                       fmt::format("Backing store '{}' is down. Reads that need a load get a stale value or STOREDOWN.",
-                                   store.settings.name),
-                       "See the log for the cause. Check keel-store and the database."});
+        if (store.writes) check_store_writes(store, out);
+        if (!store.is_down()) continue;
+        out.push_back(
+            {"store_down", kCritical,
+             fmt::format("Backing store '{}' is down. {}", store.settings.name,
+                         store.loads.is_breaker_open() ? "Reads that need a load get a stale value or STOREDOWN."
+                                                       : "Writes are not being saved."),
+             "See the log for the cause. Check keel-store and the database."});
     }
 }
 

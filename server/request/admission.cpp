@@ -331,6 +331,8 @@ bool Admission::deletes_from_disk(const Session& session, const Call& call) cons
 [[gnu::noinline]] Verdict Admission::check_values(Session& session, Call& call) {
     Result<Ran> admitted =
         server_.stores && !session.is_obeyed ? server_.stores->gate().admit(session, call) : Ran::done;
+    if (!admitted && server_.cluster && server_.role.is_replica && admitted.error().text().starts_with("STOREMISS"))
+        return refuse(redirect_to_primary(server_, session, call, errors::kTryAgain));
     if (admitted && *admitted == Ran::done && server_.tier) admitted = server_.key_gate.admit(session, call);
     if (!admitted) return refuse(std::move(admitted).error());
     return *admitted == Ran::parked ? Verdict::park : Verdict::pass;

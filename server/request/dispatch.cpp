@@ -106,11 +106,10 @@ namespace {
 }  // namespace
 
 // In place of the handler alone, if Server::loads_keys. `is_admitted`: the call has just passed Admission::check().
-[[gnu::noinline]] Status Dispatcher::run_with_keys(Context& cx, const Session& session, const Call& call, bool is_admitted) {
-    if (server_.stores && !replaying_ && !session.is_obeyed) {
-        KEEL_TRY(server_.stores->gate().before_command(session, call, !is_admitted));
-    }
-    return server_.tier ? server_.tier->run(cx, call) : call.command->run(cx);
+[[gnu::noinline]] Status Dispatcher::run_with_keys(Context& cx, Session& session, const Call& call, bool is_admitted) {
+    const auto handler = [&] { return server_.tier ? server_.tier->run(cx, call) : call.command->run(cx); };
+    if (!server_.stores || replaying_ || session.is_obeyed) return handler();
+    return server_.stores->guard().run(session, call, is_admitted, handler);
 }
 
 // Every request passes these one after the other: as one function they save their registers once.

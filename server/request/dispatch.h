@@ -110,7 +110,7 @@ class Dispatcher final : public Executor {
     void run(Context& cx, Session& session, Call& call);
     template <Time time>
     void run_deeper(Session& session, Call& call);
-    Status run_with_keys(Context& cx, const Session& session, const Call& call, bool is_admitted);
+    Status run_with_keys(Context& cx, Session& session, const Call& call, bool is_admitted);
     void set_request(Context& cx, Session& session, const Call& call);
     void count(Session& session, Command& command, std::uint64_t took_ns, std::uint64_t errors_before);
     // Of a session, when a command begins.

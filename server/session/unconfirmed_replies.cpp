@@ -9,14 +9,24 @@ void UnconfirmedReplies::add(Hold hold) {
     hold.begin -= shift_;
     hold.end -= shift_;
     Hold* const last = holds_.empty() ? nullptr : &holds_.back();
-    const bool is_adjacent = last != nullptr && last->since_us == 0 && last->end == hold.begin;
+    if (last != nullptr && last->commit && last->begin == hold.begin) {
+        hold.commit = std::move(last->commit);
+        *last = std::move(hold);
+        return;
+    }
+    const bool is_adjacent = last != nullptr && !last->commit && last->since_us == 0 && last->end == hold.begin;
     if (!is_adjacent || last->level != hold.level || last->timeout_ms != hold.timeout_ms ||
         last->needed.epoch != hold.needed.epoch)
-        return holds_.push_back(hold);
+        return holds_.push_back(std::move(hold));
     last->end = hold.end;
     last->needed.memory = std::max(last->needed.memory, hold.needed.memory);
     last->needed.disk = std::max(last->needed.disk, hold.needed.disk);
     ++last->replies;
+}
+
+void UnconfirmedReplies::add_commit(std::uint64_t begin, std::uint64_t end, std::shared_ptr<const KeyLoad> commit) {
+    holds_.push_back({begin - shift_, end - shift_, {}, 0, ConsistencyLevel::eventual});
+    holds_.back().commit = std::move(commit);
 }
 
 void UnconfirmedReplies::start_timeouts(std::int64_t now_us) {

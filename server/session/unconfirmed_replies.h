@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The replies in a client's output that wait for a majority of the voters (QUORUM and STRONG).
+// The replies in a client's output that wait for a majority of the voters (QUORUM and STRONG), for the commit of a
+// write-through backing store, or for both.
 //
 //     output    | sent | may go | 3 replies, need offset 900 | PONG | 1 reply, needs offset 1200 on disk |
 //
@@ -15,9 +16,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "conf/settings/consistency_level.h"
+#include "datatypes/keyspace/key_load.h"
 #include "replication/watermark.h"
 
 namespace keel {
@@ -29,10 +32,11 @@ class UnconfirmedReplies {
         std::uint64_t end;
         repl::Watermark needed;
         std::int32_t timeout_ms;
-        ConsistencyLevel level;
+        ConsistencyLevel level;  // eventual: it waits only for the commit
         bool has_failed = false;
         std::uint32_t replies = 1;
-        std::int64_t since_us = 0;  // 0: the timeout has not started
+        std::int64_t since_us = 0;                // 0: the timeout has not started
+        std::shared_ptr<const KeyLoad> commit{};  // has a timeout of its own
 
         [[nodiscard]] std::int64_t deadline_us() const { return since_us + std::int64_t{1000} * timeout_ms; }
     };
@@ -42,9 +46,12 @@ class UnconfirmedReplies {
 
     // Adjacent replies of one iteration share a hold.
     void add(Hold hold);
+    // Precedes the add() of the same reply.
+    void add_commit(std::uint64_t begin, std::uint64_t end, std::shared_ptr<const KeyLoad> commit);
     void start_timeouts(std::int64_t now_us);
     [[nodiscard]] Hold first() const;
     void fail_first() { holds_[first_].has_failed = true; }
+    void confirm_first() { holds_[first_].level = ConsistencyLevel::eventual; }
     void remove_first();
     // Earlier output has grown by `bytes`, modulo 2^64. O(1)
     void shift(std::uint64_t bytes) { shift_ += bytes; }

@@ -33,7 +33,7 @@ enum class Step : std::uint8_t { run, load, await_fence, await_save, await_hando
 
 [[nodiscard]] constexpr Step next_step(StoreMode mode, bool has_fence, SlotState slot, KeyState key, Access access) {
     if (mode != StoreMode::read_through && !has_fence) return Step::await_fence;
-    const bool may_write = is_write(access) || access == Access::declare;
+    const bool may_write = is_write(access) || (access == Access::declare && mode != StoreMode::read_through);
     if (may_write && slot == SlotState::draining) return Step::await_handover;
     if (key == KeyState::pending) {
         const bool is_leaving = access == Access::migrate || (may_write && slot == SlotState::migrating);

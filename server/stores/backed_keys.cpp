@@ -6,6 +6,8 @@
 #include <algorithm>
 
 #include "protocol/base/number.h"
+#include "server/stores/allowed_writes.h"
+#include "server/stores/delete_marker.h"
 
 namespace keel::stores {
 
@@ -32,6 +34,26 @@ std::int64_t target_of_copy(int db, std::span<const Bytes> words) {
     return target;
 }
 
+bool is_migrate_with_copy(std::span<const Bytes> words) {
+    for (std::size_t i = 6; i < words.size() && !equal_nocase(words[i], "keys"); ++i) {
+        if (equal_nocase(words[i], "copy")) return true;
+    }
+    return false;
+}
+
+std::optional<Access> access_of(const Store& store, const Call& call, const KeyPosition& key) {
+    const Bytes name = call.command->name();
+    if (has(key.use, Use::ro)) return Access::read;
+    if (call.command->spec().group == Group::scripting) return Access::declare;  // its commands are checked one by one
+    if (name == "migrate" && store.deps.cluster != nullptr && !is_migrate_with_copy(call.words)) return Access::migrate;
+    if (store.writes) return write_access_of(call, store.settings.holds_hashes);
+    return name == "del" || name == "unlink" ? std::optional{Access::invalidate} : std::nullopt;
+}
+
+bool is_reserved_by(const StoreSettings& store, Bytes name) {
+    return name.starts_with(store.prefix) || (store.is_writable() && name.starts_with(kMarkerPrefix));
+}
+
 }  // namespace
 
 const Store* BackedKeys::reached_indirectly(int db, const Call& call) const {
@@ -39,8 +61,8 @@ const Store* BackedKeys::reached_indirectly(int db, const Call& call) const {
     const std::span<const Bytes> words = call.words;
     const auto reaches = [&](const StoreSettings& store) {
         if (name == "swapdb") return parse_integer(words[1]) == store.db || parse_integer(words[2]) == store.db;
-        if (name == "move") return parse_integer(words[2]) == store.db && words[1].starts_with(store.prefix);
-        if (name == "copy") return target_of_copy(db, words) == store.db && words[2].starts_with(store.prefix);
+        if (name == "move") return parse_integer(words[2]) == store.db && is_reserved_by(store, words[1]);
+        if (name == "copy") return target_of_copy(db, words) == store.db && is_reserved_by(store, words[2]);
         return (name == "sort" || name == "sort_ro") && db == store.db && may_sort_read(words, store.prefix);
     };
     const auto found = std::ranges::find_if(stores_, reaches, &Store::settings);
@@ -54,20 +76,34 @@ Status BackedKeys::each(int db, const Call& call, absl::FunctionRef<void(Store&,
     if (name.starts_with("object|") || name.starts_with("memory|")) return {};  // they describe the cache
     static_cast<void>(command.find_keys(call.words, keys_));
     const std::span<const KeyPosition> keys = name == "copy" ? keys_.all().first(1) : keys_.all();
-    const auto store_at = [&](const KeyPosition& key) {
-        return has(key.use, Use::not_key) ? nullptr : store_of(db, call.words[key.index]);
-    };
-    const bool invalidates = name == "del" || name == "unlink";
-    // The commands of a script are checked one by one.
+    uses_.clear();
+    through_ = nullptr;
     for (const KeyPosition& key : keys) {
-        if (invalidates || has(key.use, Use::ro) || command.spec().group == Group::scripting) continue;
-        if (const Store* const store = store_at(key)) return not_allowed(*store);
+        KEEL_TRY(add_use(db, call, key));
     }
-    for (const KeyPosition& key : keys) {
-        if (Store* const store = store_at(key))
-            visit(*store, call.words[key.index], invalidates ? Access::invalidate : Access::read);
-    }
+    for (const KeyUse& use : uses_) visit(*use.store, use.key, use.access);
     return {};
+}
+
+Store* BackedKeys::store_of_marker(int db, Bytes name) const {
+    const std::optional<Bytes> key = key_of_marker(name);
+    Store* const store = key ? store_of(db, *key) : nullptr;
+    return store != nullptr && store->writes ? store : nullptr;
+}
+
+// A client that could write a marker could delete any row, regardless of its ACL key patterns.
+Status BackedKeys::add_use(int db, const Call& call, const KeyPosition& position) {
+    const Bytes name = call.words[position.index];
+    Store* const marked = store_of_marker(db, name);
+    Store* const store = marked != nullptr ? marked : store_of(db, name);
+    if (store == nullptr || has(position.use, Use::not_key)) return {};
+    const std::optional<Access> access = access_of(*store, call, position);
+    if (!access || (is_write(*access) && name.starts_with(kMarkerPrefix))) return not_allowed(*store);
+    if (marked != nullptr && *access != Access::migrate) return {};
+    uses_.push_back({store, marked != nullptr ? key_of_marker(name).value_or(name) : name, *access});
+    if (!is_write(*access) || store->settings.mode != StoreMode::write_through) return {};
+    const Store* const earlier = std::exchange(through_, store);
+    return earlier == nullptr || earlier == store ? Status{} : Status{kTwoWriteThroughStores};
 }
 
 }  // namespace keel::stores

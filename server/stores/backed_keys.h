@@ -7,7 +7,8 @@
 
 namespace keel::stores {
 
-enum class Access : std::uint8_t { read, invalidate };
+// Two databases cannot commit together.
+inline constexpr ErrorText kTwoWriteThroughStores{"ERR a request may write to only one write-through store"};
 
 class BackedKeys {
   public:
@@ -20,14 +21,24 @@ class BackedKeys {
         }
         return nullptr;
     }
-    // Fails, before any visit, if the command would change a backed key or read one without naming it.
+    // Fails, before any visit, if the command would change a backed key in a way that its store does not allow,
+    // or read one without naming it.
     Status each(int db, const Call& call, absl::FunctionRef<void(Store&, Bytes key, Access)> visit);
 
   private:
+    struct KeyUse {
+        Store* store;
+        Bytes key;
+        Access access;
+    };
+    Status add_use(int db, const Call& call, const KeyPosition& position);
+    [[nodiscard]] Store* store_of_marker(int db, Bytes name) const;
     [[nodiscard]] const Store* reached_indirectly(int db, const Call& call) const;
 
     StoreList& stores_;
     KeyList keys_;
+    std::vector<KeyUse> uses_;
+    const Store* through_ = nullptr;  // the write-through store that the command writes to
 };
 
 }  // namespace keel::stores

@@ -3,34 +3,60 @@
 
 #include <algorithm>
 
+#include "conf/settings/aof.h"
+#include "conf/settings/cluster.h"
 #include "conf/settings/process.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
+#include "server/stores/delete_marker.h"
 
 namespace keel {
 
 namespace {
 
 void report_breaker(stores::Store& store) {
-    const bool is_down = store.loads.is_breaker_open();
+    const bool is_down = store.is_down();
     if (std::exchange(store.is_reported_down, is_down) == is_down) return;
     if (!is_down) return log_notice("Backing store '{}' answers again", store.settings.name);
+    if (!store.loads.is_breaker_open()) {
+        return log_warning("Backing store '{}' cannot save: {}. Check keel-store and the database", store.settings.name,
+                           user_data(store.writes->writer.last_failure()));
+    }
     log_warning("Backing store '{}' is down: {}. Misses get STOREDOWN at once. Check keel-store and the database",
                 store.settings.name, user_data(store.loads.last_failure()));
 }
 
+bool has_keys_in_slots(const Database& db, const SlotFilter& slots) {
+    for (std::uint16_t slot = 0; slot < kSlotCount; ++slot) {
+        if (slots[slot] && db.slot_size(slot) != 0) return true;
+    }
+    return false;
+}
+
 }  // namespace
 
-BackingStores::BackingStores(stores::Dependencies dependencies) : deps(std::move(dependencies)), gate_(deps, stores_) {
-    for (const StoreSettings& store : deps.settings.stores.all) stores_.emplace_back(deps, store, last_job_);
+BackingStores::BackingStores(stores::Dependencies dependencies)
+    : deps(std::move(dependencies)),
+      slots_(deps),
+      gate_(deps, stores_),
+      guard_(deps, stores_, gate_),
+      drains_(stores_, slots_) {
+    for (const StoreSettings& store : deps.settings.stores.all) {
+        stores_.emplace_back(deps, slots_, store, last_job_);
+        if (!store.is_writable()) continue;
+        deps.keyspace.pinned.add(store.db, store.prefix);
+        deps.keyspace.pinned.add(store.db, stores::kMarkerPrefix);
+    }
 }
 
 Status BackingStores::check_settings(const SettingsView& settings) {
     for (const StoreSettings& store : settings.stores.all) {
-        if (settings.cluster_enabled) return Error{"backing-store is not supported in cluster mode"};
-        if (store.db >= settings.process.databases) {
-            return Error{fmt::format("Backing store '{}' names db {}, but `databases` is {}", store.name, store.db,
-                                     settings.process.databases)};
+        if (store.mode == StoreMode::write_behind && !settings.aof.enabled)
+            return Error{fmt::format("Backing store '{}' is write-behind, which needs `appendonly yes`", store.name)};
+        const int databases = settings.cluster_enabled ? settings.cluster.databases : settings.process.databases;
+        if (store.db >= databases) {
+            return Error{fmt::format("Backing store '{}' names db {}, but `{}` is {}", store.name, store.db,
+                                     settings.cluster_enabled ? "cluster-databases" : "databases", databases)};
         }
     }
     return {};
@@ -43,28 +69,79 @@ void BackingStores::on_role_change() {
         store.invalidate_all();
         if (was_serving_) continue;
         store.cache.stop_sweep();
+        if (store.writes && deps.role.is_replica) store.writes->lifecycle.stop();
         store.loads.fail_all(store.loads.down_error("the server is no longer a primary"));
         store.loads.close_breaker();
         store.is_reported_down = false;
     }
 }
 
+// Another shard may have changed the rows of a slot, and an invalidation does not reach keys that are being imported.
+void BackingStores::follow_slots() {
+    have_slots_changed_ = false;
+    const stores::SlotStates::Changes changes = slots_.take_changes();
+    if (!changes.has_regained || !is_serving()) return;
+    for (stores::Store& store : stores_) {
+        store.loads.invalidate_all();
+        store.cache.forget_all_absent();
+        if (!has_keys_in_slots(deps.keyspace.db(store.settings.db), changes.acquired)) continue;
+        store.invalidate_all();
+        if (store.writes) store.writes->lifecycle.scan_again();
+    }
+}
+
+// Without the fence, the request waits for it here, because a deposed primary of this shard can still write the row.
+bool BackingStores::counts_as_present(int db, Bytes key) {
+    const stores::Store* const store = stores::BackedKeys{all()}.store_of(db, key);
+    return store != nullptr && (store->lacks_fence() || store->cache.state_of(key) == stores::KeyState::pending);
+}
+
+Result<bool> BackingStores::drain(std::uint64_t migration, const SlotFilter& slots) {
+    follow_role();
+    return drains_.poll(migration, slots, deps.clock.steady_us());
+}
+
+void BackingStores::end_drain(std::uint64_t migration) {
+    drains_.end(migration);
+    gate_.note_progress();
+}
+
 void BackingStores::settle() {
     settled_us_ = deps.clock.steady_us();
-    bool has_job = false;
     for (stores::Store& store : all()) {
         store.loads.tick(settled_us_, deps.pause.active());
+        if (store.writes && is_serving()) store.writes->writer.tick(settled_us_, deps.pause.active());
         report_breaker(store);
-        has_job = has_job || store.loads.has_job(settled_us_);
     }
-    if (has_job) deps.waiters.check(WaitReason::store_job);
-    gate_.work();
+    resume_clients();
+    if (std::ranges::any_of(stores_, [this](const stores::Store& store) { return store.has_job(settled_us_); }))
+        deps.waiters.check(WaitReason::store_job);
+    for (stores::Store& store : stores_) store.has_untaken_write = store.has_write_job(settled_us_);
+}
+
+std::uint64_t BackingStores::progress() const {
+    std::uint64_t sum = 0;
+    for (const stores::Store& store : stores_) sum += store.writes ? store.writes->writer.progress() : 0;
+    return sum;
+}
+
+void BackingStores::resume_clients() {
+    if (const std::uint64_t now = progress(); std::exchange(seen_progress_, now) != now) {
+        deps.held_replies.release_saved();
+        deps.waiters.check(WaitReason::store_sync);
+        gate_.note_progress();
+    }
+    for (stores::Store& store : stores_) {
+        if (store.writes && !deps.waiters.any(WaitReason::store_sync)) store.writes->writer.end_syncs();
+    }
+    gate_.work(settled_us_);
 }
 
 bool BackingStores::work() {
     for (stores::Store& store : all()) {
         store.cache.run_timers(settled_us_);
-        if (store.cache.is_sweeping() && may_sweep()) store.cache.sweep();
+        if (store.cache.is_sweeping() && may_write()) store.cache.sweep();
+        if (store.writes && may_write()) store.writes->lifecycle.work(settled_us_);
     }
     if (deps.effects.empty()) return false;
     deps.executor.drain_effects();
@@ -72,12 +149,16 @@ bool BackingStores::work() {
 }
 
 std::int64_t BackingStores::next_work_us(std::int64_t now_us) const {
-    std::int64_t next_us = kNeverUs;
+    std::int64_t next_us = progress() != seen_progress_ ? now_us : gate_.next_work_us();
     for (const stores::Store& store : stores_) {
-        if (store.cache.is_sweeping() && may_sweep()) return now_us;
+        if (store.cache.is_sweeping() && may_write()) return now_us;
         next_us = std::min({next_us, store.loads.next_tick_us(), store.cache.next_timer_us()});
         // A job that was due in settle() waits for a connector to ask.
         if (!store.loads.has_job(settled_us_)) next_us = std::min(next_us, store.loads.next_job_us());
+        if (!store.writes || !is_serving()) continue;
+        const stores::StoreWriter& writer = store.writes->writer;
+        next_us = std::min({next_us, writer.next_tick_us(), store.has_untaken_write ? kNeverUs : writer.next_job_us(),
+                            may_write() ? store.writes->lifecycle.next_work_us(now_us) : kNeverUs});
     }
     return std::max(next_us, now_us);
 }
@@ -86,6 +167,7 @@ void BackingStores::on_disconnect(const Session& session) {
     for (stores::Store& store : stores_) {
         if (store.connectors.erase(session.id) == 0) continue;
         store.loads.on_connector_lost(session.id);
+        if (store.writes) store.writes->writer.on_connector_lost(session.id, deps.clock.steady_us());
         settled_us_ = -1;  // its jobs are due
     }
 }
@@ -94,6 +176,7 @@ void BackingStores::reset_counters() {
     for (stores::Store& store : stores_) {
         store.counters = {};
         store.loads.counters = {};
+        if (store.writes) store.writes->writer.counters = {};
     }
 }
 

@@ -3,11 +3,13 @@
 // All backing stores of the server, and their background work. It exists only if one is configured.
 #pragma once
 
-#include "server/stores/store_gate.h"
+#include "server/core/backed_slots.h"
+#include "server/stores/command_guard.h"
+#include "server/stores/slot_drains.h"
 
 namespace keel {
 
-class BackingStores {
+class BackingStores final : public BackedSlots {
   public:
     explicit BackingStores(stores::Dependencies dependencies);
     static Status check_settings(const SettingsView& settings);
@@ -15,6 +17,10 @@ class BackingStores {
     [[nodiscard]] stores::StoreGate& gate() {
         follow_role();
         return gate_;
+    }
+    [[nodiscard]] stores::CommandGuard& guard() {
+        follow_role();
+        return guard_;
     }
     [[nodiscard]] stores::StoreList& all() {
         follow_role();
@@ -32,22 +38,39 @@ class BackingStores {
     void on_disconnect(const Session& session);
     void reset_counters();
 
+    // ---- BackedSlots
+
+    void on_slots_changed() override { have_slots_changed_ = true; }
+    [[nodiscard]] bool counts_as_present(int db, Bytes key) override;
+    [[nodiscard]] Result<bool> drain(std::uint64_t migration, const SlotFilter& slots) override;
+    void end_drain(std::uint64_t migration) override;
+
     const stores::Dependencies deps;
 
   private:
     [[nodiscard]] bool is_serving() const { return !deps.role.is_replica && !deps.loading.active(); }
-    [[nodiscard]] bool may_sweep() const {
+    [[nodiscard]] bool may_write() const {
         return is_serving() && !deps.pause.active() && !deps.keyspace.views.is_buffer_full;
     }
     void follow_role() {
         if (was_serving_ != is_serving()) [[unlikely]]
             on_role_change();
+        if (have_slots_changed_) [[unlikely]]
+            follow_slots();
     }
     void on_role_change();
+    void follow_slots();
+    void resume_clients();
+    [[nodiscard]] std::uint64_t progress() const;
 
     std::uint64_t last_job_ = 0;
+    stores::SlotStates slots_;
     stores::StoreList stores_;
     stores::StoreGate gate_;
+    stores::CommandGuard guard_;
+    stores::SlotDrains drains_;
+    std::uint64_t seen_progress_ = 0;
+    bool have_slots_changed_ = false;
     bool was_serving_ = false;
     std::int64_t settled_us_ = 0;
 };

@@ -13,6 +13,16 @@
 #include "server/core/waiters.h"
 #include "server/session/pause.h"
 
+namespace keel {
+class AppendLog;
+class CommandStream;
+class MigrationQuorum;
+class Replicator;
+namespace cluster {
+class ThisNode;
+}
+}  // namespace keel
+
 namespace keel::stores {
 
 struct Dependencies {
@@ -27,6 +37,12 @@ struct Dependencies {
     const Role& role;
     const Loading& loading;
     const Pause& pause;
+    HeldReplies& held_replies;
+    CommandStream& stream;
+    AppendLog& append_log;
+    Replicator& replicator;
+    MigrationQuorum& quorum;
+    cluster::ThisNode* cluster;  // null in the other modes
     // Fails as a client's SET would: OOM, MISCONF, NOREPLICAS.
     std::function<Status()> admit_write;
 };

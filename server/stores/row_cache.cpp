@@ -12,6 +12,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
+#include "server/stores/delete_marker.h"
 
 namespace keel::stores {
 
@@ -39,21 +40,27 @@ bool have_same_content(const ValueRef& a, const ValueRef& b, std::uint64_t salt)
 
 }  // namespace
 
-RowCache::State RowCache::state_of(const Key& key) const {
+KeyState RowCache::state_of(const Key& key) const {
     const Entry* const entry = db().expected.find(db().table(), key.text, key.hash);
-    if (entry == nullptr) return absent_.contains(key.text) ? State::absent : State::missing;
-    if (!entry->has_deadline()) return State::fresh;
-    if (entry->deadline() <= stale_from_now()) return entry->due(deps_.keyspace.now()) ? State::missing : State::stale;
+    if (entry == nullptr) {
+        if (absent_.contains(key.text)) return KeyState::absent;
+        return settings_.is_writable() && is_in_memory(Key{marker_of(key.text)}) ? KeyState::pending
+                                                                                 : KeyState::missing;
+    }
+    if (!entry->has_deadline()) return settings_.is_writable() ? KeyState::pending : KeyState::fresh;
+    if (entry->deadline() <= stale_from_now())
+        return entry->due(deps_.keyspace.now()) ? KeyState::missing : KeyState::stale;
     if (!is_sweeping_ || loaded_in_sweep_.contains(key.text)) [[likely]]
-        return State::fresh;
-    return settings_.stale_s == 0 ? State::missing : State::stale;
+        return KeyState::fresh;
+    return settings_.stale_s == 0 ? KeyState::missing : KeyState::stale;
 }
 
 // A stale value may be cached until the next whole second.
 void RowCache::note_tracked_read(const Key& key) {
     const Entry* const entry = settings_.stale_s == 0 ? nullptr : db().table().find(key.text, key.hash);
-    if (entry == nullptr || !entry->has_deadline()) return;
+    if (entry == nullptr || (!entry->has_deadline() && !settings_.is_writable())) return;
     const UnixMs now = deps_.keyspace.now();
+    if (!entry->has_deadline()) return timers_.add(key.text, (now / 1000 + settings_.fresh_s) * 1000);
     const UnixMs stale_at = entry->deadline() - UnixMs{settings_.stale_s} * 1000;
     timers_.add(key.text, stale_at > now ? stale_at : (now / 1000 + 1) * 1000);
 }
@@ -96,6 +103,19 @@ void RowCache::replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline)
     effects.replicate_as(settings_.db, {"PEXPIREAT", key, at});
 }
 
+// The value stays, so WATCH and client-side caches are not affected.
+bool RowCache::make_fresh(Bytes key) {
+    const Key name{key};
+    Entry* const entry = find_to_change(name);
+    if (entry == nullptr) return false;
+    const UnixMs deadline = stale_from_now() + UnixMs{settings_.fresh_s} * 1000;
+    db().set_deadline(name, entry, deadline);
+    deps_.effects.count(1);
+    deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});
+    if (is_sweeping_) loaded_in_sweep_.emplace(key);
+    return true;
+}
+
 void RowCache::put_absent(Bytes key) {
     drop(key);
     absent_.add(key, deps_.clock.steady_us() + std::int64_t{settings_.absent_s} * 1'000'000);
@@ -104,7 +124,7 @@ void RowCache::put_absent(Bytes key) {
 bool RowCache::drop(Bytes key) {
     const Key name{key};
     const Entry* const entry = db().table().find(name.text, name.hash);
-    if (entry == nullptr || !entry->has_deadline()) return false;
+    if (entry == nullptr || !entry->has_deadline() || db().is_hidden(key)) return false;
     db().erase(name, entry, true);
     deps_.effects.changed(settings_.db, key, events::kDel);
     deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
@@ -168,7 +188,7 @@ void RowCache::sweep() {
 void RowCache::make_stale(Bytes key) {
     const Key name{key};
     Entry* const entry = find_to_change(name);
-    if (entry == nullptr) return;
+    if (entry == nullptr || db().is_hidden(key)) return;
     if (entry->has_deadline()) {
         const UnixMs deadline = stale_from_now();
         if (entry->deadline() <= deadline) return;
@@ -177,7 +197,7 @@ void RowCache::make_stale(Bytes key) {
         db().set_deadline(name, entry, deadline);
         deps_.effects.changed(settings_.db, key, events::kExpire);
         deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});
-    } else if (!std::exchange(has_warned_, true)) {
+    } else if (!settings_.is_writable() && !std::exchange(has_warned_, true)) {
         log_warning(
             "The prefix of backing store '{}' has keys without a TTL, such as {}. They hide the rows of the "
             "database until you delete them",

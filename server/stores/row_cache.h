@@ -7,7 +7,8 @@
 // To make all keys stale, a sweep cuts their TTLs, which also tells replicas and client-side caches. Until it ends, only
 // the keys that were loaded since it began are fresh. This compares no clocks, so it also holds after a failover.
 //
-// Invariant: a key without a TTL was not loaded by a store, and is never replaced or dropped here.
+// Invariant: a key without a TTL is pending (pending_rows.h) or older than the store, and is never replaced or dropped
+// here. Nor is a key that a slot migration is importing.
 #pragma once
 
 #include <set>
@@ -16,6 +17,7 @@
 
 #include "conf/settings/stores.h"
 #include "server/stores/absent_keys.h"
+#include "server/stores/access_rule.h"
 #include "server/stores/dependencies.h"
 #include "server/stores/freshness_timers.h"
 
@@ -25,8 +27,8 @@ class RowCache {
   public:
     RowCache(const Dependencies& deps, const StoreSettings& settings) : deps_(deps), settings_(settings) {}
 
-    enum class State : std::uint8_t { fresh, absent, stale, missing };
-    [[nodiscard]] State state_of(const Key& key) const;
+    [[nodiscard]] KeyState state_of(const Key& key) const;
+    [[nodiscard]] bool is_in_memory(const Key& key) const { return db().peek(key) != nullptr; }
     // A client with a cache of its own reads the key.
     void note_tracked_read(const Key& key);
 
@@ -38,6 +40,10 @@ class RowCache {
     // Returns true if a value was dropped.
     bool drop(Bytes key);
     void forget_absent(Bytes key);
+    void forget_all_absent() { absent_.expire_all(); }
+    void note_pending(Bytes key) { absent_.remove(key); }
+    // A pending key has been saved. Returns false if it has no value.
+    bool make_fresh(Bytes key);
     void make_all_stale();
     void stop_sweep();
 

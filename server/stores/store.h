@@ -8,32 +8,60 @@
 
 #include "server/stores/load_queue.h"
 #include "server/stores/row_cache.h"
+#include "server/stores/writer_lifecycle.h"
 
 namespace keel::stores {
 
+struct Store;
+
+// The parts that only write-through and write-behind have.
+struct Writes {
+    Writes(const Dependencies& deps, Store& store, std::uint64_t& last_job);
+
+    PendingRows rows;
+    StoreWriter writer;
+    WriterLifecycle lifecycle;
+};
+
 struct Store {
-    Store(const Dependencies& deps, StoreSettings configured, std::uint64_t& last_job)
-        : settings(std::move(configured)),
-          cache(deps, settings),
-          loads(settings.name, std::int64_t{settings.timeout_ms} * 1000, deps.random, last_job) {}
+    Store(const Dependencies& dependencies, const SlotStates& slot_states, StoreSettings configured,
+          std::uint64_t& last_job);
 
     // All that an invalidation does, except dropping the value.
-    void forget(Bytes key) {
-        ++counters.invalidations;
-        loads.invalidate(key);
-        cache.forget_absent(key);
-    }
-    void invalidate_all() {
-        loads.invalidate_all();
-        cache.make_all_stale();
-    }
+    void forget(Bytes key);
+    void invalidate_all();
 
+    // Unlike RowCache::state_of(), nothing is current on a primary that lacks the fence.
+    [[nodiscard]] KeyState state_for(Bytes key, Access access) const;
+    [[nodiscard]] Step step_for(Bytes key, KeyState state, Access access) const {
+        return next_step(settings.mode, writes && writes->writer.has_fence(), slots.of(key), state, access);
+    }
+    Status check_on_replica(KeyState state, Access access);
+    [[nodiscard]] Error miss_error(bool is_replica) const;
+    // For a step other than `run` and `load`.
+    [[nodiscard]] Error wait_error(Step step) const;
+
+    [[nodiscard]] bool lacks_fence() const { return writes && !writes->writer.has_fence() && !deps.role.is_replica; }
+    [[nodiscard]] bool is_fenced() const { return writes && writes->writer.fence().phase() == Fence::Phase::refused; }
+    [[nodiscard]] bool is_down() const {
+        return loads.is_breaker_open() || (writes && writes->writer.is_breaker_open());
+    }
+    [[nodiscard]] bool has_write_job(std::int64_t now_us) const {
+        return writes && !deps.loading.active() && writes->writer.has_job(now_us);
+    }
+    [[nodiscard]] bool has_job(std::int64_t now_us) const { return loads.has_job(now_us) || has_write_job(now_us); }
+
+    const Dependencies& deps;
+    const SlotStates& slots;
     const StoreSettings settings;  // a copy, because CONFIG SET replaces all settings
     RowCache cache;
     LoadQueue loads;
-    std::set<std::uint64_t> connectors;  // the sessions that have asked for jobs
+    const std::unique_ptr<Writes> writes;  // null under read-through
+    std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
     bool is_reported_down = false;
-    bool serves_stale = false;  // to the running request, for which a load has failed
+    bool has_untaken_write = false;  // a job of the writer is due, and no connector waits
+    bool serves_stale = false;       // to the running request, for which a load has failed
+    bool admits_writes = false;      // of the running request, which has passed the limit on pending keys
     struct Counters {
         std::uint64_t hits = 0;
         std::uint64_t absent_hits = 0;

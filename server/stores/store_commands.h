@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// STORE: the connector protocol (docs/reference/connector-protocol.md), and invalidation.
+// STORE: the connector protocol (docs/reference/connector-protocol.md), invalidation, and pending writes.
 #pragma once
 
 #include <memory>
@@ -23,9 +23,17 @@ class StoreCommands {
     Status next(Context& cx);
     Status done(Context& cx);
     Status invalidate(Context& cx);
+    // In write_commands.cpp
+    Status sync(Context& cx);
+    Status failed(Context& cx);
+    Status retry(Context& cx);
+    Status discard(Context& cx);
+    Status takeover(Context& cx);
 
   private:
     Result<stores::Store*> find(Bytes name) const;
+    Result<stores::Store*> find_writable(Bytes name) const;
+    static Result<std::span<const Bytes>> remaining_keys(Context& cx, const stores::Store& store);
 
     const std::unique_ptr<BackingStores>& stores_;  // null without a store
 };

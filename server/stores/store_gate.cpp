@@ -1,27 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/stores/store_gate.h"
-#include "protocol/resp/errors.h"
-
-#include <fmt/core.h>
 
 #include <algorithm>
 
+#include "protocol/resp/errors.h"
 #include "server/core/request_calls.h"
+#include "server/stores/delete_marker.h"
 
 namespace keel::stores {
 
 namespace {
 
-using State = RowCache::State;
 constexpr unsigned kMaxRounds = 4;  // for a request whose keys do not fit in the cache together
-
-bool is_current(State state) { return state == State::fresh || state == State::absent; }
-
-Error miss_error(const Store& store, bool is_replica) {
-    return Error{fmt::format("STOREMISS the key is not loaded from backing store '{}'. {}", store.settings.name,
-                             is_replica ? "Read it from the primary"
-                                        : "Declare it as a key of the script, and do not delete it before reading it")};
-}
 
 }  // namespace
 
@@ -31,25 +21,28 @@ bool StoreGate::admits_at_once(const Session& session, const Call& call) {
         return false;
     const Key key{call.words[call.first_key_at], call.first_key_hash};
     Store* const store = keys_.store_of(session.db_index, key.text);
-    if (store == nullptr) return true;
+    if (store == nullptr) return !key.text.starts_with(kMarkerPrefix);
     if (!command.is(Flag::readonly) || (!waits_.empty() && waits_.contains(session.id))) return false;
     deps_.keyspace.db(session.db_index).expected.set(call.entry, call.entry_version);
-    if (store->cache.state_of(key) != State::fresh) return false;
+    const KeyState state = store->cache.state_of(key);
+    const bool is_behind = store->settings.mode == StoreMode::write_behind;
+    if ((state != KeyState::fresh && (state != KeyState::pending || !is_behind)) || store->lacks_fence()) return false;
     ++store->counters.hits;
     return true;
 }
 
 Result<Ran> StoreGate::admit(Session& session, const Call& call) {
-    reads_.clear();
+    needs_.clear();
     Status status;
     each_call_of(session, call, deps_.keyspace.count(), [&](int db, const Call& one) {
         if (!status) return;
         status = keys_.each(db, one, [this](Store& store, Bytes key, Access access) {
-            if (access == Access::read) reads_.push_back({&store, key, store.cache.state_of(key)});
+            if (access != Access::invalidate) needs_.push_back({&store, key, access, store.state_for(key, access)});
         });
     });
-    for (const Read& read : reads_) {
-        if (status && !is_current(read.state)) status = prepare(session, read);
+    if (status) status = check_writes();
+    for (const Need& need : needs_) {
+        if (status) status = prepare(session, need);
     }
     if (status && is_loading_for(session)) {
         begin_round(waits_.at(session.id));
@@ -61,27 +54,43 @@ Result<Ran> StoreGate::admit(Session& session, const Call& call) {
     return std::move(status).error();
 }
 
+Status StoreGate::check_writes() const {
+    const Store* through = nullptr;
+    for (const Need& need : needs_) {
+        if (!is_write(need.access)) continue;
+        if (need.store->settings.mode == StoreMode::write_through) {
+            if (through != nullptr && through != need.store) return kTwoWriteThroughStores;
+            through = need.store;
+        }
+        if (need.state == KeyState::pending || need.store->lacks_fence()) continue;
+        KEEL_TRY(need.store->writes->writer.check_capacity());
+    }
+    return {};
+}
+
 // Forgets the loads of later requests. Those that still follow look ahead again.
 void StoreGate::begin_round(Wait& wait) const {
-    ++wait.rounds;
+    if (std::ranges::any_of(wait.awaited, [this](const auto& load) { return load != progress_; })) ++wait.rounds;
     auto earlier = std::exchange(wait.loads, {});
-    for (const Read& read : reads_) wait.loads.insert(earlier.extract({read.store, std::string{read.key}}));
+    for (const Need& need : needs_) wait.loads.insert(earlier.extract({need.store, std::string{need.key}}));
 }
 
 void StoreGate::end_request(const Session& session, bool runs) {
     const auto wait = waits_.find(session.id);
-    for (Store& store : stores_) store.serves_stale = false;
-    is_tracked_ = static_cast<bool>(session.tracker);
-    for (const Read& read : reads_) {
+    for (Store& store : stores_) store.serves_stale = store.admits_writes = false;
+    for (const Need& need : needs_) {
         const bool was_miss =
-            wait != waits_.end() && wait->second.loads.erase({read.store, std::string{read.key}}) != 0;
-        if (runs && is_tracked_) read.store->cache.note_tracked_read(read.key);
-        Store::Counters& counters = read.store->counters;
-        if (runs && read.state == State::stale) {
-            read.store->serves_stale = true;
+            wait != waits_.end() && wait->second.loads.erase({need.store, std::string{need.key}}) != 0;
+        if (!runs) continue;
+        if (session.tracker) need.store->cache.note_tracked_read(need.key);
+        if (is_write(need.access) && need.state != KeyState::pending) need.store->admits_writes = true;
+        if (need.access == Access::overwrite || need.access == Access::migrate) continue;
+        Store::Counters& counters = need.store->counters;
+        if (need.state == KeyState::stale || need.store->lacks_fence()) {
+            need.store->serves_stale = true;
             ++counters.stale_reads;
-        } else if (runs && !was_miss) {
-            ++(read.state == State::absent ? counters.absent_hits : counters.hits);
+        } else if (!was_miss) {
+            ++(need.state == KeyState::absent ? counters.absent_hits : counters.hits);
         }
     }
     if (wait == waits_.end()) return;
@@ -91,30 +100,55 @@ void StoreGate::end_request(const Session& session, bool runs) {
     if (wait->second.loads.empty()) waits_.erase(wait);
 }
 
-Status StoreGate::prepare(const Session& session, const Read& read) {
-    if (deps_.loading.active()) return errors::kLoading;  // WATCH
-    if (deps_.role.is_replica || session.deny_blocking) {
-        ++read.store->counters.misses;
-        return miss_error(*read.store, true);
+Status StoreGate::prepare(const Session& session, const Need& need) {
+    Store& store = *need.store;
+    const Step step = store.step_for(need.key, need.state, need.access);
+    if (step != Step::run && deps_.loading.active()) return errors::kLoading;  // WATCH
+    if (deps_.role.is_replica) return store.check_on_replica(need.state, need.access);
+    if (step == Step::run) return {};
+    if (session.deny_blocking) return store.miss_error(true);
+    Status status = step == Step::load ? load(session, need) : await_progress(session, need, step);
+    const bool may_be_stale = step == Step::load || (step == Step::await_fence && !store.is_fenced());
+    if (may_be_stale && may_run_stale(store.settings.mode, need.state, need.access)) return {};
+    return status;
+}
+
+StoreGate::Wait& StoreGate::wait_of(const Session& session, std::int64_t now_us) {
+    Wait& wait = waits_[session.id];
+    if (wait.started_us == 0) wait.started_us = now_us;
+    return wait;
+}
+
+Status StoreGate::await_progress(const Session& session, const Need& need, Step step) {
+    constexpr std::int64_t kSlackUs = 10'000;  // each timeout resumes all of these clients, so they expire in groups
+    Store& store = *need.store;
+    StoreWriter& writer = store.writes->writer;
+    writer.want_fence();
+    if (step == Step::await_save) {
+        KEEL_TRY(writer.expedite(need.key));
     }
-    Status loaded = load(session, read);
-    if (read.state == State::stale) return {};
-    return loaded;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    Wait& wait = wait_of(session, now_us);
+    const std::int64_t deadline_us = wait.started_us + std::int64_t{store.settings.timeout_ms} * 1000;
+    if (now_us >= deadline_us || writer.is_breaker_open() || store.is_fenced()) return store.wait_error(step);
+    if (!progress_) progress_ = std::make_shared<KeyLoad>();
+    wait.awaited.push_back(progress_);
+    next_timeout_us_ = std::min(next_timeout_us_, deadline_us + kSlackUs);
+    return {};
 }
 
 // Adds the key's load to what the client awaits, unless that has failed.
-Status StoreGate::load(const Session& session, const Read& read) {
-    Store& store = *read.store;
+Status StoreGate::load(const Session& session, const Need& need) {
+    Store& store = *need.store;
     const std::int64_t now_us = deps_.clock.steady_us();
-    Wait& wait = waits_[session.id];
-    if (wait.started_us == 0) wait.started_us = now_us;
-    std::shared_ptr<const KeyLoad>& held = wait.loads[{&store, std::string{read.key}}];
+    Wait& wait = wait_of(session, now_us);
+    std::shared_ptr<const KeyLoad>& held = wait.loads[{&store, std::string{need.key}}];
     if (!held) ++store.counters.misses;
     if (!held || (held->is_done && held->status)) {
         if (held &&
             (wait.rounds >= kMaxRounds || now_us - wait.started_us >= std::int64_t{store.settings.timeout_ms} * 1000))
             return store.loads.down_error("the keys were evicted or invalidated before the request could run");
-        held = store.loads.request(read.key, now_us);
+        held = store.loads.request(need.key, now_us);
     }
     if (!held->is_done) wait.awaited.push_back(held);
     return held->status;
@@ -127,45 +161,35 @@ bool StoreGate::is_loading_for(const Session& session) const {
 
 void StoreGate::look_ahead(const Session& session, const Call& call) {
     static_cast<void>(keys_.each(session.db_index, call, [&](Store& store, Bytes key, Access access) {
-        const State state = store.cache.state_of(key);
-        if (access == Access::read && !is_current(state)) static_cast<void>(load(session, {&store, key, state}));
+        const KeyState state = store.state_for(key, access);
+        if (store.step_for(key, state, access) == Step::load && may_cache(store.slots.of(key), state, false))
+            static_cast<void>(load(session, {&store, key, access, state}));
     }));
 }
 
-Status StoreGate::before_command(const Session& session, const Call& call, bool is_nested) {
-    if (!is_nested) end_request(session, true);
-    const int db = session.db_index;
-    const Bytes name = call.command->name();
-    for (Store& store : stores_) {
-        if (name == "flushall" || (name == "flushdb" && db == store.settings.db)) store.invalidate_all();
-    }
-    if (!is_nested && !call.command->is(Flag::write)) return {};
-    if (call.command->spec().group == Group::scripting) return {};
-    Status status;
-    KEEL_TRY(keys_.each(db, call, [&](Store& store, Bytes key, Access access) {
-        if (access == Access::invalidate) return store.forget(key);
-        if (is_tracked_) store.cache.note_tracked_read(key);
-        const State state = store.cache.state_of(key);
-        if (is_current(state) || (state == State::stale && (store.serves_stale || store.loads.is_breaker_open())))
-            return;
-        ++store.counters.misses;
-        if (!deps_.role.is_replica) store.loads.request(key, deps_.clock.steady_us());  // for the client's next attempt
-        status = miss_error(store, deps_.role.is_replica);
-    }));
-    return status;
+void StoreGate::note_progress() {
+    if (progress_) next_timeout_us_ = 0;
 }
 
-void StoreGate::work() {
+// Oldest first, since only one of the writers of a key continues under write-through.
+void StoreGate::work(std::int64_t now_us) {
     std::uint64_t ended_count = 0;
     for (const Store& store : stores_) ended_count += store.loads.ended_count();
-    if (std::exchange(seen_ended_count_, ended_count) == ended_count) return;
+    if (std::exchange(seen_ended_count_, ended_count) == ended_count && now_us < next_timeout_us_) return;
+    if (now_us >= next_timeout_us_) {
+        std::exchange(progress_, nullptr)->is_done = true;
+        next_timeout_us_ = kNeverUs;
+    }
+    std::vector<std::pair<std::int64_t, std::uint64_t>> resumed;
     for (auto& [id, wait] : waits_) {
         if (wait.awaited.empty()) continue;
         while (!wait.awaited.empty() && wait.awaited.back()->is_done) wait.awaited.pop_back();
         if (!wait.awaited.empty()) continue;
-        wait.resumed_us = deps_.clock.steady_us();
-        deps_.waiters.readmit(id);
+        wait.resumed_us = now_us;
+        resumed.emplace_back(wait.started_us, id);
     }
+    std::ranges::sort(resumed);
+    for (const auto& [started_us, id] : resumed) deps_.waiters.readmit(id);
 }
 
 void StoreGate::drop_unused() {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Key loading for backing stores. As in the tier's KeyGate, a request waits before it has changed anything, and then
+// Requests wait here for loads, saves and fences (access_rule.h). As in the tier's KeyGate, a request waits before it has changed anything, and then
 // passes all admission checks again. Here a load can fail without failing the request, which then reads a stale value.
 //
 // Invariants:
-//   1. A handler reads a backed key only if it is fresh, known to be absent, or stale after a failed load. So a failure is
+//   1. A handler reads a backed key only if it is fresh, pending, known to be absent, or stale after a failed load. So a failure is
 //      never answered with null.
 //   2. A request starts no load after its timeout, so it waits for at most twice that.
 #pragma once
@@ -20,17 +20,20 @@ class StoreGate {
   public:
     StoreGate(const Dependencies& deps, StoreList& stores) : deps_(deps), stores_(stores), keys_(stores) {}
 
-    // A shortcut for a simple command. If true, it runs without admit() and before_command().
+    // A shortcut for a simple command. If true, it runs without admit() and the CommandGuard.
     [[nodiscard]] bool admits_at_once(const Session& session, const Call& call);
     Result<Ran> admit(Session& session, const Call& call);
     [[nodiscard]] bool is_loading_for(const Session& session) const;
     // A later request of a client for which is_loading_for() holds.
     void look_ahead(const Session& session, const Call& call);
-    // Before each handler. `is_nested`: it has not just passed admit(), as in a transaction or a script.
-    Status before_command(const Session& session, const Call& call, bool is_nested);
+    // The request that admit() saw last is about to run, or is refused.
+    void end_request(const Session& session, bool runs);
 
-    // Resumes the clients whose loads have ended.
-    void work();
+    // A save, a fence or a slot handover may have ended.
+    void note_progress();
+    // Resumes the clients whose waits have ended.
+    void work(std::int64_t now_us);
+    [[nodiscard]] std::int64_t next_work_us() const { return next_timeout_us_; }
     // Forgets the loads of requests that never ran. Periodic.
     void drop_unused();
 
@@ -43,23 +46,27 @@ class StoreGate {
         std::int64_t resumed_us = 0;
         unsigned rounds = 0;
     };
-    struct Read {
+    struct Need {
         Store* store;
         Bytes key;
-        RowCache::State state;
+        Access access;
+        KeyState state;
     };
-    Status prepare(const Session& session, const Read& read);
-    Status load(const Session& session, const Read& read);
+    [[nodiscard]] Status check_writes() const;
+    Status prepare(const Session& session, const Need& need);
+    Status load(const Session& session, const Need& need);
+    Status await_progress(const Session& session, const Need& need, Step step);
+    Wait& wait_of(const Session& session, std::int64_t now_us);
     void begin_round(Wait& wait) const;
-    void end_request(const Session& session, bool runs);
 
     const Dependencies& deps_;
     StoreList& stores_;
     BackedKeys keys_;
-    std::vector<Read> reads_;                        // of the request that admit() saw last
+    std::vector<Need> needs_;                        // of the request that admit() saw last
     std::unordered_map<std::uint64_t, Wait> waits_;  // by session
     std::uint64_t seen_ended_count_ = 0;
-    bool is_tracked_ = false;  // the client of the running request has a cache of its own
+    std::shared_ptr<KeyLoad> progress_;        // shared by all that wait for something other than a load
+    std::int64_t next_timeout_us_ = kNeverUs;  // of those
 };
 
 }  // namespace keel::stores

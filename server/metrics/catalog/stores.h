@@ -31,6 +31,20 @@ inline constexpr Metric kStores[] = {
     series(MetricKind::counter, "keel_store_stale_reads_total", "store"),
     series(MetricKind::counter, "keel_store_errors_total", "store"),
     series(MetricKind::counter, "keel_store_invalidations_total", "store"),
+    describe("The rest is only for the write modes. `fence`: `held`, `acquiring`, `refused` (STOREFENCED) or `none`"),
+    series(MetricKind::gauge, "keel_store_fence_held", "store"),
+    series(MetricKind::gauge, "keel_store_fence_refused", "store"),
+    describe(
+        "`pending`: unsaved keys; `failed`: the rejected ones among them; `oldest_pending_ms`: the age of the first, "
+        "at most since the restart or promotion"),
+    series(MetricKind::gauge, "keel_store_pending_keys", "store"),
+    series(MetricKind::gauge, "keel_store_failed_keys", "store"),
+    series(MetricKind::gauge, "keel_store_oldest_pending_seconds", "store", kMilli),
+    describe("`saved`: rows written or deleted; `batches`: their transactions; `save_errors`: failed and rejected "
+             "batches, and failed fence checks"),
+    series(MetricKind::counter, "keel_store_saved_keys_total", "store"),
+    series(MetricKind::counter, "keel_store_batches_total", "store"),
+    series(MetricKind::counter, "keel_store_save_errors_total", "store"),
 };
 
 }  // namespace keel::catalog

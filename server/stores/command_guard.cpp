@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/command_guard.h"
+
+#include <fmt/core.h>
+
+namespace keel::stores {
+
+Status CommandGuard::run(Session& session, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler) {
+    // Other clients' requests run inside one that reloads the data.
+    if (!is_admitted || is_in_request_) return run_command(session.db_index, call, is_admitted, handler);
+    gate_.end_request(session, true);
+    is_tracked_ = static_cast<bool>(session.tracker);
+    const std::uint64_t reply_at = session.output_end();
+    is_in_request_ = true;
+    Status status = run_command(session.db_index, call, true, handler);
+    is_in_request_ = false;
+    if (through_ == nullptr) [[likely]]
+        return status;
+
+    static_cast<void>(std::exchange(through_, nullptr)->writer.end_request());
+    if (!status) session.reply.error(status.error());  // a script that failed after a write
+    if (session.output_end() > reply_at) session.unconfirmed.add_commit(reply_at, session.output_end(), commit_);
+    return {};
+}
+
+Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler) {
+    const Command& command = *call.command;
+    if (command.first_key() == 0) {
+        KEEL_TRY(check_administration(db, call));
+    }
+    bool writes = false;
+    const bool may_change = command.is(Flag::write) || command.is(Flag::may_replicate);
+    if ((may_change || !is_admitted) && command.spec().group != Group::scripting) {
+        Status checked;
+        KEEL_TRY(keys_.each(db, call, [&](Store& store, Bytes key, Access access) {
+            writes = writes || is_write(access);
+            if (access == Access::invalidate) return store.forget(key);
+            if (is_admitted) return;
+            if (Status one = check_nested(store, key, access); !one) checked = std::move(one);
+        }));
+        if (!checked) return checked;
+        if (command.name() == "migrate") drop_migrating_keys(db, call);
+    }
+    const std::size_t earlier_changes = deps_.effects.changes().size();
+    Status status = handler();
+    if (writes) record_writes(deps_.effects.changes().subspan(earlier_changes));
+    if (!deps_.effects.flushed_databases().empty()) {  // also DEBUG RELOAD and the like
+        for (Store& store : stores_) {
+            if (store.writes && command.is(Flag::admin)) store.writes->lifecycle.scan_again();
+        }
+    }
+    return status;
+}
+
+Status CommandGuard::check_administration(int db, const Call& call) {
+    const Bytes name = call.command->name();
+    const auto is_flushed = [&](const Store& store) {
+        return name == "flushall" || (name == "flushdb" && db == store.settings.db);
+    };
+    const bool starts_migration =
+        name == "cluster|setslot" && call.words.size() > 3 && equal_nocase(call.words[3], "migrating");
+    for (Store& store : stores_) {
+        if (!store.writes || deps_.role.is_replica) continue;
+        StoreWriter& writer = store.writes->writer;
+        const bool has_pending = writer.pending().key_count() != 0 || store.writes->lifecycle.is_scanning();
+        if (has_pending && (is_flushed(store) || name == "cluster|flushslot")) {
+            return Error{fmt::format("ERR backing store '{0}' has unsaved writes. Wait for them with STORE SYNC {0} 0",
+                                     store.settings.name)};
+        }
+        // A deposed primary of this shard could overwrite what the target saves.
+        if (starts_migration && !writer.has_fence()) {
+            writer.want_fence();
+            return writer.wait_error("has not taken the fence");
+        }
+    }
+    for (Store& store : stores_) {
+        if (is_flushed(store)) store.invalidate_all();
+    }
+    return {};
+}
+
+Status CommandGuard::check_nested(Store& store, Bytes key, Access access) {
+    if (is_tracked_) store.cache.note_tracked_read(key);
+    const KeyState state = store.state_for(key, access);
+    if (deps_.role.is_replica) return store.check_on_replica(state, access);
+    Step step = store.step_for(key, state, access);
+    if (step == Step::await_save && access != Access::migrate &&
+        (store.settings.mode == StoreMode::write_behind || store.writes->writer.is_written_by_request(key)))
+        step = Step::run;
+    if (step == Step::run) return is_write(access) ? check_nested_write(store, state) : Status{};
+    const bool is_down = store.serves_stale || store.is_down();
+    if (is_down && !store.is_fenced() && may_run_stale(store.settings.mode, state, access)) return {};
+    if (step == Step::await_fence) store.writes->writer.want_fence();
+    if (step == Step::await_fence || step == Step::await_handover) return store.wait_error(step);
+    ++store.counters.misses;
+    if (step == Step::load) store.loads.request(key, deps_.clock.steady_us());  // for the client's next attempt
+    if (is_down && state == KeyState::stale) return store.loads.down_error("a stale value cannot be changed");
+    return store.miss_error(false);
+}
+
+// A request that has begun to write may finish.
+Status CommandGuard::check_nested_write(Store& store, KeyState state) {
+    const bool is_through = store.settings.mode == StoreMode::write_through;
+    if (is_through && through_ != nullptr && through_ != store.writes.get()) return kTwoWriteThroughStores;
+    if (store.admits_writes || state == KeyState::pending) return {};
+    KEEL_TRY(store.writes->writer.check_capacity());
+    store.admits_writes = true;
+    return {};
+}
+
+// They are clean, so the target can load them.
+void CommandGuard::drop_migrating_keys(int db, const Call& call) {
+    static_cast<void>(keys_.each(db, call, [](Store& store, Bytes key, Access /*access*/) { store.cache.drop(key); }));
+    deps_.executor.drain_effects();
+}
+
+void CommandGuard::record_writes(std::span<const Change> changes) {
+    for (const Change& change : changes) {
+        const Bytes event = change.event.name;
+        if (!change.touches || event == events::kExpired.name || event == events::kEvicted.name) continue;
+        Store* const store = keys_.store_of(change.db, change.key);
+        if (store == nullptr || !store->writes) continue;
+        Writes& writes = *store->writes;
+        writes.writer.on_write(change.key, deps_.clock.steady_us());
+        writes.rows.mark_pending(change.key);
+        if (through_ != nullptr || store->settings.mode != StoreMode::write_through) continue;
+        through_ = &writes;
+        commit_ = writes.writer.pending().all().back().commit;  // now: a transaction may yet demote the server
+    }
+}
+
+}  // namespace keel::stores

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Surrounds each handler on a server with backing stores. Before it: the checks for commands that cannot wait in the
+// StoreGate, such as those of a script. After it: changed keys become pending, and a write-through reply is held.
+//
+// Invariant: each change that a client makes to a key of a writable store reaches its StoreWriter.
+#pragma once
+
+#include "server/stores/store_gate.h"
+
+namespace keel::stores {
+
+class CommandGuard {
+  public:
+    CommandGuard(const Dependencies& deps, StoreList& stores, StoreGate& gate)
+        : deps_(deps), stores_(stores), gate_(gate), keys_(stores) {}
+
+    // `is_admitted`: the call has just passed StoreGate::admit(), unlike one in a transaction or a script.
+    Status run(Session& session, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler);
+
+  private:
+    Status run_command(int db, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler);
+    Status check_administration(int db, const Call& call);
+    Status check_nested(Store& store, Bytes key, Access access);
+    Status check_nested_write(Store& store, KeyState state);
+    void drop_migrating_keys(int db, const Call& call);
+    void record_writes(std::span<const Change> changes);
+
+    const Dependencies& deps_;
+    StoreList& stores_;
+    StoreGate& gate_;
+    BackedKeys keys_;
+    // Of the running request.
+    bool is_in_request_ = false;
+    bool is_tracked_ = false;  // its client has a cache of its own
+    Writes* through_ = nullptr;
+    std::shared_ptr<const KeyLoad> commit_;
+};
+
+}  // namespace keel::stores

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/connector_jobs.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "protocol/resp/errors.h"
+
+namespace keel::stores {
+
+namespace {
+
+using ResultKind = JobResult::Kind;
+constexpr ErrorText kWrongResult{"ERR this result does not belong to this kind of job"};
+
+// For a reply or a log line.
+std::string printable_message(Bytes message) {
+    std::string text{message.substr(0, 256)};
+    std::ranges::replace_if(
+        text, [](unsigned char c) { return c < ' ' || c == 127; }, ' ');
+    return text;
+}
+
+void reply_write_job(Reply& out, Writes& writes, std::uint64_t connector, std::int64_t now_us) {
+    const StoreWriter::Job job =
+        writes.writer.take(connector, now_us, [&](Bytes key, bool is_forced, std::string& rows) {
+            return writes.rows.encode(key, is_forced, out.protocol(), rows);
+        });
+    out.array(job.is_save ? 7 : 5);
+    out.integer(static_cast<std::int64_t>(job.id));
+    out.bulk(job.is_save ? "save" : "fence");
+    out.bulk(Bytes{writes.lifecycle.shard()});
+    if (!job.is_save) out.bulk(Bytes{job.expected});
+    out.bulk(Bytes{job.token});
+    if (!job.is_save) return;
+    out.integer(static_cast<std::int64_t>(job.batch));
+    out.bulk(Bytes{job.state});
+    out.array(job.row_count);
+    out.raw(Bytes{job.rows});
+}
+
+Result<bool> apply_write_result(StoreWriter& writer, const JobResult& result, std::int64_t now_us) {
+    if (result.kind == ResultKind::failed)
+        writer.on_failure(printable_message(result.words[0]), now_us);
+    else if (result.kind == ResultKind::fence && !writer.is_saving())
+        writer.on_row({result.words[0], result.words[1]}, now_us);
+    else if (result.kind == ResultKind::saved && writer.is_saving())
+        writer.on_saved(now_us);
+    else if (result.kind == ResultKind::fenced && writer.is_saving())
+        writer.on_fenced(now_us);
+    else if (result.kind == ResultKind::rejected && writer.is_saving())
+        writer.on_rejected(printable_message(result.words[0]), now_us);
+    else
+        return kWrongResult;
+    return true;
+}
+
+Result<bool> store_loaded_row(Store& store, std::uint64_t job, Bytes key, const JobResult& result) {
+    // The database has answered, so a stale copy must not be served any more.
+    const auto fail = [&](const Error& error) {
+        store.cache.drop(store.deps.effects.keep(key));
+        store.loads.finish(job, error);
+    };
+    if (result.kind == ResultKind::rejected) {
+        fail(Error{"STOREREJECTED " + printable_message(result.words[0])});
+        return true;
+    }
+    const bool is_absent = result.kind == ResultKind::absent;
+    Status status;
+    if (!is_absent && (result.kind == ResultKind::fields) != store.settings.holds_hashes) {
+        status = Error{fmt::format("STOREREJECTED the connector's result is not a {}", store.settings.type_name())};
+    } else if (const Status admitted = is_absent ? Status{} : store.deps.admit_write(); !admitted) {
+        fail(admitted.error());
+        return false;
+    } else if (!may_cache(store.slots.of(key), store.cache.state_of(key), store.cache.is_in_memory(key))) {
+        store.loads.finish(job, {});
+        return false;
+    } else if (is_absent) {
+        store.cache.put_absent(store.deps.effects.keep(key));
+    } else {
+        status = store.cache.put(store.deps.effects.keep(key), result.words);
+    }
+    if (!status) {
+        fail(status.error());
+        return std::move(status).error();
+    }
+    store.loads.finish(job, {});
+    return true;
+}
+
+Result<bool> apply_load_result(Store& store, std::uint64_t job, const JobResult& result, std::int64_t now_us) {
+    if (result.kind == ResultKind::fence || result.kind == ResultKind::saved || result.kind == ResultKind::fenced)
+        return kWrongResult;
+    if (result.kind == ResultKind::failed) {
+        store.loads.on_failure(job, printable_message(result.words[0]), now_us);
+        return true;
+    }
+    const std::optional<std::string> key =
+        result.kind == ResultKind::rejected ? store.loads.on_rejection(job) : store.loads.on_answer(job, now_us);
+    return key ? store_loaded_row(store, job, *key, result) : false;
+}
+
+}  // namespace
+
+// Loads are left to another connection, which need not wait for the batch. A single one gets both, so neither starves.
+void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count) {
+    const std::int64_t now_us = store.deps.clock.steady_us();
+    const bool has_write_job = store.has_write_job(now_us);
+    if (has_write_job) count = store.connectors.size() > 1 ? 0 : count - 1;
+    const std::vector<LoadQueue::Job> loads = store.loads.take(connector, count, now_us);
+    out.array(loads.size() + (has_write_job ? 1 : 0));
+    for (const auto& [id, key] : loads) {
+        out.array(3);
+        out.integer(static_cast<std::int64_t>(id));
+        out.bulk("load");
+        out.bulk(key.substr(store.settings.prefix.size()));
+    }
+    if (has_write_job) reply_write_job(out, *store.writes, connector, now_us);
+}
+
+Result<JobResult> parse_job_result(Bytes name, std::span<const Bytes> words) {
+    struct Form {
+        Bytes name;
+        std::size_t arguments;
+        ResultKind kind;
+    };
+    static constexpr Form kForms[] = {{"value", 1, ResultKind::value},   {"absent", 0, ResultKind::absent},
+                                      {"fields", 0, ResultKind::absent}, {"fence", 2, ResultKind::fence},
+                                      {"saved", 0, ResultKind::saved},   {"fenced", 0, ResultKind::fenced},
+                                      {"failed", 1, ResultKind::failed}, {"rejected", 1, ResultKind::rejected}};
+    for (const Form& form : kForms) {
+        if (words.size() == form.arguments && equal_nocase(name, form.name)) return JobResult{form.kind, words};
+    }
+    if (words.size() % 2 == 0 && equal_nocase(name, "fields")) return JobResult{ResultKind::fields, words};
+    return errors::kSyntax;
+}
+
+Result<bool> apply_job_result(Store& store, std::uint64_t connector, std::uint64_t job, const JobResult& result) {
+    const Clock& clock = store.deps.clock;
+    if (store.loads.is_running(job, connector)) return apply_load_result(store, job, result, clock.steady_us());
+    if (!store.writes || !store.writes->writer.is_running(job, connector)) return false;
+    return apply_write_result(store.writes->writer, result, clock.steady_us());
+}
+
+}  // namespace keel::stores

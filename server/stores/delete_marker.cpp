@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/delete_marker.h"
+
+#include <vector>
+
+#include "datatypes/keyspace/slot.h"
+
+namespace keel::stores {
+
+namespace {
+
+std::vector<int> smallest_numbers_by_slot() {
+    std::vector<int> numbers(kSlotCount, -1);
+    for (int number = 0, left = kSlotCount; left > 0; ++number) {
+        int& smallest = numbers[slot_of(std::to_string(number))];
+        if (smallest != -1) continue;
+        smallest = number;
+        --left;
+    }
+    return numbers;
+}
+
+}  // namespace
+
+std::string marker_of(Bytes key) {
+    static const std::vector<int> tags = smallest_numbers_by_slot();
+    std::string name{kMarkerPrefix};
+    name.append(std::to_string(tags[slot_of(key)])).append("}").append(key);
+    return name;
+}
+
+std::optional<Bytes> key_of_marker(Bytes name) {
+    if (!name.starts_with(kMarkerPrefix)) return std::nullopt;
+    const Bytes key = name.substr(name.find('}') + 1);
+    return marker_of(key) == name ? std::optional{key} : std::nullopt;
+}
+
+}  // namespace keel::stores

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/store.h"
+
+#include <fmt/core.h>
+
+namespace keel::stores {
+
+Writes::Writes(const Dependencies& deps, Store& store, std::uint64_t& last_job)
+    : rows(deps, store.settings, store.slots, store.cache),
+      writer(store.settings, rows, store.loads, deps.random, last_job),
+      lifecycle(deps, store.settings, store.slots, rows, writer) {}
+
+Store::Store(const Dependencies& dependencies, const SlotStates& slot_states, StoreSettings configured,
+             std::uint64_t& last_job)
+    : deps(dependencies),
+      slots(slot_states),
+      settings(std::move(configured)),
+      cache(deps, settings),
+      loads(settings.name, std::int64_t{settings.timeout_ms} * 1000, deps.random, last_job),
+      writes(settings.is_writable() ? std::make_unique<Writes>(deps, *this, last_job) : nullptr) {}
+
+void Store::forget(Bytes key) {
+    ++counters.invalidations;
+    loads.invalidate(key);
+    cache.forget_absent(key);
+    if (writes) writes->writer.invalidate(key);
+}
+
+void Store::invalidate_all() {
+    loads.invalidate_all();
+    cache.make_all_stale();
+    if (writes) writes->writer.invalidate_all();
+}
+
+KeyState Store::state_for(Bytes key, Access access) const {
+    // DEBUG RELOAD can remove a value that is being saved.
+    if (is_write(access) && settings.mode == StoreMode::write_through && writes->writer.pending().find(key))
+        return KeyState::pending;
+    const KeyState state = cache.state_of(key);
+    if (!lacks_fence() || (state != KeyState::fresh && state != KeyState::absent)) return state;
+    return state == KeyState::fresh && settings.stale_s != 0 ? KeyState::stale : KeyState::missing;
+}
+
+Status Store::check_on_replica(KeyState state, Access access) {
+    if (is_write(access) || access == Access::migrate)
+        return Error{fmt::format("READONLY the keys of backing store '{}' are written on the primary", settings.name)};
+    if (state != KeyState::stale && state != KeyState::missing) return {};
+    ++counters.misses;
+    return miss_error(true);
+}
+
+Error Store::miss_error(bool is_replica) const {
+    return Error{fmt::format("STOREMISS the key is not loaded from backing store '{}'. {}{}", settings.name,
+                             is_replica ? "Read it from the primary" : "Declare it as a key of the script",
+                             is_replica || writes ? "" : ", and do not delete it before reading it")};
+}
+
+Error Store::wait_error(Step step) const {
+    if (step == Step::await_handover) return Error{"TRYAGAIN The slot is being handed over to another node"};
+    if (step == Step::await_save) return writes->writer.wait_error("has not saved an earlier write of the key");
+    return writes->writer.wait_error(connectors.empty() ? "has no connector, and so has not taken the fence"
+                                                        : "has not taken the fence");
+}
+
+}  // namespace keel::stores
