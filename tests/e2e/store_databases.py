@@ -163,7 +163,8 @@ def _unprivileged():
 class Postgres(SqlDatabase):
     BLOB = "bytea"
 
-    def __init__(self):
+    def __init__(self, *options):
+        self.options = options
         self.driver = pytest.importorskip("psycopg2")
         self.directory = tempfile.TemporaryDirectory(prefix="keel-postgres-")
         home = pathlib.Path(self.directory.name)
@@ -191,7 +192,7 @@ class Postgres(SqlDatabase):
     def start(self):
         self.process = subprocess.Popen([self.programs / "postgres", "-D", "data", "-h", "127.0.0.1", "-p", str(self.port), "-k", "",
                                          "--fsync=off", "--jit=off", "--shared-buffers=16MB", "--dynamic-shared-memory-type=mmap",
-                                         "--log-min-messages=fatal"], cwd=self.directory.name, preexec_fn=_unprivileged)
+                                         "--log-min-messages=fatal", *self.options], cwd=self.directory.name, preexec_fn=_unprivileged)
         self.connection = keel.wait_for(self._connect, 30, pause=0.05, what="PostgreSQL")
         self.connection.autocommit = True
 
