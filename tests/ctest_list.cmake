@@ -194,7 +194,7 @@ set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
-             test_sentinel_operations test_voters test_voters_membership test_consistency_clients)
+             test_sentinel_operations test_voters test_voters_membership test_consistency_clients test_store_faults)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
@@ -207,7 +207,7 @@ set(e2e_plain test_store_connector test_store_connector_writes
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
-              test_voters_membership test_consistency_clients)
+              test_voters_membership test_consistency_clients test_store_faults)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_backup_cluster test_backup_moments test_backup_sources test_verify
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
@@ -328,6 +328,12 @@ if(long)
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(clusters PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_ROUNDS=10;PYTHONDONTWRITEBYTECODE=1")
+endif()
+# Faults under writes to a backing store: one seed in e2e.store_faults, here twenty others.
+if(long)
+  add_test(NAME stores COMMAND ${pytest} test_store_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(stores PROPERTIES LABELS e2e TIMEOUT 7200
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_SEED=2;KEEL_ROUNDS=20")
 endif()
 if(long)
   add_e2e(tls.e2e $<TARGET_FILE:keel-server> "e2e;tls" "KEEL_TEST_TLS=1")
