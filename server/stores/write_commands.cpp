@@ -6,6 +6,8 @@
 #include <algorithm>
 
 #include "protocol/base/log.h"
+#include "server/replication/replicator.h"
+#include "server/storage/command_stream.h"
 #include "server/stores/backing_stores.h"
 #include "server/stores/store_commands.h"
 
@@ -133,6 +135,11 @@ Status StoreCommands::takeover(Context& cx) {
     KEEL_TRY(stores::Store* const store, find_writable(cx.args.next<Bytes>()));
     const bool drops = cx.args.accept("DROP");
     if (!drops && !cx.args.accept("KEEP")) return errors::kSyntax;
+    // The holder may descend from the current id, and would then take the fence back.
+    if (store->is_fenced()) {
+        store->deps.stream.hand_over();
+        store->deps.replicator.change_id();
+    }
     KEEL_TRY(store->writes->writer.take_over(drops));
     log_warning("Backing store '{}' takes the fence by force: STORE TAKEOVER {}", store->settings.name,
                 drops ? "DROP" : "KEEP");
