@@ -79,10 +79,11 @@ Status StoreCommands::next(Context& cx) {
     return {};
 }
 
-// STORE DONE job result [argument ...]
+// STORE DONE job [QUIET] result [argument ...]
 Status StoreCommands::done(Context& cx) {
     const auto job = static_cast<std::uint64_t>(cx.args.next<std::int64_t>());
     KEEL_TRY(cx.args.checked());
+    const bool is_quiet = cx.args.accept_with_value("QUIET");
     const auto name = cx.args.next<Bytes>();
     KEEL_TRY(const stores::JobResult result, stores::parse_job_result(name, cx.args.rest()));
     bool is_used = false;
@@ -92,7 +93,7 @@ Status StoreCommands::done(Context& cx) {
             if (is_used) break;
         }
     }
-    cx.reply().integer(is_used ? 1 : 0);
+    if (!is_quiet) cx.reply().integer(is_used ? 1 : 0);
     return {};
 }
 
@@ -144,7 +145,7 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the size of the value",
          .summary = "Reports the result of a connector's job.",
-         .syntax = "job:integer result [argument [argument ...]]"},
+         .syntax = "job:integer [QUIET] result [argument [argument ...]]"},
         {.name = "failed",
          .run = method<&StoreCommands::failed>,
          .arity = at_least(3),

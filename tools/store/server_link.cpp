@@ -75,7 +75,7 @@ Result<Jobs> ServerLink::next_jobs() {
     KEEL_TRY(send({"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000"}));
     Jobs jobs;
     if (const Status received = jobs.reply.receive(*connection_); !received)
-        return Error{fmt::format("STORE NEXT {} failed: {}", store_, received.error().text())};
+        return Error{fmt::format("STORE DONE or STORE NEXT {} failed: {}", store_, received.error().text())};
     for (std::size_t count = jobs.reply.array(); count > 0; --count) {
         KEEL_TRY(read_job(jobs));
     }
@@ -83,12 +83,12 @@ Result<Jobs> ServerLink::next_jobs() {
     return jobs;
 }
 
+// An error, such as BUSY, arrives in place of the next reply. It ends the connection, which releases its jobs.
 void ServerLink::finish(std::int64_t id, const Outcome& outcome) {
     const std::string id_text = std::to_string(id);
-    std::vector<Bytes> command{"STORE", "DONE", id_text};
+    std::vector<Bytes> command{"STORE", "DONE", id_text, "QUIET"};
     command.insert(command.end(), outcome.words.begin(), outcome.words.end());
     append_request(output_, command);
-    ++unread_replies_;
 }
 
 void ServerLink::flush() {
@@ -106,13 +106,7 @@ Status ServerLink::invalidate(std::span<const std::string> keys) {
 Status ServerLink::send(const std::vector<Bytes>& command) {
     append_request(output_, command);
     flush();
-    KEEL_TRY(written_);
-    for (; unread_replies_ > 0; --unread_replies_) {
-        KEEL_TRY(const ReplyValue done, connection_->receive());
-        // ERR rejects the load. After another error, such as BUSY, the job may still be assigned to this connection.
-        if (done.is_error() && !done.text.starts_with("ERR ")) return Error{"STORE DONE failed: " + done.text};
-    }
-    return {};
+    return written_;
 }
 
 Result<ReplyValue> ServerLink::call(const std::vector<Bytes>& command) {

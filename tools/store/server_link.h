@@ -42,7 +42,6 @@ class ServerLink {
     std::string store_;
     std::string output_;
     Status written_;
-    std::size_t unread_replies_ = 0;  // of STORE DONE
 };
 
 }  // namespace keel::connector
