@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Measures read-through with keel-store: hits, misses, a stampede, and invalidation by NOTIFY.
+"""Measures backing stores with keel-store.
 
-    tools/bench store [--server BINARY] [--connector BINARY] [--keys N]
+    tools/bench store [--server BINARY] [--connector BINARY] [--only PART] [--keys N] [--rows N] [--pending N]
+
+    reads     hits, misses, a stampede, and invalidation by NOTIFY
+    writes    write-behind and write-through, compared with the bare driver. TMPDIR selects the disk
+    queue     memory and the longest stall with many pending keys. A stall is the CPU time between two polls for requests
 
 It starts SQLite and PostgreSQL with the helpers of tests/e2e, so run tools/test once before. Values have 100 bytes.
-Latencies include a Python client, and need an idle machine. The application's query is prepared, like the connector's.
+Read latencies include a Python client, and need an idle machine. The application's query is prepared, like the connector's.
 """
 import argparse
 import contextlib
@@ -21,8 +25,8 @@ from typing import Any, Callable
 
 from gate import ROOT
 from metrics_speed import main_thread_ms
+from store_write_speed import BATCH, VALUE, measure_queue, measure_writes
 
-VALUE = b"x" * 100
 QUERY = "SELECT name FROM users WHERE id = "
 
 
@@ -98,9 +102,9 @@ def measure_invalidation(server: Any, database: Any) -> None:
     report_latency("COMMIT (no fsync) to a tracking client", seconds)
 
 
-def measure(is_postgres: bool, keys: int) -> None:
+def measure_reads(is_postgres: bool, keys: int) -> None:
     keel, databases = map(importlib.import_module, ["keel", "store_databases"])
-    print("PostgreSQL" if is_postgres else "SQLite")
+    print("Reads from", "PostgreSQL" if is_postgres else "SQLite")
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="keel-bench-")))
         database = stack.enter_context(contextlib.closing(databases.Postgres())) if is_postgres else databases.Sqlite(directory)
@@ -130,10 +134,15 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench store", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", default=os.path.join(ROOT, "build/release/keel-server"))
     parser.add_argument("--connector", default=os.path.join(ROOT, "build/release/tools/keel-store"))
-    parser.add_argument("--keys", type=int, default=2000, help="the number of misses (2000)")
+    parser.add_argument("--keys", type=int, default=2000, help="the number of misses, and of write-through SETs per client (2000)")
+    parser.add_argument("--rows", type=int, default=300_000, help="the rows of each write-behind run (300000)")
+    parser.add_argument("--pending", type=int, default=1_000_000, help="the keys of the part `queue` (1000000)")
+    parser.add_argument("--only", choices=["reads", "writes", "queue"])
     options = parser.parse_args(arguments)
     if options.keys < 100:
         parser.error("--keys must be at least 100")
+    if any(count < BATCH or count % BATCH for count in (options.rows, options.pending)):
+        parser.error(f"--rows and --pending must be positive multiples of {BATCH}")
     for program in (options.server, options.connector):
         if not os.path.exists(program):
             parser.error(f"{program} does not exist: run tools/start --build-only")
@@ -141,6 +150,11 @@ def main(arguments: list[str]) -> int:
     sys.path.append(os.path.join(ROOT, "tests", "e2e"))
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 4096), most_files))
-    for is_postgres in (False, True):
-        measure(is_postgres, options.keys)
+    if options.only in (None, "reads"):
+        for is_postgres in (False, True):
+            measure_reads(is_postgres, options.keys)
+    if options.only in (None, "writes"):
+        measure_writes(options.rows, options.keys)
+    if options.only in (None, "queue"):
+        measure_queue(options.pending)
     return 0
