@@ -218,6 +218,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
              test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts test_backing_stores
+             test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links

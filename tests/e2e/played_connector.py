@@ -1,13 +1,26 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A connector of a backing store that a test drives step by step, so that each race happens in a chosen order."""
 from keel import wait_for
+from resp import encode
 
 NEVER = 600000  # as a timeout or lifetime: longer than any test
 
 
-def store_line(name, options=""):
+def store_line(name, options="", mode="read-through"):
     """The prefix is `name:`. Nothing depends on time, unless the options say so."""
-    return f"{name} {name}: read-through fresh {NEVER} absent {NEVER} timeout {NEVER} {options}"
+    return f"{name} {name}: {mode} fresh {NEVER} absent {NEVER} timeout {NEVER} {options}"
+
+
+def send_all(client, *requests):
+    client.send_raw(b"".join(encode(*request.split()) for request in requests))
+
+
+def queue(client, *requests):
+    assert client.pipeline([["MULTI"], *map(str.split, requests)]) == ["OK"] + ["QUEUED"] * len(requests)
+
+
+def wait_blocked(server, count):
+    wait_for(lambda: server.info("clients")["blocked_clients"] == str(count))
 
 
 class PlayedConnector:

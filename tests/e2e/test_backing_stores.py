@@ -15,8 +15,9 @@ import test_audit_log
 import test_voters
 from group import QUICK, linked, replica_of, restarted, together
 from keel import BINARY, ROOT, config_get, hang_timeout, keel_only, wait_for
-from played_connector import NEVER, PlayedConnector, store_line
-from resp import Error, encode
+from levels import code
+from played_connector import NEVER, PlayedConnector, queue, send_all, store_line, wait_blocked
+from resp import Error
 
 pytestmark = keel_only
 STALE_S = 3600
@@ -52,40 +53,27 @@ def old(server, c):
     return connector
 
 
-def code(reply):
-    return reply.code if isinstance(reply, Error) else reply
-
-
-def send_all(client, *requests):
-    client.send_raw(b"".join(encode(*request.split()) for request in requests))
-
-
-def queue(client, *requests):
-    assert client.pipeline([["MULTI"], *map(str.split, requests)]) == ["OK"] + ["QUEUED"] * len(requests)
-
-
-def wait_blocked(server, count):
-    wait_for(lambda: server.info("clients")["blocked_clients"] == str(count))
-
-
 # ---- Settings
 
 @pytest.mark.parametrize("lines, message", [
     ("a a:", "expected a name"),
     ("a a: read-through fresh", "expected a name"),
     ("a.b a: read-through", "the name may only"),
-    ("a a: write-behind", "not supported"),
-    ("a a: write-through", "not supported"),
+    ("a a: write-around", "write-behind"),
+    ("a a: write-behind", "appendonly"),
+    ("a a: write-behind delay -1\nappendonly yes", "delay must be"),
+    ("a a: write-through max-pending 0", "max-pending must be"),
+    ("a a: write-through delay 5", "delay"),
+    ("a a: read-through max-pending 5", "max-pending"),
     ("a a: read-through type list", "string or hash"),
     ("a a: read-through fresh 0", "fresh must be"),
     ("a a: read-through absent 0", "absent must be"),
     ("a a: read-through stale -1", "stale must be"),
     ("a a: read-through timeout 1s", "timeout must be"),
     ("a a: read-through fresh 4294967297", "fresh must be"),
-    ("a a: read-through delay 5", "unknown option"),
+    ("a a: read-through color 5", "unknown option"),
     ("a a: read-through db 16", "db 16"),
     ("a a: read-through\nbacking-store b a:b read-through", "overlaps"),
-    ("a a: read-through\ncluster-enabled yes", "cluster mode"),
 ])
 def test_a_bad_setting_is_refused_at_startup_and_by_check_config(start, lines, message):
     server = start({"backing-store": lines}, ready=False)
