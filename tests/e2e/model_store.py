@@ -44,10 +44,10 @@ def start_replica(start, store, mode, options=""):
     return ModelConnector(replica, store.database)
 
 
-def disconnect(replica):
-    """The replica stays behind, because it can no longer authenticate."""
-    assert replica("CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong") == "OK"
-    replica("CLIENT", "KILL", "TYPE", "master")
+def disconnect(primary, replica):
+    """The replica stays behind, because the primary denies it PSYNC."""
+    assert primary("ACL", "SETUSER", "default", "-psync", "-sync") == "OK"
+    assert primary("CLIENT", "KILL", "TYPE", "replica") == 1
     wait_for(lambda: not is_up(replica.server))
 
 

@@ -15,10 +15,11 @@ from model_store import BAD, BEHIND, THROUGH, Database, ModelConnector, disconne
 from played_connector import NEVER, store_line
 
 pytestmark = keel_only
-# s: write-behind, t: write-through, r: read-through.
+# s: write-behind, t: write-through, r: read-through, q: write-behind with a short timeout.
 CONFIG = {**store_config(BEHIND), "cluster-node-timeout": 60000, "cluster-allow-replica-migration": "no",
           "tls-cluster": "yes" if tls_by_default() else "no",
-          "backing-store": [store_line("s", f"delay {NEVER}", BEHIND), store_line("t", mode=THROUGH), store_line("r")]}
+          "backing-store": [store_line("s", f"delay {NEVER}", BEHIND), store_line("t", mode=THROUGH), store_line("r"),
+                            store_line("q", "timeout 200", BEHIND)]}
 TAGS = (tag for tag in map("{{{}}}".format, itertools.count()) if slot_of(tag) < clusters.SLOTS // 2)
 
 
@@ -28,7 +29,7 @@ class Cluster:
     def __init__(self, start):
         self.nodes = clusters.cluster(start, 2, 1, config=CONFIG)
         self.database = Database()
-        self.connectors = {(node, name): ModelConnector(node, self.database, name) for node in self.nodes for name in "str"}
+        self.connectors = {(node, name): ModelConnector(node, self.database, name) for node in self.nodes for name in "strq"}
 
     def stores(self, name="s"):
         """The connectors of the source, the target and the source's replica."""
@@ -59,7 +60,7 @@ def shared_cluster(start_for_file):
 
 @pytest.fixture
 def cluster(shared_cluster):
-    primaries = shared_cluster.stores("s")[:2] + shared_cluster.stores("t")[:2]
+    primaries = [store for name in "stq" for store in shared_cluster.stores(name)[:2]]
     for store in primaries:
         store.ready()
     yield shared_cluster
@@ -83,7 +84,7 @@ def after(first, store, *words):
 
 def test_each_shard_has_a_fence(cluster):
     shards = [ask(node, "MYSHARDID") for node in cluster.nodes[:2]]
-    assert {key for key, fence in cluster.database.fences.items() if fence.token} == set(itertools.product("st", shards))
+    assert {key for key, fence in cluster.database.fences.items() if fence.token} == set(itertools.product("stq", shards))
 
 
 @pytest.mark.parametrize("name", "str")
@@ -172,15 +173,28 @@ def test_a_load_that_ends_after_the_start_of_a_migration_leaves_no_second_copy(c
     cluster.assign(slot)
 
 
+def test_migrate_keeps_a_key_that_is_not_saved_in_time(cluster):
+    source, target, _ = cluster.stores("q")
+    slot, (key, *_) = cluster.new_slot("q")
+    source.hold()
+    assert source("SET", key, "a") == "OK"
+    open_slot(source.server, target.server, slot)
+    assert source(*migrate_request(target.server.port, [key])) == "STOREDOWN" and source("GET", key) == b"a"
+    assert source("CLUSTER", "SETSLOT", slot, "NODE", id_of(target.server)) == "ERR"
+    source.release()
+    assert source.sync() == 0 and source.rows[key] == b"a"
+    cluster.assign(slot)
+
+
 def test_a_rejected_key_stops_migrate(cluster):
     source, target, _ = cluster.stores()
     slot, (key, *_) = cluster.new_slot()
     source("SET", key, BAD)
     open_slot(source.server, target.server, slot)
     assert source(*migrate_request(target.server.port, [key])) == "STOREREJECTED" and source("GET", key) == BAD
-    assert source("SET", key, "a") == "OK" and source(*migrate_request(target.server.port, [key])) == "NOKEY"
+    assert source("SET", key, "a") == "STOREREJECTED" and source("STORE", "DISCARD", "s", key) == 1
     cluster.assign(slot)
-    assert target("GET", key) == b"a"
+    assert target("GET", key) == b"10"
 
 
 def test_a_pending_key_in_a_slot_of_another_shard_is_saved_only_on_request(cluster):
@@ -221,7 +235,7 @@ def test_the_handover_waits_for_the_pending_keys(cluster):
     source, target, _ = cluster.stores()
     slot, keys = cluster.new_slot()
     change(source, keys)
-    source.rows[keys[2]] = b"changed"
+    source.rows[keys[2]] = b"changed"  # the target must not trust the copy
     source.hold()
     slot_migrations.begin(source.server, target.server, slot, slot)
     job = source.held()
@@ -291,10 +305,10 @@ def test_a_lagging_successor_does_not_undo_a_sync(cluster):
     _, keys = cluster.new_slot()
     change(source, keys)
     together(source.server, replica.server)
-    disconnect(replica)
+    disconnect(source, replica)
     assert [source("INCR", key) for key in keys] == [12, 1, 11] and source.sync() == 0
     cluster.fail_over("TAKEOVER")
-    replica("CONFIG", "SET", "masteruser", "", "masterauth", "")
+    source("ACL", "SETUSER", "default", "+@all")
     assert replica.ready().sync() == 0 and replica("MGET", *keys) == [b"12", b"1", b"11"]
 
 
@@ -303,5 +317,6 @@ def test_a_restarted_primary_keeps_the_fence_of_its_shard(cluster):
     key, shard = clusters.key_in(clusters.ranges(2)[1], "s:restart"), ask(target.server, "MYSHARDID")
     assert target("SET", key, "a") == "OK"
     clusters.stop(target.server)
+    target.server.args = ["--cluster-node-timeout", "2000"]  # it waits this long before it serves
     clusters.start_again(target.server)
     assert target.ready().sync() == 0 and target.rows[key] == b"a" and ask(target.server, "MYSHARDID") == shard

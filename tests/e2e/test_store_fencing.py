@@ -163,9 +163,30 @@ def test_restarts_without_writes_or_without_the_database(store, writes):
     assert store.sync() == 0 and len(store.rows) == writes
 
 
+def test_an_aof_with_a_truncated_write_keeps_the_fence(store):
+    save(store, "s:1", "a")
+    assert store("SET", "s:2", "a") == "OK" and store("APPEND", "s:1", "truncated") == 10
+    store.server.kill(signal.SIGKILL)
+    store.server.wait_exit()
+    with open(aof.incremental(store.server), "r+b") as f:
+        f.truncate(f.read().index(b"truncated\r\n") + len(b"truncated\r\n"))
+    aof.again(store.server)
+    assert store.ready().sync() == 0 and store.rows == {"s:1": b"a", "s:2": b"a"}
+
+
+def test_the_holder_reclaims_the_fence_of_a_restored_database(store):
+    save(store, "s:1", "old")
+    fences = dict(store.database.fences)
+    save(crash(store), "s:1", "new")
+    with store.database.lock:
+        store.database.fences.update(fences)
+        store.rows["s:1"] = b"old"
+    save(store, "s:2", "a")
+    assert store("GET", "s:1") == b"old" and store.rows["s:2"] == b"a"
+
+
 def test_the_scan_finds_all_pending_keys_among_many_others(store):
-    store.client.pipeline([["DEBUG", "POPULATE", 50000], *(["SET", f"s:{i}", i] for i in range(500)), ["BGREWRITEAOF"]])
-    aof.rewritten(store.server)
+    store("EVAL", "for i = 1, 50000 do redis.call('SET', (i % 100 == 0 and 's:' or 'plain') .. i, i) end", 0)
     store.hold()
     assert crash(store)("FLUSHALL") == "ERR"
     store.release()
@@ -235,7 +256,7 @@ def lag_behind_a_save(store, replica):
     """The replica has a pending write and a pending delete. The database has newer values of both keys."""
     assert store("MSET", "s:1", "old", "s:2", "old") == "OK" and store("DEL", "s:2") == 1
     together(store.server, replica.server)
-    disconnect(replica)
+    disconnect(store, replica)
     assert store("MSET", "s:1", "new", "s:2", "new") == "OK" and store.sync() == 0
 
 
@@ -273,7 +294,7 @@ def test_a_sync_between_the_successors_read_and_its_claim_is_not_undone(store, r
 def test_a_lagging_successor_keeps_a_rejected_key(store, replica):
     store("SET", "s:1", BAD)
     together(store.server, replica.server)
-    disconnect(replica)
+    disconnect(store, replica)
     assert store("SET", "s:2", "a") == "OK" and store.sync() == 1
     assert promote(replica).ready().sync() == 1 and replica.failed() == ["s:1"]
 
@@ -281,9 +302,24 @@ def test_a_lagging_successor_keeps_a_rejected_key(store, replica):
 def test_a_sync_after_a_discard_is_not_undone(store, replica):
     store("MSET", "s:1", BAD, "s:2", "old")
     together(store.server, replica.server)
-    disconnect(replica)
+    disconnect(store, replica)
     assert store("SET", "s:2", "new") == "OK" and store.sync() == store("STORE", "DISCARD", "s", "s:1") == 1 and store.sync() == 0
     assert promote(replica).ready().sync() == 0 and store.rows == {"s:2": b"new"}
+
+
+def test_a_restarted_replica_can_succeed(store, replica):
+    store("SET", "s:1", "a")
+    together(store.server, replica.server)
+    disconnect(store, replica)
+    assert promote(crash(replica)).ready().sync() == 0 and store.rows == {"s:1": b"a"}
+
+
+def test_a_successor_respects_a_takeover_by_its_predecessor(store, replica):
+    assert promote(replica)("SET", "s:1", "successor") == "OK"
+    store("SET", "s:1", "predecessor")
+    assert store.sync() == "STOREFENCED" and store("STORE", "TAKEOVER", "s", "KEEP") == "OK"
+    save(store, "s:1", "predecessor")
+    assert replica.sync() == "STOREFENCED" and store.rows == {"s:1": b"predecessor"}
 
 
 def test_of_two_promoted_replicas_the_second_is_refused(start, store, replica):

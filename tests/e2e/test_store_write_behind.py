@@ -10,6 +10,7 @@ import metrics_port
 from group import restarted, together
 from keel import both_snapshot_methods, config_get, keel_only, wait_for
 from levels import code
+from migrations import migrate_request
 from model_store import (BAD, BEHIND, VIOLATION, Database, ModelConnector, has_no_reply, marker, start_replica, start_store,
                          store_config)
 from played_connector import NEVER, queue, store_line
@@ -99,6 +100,12 @@ def test_writes_coalesce_and_a_saved_key_gets_a_ttl(store, c):
     assert store.database.loads == ["s:1", "s:2", "s:3"]
 
 
+def test_an_undeclared_key_of_a_script_is_not_changed_while_it_is_stale(store):
+    assert store("GET", "s:1") == b"10" and store.invalidate() == 0
+    store.rows["s:1"] = b"50"
+    assert store("EVAL", "return redis.call('INCR', 's:1')", 0) == "STOREMISS" and store("INCR", "s:1") == 51
+
+
 def test_a_store_in_another_database_with_binary_keys(start):
     store = start_store(start, BEHIND, "db 3")
     rows = {"s:": b"", "s:\0\r\n\udcff": bytes(range(256)), "s:{a}b": b"007", "s:}{": b"-8"}
@@ -125,9 +132,9 @@ def test_a_key_that_changes_during_its_save_stays_pending(store, c, first, secon
     job = store.start_batch()
     c(*second.split())
     job.finish()
-    assert c("GET", "s:1") == value and c("TTL", "s:1") < 0 and store.info()["pending"] == 1 and store.failed() == []
+    assert c("GET", "s:1") == value and c("TTL", "s:1") < 0 and store.info()["pending"] == 1
     store.release()
-    assert store.sync() == 0 and store.rows.get("s:1") == value
+    assert store.sync() == 0 and store.rows.get("s:1") == value and store.failed() == []
 
 
 @pytest.mark.parametrize("is_saved", [False, True], ids=["pending", "saved"])
@@ -159,6 +166,13 @@ def test_invalidations_and_flushes_lose_no_write_and_delete_no_row(store, c):
     assert "unsaved writes" in c("EXEC")[1]
     assert store.sync() == 0 and "unsaved writes" in c("EVAL", "redis.call('SET', 's:6', 'a') redis.call('FLUSHDB')", 0)
     assert store.sync() == 0 and store.rows == {**CHANGED, "s:5": b"a", "s:6": b"a"}
+
+
+def test_migrate_without_cluster_mode_loses_no_write_and_deletes_no_row(start, store):
+    change(store)
+    target = start()
+    assert store(*migrate_request(target.port, store("KEYS", "*"))) in ("ERR", "NOKEY")
+    assert store.sync() == 0 and store.rows == CHANGED and target.info("keyspace") == {}
 
 
 def test_the_previous_ttl_of_a_pending_key_has_no_effect_and_expiry_deletes_no_row(start):
@@ -451,10 +465,10 @@ def test_a_forkless_snapshot_has_the_pending_keys_of_its_start(start):
     c("DEBUG", "POPULATE", 5000)
     change(store)
     before = c("DEBUG", "DIGEST")
-    c.pipeline([["CONFIG", "SET", "slice-delay", HOLD_US], ["BGSAVE"]])
+    c.pipeline([["CONFIG", "SET", "rdb-key-save-delay", HOLD_US], ["BGSAVE"]])
     assert store.sync() == 0 and c("INCR", "s:3") == 31 and c("DEL", "s:1") == 1
     assert aof.persistence(store.server)["rdb_bgsave_in_progress"] == "1"
-    c("CONFIG", "SET", "slice-delay", 0)
+    c("CONFIG", "SET", "rdb-key-save-delay", 0)
     finish_snapshot(c)
     assert load_into(start(), store.server.file("dump.rdb")) == before
 

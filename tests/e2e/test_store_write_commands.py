@@ -21,7 +21,7 @@ ALLOWED = [
                   "MSETEX 1 K EX KEEPTTL", "MSETNX K a", "SET K a", "SET K EX", "SET K a NX", "SET K a XX", "SET K a GET",
                   "SET K a KEEPTTL", "SET K a IFEQ 10", "SET K a IFNE EX", "SETBIT K 30 1", "SETNX K a", "SETRANGE K 1 abc", "UNLINK K",
                   "INCRBY K x", "DELIFEQ K 11", "BITFIELD K GET u8 0"]),
-    ("s", EMPTY_HLL, ["PFADD K a", "PFMERGE K hll", "PFCOUNT K", "PFDEBUG TODENSE K"]),
+    ("s", EMPTY_HLL, ["PFADD K a", "PFMERGE K hll", "PFCOUNT K"]),
     ("h", {b"a": b"1", b"b": b"2"}, ["DEL K", "UNLINK K", "HDEL K a", "HDEL K a b", "HDEL K c", "HGETDEL K FIELDS 1 a",
                                      "HGETDEL K FIELDS 2 a b", "HINCRBY K a 2", "HINCRBYFLOAT K a 0.5", "HMSET K c 3", "HSET K a 3 EX 4",
                                      "HSETEX K FIELDS 1 EX 3", "HSETEX K KEEPTTL FIELDS 1 a 3", "HSETNX K a 3", "HSETNX K c 3"]),
@@ -33,7 +33,7 @@ GENERIC = ["COPY text K REPLACE", "EXPIRE K 100", "EXPIRE K -1", f"EXPIREAT K {F
 REFUSED = {
     "s": GENERIC + ["GETEX K EX 100", "GETEX K PERSIST", "GETEX K PXAT 1", "INCREX K EX 100", "MSETEX 2 other a K a PX 100",
                     "PSETEX K 100 a", "SETEX K 100 a", "SET K a ex 100", "SET K a XX GET PX 100", f"SET K a EXAT {FUTURE}",
-                    "SET K a PXAT 1", "HSET K a 1"],
+                    "SET K a PXAT 1", "HSET K a 1", "PFDEBUG TODENSE K"],
     "h": GENERIC + ["HEXPIRE K 100 FIELDS 1 a", f"HEXPIREAT K {FUTURE // 1000} FIELDS 1 a", "HGETEX K EX 100 FIELDS 1 a",
                     "HPERSIST K FIELDS 1 a", "HPEXPIRE K 0 FIELDS 1 a", f"HPEXPIREAT K {FUTURE} FIELDS 1 a",
                     "HSETEX K FXX PX 100 FIELDS 1 a 3", "SET K a", "MSET K a", "BITOP NOT K text", "PFADD K a"],

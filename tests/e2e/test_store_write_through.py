@@ -112,7 +112,7 @@ def test_concurrent_pipelines_agree_with_the_database(store):
                 for (request, expected), reply in zip(steps, c.pipeline(request.split() for request, _ in steps)):
                     assert expected in (None, reply), request
                     if expected is None:
-                        assert int(store.rows["s:n"]) >= reply
+                        assert isinstance(reply, int) and int(store.rows["s:n"]) >= reply, reply
                         counts.append(reply)
                 assert len(set(c("MGET", "s:a", "s:b"))) == 1
         return counts
