@@ -104,9 +104,9 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
         return Succession{.drops_pending = true};
     if (!row.token.empty() && !history_has(history, first_id(row.token)))
         return refuse("another server has the fence, and the data here does not descend from that server's");
-    // The row has gone back to an ancestor's, as after a restore of the database.
-    if (has_held_) return Succession{};
     const Bytes writer = state ? first_id(state->ids) : Bytes{};
+    // The row has gone back to an ancestor's, as after a restore of the database.
+    if (has_held_ && (!state || history_has(history, writer))) return Succession{};
     if (state && history_has(history, writer, state->saved_offset))
         return Succession{.saved_offset = state->saved_offset};
     if (!has_pending) return Succession{};
