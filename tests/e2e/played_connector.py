@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A connector of a backing store that a test drives step by step, so that each race happens in a chosen order."""
+import metrics_port
 from keel import wait_for
 from resp import encode
 
@@ -64,6 +65,10 @@ class PlayedConnector:
     def info(self):
         pairs = (field.split("=") for field in self.server.info("stores")["store_" + self.name].split(","))
         return {name: int(value) if value.isdigit() else value for name, value in pairs}
+
+    def problems(self):
+        """The server's health problems that concern any store."""
+        return {name for name in metrics_port.problems(self.server) if name.startswith("store_")}
 
     def wait_info(self, **expected):
         wait_for(lambda: expected.items() <= self.info().items(), what=f"{expected} in {self.info()}")

@@ -677,12 +677,12 @@ def test_an_open_breaker_is_a_problem_but_the_server_stays_ready(server, c, stri
     metrics_port.enable(server)
     strings.open_breaker(c, "s:1")
     hashes.open_breaker(c, "h:1")
-    assert metrics_port.problems(server) == {"store_down"} and metrics_port.is_ready(server)
+    assert strings.problems() == {"store_down"} and metrics_port.is_ready(server)
     assert metrics_port.scrape(server)['keel_store_breaker_open{store="s"}'] == 1
     assert [row["name"] for row in metrics_port.api(server, "status")["stores"] if row["breaker_open"]] == ["s", "h"]
     strings.answer("ABSENT")
     hashes.answer("ABSENT")
-    assert metrics_port.problems(server) == set()
+    assert strings.problems() == set()
 
 
 # ---- The example of the manual

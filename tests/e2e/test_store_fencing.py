@@ -129,7 +129,7 @@ def test_a_first_start_over_existing_keys_waits_for_the_operator(start, mode, ch
     store = ModelConnector(server.restart(**store_config(mode)), Database())
     store.rows["s:1"] = b"row"
     assert_refused(store)
-    assert store.failed() == ["s:1"] and metrics_port.problems(server) == {"store_fenced"}
+    assert store.failed() == ["s:1"] and store.problems() == {"store_fenced"}
     assert metrics_port.scrape(server)['keel_store_fence_refused{store="s"}'] == 1
     assert store("STORE", "TAKEOVER", "s", "MAYBE") == "ERR" and store("STORE", "TAKEOVER", "s", choice) == "OK"
     assert store.ready().sync() == 0 and store("GET", "s:1") == store.rows["s:1"] == value and store.failed() == []
@@ -181,7 +181,8 @@ def test_the_holder_reclaims_the_fence_of_a_restored_database(store):
     with store.database.lock:
         store.database.fences.update(fences)
         store.rows["s:1"] = b"old"
-    save(store, "s:2", "a")
+    assert store("SET", "s:2", "a") == "OK"
+    wait_for(lambda: store.sync() == 0)
     assert store("GET", "s:1") == b"old" and store.rows["s:2"] == b"a"
 
 

@@ -14,7 +14,7 @@ from migrations import migrate_request
 from model_store import (BAD, BEHIND, VIOLATION, Database, ModelConnector, has_no_reply, marker, start_replica, start_store,
                          store_config)
 from played_connector import NEVER, queue, store_line
-from slicing import FORKLESS, HOLD_US, finish_snapshot, load_into
+from slicing import FORKLESS, HOLD_US, finish_snapshot, load_into, set_delay
 
 pytestmark = keel_only
 ROWS = {"s:1": b"10", "s:2": b"20", "s:3": b"30"}
@@ -234,6 +234,14 @@ def test_a_result_of_the_wrong_kind_leaves_the_job_open(store):
     assert reader.read() is None and save.finish("SAVED") == 0
 
 
+def test_a_quiet_result_has_only_error_replies(store):
+    change(store)
+    job = store.start_batch()
+    assert code(job.finish("QUIET", "ABSENT")) == "ERR"
+    job.client.send("STORE", "DONE", job.id, "QUIET", *job.execute())
+    assert job.client("PING") == "PONG" and store.sync() == 0
+
+
 def test_max_pending_bounds_the_queue(start):
     store = start_store(start, BEHIND, "max-pending 4", metrics_port.monitored())
     store.hold()
@@ -245,7 +253,7 @@ def test_max_pending_bounds_the_queue(start):
     assert "STOREFULL" in store.client("EXEC") and store("INCR", "n") == 1
     assert [store("INCR", "s:1"), store("INCR", "s:2"), store("DEL", "s:4"), store("GET", "s:7")] == [12, 1, 1, None]
     assert store("EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "s:3") == b"30"
-    assert store.info()["pending"] == 5 and metrics_port.problems(store.server) == {"store_full"}
+    assert store.info()["pending"] == 5 and store.problems() == {"store_full"}
     store.release()
     assert store.sync() == 0 and store("SET", "s:7", "a") == "OK"
 
@@ -303,7 +311,7 @@ def test_an_outage_is_reported_and_only_writes_that_need_a_load_fail(store, c):
     wait_for(lambda: store.info()["save_errors"] >= 5)
     assert c("INCR", "s:1") == 12 and c("SET", "s:3", "a") == "OK"
     store.wait_info(breaker="open", fence="held", pending=4)
-    assert metrics_port.problems(store.server) == {"store_down"}
+    assert store.problems() == {"store_down"}
     store.is_down = False
     assert waiting.read() == store.sync() == 0 and store.rows == {**CHANGED, "s:1": b"12", "s:3": b"a"}
 
@@ -462,13 +470,14 @@ def test_pending_keys_survive_a_reload_during_a_save(store, command):
 def test_a_forkless_snapshot_has_the_pending_keys_of_its_start(start):
     store = start_store(start, BEHIND, "stale 3600", FORKLESS)
     c = store.client
-    c("DEBUG", "POPULATE", 5000)
+    c.pipeline(["SET", i, i] for i in range(5000))
     change(store)
     before = c("DEBUG", "DIGEST")
-    c.pipeline([["CONFIG", "SET", "rdb-key-save-delay", HOLD_US], ["BGSAVE"]])
+    set_delay(c, HOLD_US)
+    assert c("BGSAVE") == "Background saving started"
     assert store.sync() == 0 and c("INCR", "s:3") == 31 and c("DEL", "s:1") == 1
     assert aof.persistence(store.server)["rdb_bgsave_in_progress"] == "1"
-    c("CONFIG", "SET", "rdb-key-save-delay", 0)
+    set_delay(c, 0)
     finish_snapshot(c)
     assert load_into(start(), store.server.file("dump.rdb")) == before
 
@@ -485,6 +494,6 @@ def test_prometheus_info_and_the_dashboard_report_the_queue(store, server):
     assert {name: samples['keel_store_%s{store="s"}' % name] for name in expected} == expected
     assert samples['keel_store_oldest_pending_seconds{store="s"}'] > 0
     assert dict(mode=BEHIND, fence="held", pending=2, failed=1).items() <= metrics_port.api(server, "status")["stores"][0].items()
-    assert metrics_port.problems(server) == {"store_rejected"} and metrics_port.is_ready(server)
+    assert store.problems() == {"store_rejected"} and metrics_port.is_ready(server)
     store("CONFIG", "RESETSTAT")
     store.wait_info(saved=0, batches=0, save_errors=0, pending=2, failed=1)
