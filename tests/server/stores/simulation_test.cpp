@@ -91,41 +91,41 @@ TEST_CASE("store simulation: a seed determines the run") {
 
 struct Control {
     Bytes change;  // after the number of the rule in docs/internals/backing-stores.md
-    Rule rule;
     Bytes violation;
+    Rule rule;
     StoreMode mode = kBehind;
     std::uint8_t shards = 1;
 };
 
 constexpr Control kControls[] = {
-    {"1: a load outlives a write", Rule::write_cancels_load, kWrongCopy},
-    {"1: a load outlives an invalidation", Rule::invalidation_cancels_load, kWrongCopy},
-    {"2: a stale value is modified", Rule::modify_needs_fresh, kLostUpdate},
-    {"2: a missing key is read after a failure", Rule::failure_is_not_null, kWrongNull},
-    {"3: a write during a save is ignored", Rule::clean_only_if_unchanged, kLostWrite},
-    {"3: an invalidation during a save is ignored", Rule::invalidation_reaches_batch, kWrongCopy, kThrough},
-    {"4: pending keys are evicted", Rule::pending_not_evicted, kLostWrite},
-    {"4: pending keys are flushed", Rule::flush_refused, kLostWrite},
-    {"5: the database ignores the token", Rule::batch_needs_token, kUndoneWrite, kThrough},
-    {"5: the database ignores the batch number", Rule::batch_needs_higher_number, kUndoneWrite},
-    {"5: an idle holder does not read the row", Rule::fence_checked, kTwoHolders},
-    {"6: a refused server takes the fence without the operator", Rule::fence_needs_history, kUndoneWrite},
-    {"6: a write-through successor saves its pending keys", Rule::write_through_drops, kRefusedWriteSaved, kThrough},
-    {"6: TAKEOVER keeps the replication id", Rule::takeover_changes_id, kUndoneWrite},
-    {"6: the id is not fsynced before the claim", Rule::durable_id, kNeedlessRefusal},
-    {"7: keys stay fresh on a new holder", Rule::stale_after_claim, kWrongCopy},
-    {"7: keys stay fresh after a lost LISTEN", Rule::stale_after_lost_listen, kWrongCopy},
-    {"8: a failed job is retried at once", Rule::backoff, kRetryStorm},
-    {"8: the breaker never opens", Rule::breaker, kRetryStorm},
-    {"9: a rejected batch is sent again whole", Rule::rejected_batch_split, kWrongRejection},
-    {"STOREFULL is ignored", Rule::max_pending, kQueueOverflow},
-    {"a pending delete has no marker", Rule::delete_marker, kDeletedRowReturned},
-    {"the row has no saved offset", Rule::saved_offset, kUndoneWrite},
-    {"MIGRATE does not wait for the save", Rule::migrate_waits, kLostWrite, kBehind, 2},
-    {"the router ignores markers", Rule::router_sees_markers, kDeletedRowReturned, kBehind, 2},
-    {"the handover does not wait for the saves", Rule::handover_waits, kLostWrite, kBehind, 2},
-    {"keys stay fresh after the handover", Rule::stale_after_handover, kWrongCopy, kThrough, 2},
-    {"keys of another shard's slot are saved", Rule::foreign_not_saved, kUndoneWrite, kBehind, 2},
+    {"1: a load outlives a write", kWrongCopy, Rule::write_cancels_load},
+    {"1: a load outlives an invalidation", kWrongCopy, Rule::invalidation_cancels_load},
+    {"2: a stale value is modified", kLostUpdate, Rule::modify_needs_fresh},
+    {"2: a missing key is read after a failure", kWrongNull, Rule::failure_is_not_null},
+    {"3: a write during a save is ignored", kLostWrite, Rule::clean_only_if_unchanged},
+    {"3: an invalidation during a save is ignored", kWrongCopy, Rule::invalidation_reaches_batch, kThrough},
+    {"4: pending keys are evicted", kLostWrite, Rule::pending_not_evicted},
+    {"4: pending keys are flushed", kLostWrite, Rule::flush_refused},
+    {"5: the database ignores the token", kUndoneWrite, Rule::batch_needs_token, kThrough},
+    {"5: the database ignores the batch number", kUndoneWrite, Rule::batch_needs_higher_number},
+    {"5: an idle holder does not read the row", kTwoHolders, Rule::fence_checked},
+    {"6: a refused server takes the fence without the operator", kUndoneWrite, Rule::fence_needs_history},
+    {"6: a write-through successor saves its pending keys", kRefusedWriteSaved, Rule::write_through_drops, kThrough},
+    {"6: TAKEOVER keeps the replication id", kUndoneWrite, Rule::takeover_changes_id},
+    {"6: the id is not fsynced before the claim", kNeedlessRefusal, Rule::durable_id},
+    {"7: keys stay fresh on a new holder", kWrongCopy, Rule::stale_after_claim},
+    {"7: keys stay fresh after a lost LISTEN", kWrongCopy, Rule::stale_after_lost_listen},
+    {"8: a failed job is retried at once", kRetryStorm, Rule::backoff},
+    {"8: the breaker never opens", kRetryStorm, Rule::breaker},
+    {"9: a rejected batch is sent again whole", kWrongRejection, Rule::rejected_batch_split},
+    {"STOREFULL is ignored", kQueueOverflow, Rule::max_pending},
+    {"a pending delete has no marker", kDeletedRowReturned, Rule::delete_marker},
+    {"the row has no saved offset", kUndoneWrite, Rule::saved_offset},
+    {"MIGRATE does not wait for the save", kLostWrite, Rule::migrate_waits, kBehind, 2},
+    {"the router ignores markers", kDeletedRowReturned, Rule::router_sees_markers, kBehind, 2},
+    {"the handover does not wait for the saves", kLostWrite, Rule::handover_waits, kBehind, 2},
+    {"keys stay fresh after the handover", kWrongCopy, Rule::stale_after_handover, kThrough, 2},
+    {"keys of another shard's slot are saved", kUndoneWrite, Rule::foreign_not_saved, kBehind, 2},
 };
 
 TEST_CASE("store simulation: each disabled rule causes its violation") {
