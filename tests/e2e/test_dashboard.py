@@ -14,6 +14,7 @@ import sentinels
 from browser import DESKTOP_WIDTH, PHONE_WIDTH, Browser
 from keel import free_port, keel_only, stopped, wait_for
 from levels import call, voter_group
+from model_store import BAD, BEHIND, Fence, start_store
 from played_connector import PlayedConnector, store_line
 
 pytestmark = keel_only
@@ -256,12 +257,27 @@ def test_backing_stores(page, start):
         c.pipeline([["GET", "users:1"]] * 6)
         users.open_breaker(c, "users:2")
     open_dashboard(page, server)
-    expected = [["users", "Open", "75%", "5", "1", "1"], ["idle", "Closed", "–", "0", "0", "0"]]
+    expected = [["users\nread-through", "Open", "–", "75%", "5", "1", "–", "–", "1"],
+                ["idle\nread-through", "Closed", "–", "–", "0", "0", "–", "–", "0"]]
     wait_rows(page, "store-list", lambda found: found == expected)
     page.wait_text("#problems", "Backing store 'users' is down")
     check_page(page, "stores")
     users.answer("ABSENT")
     wait_rows(page, "store-list", lambda found: found[0][1] == "Closed")
+
+
+def test_a_write_behind_store(page, start):
+    store = start_store(with_metrics(start), BEHIND)
+    assert store("SET", "s:1", BAD) == "OK" and store.sync() == 1
+    assert store("MSET", "s:2", "ann", "s:3", "bob") == "OK"
+    open_dashboard(page, store.server)
+    wait_rows(page, "store-list", lambda found: [row[:3] + row[6:8] for row in found] == [["s\nwrite-behind", "Closed", "Held", "3", "1"]])
+    page.wait_text("#problems", "STORE FAILED")
+    with store.database.lock:
+        store.database.fences["s", b"-"] = Fence(b"another server")
+    wait_rows(page, "store-list", lambda found: found[0][2] == "Refused")
+    page.wait_text("#problems", "STORE TAKEOVER")
+    check_page(page, "write-behind")
 
 
 def test_a_restricted_user_sees_no_forbidden_name(page, start):

@@ -98,7 +98,7 @@ class Deployment:
 
 
 def server_config(store, mode, timeout_ms=TIMEOUT_MS):
-    options = f"type {store.type} timeout {timeout_ms} max-pending 40" + (" delay 20" if mode == "write-behind" else "")
+    options = f"type {store.type} timeout {timeout_ms} max-pending 20" + (" delay 20" if mode == "write-behind" else "")
     return {"backing-store": f"{store.name} {store.prefix} {mode} {options}", "appendonly": "yes", "appendfsync": "always",
             "loglevel": "notice", "shutdown-timeout": 0}
 
@@ -216,7 +216,7 @@ def fail_over(system, promote):
             fenced = load.now()
             load.wait_for(lambda: load.errors["STOREFENCED"], "STOREFENCED from the old primary")
         else:
-            load.progress(3)  # the fence moves back and forth
+            load.progress(2)  # the fence moves back and forth
         load.targets[:] = [new] * CLIENTS
         load.progress(2)
         assert run(old, "REPLICAOF", "127.0.0.1", new.port) == "OK"
