@@ -100,6 +100,7 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                                                                 .role = server.role,
                                                                 .loading = server.loading,
                                                                 .pause = server.pause,
+                                                                .lazy_free = server.lazy_free,
                                                                 .held_replies = server.clients.held_replies(),
                                                                 .stream = server.stream,
                                                                 .append_log = server.append_log,

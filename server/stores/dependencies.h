@@ -37,6 +37,7 @@ struct Dependencies {
     const Role& role;
     const Loading& loading;
     const Pause& pause;
+    LazyFree& lazy_free;
     HeldReplies& held_replies;
     CommandStream& stream;
     AppendLog& append_log;

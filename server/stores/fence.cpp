@@ -29,7 +29,8 @@ Bytes first_id(Bytes token_or_ids) { return token_or_ids.substr(0, token_or_ids.
 }  // namespace
 
 std::string FenceState::text() const {
-    return fmt::format("{} {} {:x} {}", kFenceVersion, has_acknowledged ? "behind" : "through", saved_offset, ids);
+    return fmt::format("{} {} {:x} {}{}", kFenceVersion, has_acknowledged ? "behind" : "through", saved_offset, ids,
+                       config_epoch == 0 ? "" : fmt::format(" {:x}", config_epoch));
 }
 
 std::optional<FenceState> FenceState::parse(Bytes text) {
@@ -38,6 +39,7 @@ std::optional<FenceState> FenceState::parse(Bytes text) {
     state.has_acknowledged = repl::take_word(text, ' ') != "through";
     if (!repl::read_hex(repl::take_word(text, ' '), state.saved_offset) || text.empty()) return std::nullopt;
     state.ids = repl::take_word(text, ' ');
+    if (!repl::read_hex(repl::take_word(text, ' '), state.config_epoch)) state.config_epoch = 0;
     return state;
 }
 
@@ -99,6 +101,9 @@ std::nullopt_t Fence::refuse(Bytes reason) {
 
 std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::History& history, bool has_pending) {
     const std::optional<FenceState> state = FenceState::parse(row.state);
+    // The successor may have moved slots to other shards, whose fences would not stop this server.
+    if (state && state->config_epoch > config_epoch_ && !history_has(history, first_id(state->ids)))
+        return refuse("a primary with a later config epoch has the fence");
     const bool has_acknowledged = state ? state->has_acknowledged : !is_write_through_ || !row.state.empty();
     if (!has_acknowledged && is_write_through_ && (!has_pending || (state && history_has_any(history, state->ids))))
         return Succession{.drops_pending = true};

@@ -24,6 +24,7 @@ struct FenceState {
     bool has_acknowledged = true;    // the holder may have writes that are acknowledged, but not saved
     std::uint64_t saved_offset = 0;  // each write that begins before this replication offset is saved
     std::string ids;                 // History::ids() of the holder
+    std::uint64_t config_epoch = 0;  // of the holder, in cluster mode
 
     [[nodiscard]] std::string text() const;
     [[nodiscard]] static std::optional<FenceState> parse(Bytes text);
@@ -47,6 +48,7 @@ class Fence {
 
     void start() { phase_ = Phase::reading; }
     void stop();
+    void set_config_epoch(std::uint64_t epoch) { config_epoch_ = epoch; }
     // A client needs the store.
     void want() {
         if (phase_ == Phase::released) start();
@@ -79,6 +81,7 @@ class Fence {
     std::string seen_token_;
     std::optional<Succession> forced_;  // for the current claim
     bool has_held_ = false;             // since start()
+    std::uint64_t config_epoch_ = 0;
     Bytes refusal_;
 };
 

@@ -29,6 +29,7 @@ class PendingRows final : public StoreWriter::Host {
 
     [[nodiscard]] const repl::History& history() const override;
     [[nodiscard]] std::uint64_t offset() const override;
+    [[nodiscard]] std::uint64_t config_epoch() const override { return slots_.config_epoch(); }
     void mark_saved(Bytes key) override;
     void discard(Bytes key) override;
     void make_all_stale() override { cache_.make_all_stale(); }

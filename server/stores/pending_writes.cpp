@@ -7,13 +7,17 @@
 namespace keel::stores {
 
 std::optional<PendingWrites::Position> PendingWrites::find(Bytes key) const {
-    const auto found = by_key_.find(key);
-    return found == by_key_.end() ? std::nullopt : std::optional{found->second};
+    const Key* const found = find_key(key);
+    return found == nullptr ? std::nullopt : std::optional{found->write};
+}
+
+void PendingWrites::add_key(Position write, Bytes name) {
+    by_key_.insert(&write->keys.emplace_front(Key{std::string{name}, write}), hash_bytes(name));
 }
 
 PendingWrites::Position PendingWrites::add(Bytes key, std::uint64_t offset, std::int64_t now_us, std::int64_t due_us) {
-    if (const auto found = by_key_.find(key); found != by_key_.end()) {
-        const Position earlier = found->second;
+    if (const Key* const found = find_key(key)) {
+        const Position earlier = found->write;
         KEEL_CHECK(!earlier->commit);
         if (earlier->state == State::rejected) {
             earlier->due_us = due_us;
@@ -21,20 +25,20 @@ PendingWrites::Position PendingWrites::add(Bytes key, std::uint64_t offset, std:
         }
         if (earlier->state == State::queued) return earlier;
         earlier->has_successor = true;
-        by_key_.erase(found);
+        by_key_.erase(key, hash_bytes(key));
     }
     KEEL_CHECK(offset == 0 || writes_.empty() || writes_.back().offset <= offset);
     const auto write = writes_.insert(offset == 0 ? writes_.begin() : writes_.end(), Write{offset, now_us, due_us});
     std::list<Position>& queued = list_of(State::queued);
     write->link = queued.insert(queued.end(), write);
-    by_key_.emplace(write->keys.emplace_front(key), write);
+    add_key(write, key);
     return write;
 }
 
 void PendingWrites::join(Position write, Bytes key) {
     const std::optional<Position> existing = find(key);
     KEEL_CHECK(write->state == State::queued && existing.value_or(write) == write);
-    if (!existing) by_key_.emplace(write->keys.emplace_front(key), write);
+    if (!existing) add_key(write, key);
 }
 
 void PendingWrites::move(Position write, State state, bool is_first) {
@@ -51,10 +55,11 @@ void PendingWrites::start(Position write) {
 // The earlier write stays, because it has the lower offset.
 void PendingWrites::absorb_successor(Position write) {
     if (!std::exchange(write->has_successor, false)) return;
-    const Position later = by_key_.extract(write->keys.front()).mapped();
+    Key& key = write->keys.front();
+    const Position later = by_key_.erase(key.name, hash_bytes(key.name))->write;
     list_of(later->state).erase(later->link);
     writes_.erase(later);
-    by_key_.emplace(write->keys.front(), write);
+    by_key_.insert(&key, hash_bytes(key.name));
 }
 
 void PendingWrites::requeue(Position write, bool is_first) {
@@ -63,10 +68,10 @@ void PendingWrites::requeue(Position write, bool is_first) {
 }
 
 void PendingWrites::reject(Position write, Bytes message) {
-    rejections_[write->keys.front()] = message;
+    rejections_[write->keys.front().name] = message;
     write->is_isolated = true;
     if (!write->has_successor) return move(write, State::rejected);
-    write->due_us = by_key_.at(write->keys.front())->due_us;
+    write->due_us = find_key(write->keys.front().name)->write->due_us;
     requeue(write, false);
 }
 
@@ -82,9 +87,9 @@ void PendingWrites::expedite(Position write) {
 }
 
 void PendingWrites::remove(Position write) {
-    for (const std::string& key : write->keys) {
-        if (!write->has_successor) by_key_.erase(key);
-        rejections_.erase(key);
+    for (const Key& key : write->keys) {
+        if (!write->has_successor) by_key_.erase(key.name, hash_bytes(key.name));
+        rejections_.erase(key.name);
     }
     list_of(write->state).erase(write->link);
     writes_.erase(write);
@@ -99,7 +104,7 @@ std::size_t PendingWrites::key_count_before(std::uint64_t offset) const {
     std::size_t count = 0;
     for (const Write& write : writes_) {
         if (write.offset >= offset) break;
-        if (!write.has_successor || by_key_.at(write.keys.front())->offset >= offset)
+        if (!write.has_successor || find_key(write.keys.front().name)->write->offset >= offset)
             count += static_cast<std::size_t>(std::ranges::distance(write.keys));
     }
     return count;

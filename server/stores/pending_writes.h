@@ -18,9 +18,8 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 
-#include "datatypes/encodings/hash.h"
+#include "datatypes/encodings/table.h"
 #include "datatypes/keyspace/key_load.h"
 
 namespace keel::stores {
@@ -30,12 +29,16 @@ class PendingWrites {
     struct Write;
     using Position = std::list<Write>::iterator;
     enum class State : std::uint8_t { queued, running, rejected, abandoned };
+    struct Key {
+        std::string name;
+        Position write;
+    };
     // One key; or under write-through, the keys of one request.
     struct Write {
         std::uint64_t offset;
         std::int64_t since_us;
         std::int64_t due_us;
-        std::forward_list<std::string> keys{};
+        std::forward_list<Key> keys{};
         std::shared_ptr<KeyLoad> commit{};     // what the reply waits for
         std::list<Position>::iterator link{};  // in the list of its state
         State state = State::queued;
@@ -75,13 +78,19 @@ class PendingWrites {
     [[nodiscard]] const Rejections& rejections() const { return rejections_; }
 
   private:
+    struct KeyTraits {
+        using Item = Key;
+        static Bytes key(const Key* key) { return key->name; }
+    };
+    [[nodiscard]] Key* find_key(Bytes name) const { return by_key_.find(name, hash_bytes(name)); }
+    void add_key(Position write, Bytes name);
     std::list<Position>& list_of(State state) { return lists_[static_cast<std::size_t>(state)]; }
     void move(Position write, State state, bool is_first = false);
     void absorb_successor(Position write);
 
     std::list<Write> writes_;
     std::list<Position> lists_[static_cast<std::size_t>(State::abandoned) + 1];
-    std::unordered_map<Bytes, Position, BytesHash> by_key_;
+    Table<KeyTraits> by_key_;  // grows without a pause
     Rejections rejections_;
 };
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/stores/slot_drains.h"
 
-#include <algorithm>
-
 namespace keel::stores {
 
 Result<bool> SlotDrains::poll(std::uint64_t migration, const SlotFilter& slots, std::int64_t now_us) {
@@ -28,9 +26,11 @@ Result<bool> SlotDrains::poll_store(Drain& drain, Store& store, Writes& writes) 
     const bool is_first = !drain.keys.contains(&store);
     std::vector<std::string>& keys = drain.keys[&store];
     if (is_first) {
-        const auto is_leaving = [&drain](Bytes key) { return drain.slots.test(slot_of(key)); };
-        for (const auto& write : writer.pending().all())
-            std::ranges::copy_if(write.keys, std::back_inserter(keys), is_leaving);
+        for (const PendingWrites::Write& write : writer.pending().all()) {
+            for (const PendingWrites::Key& key : write.keys) {
+                if (drain.slots.test(slot_of(key.name))) keys.push_back(key.name);
+            }
+        }
         for (const std::string& key : keys) {
             KEEL_TRY(writer.expedite(key));
         }

@@ -7,7 +7,13 @@ namespace keel::stores {
 
 Bytes SlotStates::shard() const { return deps_.cluster == nullptr ? "-" : Bytes{deps_.cluster->nodes().self().shard}; }
 
-bool SlotStates::is_up() const { return deps_.cluster == nullptr || deps_.cluster->is_up(); }
+bool SlotStates::is_up() const {
+    return deps_.cluster == nullptr || (deps_.cluster->is_up() && !deps_.cluster->nodes().self().is_replica);
+}
+
+std::uint64_t SlotStates::config_epoch() const {
+    return deps_.cluster == nullptr ? 0 : deps_.cluster->nodes().self().epoch;
+}
 
 SlotState SlotStates::of_slot(unsigned slot) const {
     const cluster::Nodes& nodes = deps_.cluster->nodes();

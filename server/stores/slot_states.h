@@ -19,7 +19,8 @@ class SlotStates {
     }
     // The name of this server's fence row.
     [[nodiscard]] Bytes shard() const;
-    // False while a restarted node may not know yet that it has been replaced.
+    [[nodiscard]] std::uint64_t config_epoch() const;
+    // False while a restarted node may not know yet that it has been replaced, and until a promotion is complete.
     [[nodiscard]] bool is_up() const;
     void set_draining(const SlotFilter& slots) { draining_ = slots; }
 

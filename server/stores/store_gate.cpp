@@ -131,6 +131,7 @@ Status StoreGate::await_progress(const Session& session, const Need& need, Step 
     Wait& wait = wait_of(session, now_us);
     const std::int64_t deadline_us = wait.started_us + std::int64_t{store.settings.timeout_ms} * 1000;
     if (now_us >= deadline_us || writer.is_breaker_open() || store.is_fenced()) return store.wait_error(step);
+    wait.rounds = 0;  // the save may drop a key that this request has loaded
     if (!progress_) progress_ = std::make_shared<KeyLoad>();
     wait.awaited.push_back(progress_);
     next_timeout_us_ = std::min(next_timeout_us_, deadline_us + kSlackUs);

@@ -39,16 +39,16 @@ void StoreWriter::start() {
     fence_.start();
 }
 
-void StoreWriter::stop() {
+PendingWrites StoreWriter::stop() {
     expire_replies(INT64_MAX, "the server is no longer a primary");
     end_job();
     fence_.stop();
-    writes_ = {};
     request_.reset();
     saved_offset_ = sync_offset_ = 0;
     may_commit_late_ = drops_pending_ = must_check_ = false;
     backoff_until_us_ = 0;
     failures_in_a_row_ = 0;
+    return std::exchange(writes_, {});
 }
 
 // ---- Requests
@@ -205,7 +205,7 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us,
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
-    job.state = FenceState{has_acknowledged, running_.saved_offset, host_.history().ids()}.text();
+    job.state = FenceState{has_acknowledged, running_.saved_offset, host_.history().ids(), host_.config_epoch()}.text();
     return job;
 }
 
@@ -217,8 +217,8 @@ void StoreWriter::fill_batch(Job& job, Encoder encode) {
         if (cost >= kMaxBatchBytes || job.row_count >= kMaxBatchWrites || (write->is_isolated && i > 0)) return;
         const std::size_t old_size = job.rows.size();
         const auto encode_all = [&]() -> Status {
-            for (const std::string& key : write->keys) {
-                KEEL_TRY(const std::size_t bytes, encode(key, write->is_forced, job.rows));
+            for (const PendingWrites::Key& key : write->keys) {
+                KEEL_TRY(const std::size_t bytes, encode(key.name, write->is_forced, job.rows));
                 cost += bytes;
             }
             return {};
@@ -247,6 +247,7 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
     end_job();
     must_check_ = false;
     next_check_us_ = now_us + kFenceCheckUs;
+    fence_.set_config_epoch(host_.config_epoch());
     const bool had_fence = has_fence();
     if (const auto succession = fence_.on_row(row, host_.history(), writes_.key_count() != 0)) {
         drops_pending_ = succession->drops_pending;
@@ -341,10 +342,10 @@ void StoreWriter::requeue_batch(bool may_be_saved) {
 }
 
 void StoreWriter::finish(Position write, bool is_clean, Status reply) {
-    for (const std::string& key : write->keys) {
+    for (const PendingWrites::Key& key : write->keys) {
         if (write->has_successor) break;
-        loads_.cancel(key);
-        is_clean ? host_.mark_saved(key) : host_.discard(key);
+        loads_.cancel(key.name);
+        is_clean ? host_.mark_saved(key.name) : host_.discard(key.name);
     }
     if (write->commit && !write->commit->is_done) *write->commit = {true, std::move(reply)};
     writes_.remove(write);

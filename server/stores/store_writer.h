@@ -31,6 +31,8 @@ class StoreWriter {
         [[nodiscard]] virtual const repl::History& history() const = 0;
         // The replication offset at which the next change begins.
         [[nodiscard]] virtual std::uint64_t offset() const = 0;
+        // 0 without cluster mode.
+        [[nodiscard]] virtual std::uint64_t config_epoch() const = 0;
         // Each is a replicated change of a pending key: it becomes clean, or leaves memory.
         virtual void mark_saved(Bytes key) = 0;
         virtual void discard(Bytes key) = 0;
@@ -47,8 +49,8 @@ class StoreWriter {
     void adopt(Bytes key, std::int64_t now_us);
     // On a primary, once all pending keys are adopted and its replication id would survive a crash.
     void start();
-    // Forgets everything, and changes no data.
-    void stop();
+    // Forgets everything, and changes no data. Returns the old index, which may take long to free.
+    PendingWrites stop();
 
     // ---- Requests
 

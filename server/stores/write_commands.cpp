@@ -86,7 +86,7 @@ Status StoreCommands::failed(Context& cx) {
     };
     if (store->is_fenced()) {
         for (const auto& write : writer.pending().all()) {
-            if (!list(write.keys.front(), writer.fence().refusal())) break;
+            if (!list(write.keys.front().name, writer.fence().refusal())) break;
         }
     } else {
         for (const auto& [key, message] : writer.pending().rejections()) {

@@ -22,7 +22,8 @@ void WriterLifecycle::stop() {
             "primary has them",
             settings_.name, count);
     }
-    writer_.stop();
+    if (const auto index = std::make_shared<PendingWrites>(writer_.stop()); index->key_count() != 0)
+        deps_.lazy_free.submit(1, [index] { *index = {}; });
     barrier_.reset();
     scan_again();
 }
@@ -74,10 +75,12 @@ void WriterLifecycle::log_changes(std::int64_t now_us) {
     const Fence::Phase before = std::exchange(logged_phase_, phase);
     const std::size_t count = writer_.pending().key_count();
     if (before == phase) return;
-    if (before == Fence::Phase::held && phase != Fence::Phase::off) {
+    if (before == Fence::Phase::held && phase == Fence::Phase::claiming) {
         log_warning(
-            "Backing store '{}' has lost the fence. Check for a second primary, or a database that was restored",
+            "Backing store '{}' takes the fence again: the replication id has changed, or the database was restored",
             settings_.name);
+    } else if (before == Fence::Phase::held && phase != Fence::Phase::off) {
+        log_warning("Backing store '{}' has lost the fence. Check for a second primary", settings_.name);
     }
     if (phase == Fence::Phase::held) {
         log_notice("Backing store '{}' has taken the fence, with {} keys to save", settings_.name, count);

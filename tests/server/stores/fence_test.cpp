@@ -63,6 +63,14 @@ TEST_CASE_METHOD(FenceFixture, "store fence: a missing or unreadable state is ta
     }
 }
 
+TEST_CASE_METHOD(FenceFixture, "store fence: a later config epoch excludes a deposed cluster primary") {
+    CHECK(FenceState{false, 5, "a", 0x1b}.text() == "1 through 5 a 1b");
+    through.set_config_epoch(0x1a);
+    CHECK(acquire(through, "x-1", "1 through 5 x,c 1b", false) == "refused");
+    CHECK(acquire(through, "x-1", "1 through 5 x,c 1a") == "dropped");
+    CHECK(acquire(through, "b-1", "1 through 5 b,a 1b") == "dropped");
+}
+
 TEST_CASE_METHOD(FenceFixture, "store fence: after write-behind, descent and the saved offset decide") {
     for (Fence* fence : {&behind, &through}) {
         CHECK(acquire(*fence, "x-1", "1 behind 1 x,b,a", false) == "refused");

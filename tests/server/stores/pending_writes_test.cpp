@@ -51,7 +51,7 @@ struct PendingWritesModel {
         }
     }
     void finish(PendingWrites::Position write) {
-        const std::string key = write->keys.front();
+        const std::string key = write->keys.front().name;
         Unsaved& unsaved = keys.at(key);
         if (const std::uint64_t result = random.below(5); result < 2) {
             writes.requeue(write, result == 0);
@@ -89,7 +89,7 @@ struct PendingWritesModel {
         REQUIRE(writes.key_count_before(limit) == before_limit);
         REQUIRE((writes.oldest_waiting() != nullptr ? writes.oldest_waiting()->offset : UINT64_MAX) == oldest);
         REQUIRE(std::ranges::is_sorted(writes.all(), {}, &PendingWrites::Write::offset));
-        const auto key_of = [](PendingWrites::Position write) { return write->keys.front(); };
+        const auto key_of = [](PendingWrites::Position write) { return write->keys.front().name; };
         REQUIRE(std::ranges::equal(writes.in(State::queued), queue, {}, key_of));
     }
 

@@ -16,7 +16,9 @@ class Operator {
         Member& member = shard_.any_member();
         if (member.is_refused()) {
             const bool is_intended = &member == &shard_.primary();
-            if (is_intended ? run_.one_in(15) : run_.fault(15)) shard_.take_over(member, run_.one_in(2));
+            // In a cluster, TAKEOVER would let a deposed primary write the rows of slots that have moved.
+            if (is_intended ? run_.one_in(15) : run_.scenario.shards == 1 && run_.fault(15))
+                shard_.take_over(member, run_.one_in(2));
         }
         if (member.is_serving() && run_.has_faults) {
             if (run_.one_in(12)) begin_sync(member);

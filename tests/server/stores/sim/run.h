@@ -57,6 +57,7 @@ enum class Rule : std::uint8_t {
     handover_waits,
     stale_after_handover,
     foreign_not_saved,
+    config_epoch,
 };
 
 constexpr Bytes kLostWrite = "an acknowledged write is neither pending nor saved";

@@ -24,6 +24,7 @@ struct Member {
     std::unique_ptr<Connector> connector;
     bool is_primary = false;
     std::uint64_t term = 0;  // grows with each crash and demotion
+    std::uint64_t config_epoch = 0;
     std::int64_t stalled_until_us = 0;
 };
 
@@ -106,7 +107,7 @@ class Shard {
         member.is_primary = true;
         if (run_.obeys(Rule::durable_id)) member.data.fsync();
         member.connector->on_promotion();
-        member.host->start();
+        member.host->start(run_.scenario.shards > 1 && run_.obeys(Rule::config_epoch) ? member.config_epoch : 0);
         ++disruptions_;
     }
     void crash(Member& member) {
@@ -138,6 +139,8 @@ class Shard {
         if (member.is_primary || !member.host || (lags && !may_lose_data())) return;
         if (!token_has_id_of(member)) ++disruptions_;  // it has not reconnected since the previous one
         Member& deposed = *std::exchange(primary_, &member);
+        member.config_epoch = deposed.config_epoch + 1;
+        if (deposed.host) deposed.host->partition();
         if (!may_lose_data() || run_.one_in(3)) demote(deposed);
         member.data.fsync();
         member.data.branch(run_.new_id());

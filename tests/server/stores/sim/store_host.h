@@ -17,7 +17,10 @@ class StoreHost final : public StoreWriter::Host {
 
     LoadQueue& loads() { return loads_; }
     StoreWriter& writer() { return writer_; }
-    [[nodiscard]] SlotState slot_state(KeyId key) const { return slots_[slot_of(key)]; }
+    [[nodiscard]] SlotState slot_state(KeyId key) const { return outdated_slots_.value_or(slots_)[slot_of(key)]; }
+    // Until it stops or crashes, it learns of no migration.
+    void partition() { outdated_slots_ = slots_; }
+    [[nodiscard]] bool still_serves(KeyId key) const { return outdated_slots_ && slot_state(key) == SlotState::served; }
     [[nodiscard]] KeyState state(KeyId key) const {
         if (!run_.obeys(Rule::delete_marker) && writer_.pending().find(name_of(key))) return KeyState::pending;
         return data_[key].state == KeyState::missing && absent_[key] != 0 ? KeyState::absent : data_[key].state;
@@ -29,7 +32,8 @@ class StoreHost final : public StoreWriter::Host {
 
     // ---- The role
 
-    void start() {
+    void start(std::uint64_t config_epoch = 0) {
+        config_epoch_ = config_epoch;
         for (KeyId key = 0; key < kKeys; ++key) {
             if (data_[key].state != KeyState::pending) continue;
             writer_.adopt(name_of(key), run_.now_us);
@@ -39,6 +43,7 @@ class StoreHost final : public StoreWriter::Host {
         writer_.start();
     }
     void stop() {
+        outdated_slots_.reset();
         writer_.stop();
         loads_.fail_all(Error{"STOREMISS"});
     }
@@ -113,6 +118,7 @@ class StoreHost final : public StoreWriter::Host {
   private:
     [[nodiscard]] const repl::History& history() const override { return data_.history(); }
     [[nodiscard]] std::uint64_t offset() const override { return history().offset(); }
+    [[nodiscard]] std::uint64_t config_epoch() const override { return config_epoch_; }
     void mark_saved(Bytes name) override {
         const KeyId key = key_named(name);
         run_.check(ledger_[data_[key].value].was_committed, kLostWrite, data_[key].value);
@@ -150,10 +156,12 @@ class StoreHost final : public StoreWriter::Host {
         for (KeyId key = 0; key < kKeys; ++key) drop(key);
     }
 
+    std::uint64_t config_epoch_ = 0;
     Run& run_;
     Ledger& ledger_;
     Dataset& data_;
     const SlotStates& slots_;
+    std::optional<SlotStates> outdated_slots_;
     std::array<Version, kKeys> absent_{};  // not replicated
     std::uint64_t last_job_ = 0;
     LoadQueue loads_{"", kTimeoutUs, run_.random, last_job_};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // One or two shards: routes keys, and migrates slots key by key or atomically. A slot moves at most once, and all
-// servers learn of it at the same time; tests/sim covers the cluster bus.
+// servers but deposed primaries learn of it at the same time; tests/sim covers the cluster bus.
 #pragma once
 
 #include <deque>
@@ -42,9 +42,8 @@ class Topology {
     Shard& target() { return shards[1 - slot_ % 2]; }
     SlotState& state() { return source().slots[slot_]; }
     [[nodiscard]] std::array<KeyId, 2> keys() const { return {2 * slot_, 2 * slot_ + 1}; }
-    // An assumption: StoreWriter::has_fence() is not enough, since it stays true until the next check of the row. Until
-    // then, a batch of the server that took the fence can commit after the slot has moved.
-    bool is_source_ready() { return source().primary().holds_fence(table_) && !source().has_deposed(); }
+    // As far as the server knows.
+    bool is_source_ready() { return source().primary().host && source().primary().host->writer().has_fence(); }
 
     void begin() {
         slot_ = run_.random.below(kSlots);

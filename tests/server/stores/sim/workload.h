@@ -43,14 +43,20 @@ class Workload {
         refuse
     };  // the highest one of its keys decides a request
 
+    [[nodiscard]] bool is_redirected(const Member& member, KeyId key) const {
+        if (member.host->slot_state(key) == SlotState::foreign) return true;
+        const bool is_source = slot_of(key) % topology_.shards.size() == member.shard;  // a target needs ASKING
+        return topology_.shard_of(key) != member.shard && !(is_source && member.host->still_serves(key));
+    }
     void send_any() {
         const KeyId key = run_.random.below(kKeys);
         Shard& shard = topology_.shards[topology_.shard_of(key)];
-        Member& other = shard.any_member();
+        Member& other = topology_.shards[run_.random.below(topology_.shards.size())].any_member();
         std::vector<Use> uses{{key}};
         if (run_.one_in(4)) uses.push_back({neighbor_of(key)});
         constexpr Access kAccesses[] = {Access::read, Access::modify, Access::overwrite};
-        send(other.is_primary ? other : shard.primary(), std::move(uses), kAccesses[run_.random.below(3)]);
+        const bool may_serve = other.is_serving() && !is_redirected(other, key);
+        send(may_serve ? other : shard.primary(), std::move(uses), kAccesses[run_.random.below(3)]);
     }
     void send(Member& member, std::vector<Use> uses, Access access) {
         if (!member.is_serving()) return;
@@ -60,7 +66,7 @@ class Workload {
 
     // Returns whether the request has ended.
     bool admit(Request& request) {
-        const auto is_elsewhere = [&](const Use& use) { return topology_.shard_of(use.key) != request.member.shard; };
+        const auto is_elsewhere = [&](const Use& use) { return is_redirected(request.member, use.key); };
         if (request.term != request.member.term || std::ranges::any_of(request.uses, is_elsewhere)) return true;
         Verdict verdict = Verdict::run;
         for (Use& use : request.uses) verdict = std::max(verdict, prepare(request, use));
