@@ -126,7 +126,7 @@ constexpr Control kControls[] = {
     {"the handover does not wait for the saves", kLostWrite, Rule::handover_waits, kBehind, 2},
     {"keys stay fresh after the handover", kWrongCopy, Rule::stale_after_handover, kThrough, 2},
     {"keys of another shard's slot are saved", kUndoneWrite, Rule::foreign_not_saved, kBehind, 2},
-    {"a deposed cluster primary takes the fence back", Rule::config_epoch, kWrongCopy, kThrough, 2},
+    {"a deposed cluster primary takes the fence back", kWrongCopy, Rule::config_epoch, kThrough, 2},
 };
 
 TEST_CASE("store simulation: each disabled rule causes its violation") {
