@@ -17,6 +17,7 @@
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -217,6 +218,7 @@ bool Shutdown::finish() {
     server_.clients.drain(kLastWordsUs);
     server_.background.drain();
     if (server_.tier) server_.tier->file().unlink();
+    if (server_.stores) server_.stores->log_unsaved_keys();
     if (server_.sentinel) server_.sentinel->end();
     if (!pid_file_.empty()) {
         log_notice("Removing the pid file.");

@@ -90,7 +90,21 @@ bool Evictor::evict_one() {
         }
     } while (find_candidates());
     // Keys with a deadline may be too few among the others to be met.
-    return (volatile_only() || !keyspace_.pinned.empty()) && evict_next_due();
+    if (volatile_only()) return evict_next_due();
+    return !keyspace_.pinned.empty() && (evict_next_due() || (search_among_pinned() && evict_one()));
+}
+
+// For the few keys that may be evicted. If there are none, the search is not repeated for each refused write.
+bool Evictor::search_among_pinned() {
+    constexpr std::size_t kKeysPerRound = 512;  // at least, in a find_candidates() that finds none
+    constexpr std::size_t kMaxRounds = 128;
+    constexpr std::int64_t kPauseUs = 100'000;
+    if (clock_.steady_us() < next_search_us_) return false;
+    for (std::size_t rounds = std::min(keyspace_.keys() / kKeysPerRound, kMaxRounds); rounds > 0; --rounds) {
+        if (find_candidates()) return true;
+    }
+    next_search_us_ = clock_.steady_us() + kPauseUs;
+    return false;
 }
 
 bool Evictor::evict_next_due() {

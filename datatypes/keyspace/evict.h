@@ -105,6 +105,7 @@ class Evictor {
     bool evict_from_disk();
     bool evict_next_due();
     bool find_candidates();
+    bool search_among_pinned();
     std::vector<Sample> look_at_segments();
     void keep_worst(std::vector<Sample>& samples);
     void keep_names();
@@ -125,6 +126,7 @@ class Evictor {
     std::uint64_t freed_bytes_ = 0;
     std::int64_t disk_credit_ = 0;  // bytes evicted from memory, less those from disk
     bool importing_ = false;
+    std::int64_t next_search_us_ = 0;
 };
 
 }  // namespace keel

@@ -126,7 +126,8 @@ void check_store_writes(const stores::Store& store, Problems& out) {
                        fmt::format("Backing store '{}' has reached max-pending. Writes get STOREFULL.", name),
                        "Check keel-store and the database, and look for rejected keys with STORE FAILED."});
     if (const std::size_t count = writer.pending().rejections().size(); count != 0)
-        out.push_back({"store_rejected", kWarning, fmt::format("Backing store '{}' cannot save {} keys.", name, count),
+        out.push_back({"store_rejected", kWarning,
+                       fmt::format("Backing store '{}' cannot save {} of its keys.", name, count),
                        "List them with STORE FAILED. Correct them, or use STORE RETRY or STORE DISCARD."});
 }
 

@@ -172,6 +172,17 @@ void BackingStores::on_disconnect(const Session& session) {
     }
 }
 
+void BackingStores::log_unsaved_keys() const {
+    for (const stores::Store& store : stores_) {
+        const std::size_t count = store.writes ? store.writes->writer.pending().key_count() : 0;
+        if (count == 0 || store.settings.mode != StoreMode::write_behind) continue;
+        log_warning(
+            "Backing store '{}' has {} unsaved keys. Keep the AOF and the backing-store line until a restart or a "
+            "failover has saved them",
+            store.settings.name, count);
+    }
+}
+
 void BackingStores::reset_counters() {
     for (stores::Store& store : stores_) {
         store.counters = {};

@@ -36,6 +36,7 @@ class BackingStores final : public BackedSlots {
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
 
     void on_disconnect(const Session& session);
+    void log_unsaved_keys() const;
     void reset_counters();
 
     // ---- BackedSlots

@@ -42,8 +42,11 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
         if (command.name() == "migrate") drop_migrating_keys(db, call);
     }
     const std::size_t earlier_changes = deps_.effects.changes().size();
+    const std::uint64_t earlier_dirty = deps_.effects.dirty();
     Status status = handler();
-    if (writes) record_writes(deps_.effects.changes().subspan(earlier_changes));
+    if (writes)
+        record_writes(db, call, deps_.effects.changes().subspan(earlier_changes),
+                      deps_.effects.dirty() - earlier_dirty);
     if (!deps_.effects.flushed_databases().empty()) {  // also DEBUG RELOAD and the like
         for (Store& store : stores_) {
             if (store.writes && command.is(Flag::admin)) store.writes->lifecycle.scan_again();
@@ -114,19 +117,32 @@ void CommandGuard::drop_migrating_keys(int db, const Call& call) {
     deps_.executor.drain_effects();
 }
 
-void CommandGuard::record_writes(std::span<const Change> changes) {
+void CommandGuard::record_writes(int db, const Call& call, std::span<const Change> changes, std::uint64_t dirty) {
+    std::uint64_t removals = 0;
+    bool names_a_key = false;
     for (const Change& change : changes) {
-        const Bytes event = change.event.name;
-        if (!change.touches || event == events::kExpired.name || event == events::kEvicted.name) continue;
+        const bool is_removal =
+            change.event.name == events::kExpired.name || change.event.name == events::kEvicted.name;
+        if (is_removal) ++removals;
+        if (is_removal || !change.touches) continue;
+        names_a_key = true;
         Store* const store = keys_.store_of(change.db, change.key);
-        if (store == nullptr || !store->writes) continue;
-        Writes& writes = *store->writes;
-        writes.writer.on_write(change.key, deps_.clock.steady_us());
-        writes.rows.mark_pending(change.key);
-        if (through_ != nullptr || store->settings.mode != StoreMode::write_through) continue;
-        through_ = &writes;
-        commit_ = writes.writer.pending().all().back().commit;  // now: a transaction may yet demote the server
+        if (store != nullptr && store->writes) record_write(*store, change.key);
     }
+    if (names_a_key || dirty <= removals) return;
+    // The change is replicated, but not announced: BITFIELD grows a string even if all its operations fail.
+    static_cast<void>(keys_.each(db, call, [this](Store& store, Bytes key, Access access) {
+        if (is_write(access) && store.cache.is_in_memory(key)) record_write(store, key);
+    }));
+}
+
+void CommandGuard::record_write(Store& store, Bytes key) {
+    Writes& writes = *store.writes;
+    writes.writer.on_write(key, deps_.clock.steady_us());
+    writes.rows.mark_pending(key);
+    if (through_ != nullptr || store.settings.mode != StoreMode::write_through) return;
+    through_ = &writes;
+    commit_ = writes.writer.pending().all().back().commit;  // now: a transaction may yet demote the server
 }
 
 }  // namespace keel::stores

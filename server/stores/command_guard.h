@@ -24,7 +24,8 @@ class CommandGuard {
     Status check_nested(Store& store, Bytes key, Access access);
     Status check_nested_write(Store& store, KeyState state);
     void drop_migrating_keys(int db, const Call& call);
-    void record_writes(std::span<const Change> changes);
+    void record_writes(int db, const Call& call, std::span<const Change> changes, std::uint64_t dirty);
+    void record_write(Store& store, Bytes key);
 
     const Dependencies& deps_;
     StoreList& stores_;

@@ -42,6 +42,7 @@ class PendingWrites {
         std::shared_ptr<KeyLoad> commit{};     // what the reply waits for
         std::list<Position>::iterator link{};  // in the list of its state
         State state = State::queued;
+        std::uint8_t lone_failures = 0;
         bool has_successor = false;
         bool is_isolated = false;     // it has failed alone, and gets a batch of its own
         bool is_invalidated = false;  // while running: the row may have changed again after the commit

@@ -156,7 +156,7 @@ void RowCache::run_timers(std::int64_t now_us) {
 
 void RowCache::make_all_stale() {
     sweeps_again_ = cursor_ != 0;
-    loaded_in_sweep_.clear();
+    forget_loaded_in_sweep();
     absent_.expire_all();
     is_sweeping_ = true;
 }
@@ -164,13 +164,29 @@ void RowCache::make_all_stale() {
 void RowCache::stop_sweep() {
     is_sweeping_ = false;
     cursor_ = 0;
-    loaded_in_sweep_.clear();
+    forget_loaded_in_sweep();
+}
+
+void RowCache::forget_loaded_in_sweep() {
+    constexpr std::size_t kMaxFreedAtOnce = 1024;
+    const auto keys = std::make_shared<decltype(loaded_in_sweep_)>(std::exchange(loaded_in_sweep_, {}));
+    if (keys->size() > kMaxFreedAtOnce) deps_.lazy_free.submit(1, [keys] { keys->clear(); });
+}
+
+void RowCache::warn_if_marker(Bytes name) {
+    const std::optional<Bytes> key = key_of_marker(name);
+    if (!key || !key->starts_with(settings_.prefix) || std::exchange(has_warned_of_marker_, true)) return;
+    log_warning(
+        "Backing store '{}' is read-through, but has unsaved deletes, such as {}. Delete these keys, or a later switch "
+        "to a write mode deletes their rows",
+        settings_.name, user_data(quoted(name.substr(0, 128))));
 }
 
 void RowCache::sweep() {
     constexpr int kLinesPerStep = 32;
     std::vector<Bytes> keys;
     const auto collect = [&](const Entry* entry) {
+        if (!settings_.is_writable()) warn_if_marker(entry->key());
         if (entry->key().starts_with(settings_.prefix) && !loaded_in_sweep_.contains(entry->key()))
             keys.push_back(deps_.effects.keep(entry->key()));
     };

@@ -63,6 +63,8 @@ class RowCache {
     [[nodiscard]] Entry* find_to_change(const Key& key) const;
     void replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const;
     void make_stale(Bytes key);
+    void forget_loaded_in_sweep();
+    void warn_if_marker(Bytes name);
 
     const Dependencies& deps_;
     const StoreSettings& settings_;
@@ -74,6 +76,7 @@ class RowCache {
     std::uint64_t cursor_ = 0;
     std::set<std::string, std::less<>> loaded_in_sweep_;
     bool has_warned_ = false;
+    bool has_warned_of_marker_ = false;
 };
 
 }  // namespace keel::stores

@@ -13,6 +13,8 @@ using Phase = Fence::Phase;
 constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
+constexpr std::uint8_t kMaxLoneFailures = 8;
+constexpr std::int64_t kSetAsideUs = 10'000'000;
 
 // Keys that were pending when the server became a primary are from before this offset.
 std::uint64_t first_own_offset(const repl::History& history) { return std::max<std::uint64_t>(history.first(), 1); }
@@ -87,7 +89,9 @@ void StoreWriter::on_write(Bytes key, std::int64_t now_us) {
 
 std::shared_ptr<const KeyLoad> StoreWriter::end_request() {
     const std::optional<Position> write = std::exchange(request_, std::nullopt);
-    return write ? (*write)->commit : nullptr;
+    if (!write) return nullptr;
+    (*write)->keys.reverse();  // into the order of their first writes, which foreign keys may need
+    return (*write)->commit;
 }
 
 Status StoreWriter::expedite(Bytes key) {
@@ -200,7 +204,7 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us,
 
     // A successor that has missed the drops must repeat them.
     if (is_claimed && drops_pending_) end_offset_ = std::max(end_offset_, host_.offset());
-    if (!is_claimed && !may_commit_late_) fill_batch(job, encode);
+    if (!is_claimed && !may_commit_late_) fill_batch(job, encode, now_us);
     const PendingWrites::Write* const oldest = writes_.oldest_waiting();
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
@@ -209,12 +213,16 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us,
     return job;
 }
 
-void StoreWriter::fill_batch(Job& job, Encoder encode) {
+void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
     const std::list<Position>& queued = writes_.in(State::queued);
     std::size_t cost = 0;
     for (std::size_t i = 0; i < batch_limit_ && !queued.empty(); ++i) {
         const auto write = queued.front();
         if (cost >= kMaxBatchBytes || job.row_count >= kMaxBatchWrites || (write->is_isolated && i > 0)) return;
+        if (write->lone_failures == kMaxLoneFailures) {
+            set_aside(write, now_us);
+            continue;
+        }
         const std::size_t old_size = job.rows.size();
         const auto encode_all = [&]() -> Status {
             for (const PendingWrites::Key& key : write->keys) {
@@ -232,6 +240,13 @@ void StoreWriter::fill_batch(Job& job, Encoder encode) {
         writes_.start(write);
         if (write->is_isolated) return;
     }
+}
+
+// Empty batches have committed between its failures, so the cause may be this row: it is locked, or too slow.
+void StoreWriter::set_aside(Position write, std::int64_t now_us) {
+    --write->lone_failures;
+    writes_.reject(write, last_failure_ + " (retried automatically)");
+    set_aside_.emplace_back(now_us + kSetAsideUs, write->keys.front().name);
 }
 
 // ---- Results
@@ -335,6 +350,7 @@ void StoreWriter::requeue_batch(bool may_be_saved) {
         const auto write = batch.back();
         write->may_be_saved = write->may_be_saved || may_be_saved;
         write->is_isolated = is_alone;
+        if (is_alone && !write->commit) ++write->lone_failures;
         write->due_us = 0;
         writes_.requeue(write, !is_alone);
         if (write->commit && write->commit->is_done) writes_.abandon(write);
@@ -372,7 +388,11 @@ void StoreWriter::expire_replies(std::int64_t until_us, Bytes cause) {
 void StoreWriter::tick(std::int64_t now_us, bool is_paused) {
     for (auto reply = replies_.rbegin(); reply != replies_.rend() && reply->deadline_us == 0; ++reply)
         reply->deadline_us = now_us + timeout_us();
-    expire_replies(now_us, failures_in_a_row_ == 0 ? "it was not confirmed in time" : Bytes{last_failure_});
+    expire_replies(now_us, failures_in_a_row_ == 0 ? "the commit was not acknowledged in time" : Bytes{last_failure_});
+    for (; !set_aside_.empty() && set_aside_.front().first <= now_us; set_aside_.pop_front()) {
+        const std::optional<Position> write = writes_.find(set_aside_.front().second);
+        if (write && (*write)->state == State::rejected) writes_.requeue(*write, false);
+    }
     if (running_.id == 0 && !has_job(now_us)) {
         job_deadline_us_ = INT64_MAX;
     } else if (job_deadline_us_ == INT64_MAX || (is_paused && job_deadline_us_ <= now_us)) {

@@ -147,8 +147,9 @@ class StoreWriter {
     [[nodiscard]] std::int64_t timeout_us() const { return std::int64_t{settings_.timeout_ms} * 1000; }
     [[nodiscard]] std::int64_t next_batch_us() const;
     [[nodiscard]] std::uint64_t offset_saved_by_batch() const;
-    void fill_batch(Job& job, Encoder encode);
+    void fill_batch(Job& job, Encoder encode, std::int64_t now_us);
     void end_job();
+    void set_aside(Position write, std::int64_t now_us);
     void requeue_batch(bool may_be_saved);
     void note_failure(Bytes cause);
     void finish(Position write, bool is_clean, Status reply);
@@ -170,6 +171,7 @@ class StoreWriter {
         Position write;  // valid until the commit is done
     };
     std::deque<HeldReply> replies_;
+    std::deque<std::pair<std::int64_t, std::string>> set_aside_;  // keys, by the time of their next attempt
     struct Running {
         std::uint64_t id = 0;
         std::uint64_t connector = 0;

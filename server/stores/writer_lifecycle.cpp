@@ -25,6 +25,7 @@ void WriterLifecycle::stop() {
     if (const auto index = std::make_shared<PendingWrites>(writer_.stop()); index->key_count() != 0)
         deps_.lazy_free.submit(1, [index] { *index = {}; });
     barrier_.reset();
+    logged_phase_ = Fence::Phase::off;
     scan_again();
 }
 

@@ -320,3 +320,15 @@ def test_a_restarted_primary_keeps_the_fence_of_its_shard(cluster):
     target.server.args = ["--cluster-node-timeout", "2000"]  # it waits this long before it serves
     clusters.start_again(target.server)
     assert target.ready().sync() == 0 and target.rows[key] == b"a" and ask(target.server, "MYSHARDID") == shard
+
+
+def test_the_fence_row_has_the_config_epoch(cluster):
+    target = cluster.stores("t")[1]
+    key, row = clusters.key_in(clusters.ranges(2)[1], "t:epoch"), ("t", ask(target.server, "MYSHARDID"))
+    epoch = int(ask(target.server, "BUMPEPOCH").split()[1])
+    wait_for(lambda: target("SET", key, "a") == "OK")
+    own = cluster.database.fences[row]
+    assert int(own.state.split()[4], 16) >= epoch
+    cluster.database.fences[row] = own._replace(token=b"successor-1", state=b"1 through 1 successor ffff")
+    assert target("SET", key, "b") != "OK" and target("SET", key, "c") == "STOREFENCED" and target.rows[key] == b"a"
+    assert target("STORE", "TAKEOVER", "t", "DROP") == "OK" and target("GET", key) == b"a"

@@ -32,7 +32,7 @@ def encode_reply(value):
 
 
 class Jobs(resp.Client):
-    """The server's end of a connector's connection. A result is the arguments of STORE DONE, joined by spaces."""
+    """The server's end of a connector's connection. A result is the arguments of STORE DONE after QUIET, joined by spaces."""
 
     def __init__(self, listener, connector, description):
         self.timeout, self.buffer, self.at, self.taken = 60, bytearray(), 0, None
@@ -51,11 +51,11 @@ class Jobs(resp.Client):
             self.listener.setblocking(False)
             while True:
                 self.socket = self._accept()
-        self.send_raw(encode_reply([[1, *job]]) + encode_reply(1))
+        self.send_raw(encode_reply([[1, *job]]))
 
     def result(self):
         request = next(request for request in iter(self.read, None) if request[1] == b"DONE")
-        return b" ".join(request[3:]).decode("latin-1")
+        return b" ".join(request[4:]).decode("latin-1")
 
     def run(self, *job):
         self.hand_out(*job)
@@ -459,6 +459,7 @@ def test_check_names_the_bad_line(database, server_with, connector_with):
         (writable, database.write_lines("users")[:3], 2, "both"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$nmae")), 4, "$nmae"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$1")), 4, "$1"),
+        (writable, database.write_lines("users", save=UPDATE.replace("$name", "'$name'")), 4, "quotes"),
         (writable, database.write_lines("users", save=UPDATE + "; COMMIT"), 4, "statement"),
         (writable, database.write_lines("users", delete="DELETE FROM usres WHERE id = $key"), 5, "usres"),
         (writable, database.write_lines("users", delete=UPDATE), 5, "only parameter"),
@@ -482,3 +483,21 @@ def test_the_example_connector_refuses_a_write_mode(start, tmp_path):
     done = subprocess.run([sys.executable, f"{keel.ROOT}/docs/examples/file_connector.py", f"redis://127.0.0.1:{server.port}",
                            "pages", tmp_path], capture_output=True, text=True, timeout=60)
     assert done.returncode == 1 and "read-through" in done.stderr
+
+
+@sql_databases
+def test_a_delete_that_leaves_its_row_is_rejected(database, jobs_for):
+    jobs = jobs_for(delete="DELETE FROM users WHERE id = $key AND visits > 1")
+    assert jobs.save({50: ADA, 51: None}) == "SAVED"
+    assert_not_saved(database, jobs, {50: None}, "REJECTED", "still exists")
+
+
+@only("redis")
+def test_a_full_redis_takes_deletes_and_empty_batches(database, jobs_for):
+    jobs = jobs_for()
+    before = database.users()
+    assert jobs.save({50: ADA}) == "SAVED"
+    database.run(["CONFIG", "SET", "maxmemory", 1])
+    assert jobs.save({}) == jobs.save({50: None}) == "SAVED"
+    database.run(["CONFIG", "SET", "maxmemory", 0])
+    assert database.users() == before

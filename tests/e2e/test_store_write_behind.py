@@ -497,3 +497,13 @@ def test_prometheus_info_and_the_dashboard_report_the_queue(store, server):
     assert store.problems() == {"store_rejected"} and metrics_port.is_ready(server)
     store("CONFIG", "RESETSTAT")
     store.wait_info(saved=0, batches=0, save_errors=0, pending=2, failed=1)
+
+
+def test_a_few_keys_among_many_pending_ones_are_evicted(store, c):
+    store.hold()
+    assert c("EVAL", "for i = 1, 30000 do redis.call('SET', 's:' .. i, i) end", 0) is None
+    store.held()
+    limit = int(c("INFO", "memory").split(b"used_memory:")[1].split()[0]) + 4_000_000
+    assert c("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", limit) == "OK"
+    assert [c("SETRANGE", f"other:{i}", 500_000, "x") for i in range(60)] == [500_001] * 60
+    assert 30000 < c("DBSIZE") < 30060

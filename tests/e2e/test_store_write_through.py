@@ -317,3 +317,14 @@ def test_a_level_waits_for_both_the_voters_and_the_database(start):
         writer, job = start_write(store, "CONSISTENCY", "QUORUM", "SET", "s:2", "a")
         assert job.finish() == 1 and has_no_reply(writer)
     assert writer.read() == "OK"
+
+
+def test_a_string_that_only_grows_is_saved(store):
+    for key in ("s:1", "s:new"):
+        assert store("BITFIELD", key, "OVERFLOW", "FAIL", "INCRBY", "u2", 20, 100) == [None]
+    assert store("MGET", "s:1", "s:new") == [store.rows["s:1"], store.rows["s:new"]] == [b"10\0", b"\0\0\0"]
+
+
+def test_a_request_saves_its_keys_in_the_order_of_their_first_writes(store):
+    assert store("MSET", "s:b", 1, "s:c", 1, "s:a", 1, "s:b", 2) == "OK"
+    assert list(store.database.batches[-1]) == ["s:b", "s:c", "s:a"]

@@ -13,6 +13,7 @@ namespace keel::connector {
 // A statement may change no row and still be right: a trigger or a view wrote in its place, or its condition skipped an
 // existing row. So this rejection also needs the load statement to find nothing.
 inline constexpr Bytes kNoRowSaved = "the save statement changed no row, and the row does not exist";
+inline constexpr Bytes kNoRowDeleted = "the delete statement changed no row, and the row still exists";
 
 class Parameters {
   public:

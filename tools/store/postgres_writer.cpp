@@ -4,7 +4,7 @@
 //
 //     BEGIN | advance the fence, or raise an error | a statement for each row | COMMIT
 //
-// If the save statement may miss its row, as UPDATE does, COMMIT is sent after the row counts have arrived.
+// If a statement may miss its row, as UPDATE and DELETE do, COMMIT is sent after the row counts have arrived.
 #include "tools/store/fence_table.h"
 #include "tools/store/parameters.h"
 #include "tools/store/postgres_pipeline.h"
@@ -168,14 +168,15 @@ class PostgresWriter final : public Writer {
         pipeline_.add_prepared("keel_advance", {job.batch, job.state, store_.name, job.shard, job.token});
         Status valid;
         for (std::size_t i = 0; valid && i < job.changes.size(); ++i) valid = add_row(job.changes[i]);
-        const bool commits_at_once = valid && (!counts_rows_ || std::ranges::all_of(job.changes, &Change::is_delete));
+        const auto is_counted = [this](const Change& change) { return counts_rows_ || change.is_delete(); };
+        const bool commits_at_once = valid && std::ranges::none_of(job.changes, is_counted);
         if (commits_at_once) pipeline_.add_sql("COMMIT");
 
-        std::vector<const Bytes*> unchanged;
+        std::vector<const Change*> unchanged;
         const auto note_unchanged = [&](std::size_t index, PGresult* result) {
             if (commits_at_once || index < kFirstRowIndex) return;
             const Change& change = job.changes[index - kFirstRowIndex];
-            if (!change.is_delete() && Bytes{PQcmdTuples(result)} == "0") unchanged.push_back(&change.key);
+            if (is_counted(change) && Bytes{PQcmdTuples(result)} == "0") unchanged.push_back(&change);
         };
         KEEL_TRY(const auto failure, pipeline_.finish(note_unchanged));
         if (failure) {
@@ -185,7 +186,7 @@ class PostgresWriter final : public Writer {
             return db_.error_of(error);
         }
         if (!valid) return Outcome::rejected(valid.error().text());
-        return commits_at_once ? Outcome::saved() : commit_if_rows_exist(unchanged);
+        return commits_at_once ? Outcome::saved() : commit_unless_missed(unchanged);
     }
 
     // An Error is the reason to reject the change.
@@ -207,14 +208,19 @@ class PostgresWriter final : public Writer {
         return {};
     }
 
-    Result<Outcome> commit_if_rows_exist(const std::vector<const Bytes*>& keys) {
-        if (!keys.empty()) {
-            for (const Bytes* const& key : keys) pipeline_.add_prepared(load_.name, {&key, 1}, load_.shape);
-            bool all_exist = true;
-            const auto note_missing = [&](std::size_t, const PGresult* rows) { all_exist &= PQntuples(rows) > 0; };
-            KEEL_TRY(const auto failure, pipeline_.finish(note_missing));
+    Result<Outcome> commit_unless_missed(const std::vector<const Change*>& unchanged) {
+        if (!unchanged.empty()) {
+            for (const Change* const change : unchanged) {
+                const Bytes* const key = &change->key;
+                pipeline_.add_prepared(load_.name, {&key, 1}, load_.shape);
+            }
+            const Change* missed = nullptr;
+            const auto note_missed = [&](std::size_t index, const PGresult* rows) {
+                if ((PQntuples(rows) > 0) == unchanged[index]->is_delete()) missed = unchanged[index];
+            };
+            KEEL_TRY(const auto failure, pipeline_.finish(note_missed));
             if (failure) return classify(failure->result.get());
-            if (!all_exist) return Outcome::rejected(kNoRowSaved);
+            if (missed != nullptr) return Outcome::rejected(missed->is_delete() ? kNoRowDeleted : kNoRowSaved);
         }
         pipeline_.add_sql("COMMIT");
         KEEL_TRY(const auto failure, pipeline_.finish());

@@ -2,6 +2,7 @@
 //
 // Saves to another server of the Redis protocol, with one script for each job. A script cannot roll back, so it checks
 // types and ACL permissions before its first write. With a #! line, the server checks maxmemory only at the start.
+#include <algorithm>
 #include <deque>
 
 #include "protocol/resp/request_writer.h"
@@ -24,7 +25,7 @@ return {'FENCE', token, fence[2] or ''})";
 
 // KEYS: the fence, then the rows. ARGV: token, batch, state, type, then for each row a count and as many values.
 // Batch numbers are compared as text, because Lua's numbers have 53 bits. unpack() is limited by Lua's stack.
-constexpr Bytes kSaveScript = R"(#!lua
+constexpr Bytes kSaveScript = R"(
 local call, may, batch, kind = redis.call, redis.acl_check_cmd, ARGV[2], ARGV[4]
 local fence = call('HMGET', KEYS[1], 'token', 'batch')
 local last = fence[2] or '0'
@@ -82,7 +83,9 @@ class RedisWriter final : public Writer {
     Result<Outcome> run(const SaveJob& job) override {
         std::deque<std::string> texts;  // does not move its elements
         const auto keep = [&texts](std::string text) -> Bytes { return texts.emplace_back(std::move(text)); };
-        std::vector<Bytes> command{"EVAL", kSaveScript, keep(std::to_string(job.changes.size() + 1)),
+        const bool needs_memory = !std::ranges::all_of(job.changes, &Change::is_delete);
+        const std::string script = fmt::format("#!lua{}{}", needs_memory ? "" : " flags=allow-oom", kSaveScript);
+        std::vector<Bytes> command{"EVAL", script, keep(std::to_string(job.changes.size() + 1)),
                                    keep(fence_prefix_ + job.shard)};
         for (const Change& change : job.changes) {
             command.push_back(keep(description_.prefix + std::string{change.key}));

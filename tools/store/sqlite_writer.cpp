@@ -156,9 +156,11 @@ class SqliteWriter final : public Writer {
             const auto values = valid ? statement.parameters.values_of(change) : valid.error();
             if (!values) return Outcome::rejected(values.error().text());
             if (const int code = write_row(statement, *values); code != SQLITE_DONE) return classify(code);
-            if (change.is_delete() || sqlite3_changes(db_.get()) > 0) continue;
+            if (sqlite3_changes(db_.get()) > 0) continue;
             const int found = load_.find(change.key);
-            if (found != SQLITE_ROW) return found == SQLITE_DONE ? Outcome::rejected(kNoRowSaved) : classify(found);
+            if (found != SQLITE_ROW && found != SQLITE_DONE) return classify(found);
+            if ((found == SQLITE_ROW) == change.is_delete())
+                return Outcome::rejected(change.is_delete() ? kNoRowDeleted : kNoRowSaved);
         }
         if (db_.execute("COMMIT")) return Outcome::saved();
         return sqlite3_errcode(db_.get()) == SQLITE_CONSTRAINT ? classify(SQLITE_CONSTRAINT) : db_.last_error();

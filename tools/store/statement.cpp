@@ -63,6 +63,15 @@ Statement::Statement(Bytes sql) : sql_(sql) {
 
 bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParameter) > 0; }
 
+Bytes Statement::quoted_parameter() const {
+    const auto found = std::ranges::find_if(tokens_, [](Bytes word) {
+        if (word.size() < 4 || !word.starts_with("'$") || std::isdigit(static_cast<unsigned char>(word[2])) != 0)
+            return false;
+        return std::ranges::all_of(word.substr(2, word.size() - 3), is_word_byte);
+    });
+    return found == tokens_.end() ? Bytes{} : *found;
+}
+
 std::vector<std::string> Statement::parameters() const {
     std::vector<std::string> names;
     for (const Bytes word : tokens_) {

@@ -66,5 +66,26 @@ TEST_CASE("store writer: write-through refuses writes while a successor would sa
     CHECK(writer.check_capacity());
 }
 
+TEST_CASE("store writer: a row that keeps failing alone is listed, and can be discarded or saved later") {
+    Successor successor{StoreMode::write_behind};
+    StoreWriter& writer = successor.writer;
+    std::int64_t& now_us = successor.run.now_us;
+    for (int attempt = 0; attempt < 8; ++attempt) {
+        CHECK(successor.take().row_count == 1);
+        writer.on_failure("timeout", now_us);
+        now_us += kSecondUs;
+        successor.commit();
+    }
+    successor.commit();
+    CHECK(writer.pending().rejections().contains(name_of(1)));
+    if (GENERATE(false, true)) {
+        CHECK(*writer.discard(name_of(1)));
+    } else {
+        writer.tick(now_us += 10 * kSecondUs);
+        successor.commit();
+    }
+    CHECK(writer.pending().key_count() == 0);
+}
+
 }  // namespace
 }  // namespace keel::stores::model

@@ -81,7 +81,7 @@ class World {
             run_.check(!member.connector->is_up_to_date(key), kWrongCopy, key, "=", host.value(key));
         const auto write = host.writer().pending().find(name_of(key));
         run_.check(write.has_value() == (state == KeyState::pending), kWrongIndex, key);
-        if (write && (*write)->state == PendingWrites::State::rejected)
+        if (write && (*write)->state == PendingWrites::State::rejected && (*write)->lone_failures < 7)
             run_.check(ledger_[host.value(key)].is_invalid || !is_served, kWrongRejection, key);
     }
 
