@@ -138,8 +138,9 @@ void CommandGuard::record_writes(int db, const Call& call, std::span<const Chang
 
 void CommandGuard::record_write(Store& store, Bytes key) {
     Writes& writes = *store.writes;
+    const bool may_have_marker = writes.writer.pending().find(key) || writes.lifecycle.is_scanning();
     writes.writer.on_write(key, deps_.clock.steady_us());
-    writes.rows.mark_pending(key);
+    writes.rows.mark_pending(key, may_have_marker);
     if (through_ != nullptr || store.settings.mode != StoreMode::write_through) return;
     through_ = &writes;
     commit_ = writes.writer.pending().all().back().commit;  // now: a transaction may yet demote the server

@@ -46,7 +46,7 @@ const repl::History& PendingRows::history() const { return deps_.replicator.node
 std::uint64_t PendingRows::offset() const { return history().offset() + deps_.stream.waiting_bytes(); }
 
 // The additions precede the command in the stream, which then keeps its own form. No allowed command sets a TTL.
-void PendingRows::mark_pending(Bytes key) {
+void PendingRows::mark_pending(Bytes key, bool may_have_marker) {
     const Key name{key};
     cache_.note_pending(key);
     if (const Entry* const entry = find(name); entry == nullptr) {
@@ -57,7 +57,7 @@ void PendingRows::mark_pending(Bytes key) {
     } else if (entry->has_deadline()) {
         db().set_deadline(name, db().modify(name, entry), kNoDeadline);
         deps_.effects.before(settings_.db, {"PERSIST", key});
-    } else {
+    } else if (may_have_marker) {
         remove_marker(key);
     }
 }

@@ -21,7 +21,7 @@ class PendingRows final : public StoreWriter::Host {
         : deps_(deps), settings_(settings), slots_(slots), cache_(cache) {}
 
     // After a handler has changed or deleted the key.
-    void mark_pending(Bytes key);
+    void mark_pending(Bytes key, bool may_have_marker);
     // As StoreWriter::Encoder: appends [key without prefix, value] in this version of RESP.
     Result<std::size_t> encode(Bytes key, bool is_forced, int protocol, std::string& rows) const;
     // Visits some pending keys, and returns the next cursor: from 0 to 0.

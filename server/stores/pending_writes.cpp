@@ -52,6 +52,11 @@ void PendingWrites::start(Position write) {
     move(write, State::running);
 }
 
+void PendingWrites::commit(Position write) {
+    rejections_.erase(write->keys.front().name);
+    move(write, State::saved);
+}
+
 // The earlier write stays, because it has the lower offset.
 void PendingWrites::absorb_successor(Position write) {
     if (!std::exchange(write->has_successor, false)) return;
@@ -89,14 +94,15 @@ void PendingWrites::expedite(Position write) {
 void PendingWrites::remove(Position write) {
     for (const Key& key : write->keys) {
         if (!write->has_successor) by_key_.erase(key.name, hash_bytes(key.name));
-        rejections_.erase(key.name);
+        if (write->state != State::saved) rejections_.erase(key.name);
     }
     list_of(write->state).erase(write->link);
     writes_.erase(write);
 }
 
 const PendingWrites::Write* PendingWrites::oldest_waiting() const {
-    const auto found = std::ranges::find_if(writes_, [](const Write& write) { return write.state != State::running; });
+    const auto found = std::ranges::find_if(
+        writes_, [](const Write& write) { return write.state != State::running && write.state != State::saved; });
     return found == writes_.end() ? nullptr : &*found;
 }
 
@@ -104,6 +110,7 @@ std::size_t PendingWrites::key_count_before(std::uint64_t offset) const {
     std::size_t count = 0;
     for (const Write& write : writes_) {
         if (write.offset >= offset) break;
+        if (write.state == State::saved) continue;
         if (!write.has_successor || find_key(write.keys.front().name)->write->offset >= offset)
             count += static_cast<std::size_t>(std::ranges::distance(write.keys));
     }

@@ -2,12 +2,12 @@
 //
 // An index of the keys whose changes the database lacks. Their values are in the keyspace, from which it can be rebuilt.
 //
-//     add() ─> queued ─ start() ─> running ─> remove()
+//     add() ─> queued ─ start() ─> running ─ commit() ─> saved ─> remove()
 //                ^──── requeue() ─────┤
 //                ^─ add(), retry() ─ rejected               queued or running ─ abandon() ─> abandoned ─> remove()
 //
 // Invariants:
-//   1. A key has one write; or two if it changed while the first was running. find() returns the later one.
+//   1. A key has one write; or more if it changed while one was running or saved. find() returns the last.
 //   2. all() is ordered by offset. No unsaved change of a key begins before the offset of its first write.
 #pragma once
 
@@ -28,7 +28,7 @@ class PendingWrites {
   public:
     struct Write;
     using Position = std::list<Write>::iterator;
-    enum class State : std::uint8_t { queued, running, rejected, abandoned };
+    enum class State : std::uint8_t { queued, running, saved, rejected, abandoned };
     struct Key {
         std::string name;
         Position write;
@@ -57,6 +57,7 @@ class PendingWrites {
     void join(Position write, Bytes key);
 
     void start(Position write);
+    void commit(Position write);
     void requeue(Position write, bool is_first);
     // If the key has changed meanwhile, it is listed, but tried again.
     void reject(Position write, Bytes message);

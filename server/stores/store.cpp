@@ -33,6 +33,8 @@ void Store::invalidate_all() {
 }
 
 KeyState Store::state_for(Bytes key, Access access) const {
+    if (access == Access::overwrite)  // only this difference matters, and the index is faster
+        return writes->writer.pending().find(key) ? KeyState::pending : KeyState::missing;
     // DEBUG RELOAD can remove a value that is being saved.
     if (is_write(access) && settings.mode == StoreMode::write_through && writes->writer.pending().find(key))
         return KeyState::pending;

@@ -108,7 +108,9 @@ void StoreWriter::invalidate(Bytes key) {
 }
 
 void StoreWriter::invalidate_all() {
-    for (const auto write : writes_.in(State::running)) write->is_invalidated = true;
+    for (const State state : {State::running, State::saved}) {
+        for (const auto write : writes_.in(state)) write->is_invalidated = true;
+    }
 }
 
 Error StoreWriter::wait_error(Bytes what) const {
@@ -282,6 +284,7 @@ void StoreWriter::on_saved(std::int64_t now_us) {
     end_job();
     may_commit_late_ = drops_pending_ = false;
     next_check_us_ = now_us + kFenceCheckUs;
+    clean_saved();
     if (!has_fence()) {  // the previous holder may have changed any row
         fence_.on_commit();
         loads_.invalidate_all();
@@ -295,8 +298,15 @@ void StoreWriter::on_saved(std::int64_t now_us) {
     batch_limit_ = std::min(2 * batch_limit_, kMaxBatchWrites);
     while (!batch.empty()) {
         counters.saved += static_cast<std::uint64_t>(std::ranges::distance(batch.front()->keys));
-        finish(batch.front(), !batch.front()->is_invalidated, {});
+        writes_.commit(batch.front());
     }
+    // Otherwise the keys become clean while the database works on the next batch.
+    if (settings_.mode == StoreMode::write_through || writes_.in(State::queued).empty()) clean_saved();
+}
+
+void StoreWriter::clean_saved() {
+    const std::list<Position>& saved = writes_.in(State::saved);
+    while (!saved.empty()) finish(saved.front(), !saved.front()->is_invalidated, {});
 }
 
 // The connector may have repeated a batch that had committed, so the row decides.
@@ -416,6 +426,7 @@ bool StoreWriter::has_keys_to_drop() const {
 }
 
 void StoreWriter::drop_some() {
+    clean_saved();
     const std::list<Position>& abandoned = writes_.in(State::abandoned);
     for (std::size_t i = 0; i < kMaxBatchWrites && has_keys_to_drop(); ++i)
         finish(abandoned.empty() ? writes_.oldest() : abandoned.front(), false, uncertain_error("the fence was lost"));

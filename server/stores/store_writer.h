@@ -117,6 +117,8 @@ class StoreWriter {
     void tick(std::int64_t now_us, bool is_paused = false);
     [[nodiscard]] std::int64_t next_tick_us() const;
     [[nodiscard]] std::int64_t next_job_us() const;
+    // Makes the keys of the last batch clean, if on_saved() has left that for later.
+    void clean_saved();
     // Drops some of the keys that are not to be saved.
     void drop_some();
     [[nodiscard]] bool has_keys_to_drop() const;

@@ -488,16 +488,16 @@ def test_the_example_connector_refuses_a_write_mode(start, tmp_path):
 @sql_databases
 def test_a_delete_that_leaves_its_row_is_rejected(database, jobs_for):
     jobs = jobs_for(delete="DELETE FROM users WHERE id = $key AND visits > 1")
-    assert jobs.save({50: ADA, 51: None}) == "SAVED"
-    assert_not_saved(database, jobs, {50: None}, "REJECTED", "still exists")
+    assert jobs.save({500: ADA, 501: None}) == "SAVED"
+    assert_not_saved(database, jobs, {500: None}, "REJECTED", "still exists")
 
 
 @only("redis")
 def test_a_full_redis_takes_deletes_and_empty_batches(database, jobs_for):
     jobs = jobs_for()
     before = database.users()
-    assert jobs.save({50: ADA}) == "SAVED"
+    assert jobs.save({500: ADA}) == "SAVED"
     database.run(["CONFIG", "SET", "maxmemory", 1])
-    assert jobs.save({}) == jobs.save({50: None}) == "SAVED"
+    assert jobs.save({}) == jobs.save({500: None}) == "SAVED"
     database.run(["CONFIG", "SET", "maxmemory", 0])
     assert database.users() == before

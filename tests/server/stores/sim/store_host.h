@@ -51,6 +51,7 @@ class StoreHost final : public StoreWriter::Host {
         if (loads_.next_tick_us() <= run_.now_us) loads_.tick(run_.now_us);
         if (!run_.obeys(Rule::breaker)) loads_.close_breaker();
         writer_.tick(run_.now_us);
+        if (run_.one_in(3)) writer_.clean_saved();
         if (writer_.has_keys_to_drop() && run_.one_in(2)) {
             run_.count(writer_.has_fence() ? "abandoned write dropped" : "pending keys dropped", history().id());
             writer_.drop_some();
