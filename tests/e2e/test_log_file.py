@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The server's log file in the hands of others: logrotate, people who delete it, folders without rights."""
+import contextlib
 import gzip
 import json
 import os
@@ -28,7 +29,11 @@ def logs(server, pattern, name=LOG):
 
 def open_files(server):
     links = "/proc/%d/fd" % server.pid
-    return [os.readlink(os.path.join(links, fd)) for fd in os.listdir(links)]
+    files = []
+    for fd in os.listdir(links):
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            files.append(os.readlink(os.path.join(links, fd)))
+    return files
 
 
 def test_logrotate_needs_to_tell_nobody(start):
