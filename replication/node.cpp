@@ -16,6 +16,14 @@ namespace keel::repl {
 
 namespace {
 constexpr Bytes kDivergedPrefix = "diverged-from:";
+
+// This server and those that it replicates from, so that a replica can detect a ring: "via:<run id>,<run id>".
+std::string chain_text(const Node& node, const std::string& run_id) {
+    std::string out = "via:" + run_id;
+    if (!node.follows()) return out;
+    for (const std::string& id : node.link().above()) out += "," + id;
+    return out;
+}
 }  // namespace
 
 Node::Node(Host& host, StreamTarget& data, const Identity& identity, const SettingsView& settings, const Clock& clock,
@@ -216,7 +224,7 @@ std::string Node::greeting(const Replica& replica) {
         out = fmt::format("began-empty:{} ", history_.id());
     if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
-    return out + voters_.greeting() + consistency_.greeting() + via();
+    return out + voters_.greeting() + consistency_.greeting() + chain_text(*this, identity_.node);
 }
 
 void Node::redirect_replicas(const Address& primary) {
@@ -233,13 +241,6 @@ void Node::redirect_replicas(const Address& primary) {
     }
 }
 
-std::string Node::via() const {
-    std::string out = "via:" + identity_.node;
-    if (!is_replica_) return out;
-    for (const std::string& id : link_.above()) out += "," + id;
-    return out;
-}
-
 std::optional<std::string> Node::sync(Replica& replica, const Position& position) {
     const bool serves = is_replica_ && has_history_ && !link_.up() && voters_.serves(replica);
     const std::vector<std::string>& above = link_.above();
@@ -250,7 +251,8 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
         link_.asked_by_primary();
     // While it fetches from a voter it has less than others may have.
     if (is_replica_ && !serves && (ring || fetches_ || !link_.up()))
-        return fmt::format("-NOMASTERLINK Can't SYNC while not connected with my master {}\r\n", via());
+        return fmt::format("-NOMASTERLINK Can't SYNC while not connected with my master {}\r\n",
+                           chain_text(*this, identity_.node));
     if (!backlog_.active()) {
         begin_history();
         begin_backlog();

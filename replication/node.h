@@ -109,12 +109,10 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // This server started as primary, and without data: a replica that has some may want to keep it.
     void note_empty_start() { began_empty_ = true; }
     [[nodiscard]] bool began_empty() const { return began_empty_; }
-    // What a keel replica receives: via(), that, and where to go (redirect_replicas()).
+    // What a keel replica receives: the replication chain, that, and where to go (redirect_replicas()).
     [[nodiscard]] std::string greeting(const Replica& replica);
     // FAILOVER: keel replicas are sent to the new primary when they reconnect, while this server replicates from it.
     void redirect_replicas(const Address& primary);
-    // This server and those that it follows, for a replica that looks out for rings: "via:<run id>,<run id>".
-    [[nodiscard]] std::string via() const;
     // The reply to PSYNC if it is refused; nothing: it is under way.
     [[nodiscard]] std::optional<std::string> sync(Replica& replica, const Position& position);
 
