@@ -118,6 +118,15 @@ groups:
           summary: "{{ $labels.instance }} is more than a minute behind in saving to backing store {{ $labels.store }}."
           remedy: "Check keel-store and the load of the database. At max-pending, writes get STOREFULL."
 
+      # A batch starts at half of max-pending at the latest, so a store that keeps up does not stay above this threshold.
+      - alert: KeelStoreNearlyFull
+        expr: keel_store_pending_keys / keel_store_max_pending_keys > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used over 80% of max-pending of backing store {{ $labels.store }}."
+          remedy: "Check keel-store, the database and STORE FAILED. At max-pending, writes get STOREFULL."
+
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0
         for: 5m

@@ -251,6 +251,24 @@ tests:
       - {alertname: KeelCriticalProblem, eval_time: 12m}
       - {alertname: KeelProblem, eval_time: 12m}
 
+  - name: a queue that fills raises an alert before max-pending, even with a rejected key
+    interval: 1m
+    input_series:
+      - {series: 'keel_store_pending_keys{job="keel", instance="a", store="filling"}', values: "700+30x8"}
+      - {series: 'keel_store_max_pending_keys{job="keel", instance="a", store="filling"}', values: "1000+0x8"}
+      - {series: 'keel_store_failed_keys{job="keel", instance="a", store="filling"}', values: "1+0x8"}
+      - {series: 'keel_store_pending_keys{job="keel", instance="a", store="large"}', values: "5000+0x8"}
+      - {series: 'keel_store_max_pending_keys{job="keel", instance="a", store="large"}', values: "100000+0x8"}
+    alert_rule_test:
+      - {alertname: KeelStoreNearlyFull, eval_time: 4m}
+      - alertname: KeelStoreNearlyFull
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, store: filling, severity: warning}
+            exp_annotations:
+              summary: "a has used over 80% of max-pending of backing store filling."
+              remedy: "Check keel-store, the database and STORE FAILED. At max-pending, writes get STOREFULL."
+
   - name: VERIFY finds a replica different, which is then repaired
     interval: 1m
     input_series:

@@ -37,6 +37,7 @@ void backing_stores(const Server& server, MetricSink& out) {
             out.sample("keel_store_fence_held", labels, writer.has_fence());
             out.sample("keel_store_fence_refused", labels, store.is_fenced());
             add("pending", "keel_store_pending_keys", writer.pending().key_count());
+            out.sample("keel_store_max_pending_keys", labels, store.settings.max_pending);
             add("failed", "keel_store_failed_keys", writer.pending().rejections().size());
             add("oldest_pending_ms", "keel_store_oldest_pending_seconds", static_cast<std::uint64_t>(oldest_us / 1000));
             add("saved", "keel_store_saved_keys_total", writer.counters.saved);

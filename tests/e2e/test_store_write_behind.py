@@ -490,7 +490,7 @@ def test_prometheus_info_and_the_dashboard_report_the_queue(store, server):
     info, samples = store.info(), metrics_port.scrape(server)
     assert list(info)[-7:] == ["fence", "pending", "failed", "oldest_pending_ms", "saved", "batches", "save_errors"]
     expected = dict(fence_held=1, fence_refused=0, pending_keys=2, failed_keys=1, saved_keys_total=3, batches_total=info["batches"],
-                    save_errors_total=info["save_errors"])
+                    save_errors_total=info["save_errors"], max_pending_keys=100000)
     assert {name: samples['keel_store_%s{store="s"}' % name] for name in expected} == expected
     assert samples['keel_store_oldest_pending_seconds{store="s"}'] > 0
     assert dict(mode=BEHIND, fence="held", pending=2, failed=1).items() <= metrics_port.api(server, "status")["stores"][0].items()

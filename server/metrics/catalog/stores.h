@@ -40,6 +40,8 @@ inline constexpr Metric kStores[] = {
     series(MetricKind::gauge, "keel_store_pending_keys", "store"),
     series(MetricKind::gauge, "keel_store_failed_keys", "store"),
     series(MetricKind::gauge, "keel_store_oldest_pending_seconds", "store", kMilli),
+    describe("The store's `max-pending`"),
+    series(MetricKind::gauge, "keel_store_max_pending_keys", "store"),
     describe("`saved`: rows written or deleted; `batches`: their transactions; `save_errors`: failed and rejected "
              "batches, and failed fence checks"),
     series(MetricKind::counter, "keel_store_saved_keys_total", "store"),
