@@ -13,7 +13,6 @@ using Phase = Fence::Phase;
 constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
-constexpr std::uint8_t kMaxLoneFailures = 8;
 constexpr std::int64_t kSetAsideUs = 10'000'000;
 
 // Keys that were pending when the server became a primary are from before this offset.

@@ -26,6 +26,9 @@ namespace keel::stores {
 
 class StoreWriter {
   public:
+    // A write that has failed so often in a batch of its own is set aside, and later gets one attempt at a time.
+    static constexpr std::uint8_t kMaxLoneFailures = 8;
+
     class Host {
       public:
         [[nodiscard]] virtual const repl::History& history() const = 0;

@@ -81,7 +81,8 @@ class World {
             run_.check(!member.connector->is_up_to_date(key), kWrongCopy, key, "=", host.value(key));
         const auto write = host.writer().pending().find(name_of(key));
         run_.check(write.has_value() == (state == KeyState::pending), kWrongIndex, key);
-        if (write && (*write)->state == PendingWrites::State::rejected && (*write)->lone_failures < 7)
+        const bool may_be_set_aside = write && (*write)->lone_failures + 1 >= StoreWriter::kMaxLoneFailures;
+        if (write && (*write)->state == PendingWrites::State::rejected && !may_be_set_aside)
             run_.check(ledger_[host.value(key)].is_invalid || !is_served, kWrongRejection, key);
     }
 
