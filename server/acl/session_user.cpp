@@ -6,7 +6,10 @@
 
 namespace keel {
 
-Bytes Session::user_name() const { return rights == nullptr ? Bytes{"default"} : Bytes{rights->name()}; }
+Bytes Session::user_name() const {
+    if (rights != nullptr) return rights->name();
+    return client_class == ClientClass::primary ? "(superuser)" : "default";
+}
 
 bool Session::reads_all_keys(const Command& command, std::span<const Bytes> words) const {
     KeyList keys;

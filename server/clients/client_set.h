@@ -93,6 +93,7 @@ class ClientSet final : public Sessions {
 
     [[nodiscard]] Session* find(std::uint64_t id) const override;
     void each(absl::FunctionRef<void(Session&)> visit) const override;
+    [[nodiscard]] std::uint64_t reserve_id() override { return next_id_++; }
     using Sessions::close;
     void close(Session& session, bool politely) override;
     void wrote_to(Session& session) override { write_queue_.add(connection_of(session)); }

@@ -9,6 +9,7 @@
 #include "conf/settings/process.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
+#include "server/replication/primary_connection.h"
 #include "server/server.h"
 #include "server/session/client_filter.h"
 #include "server/session/client_info.h"
@@ -143,9 +144,11 @@ Status ClientCommands::list(Context& cx) {
     const std::int64_t now_ms = cx.clock.wall_ms();
     const Session& caller = session_of(cx);
     std::string text;
-    server_.clients.each([&](const Session& session) {
+    const auto add_line = [&](const Session& session) {
         if (filter.matches(session, caller, now_ms)) (text += client_line(session, now_ms)) += '\n';
-    });
+    };
+    server_.clients.each(add_line);
+    if (const auto primary = server_.replicator.primary_connection().describe_as_client()) add_line(*primary);
     cx.reply().verbatim("txt", text);
     return {};
 }
@@ -166,13 +169,17 @@ Status ClientCommands::kill(Context& cx) {
     server_.clients.each([&](Session& session) {
         if (filter.matches(session, caller, now_ms)) killed.push_back(&session);
     });
-    if (by_address && killed.empty()) return errors::kNoSuchClient;
+    PrimaryConnection& link = server_.replicator.primary_connection();
+    const auto primary = link.describe_as_client();
+    const bool kills_link = primary && filter.matches(*primary, caller, now_ms);
+    if (by_address && killed.empty() && !kills_link) return errors::kNoSuchClient;
+    if (kills_link) link.kill();
     // The caller gets its answer first.
     for (Session* session : killed) server_.clients.close(*session, session == &caller);
     if (by_address)
         cx.reply().ok();
     else
-        cx.reply().integer(static_cast<std::int64_t>(killed.size()));
+        cx.reply().integer(static_cast<std::int64_t>(killed.size()) + (kills_link ? 1 : 0));
     return {};
 }
 

@@ -309,6 +309,7 @@ std::string OutgoingLink::local_address() const {
     const tcp::endpoint own = socket_->socket.local_endpoint(code);
     return code || !socket_->was_open ? std::string{} : own.address().to_string();
 }
+int OutgoingLink::descriptor() const { return socket_->socket.native_handle(); }
 void OutgoingLink::end_unconfirmed_after(int ms) { socket_->unconfirmed_ms = ms; }
 bool OutgoingLink::unresolved() const { return socket_->endpoints.empty(); }
 const std::string& OutgoingLink::error() const { return socket_->error; }

@@ -56,6 +56,8 @@ class OutgoingLink {
     [[nodiscard]] std::string address() const;
     // This side's address, once it is open; empty: not yet.
     [[nodiscard]] std::string local_address() const;
+    // The socket, while the link is open.
+    [[nodiscard]] int descriptor() const;
     // Why it ended.
     [[nodiscard]] const std::string& error() const;
 

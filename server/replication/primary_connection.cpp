@@ -8,6 +8,9 @@
 #include "server/metrics/stats.h"
 #include "server/net/dialer.h"
 #include "server/net/poller.h"
+#include "server/net/socket_address.h"
+#include "server/session/session.h"
+#include "server/session/sessions.h"
 #include "server/storage/append_log.h"
 
 namespace keel {
@@ -69,6 +72,7 @@ bool PrimaryConnection::take_received() {
     if (link_ == nullptr) return false;
     if (!link_opened_ && link_->was_open()) {
         link_opened_ = true;
+        client_id_ = deps_.clients.reserve_id();
         node_.link().on_connected();
         if (link_ == nullptr) return false;
     }
@@ -104,6 +108,24 @@ void PrimaryConnection::update_stats() {
     const repl::ReplicaLink& state = node_.link();
     stats_.peak_stored_bytes = std::max<std::uint64_t>(stats_.peak_stored_bytes, state.stored_bytes());
     if (state.up() != stats_.is_up) stats_.set_up(state.up(), deps_.clock.steady_us());
+}
+
+std::unique_ptr<const Session> PrimaryConnection::describe_as_client() const {
+    if (!link_ || link_->state() != OutgoingLink::State::open || !node_.link().up()) return nullptr;
+    const auto wall_ms_at = [this](std::int64_t steady_us) {
+        return deps_.clock.wall_ms() - (deps_.clock.steady_us() - steady_us) / 1000;
+    };
+    auto client = std::make_unique<Session>(client_id_);
+    client->client_class = ClientClass::primary;
+    client->fd = link_->descriptor();
+    client->peer_address = address_text(address_of_peer(client->fd));
+    client->local_address = address_text(address_of(client->fd));
+    client->created_ms = wall_ms_at(stats_.changed_us);
+    client->last_used_ms = wall_ms_at(node_.link().heard_us());
+    if (const auto place = node_.place(0)) client->db_index = std::max(place->db, 0);
+    client->input_bytes = client->input_capacity = link_->received().size();
+    client->bytes_in = link_->received_bytes();
+    return client;
 }
 
 void PrimaryConnection::drain() {

@@ -54,6 +54,11 @@ class PrimaryConnection {
     // the primary is silent, so the stream does not wait for a snapshot for a while.
     void hurry();
 
+    // The main link as CLIENT LIST and CLIENT KILL see it. The session is only a description. Null unless the link is up.
+    [[nodiscard]] std::unique_ptr<const Session> describe_as_client() const;
+    // CLIENT KILL: closes the socket. The next receive() handles that like any lost connection.
+    void kill() { link_->fail("closed by CLIENT KILL"); }
+
     [[nodiscard]] std::string primary_ip() const { return link_ ? link_->address() : std::string{}; }
     [[nodiscard]] const LinkStats& stats() const { return stats_; }
     void reset_stats() { stats_ = {}; }
@@ -76,6 +81,7 @@ class PrimaryConnection {
     bool link_opened_ = false;
     bool second_opened_ = false;
     std::uint64_t link_bytes_ = 0;  // received, and counted
+    std::uint64_t client_id_ = 0;
     std::int64_t hurries_until_us_ = 0;
     LinkStats stats_;
 };

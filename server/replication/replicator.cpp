@@ -458,6 +458,8 @@ ConsistencyLevel Replicator::max_level() const {
 
 const LinkStats& Replicator::link_stats() const { return parts_->primary.stats(); }
 
+PrimaryConnection& Replicator::primary_connection() { return parts_->primary; }
+
 bool Replicator::child_running() const { return parts_->sender.running(); }
 
 std::size_t Replicator::own_deadlines() const { return parts_->local_expiry.size(); }

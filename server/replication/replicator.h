@@ -33,6 +33,7 @@
 namespace keel {
 
 class Effects;
+class PrimaryConnection;
 struct ReplicationDependencies;
 class Session;
 namespace repl {
@@ -157,6 +158,7 @@ class Replicator final : public ReplicationHooks {
     // The highest level that a request would be admitted with now.
     [[nodiscard]] ConsistencyLevel max_level() const;
     [[nodiscard]] const LinkStats& link_stats() const;
+    [[nodiscard]] PrimaryConnection& primary_connection();
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();
 

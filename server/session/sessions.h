@@ -17,6 +17,8 @@ class Sessions {
     // Null if the session has ended or is closing.
     [[nodiscard]] virtual Session* find(std::uint64_t id) const = 0;
     virtual void each(absl::FunctionRef<void(Session&)> visit) const = 0;
+    // A client id for a connection that is not among these sessions.
+    [[nodiscard]] virtual std::uint64_t reserve_id() = 0;
 
     // Closes the connection at the end of this event-loop iteration and drops its output.
     void close(Session& session) { close(session, false); }
