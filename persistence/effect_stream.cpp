@@ -60,7 +60,7 @@ void EffectStream::cut(std::size_t size) {
 
 void EffectStream::clear() {
     KEEL_DCHECK(!in_unit());
-    if (out_.capacity() > kMostIdleBytes) out_ = {};
+    if (out_.capacity() > kMostIdleBytes) clear_and_free(out_);
     out_.clear();
 }
 

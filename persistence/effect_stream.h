@@ -20,6 +20,7 @@
 #include <string>
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel {
 
@@ -51,7 +52,7 @@ class EffectStream {
     void cut(std::size_t size);
     // For one who takes the bytes with their memory, and leaves an empty string in its place: then clear().
     [[nodiscard]] std::string&& storage() { return std::move(out_); }
-    [[nodiscard]] std::size_t memory_bytes() const { return out_.capacity(); }
+    [[nodiscard]] std::size_t memory_bytes() const { return allocation_size(out_); }
 
   private:
     void next(int db);

@@ -200,11 +200,11 @@ set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_clu
              test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
              test_sentinel_operations test_voters test_voters_membership test_consistency_clients test_store_faults)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
-set(e2e_without_tsan test_expiry_timing test_clients test_memory_kept test_startup)
+set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_store_connector test_store_connector_writes
+set(e2e_plain test_store_connector test_store_connector_writes test_store_sqlite_permissions
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources

@@ -232,12 +232,13 @@ void Log::keep_buffer() {
         kept_bytes_ += buffer_.size();
         kept_stream_ += buffered_;
         kept_.push_back({std::move(buffer_), buffered_, written_db_});
+        kept_memory_ += kept_.back().memory_bytes();
         next_buffer();
     } else {
         drop_kept();  // truth 4
     }
     written_db_ = appended_db_;
-    if (buffer_.capacity() > kMostSpare) buffer_ = {};
+    if (buffer_.capacity() > kMostSpare) clear_and_free(buffer_);
     buffer_.clear();
     buffered_ = 0;
 }
@@ -247,19 +248,21 @@ void Log::next_buffer() {
     if (spares_.empty()) return;
     buffer_ = std::move(spares_.back());
     spares_.pop_back();
-    spare_bytes_ -= buffer_.capacity();
+    spare_bytes_ -= allocation_size(buffer_);
 }
 
 void Log::spare(std::string buffer) {
-    if (buffer.capacity() > kMostSpare || spare_bytes_ + buffer.capacity() > kMostSpares) return;
+    const std::size_t size = allocation_size(buffer);
+    if (size == 0 || buffer.capacity() > kMostSpare || spare_bytes_ + size > kMostSpares) return;
     buffer.clear();
-    spare_bytes_ += buffer.capacity();
+    spare_bytes_ += size;
     spares_.push_back(std::move(buffer));
 }
 
 void Log::drop_kept() {
     kept_.clear();
     kept_bytes_ = 0;
+    kept_memory_ = 0;
     kept_stream_ = 0;
 }
 
@@ -312,12 +315,13 @@ void Log::on_durable() {
     while (!kept_.empty() && durable_.offset() + kept_stream_ > chain_.offset()) {
         Kept& first = kept_.front();
         kept_bytes_ -= first.bytes.size();
+        kept_memory_ -= first.memory_bytes();
         kept_stream_ -= first.stream_bytes;
         spare(std::move(first.bytes));
         kept_.pop_front();
     }
     while (kept_.empty() && spare_bytes_ > kMostSpare) {  // nobody writes any more
-        spare_bytes_ -= spares_.back().capacity();
+        spare_bytes_ -= allocation_size(spares_.back());
         spares_.pop_back();
     }
     listener_.on_durable(durable_.offset());

@@ -53,6 +53,7 @@
 #include "persistence/aof/helper.h"
 #include "persistence/aof/sync_lanes.h"
 #include "persistence/durability.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel::aof {
 
@@ -128,7 +129,9 @@ class Log final : public Durability {
     [[nodiscard]] std::uint64_t current_bytes() const { return earlier_bytes_ + chain_.position(); }  // of all files
     [[nodiscard]] std::uint64_t base_bytes() const { return base_bytes_; }  // of all files after the last rewrite
     [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_.size(); }
-    [[nodiscard]] std::uint64_t memory_bytes() const { return buffer_.capacity() + kept_bytes_ + spare_bytes_; }
+    [[nodiscard]] std::uint64_t memory_bytes() const {
+        return allocation_size(buffer_) + kept_memory_ + spare_bytes_ + spares_.capacity() * sizeof(std::string);
+    }
     [[nodiscard]] bool sync_pending() const { return syncs_.any(); }
     [[nodiscard]] std::uint64_t delayed_syncs() const { return delayed_syncs_; }
 
@@ -158,6 +161,8 @@ class Log final : public Durability {
         std::string bytes;  // commands and #TS lines
         std::uint64_t stream_bytes;
         int selected;  // the database that is selected before them
+
+        [[nodiscard]] std::size_t memory_bytes() const { return sizeof(Kept) + allocation_size(bytes); }
     };
     struct NewFile;
     enum class Trouble { none, write, sync };
@@ -237,9 +242,10 @@ class Log final : public Durability {
     int appended_db_ = -1;        // ... behind what is buffered
     std::deque<Kept> kept_;
     std::uint64_t kept_bytes_ = 0;
+    std::uint64_t kept_memory_ = 0;  // whatever is missing here counts against maxmemory, and evicts keys
     std::uint64_t kept_stream_ = 0;
     std::vector<std::string> spares_;  // buffers to use again: fresh memory costs more than what is written into it
-    std::uint64_t spare_bytes_ = 0;    // their capacity
+    std::uint64_t spare_bytes_ = 0;    // their allocations
 
     std::int64_t now_ms_ = 0;
     bool child_active_ = false;

@@ -9,6 +9,7 @@
 #include "persistence/crc64.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/background.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel {
 
@@ -105,7 +106,7 @@ void SnapshotReceiver::discard() {
 
 void SnapshotReceiver::release() {
     file_.reset();
-    gathered_ = {};
+    clear_and_free(gathered_);
 }
 
 }  // namespace keel

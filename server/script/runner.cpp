@@ -12,6 +12,7 @@
 #include "conf/settings/observation.h"
 #include "datatypes/command/registry.h"
 #include "protocol/base/log.h"
+#include "protocol/base/string_memory.h"
 #include "protocol/base/user_data.h"
 #include "server/acl/access.h"
 #include "server/acl/user.h"
@@ -322,7 +323,7 @@ Runner::Called Runner::call(lua_State* lua) {
         push_reply(lua, encoded);
     session_.output.clear();
     if (flat_.capacity() > kKeptFlat) [[unlikely]]
-        flat_ = {};
+        clear_and_free(flat_);
     const bool done = session_.reply.errors_written() == errors_before;
     Vm::of(lua).look_at_clock(lua);
     return done ? Called::done : Called::failed;
