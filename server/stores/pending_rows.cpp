@@ -49,17 +49,20 @@ std::uint64_t PendingRows::offset() const { return history().offset() + deps_.st
 void PendingRows::mark_pending(Bytes key, bool may_have_marker) {
     const Key name{key};
     cache_.note_pending(key);
-    if (const Entry* const entry = find(name); entry == nullptr) {
+    const Entry* const entry = find(name);
+    if (entry == nullptr) {
         const std::string marker = marker_of(key);
         if (find(Key{marker}) != nullptr) return;
         db().put(Key{marker}, nullptr, string::value_of(""), kNoDeadline);
         deps_.effects.before(settings_.db, {"SET", marker, ""});
-    } else if (entry->has_deadline()) {
+        return;
+    }
+    if (entry->has_deadline()) {
         db().set_deadline(name, db().modify(name, entry), kNoDeadline);
         deps_.effects.before(settings_.db, {"PERSIST", key});
-    } else if (may_have_marker) {
-        remove_marker(key);
     }
+    // A clean key has a marker too if it was loaded while the store was read-through.
+    if (may_have_marker) remove_marker(key);
 }
 
 bool PendingRows::remove_marker(Bytes key) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The server's side of write-behind. Role changes are in test_store_fencing.py."""
+import pathlib
 import random
 import signal
 
@@ -507,3 +508,18 @@ def test_a_few_keys_among_many_pending_ones_are_evicted(store, c):
     assert c("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", limit) == "OK"
     assert [c("SETRANGE", f"other:{i}", 500_000, "x") for i in range(60)] == [500_001] * 60
     assert 30000 < c("DBSIZE") < 30060
+
+
+def test_a_write_supersedes_a_delete_that_outlived_a_time_as_read_through(store, server):
+    store.hold()
+    assert store("DEL", "s:1") == 1
+    config = pathlib.Path(server.config_file)
+    original = config.read_text()
+    config.write_text(original.replace(BEHIND, "read-through").replace(f"delay {NEVER}", ""))
+    restarted(server)
+    store.hold(lambda job: False)
+    assert store("GET", "s:1") == b"10"
+    config.write_text(original)
+    server.restart()
+    assert store.ready()("INCR", "s:1") == 11 and store.sync() == 0
+    assert store("KEYS", "*") == [b"s:1"] and store.rows["s:1"] == b"11"
