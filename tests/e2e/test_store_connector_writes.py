@@ -460,6 +460,7 @@ def test_check_names_the_bad_line(database, server_with, connector_with):
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$nmae")), 4, "$nmae"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$1")), 4, "$1"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "'$name'")), 4, "quotes"),
+        (writable, database.write_lines("users", save=UPDATE.replace("$name", '"$name"')), 4, "quotes around"),
         (writable, database.write_lines("users", save=UPDATE + "; COMMIT"), 4, "statement"),
         (writable, database.write_lines("users", delete="DELETE FROM usres WHERE id = $key"), 5, "usres"),
         (writable, database.write_lines("users", delete=UPDATE), 5, "only parameter"),
@@ -490,6 +491,13 @@ def test_a_delete_that_leaves_its_row_is_rejected(database, jobs_for):
     jobs = jobs_for(delete="DELETE FROM users WHERE id = $key AND visits > 1")
     assert jobs.save({500: ADA, 501: None}) == "SAVED"
     assert_not_saved(database, jobs, {500: None}, "REJECTED", "still exists")
+
+
+@sql_databases
+def test_a_row_of_nulls_counts_as_deleted(database, jobs_for):
+    jobs = jobs_for(delete="UPDATE users SET name = NULL, visits = NULL WHERE id = $key AND name IS NOT NULL")
+    assert [jobs.save({7: None}) for _ in range(2)] == ["SAVED"] * 2
+    assert database.sql("SELECT name, visits FROM users WHERE id = 7") == [(None, None)]
 
 
 @only("redis")

@@ -49,6 +49,14 @@ bool is_caused_by_row(const PGresult* error) {
            error_field(error, PG_DIAG_CONTEXT).starts_with("unnamed portal parameter");
 }
 
+// Like a load, it takes a row of NULLs for a missing one.
+bool has_value(const PGresult* rows) {
+    for (int i = 0; PQntuples(rows) > 0 && i < PQnfields(rows); ++i) {
+        if (PQgetisnull(rows, 0, i) == 0) return true;
+    }
+    return false;
+}
+
 class PostgresWriter final : public Writer {
   public:
     PostgresWriter(const StoreConfig& store, PostgresConnection db, const StoreDescription& description)
@@ -216,7 +224,7 @@ class PostgresWriter final : public Writer {
             }
             const Change* missed = nullptr;
             const auto note_missed = [&](std::size_t index, const PGresult* rows) {
-                if ((PQntuples(rows) > 0) == unchanged[index]->is_delete()) missed = unchanged[index];
+                if (has_value(rows) == unchanged[index]->is_delete()) missed = unchanged[index];
             };
             KEEL_TRY(const auto failure, pipeline_.finish(note_missed));
             if (failure) return classify(failure->result.get());

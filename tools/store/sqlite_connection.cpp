@@ -7,6 +7,8 @@
 #include <mutex>
 #include <thread>
 
+#include "tools/store/sqlite_permissions.h"
+
 namespace keel::connector {
 
 namespace {
@@ -27,6 +29,21 @@ std::shared_ptr<std::atomic<int>> blocked_counter_of(SqliteConnection::FileId fi
     return counters.try_emplace(file, std::make_shared<std::atomic<int>>(0)).first->second;
 }
 
+// A query would create the -wal file, and closing a second descriptor would release all locks of this process.
+bool is_in_wal_mode(sqlite3* db) {
+    constexpr int kReadVersionOffset = 19;
+    sqlite3_file* file = nullptr;
+    sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    unsigned char version = 0;
+    if (file != nullptr && file->pMethods != nullptr) file->pMethods->xRead(file, &version, 1, kReadVersionOffset);
+    return version == 2;
+}
+
+Error open_error(sqlite3* db) {
+    const int cause = sqlite3_errcode(db) == SQLITE_CANTOPEN ? sqlite3_system_errno(db) : 0;
+    return Error{cause != 0 ? std::strerror(cause) : sqlite3_errmsg(db)};
+}
+
 }  // namespace
 
 int bind_bytes(sqlite3_stmt* statement, int number, Bytes bytes, bool as_blob) {
@@ -42,20 +59,30 @@ Status SqliteConnection::open(const std::string& path, const StoreDescription& d
     blocked_ = blocked_counter_of(file_);
     timeout_ms_ = description.timeout_ms;
     restart_timer();
+    const Status opened = open_file(description.is_writable);
+    return opened ? opened : Error{fmt::format("cannot open {}: {}", path, opened.error().text())};
+}
+
+Status SqliteConnection::open_file(bool is_writable) {
     // Loads also need write access, to roll back the journal of a connector that was killed.
-    const int access = description.is_writable ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY;
+    const int access = is_writable ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY;
     sqlite3* db = nullptr;
-    int code = sqlite3_open_v2(path_.c_str(), &db, access | SQLITE_OPEN_NOMUTEX, nullptr);
+    const int code = sqlite3_open_v2(path_.c_str(), &db, access | SQLITE_OPEN_NOMUTEX, nullptr);
     db_.reset(db);
-    if (code == SQLITE_OK) {
-        sqlite3_busy_handler(db, wait_for_lock, this);
-        const auto is_late = [](void* deadline) { return static_cast<Deadline*>(deadline)->has_passed() ? 1 : 0; };
-        sqlite3_progress_handler(db, 10'000, is_late, &deadline_);
-        code = sqlite3_exec(db, "PRAGMA schema_version", nullptr, nullptr, nullptr);
+    if (code != SQLITE_OK) return open_error(db);
+    sqlite3_busy_handler(db, wait_for_lock, this);
+    const auto is_late = [](void* deadline) { return static_cast<Deadline*>(deadline)->has_passed() ? 1 : 0; };
+    sqlite3_progress_handler(db, 10'000, is_late, &deadline_);
+
+    Status directory;
+    if (is_writable || is_in_wal_mode(db)) {
+        const char* const real_path = sqlite3_db_filename(db, "main");
+        KEEL_TRY(check_journal_sharing(real_path));
+        directory = check_journal_directory(real_path);
     }
-    if (code == SQLITE_OK) return {};
-    const int cause = code == SQLITE_CANTOPEN ? sqlite3_system_errno(db) : 0;
-    return Error{fmt::format("cannot open {}: {}", path, cause != 0 ? std::strerror(cause) : sqlite3_errmsg(db))};
+    // A reader can do without the directory while another process has the WAL open.
+    if (execute("PRAGMA schema_version")) return is_writable ? directory : Status{};
+    return directory ? open_error(db) : directory;
 }
 
 Status SqliteConnection::begin_job() {

@@ -48,6 +48,7 @@ class SqliteConnection {
     [[nodiscard]] Status execute(const char* sql) const;
 
   private:
+    [[nodiscard]] Status open_file(bool is_writable);
     static int wait_for_lock(void* context, int attempts);
 
     std::string path_;

@@ -98,6 +98,14 @@ int SqliteQuery::find(Bytes key) {
     return code;
 }
 
+int SqliteQuery::find_value(Bytes key) {
+    const int code = start(key);
+    bool has_value = false;
+    for (int i = 0; i < sqlite3_data_count(get()); ++i) has_value |= sqlite3_column_type(get(), i) != SQLITE_NULL;
+    sqlite3_reset(get());
+    return code == SQLITE_ROW && !has_value ? SQLITE_DONE : code;
+}
+
 int SqliteQuery::bind_key(sqlite3_stmt* statement, int number, Bytes key) {
     const auto integer = parse_integer(key);
     bool is_integer = id_type_ == IdType::integer;

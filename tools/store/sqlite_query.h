@@ -20,6 +20,8 @@ class SqliteQuery {
     // These return SQLite's result code. After start(), the caller reads the rows and resets the statement.
     int start(Bytes key);
     int find(Bytes key);
+    // Like a load, it takes a row of NULLs for a missing one.
+    int find_value(Bytes key);
     // Binds the key to another statement, with the type under which this query finds its row.
     int bind_key(sqlite3_stmt* statement, int number, Bytes key);
 

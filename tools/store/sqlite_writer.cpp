@@ -157,7 +157,7 @@ class SqliteWriter final : public Writer {
             if (!values) return Outcome::rejected(values.error().text());
             if (const int code = write_row(statement, *values); code != SQLITE_DONE) return classify(code);
             if (sqlite3_changes(db_.get()) > 0) continue;
-            const int found = load_.find(change.key);
+            const int found = load_.find_value(change.key);
             if (found != SQLITE_ROW && found != SQLITE_DONE) return classify(found);
             if ((found == SQLITE_ROW) == change.is_delete())
                 return Outcome::rejected(change.is_delete() ? kNoRowDeleted : kNoRowSaved);

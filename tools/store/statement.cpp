@@ -65,7 +65,9 @@ bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParame
 
 Bytes Statement::quoted_parameter() const {
     const auto found = std::ranges::find_if(tokens_, [](Bytes word) {
-        if (word.size() < 4 || !word.starts_with("'$") || std::isdigit(static_cast<unsigned char>(word[2])) != 0)
+        // SQLite takes an unknown name in double quotes for a string.
+        if (word.size() < 4 || !is_one_of(word.substr(0, 2), {"'$", "\"$"}) ||
+            std::isdigit(static_cast<unsigned char>(word[2])) != 0)
             return false;
         return std::ranges::all_of(word.substr(2, word.size() - 3), is_word_byte);
     });
