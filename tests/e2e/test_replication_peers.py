@@ -332,6 +332,9 @@ def test_the_sentinel_of_redis_replaces_a_keel_primary(start, voters):
     old = primary(start, config)
     replicas = [replica_of(start, old, config) for _ in range(2)]
     linked(*replicas)
+    if voters:  # the replicas resynchronize when the group forms, and only then can one be elected
+        wait_for(lambda: all(replication(one)["consistency_state"] == "ready" for one in (old, *replicas)), 20, 0.05,
+                 "ready voters")
     fill(old)
     together(old, *replicas)
     port = free_port()
@@ -344,13 +347,15 @@ def test_the_sentinel_of_redis_replaces_a_keel_primary(start, voters):
         wait_for(lambda: b"down" not in b"".join(s("SENTINEL", "MASTER", "group")[9:10]), 10, 0.1)
         old.kill(9)
         old.wait_exit()
-        old.expect_exit = False
         address = wait_for(lambda: (a := s("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "group")) != [b"127.0.0.1", b"%d" % old.port] and a,
                            40, 0.1, "a new primary")
     new = next(r for r in replicas if address == [b"127.0.0.1", b"%d" % r.port])
+    # A voter replicates from the new primary before the Sentinel reconfigures it and disconnects its clients.
+    sentinel.wait_log(r"\+switch-master", 20)
     wait_for(lambda: replication(new)["role"] == "master", 10)
     write_some(new)
     together(new, next(r for r in replicas if r is not new))
+    old.expect_exit = False
     old.start()
     wait_for(lambda: replication(old)["role"] == "slave", 40, 0.1, "the old primary as a replica")
     together(new, old)
