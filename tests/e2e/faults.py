@@ -5,6 +5,7 @@ import signal
 import threading
 import time
 
+from group import retry_if_disconnected
 from keel import PATIENCE, wait_for
 from resp import Closed, Error
 
@@ -48,8 +49,10 @@ class Writers:
 
 
 def lost(server, keys):
-    with server.client() as c:
-        found = [c.pipeline([["EXISTS", key] for key in keys[i:i + 500]]) for i in range(0, len(keys), 500)]
+    def check_keys():
+        with server.client() as c:
+            return [c.pipeline([["EXISTS", key] for key in keys[i:i + 500]]) for i in range(0, len(keys), 500)]
+    found = retry_if_disconnected(check_keys)
     return [key for key, there in zip(keys, [one for some in found for one in some]) if there != 1]
 
 

@@ -2,6 +2,7 @@
 """What tests of replication have in common: a primary, its replicas, and when they have the same data."""
 import contextlib
 import signal
+import ssl
 import threading
 import time
 
@@ -10,6 +11,8 @@ from resp import Closed, Error
 
 # A replica asks again at most every second, and a snapshot begins within a tenth of one.
 QUICK = {"repl-diskless-sync-delay": 0}
+# How a client sees CLIENT KILL: while it reads, while it sends, or in the TLS handshake.
+DISCONNECTED = (Closed, ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, ssl.SSLZeroReturnError)
 
 
 def primary(start, config=None, **more):
@@ -21,11 +24,27 @@ def replica_of(start, server, config=None, **more):
     return start(dict(QUICK, replicaof="127.0.0.1 %d" % server.port, **(config or {})), **more)
 
 
+def retry_if_disconnected(request):
+    """Returns request(), which must be idempotent and open its own connection.
+
+    Each of up to three Sentinels may send CLIENT KILL to a server that it reconfigures, even if the server already has
+    its new role. A refused connection and a timeout are not retried."""
+    for _ in range(3):
+        with contextlib.suppress(*DISCONNECTED):
+            return request()
+    return request()
+
+
+def call(server, *arguments):
+    """Sends an idempotent command to a server that a Sentinel may be reconfiguring."""
+    def send():
+        with server.client() as c:
+            return c(*arguments)
+    return retry_if_disconnected(send)
+
+
 def replication(server):
-    for _ in range(3):  # each Sentinel may disconnect the clients of a server when it changes its role
-        with contextlib.suppress(Closed):
-            return server.info("replication")
-    return server.info("replication")
+    return retry_if_disconnected(lambda: server.info("replication"))
 
 
 def is_up(server):
@@ -43,8 +62,7 @@ def position(server):
 
 
 def digest(server):
-    with server.client() as c:
-        return c("DEBUG", "DIGEST")
+    return call(server, "DEBUG", "DIGEST")
 
 
 def together(first, *others, seconds=20):

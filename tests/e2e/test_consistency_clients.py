@@ -14,7 +14,7 @@ import pytest
 import manual
 from clusters import agreed, cluster, key_in, order, primary_of, ranges, slot_of, start_again, stop
 from consistency_libraries import EXAMPLES, Ioredis, RedisPy
-from group import replication
+from group import call, replication
 from keel import ROOT, keel_only, plain_only, stopped, wait_for
 from sentinels import acquainted, ask, start_sentinel, start_servers
 
@@ -67,9 +67,8 @@ class Deployment:
         return [server for server in self.servers if replication(server).get("master_port") == port]
 
     def ask(self, command, key, *args):
-        """Sends a command to the key's primary, without a library."""
-        with self.primary(key).client() as c:
-            return c(command, key, *args)
+        """Sends an idempotent command to the key's primary, without a library."""
+        return call(self.primary(key), command, key, *args)
 
     def configure(self, name, value):
         for server in self.servers:

@@ -6,9 +6,9 @@ import threading
 import time
 
 from faults import hurt
-from group import QUICK, linked, replication, together
+from group import QUICK, call, linked, replication, retry_if_disconnected, together
 from keel import free_port, keel_only, stopped, wait_for
-from resp import Closed, Error
+from resp import Error
 from sentinels import acquainted, address_of, ask, fields, named_by, replaced, start_sentinel, start_servers
 
 pytestmark = keel_only
@@ -20,8 +20,7 @@ def fill(server, count, name="k"):
 
 
 def size(server):
-    with server.client() as c:
-        return c("DBSIZE")
+    return call(server, "DBSIZE")
 
 
 def unlink(*servers):
@@ -63,8 +62,8 @@ def test_the_operators_choice_is_accepted(start):
     servers = start_servers(start, "keel", 2)
     sentinel = start_sentinel(start, "keel", address_of(servers[0]), quorum=1)
     acquainted([sentinel], 1)
-    servers[0].kill(signal.SIGKILL)
-    with servers[1].client() as c:
+    with stopped(sentinel), servers[1].client() as c:  # or the Sentinel might promote it first
+        servers[0].kill(signal.SIGKILL)
         assert c("REPLICAOF", "NO", "ONE") == "OK"
     assert replaced(servers, [sentinel], servers[0]) is servers[1]
 
@@ -133,7 +132,7 @@ def test_a_stale_replica_that_restarts_alone_is_not_chosen(start):
     with open(stale.config_file, "w") as f:
         f.writelines(lines)
     stale.start()
-    fill(stale, 2000, "own")
+    retry_if_disconnected(lambda: fill(stale, 2000, "own"))
     wait_for(lambda: "+reboot slave 127.0.0.1:%d" % stale.port in sentinel.log(), 10)
     servers[0].kill(signal.SIGKILL)
     assert replaced([servers[0], stale, servers[2]], [sentinel], servers[0]) is servers[2]
@@ -213,13 +212,9 @@ def test_a_primary_that_no_sentinel_names_refuses_writes(start):
     refused = Error("NOREPLICAS Not enough Sentinels say that this server is the primary.")
 
     def writes(server):
-        with server.client() as c:
-            try:
-                reply = c("SET", "k", 1)
-            except Closed:  # by a sentinel, which changes the server's role
-                return False
-            assert reply in ("OK", refused) or reply.code == "READONLY", reply
-            return reply == "OK"
+        reply = call(server, "SET", "k", 1)
+        assert reply in ("OK", refused) or reply.code == "READONLY", reply
+        return reply == "OK"
     wait_for(lambda: writes(servers[0]), 10)
     assert replication(servers[0])["min_sentinels_good_sentinels"] in ("2", "3")
     acquainted(sentinels, 1)

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from faults import Writers, hurt, lost
-from group import linked, replication, together
+from group import call, linked, replication, together
 from keel import PATIENCE, free_port, keel_only, npm_package, wait_for
 from network import Network
 from resp import Closed, Error
@@ -92,8 +92,7 @@ def test_a_planned_failover_loses_no_write(start):
                     assert s.pipeline([["SENTINEL", "FAILOVER", "group"]] * 2) == ["OK", Error("INPROG Failover already in progress")]
             time.sleep(0.002)
     new = replaced(servers, sentinels, old)
-    with new.client() as c:
-        assert int(c("GET", "n")) == counted
+    assert int(call(new, "GET", "n")) == counted
     linked(*[server for server in servers if server is not new])
     together(new, *[server for server in servers if server is not new])
 
@@ -125,8 +124,7 @@ def test_a_primary_that_comes_back_without_its_data_is_replaced(start):
         c("REPLICAOF", "127.0.0.1", free_port())
     hurt(servers[0], "kill")()
     new = replaced(servers, [sentinel], servers[0])
-    with new.client() as c:
-        assert c("GET", "k") == b"1"
+    assert call(new, "GET", "k") == b"1"
     wait_for(lambda: replication(servers[0])["role"] == "slave", 20)
 
 
@@ -188,8 +186,7 @@ def test_ioredis_carries_on(start):
         new = replaced(servers, sentinels, servers[0])
 
         def count():
-            with new.client() as c:
-                return int(c("GET", "n") or 0)
+            return int(call(new, "GET", "n") or 0)
         before = count()
         wait_for(lambda: count() > before + 50, 30, 0.05, "writes through ioredis")
     finally:

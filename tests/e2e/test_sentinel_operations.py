@@ -1,27 +1,18 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Sentinel during routine operations: empty volumes, reused addresses, pre-stop hooks, and changes by hand."""
-import contextlib
 import os
 import shutil
 import signal
 
 import pytest
 
-from group import QUICK, linked, replication, together
+from group import QUICK, call, linked, replication, together
 from keel import free_port, keel_only, stopped, wait_for
 from resp import Closed, Error
 from sentinels import acquainted, address_of, ask, binary, fields, named_by, replaced, start_sentinel, start_servers
 
 pytestmark = keel_only
 AOF = {"appendonly": "yes", "appendfsync": "always"}
-
-
-def call(server, *arguments):
-    """Retries, because Sentinel disconnects the clients of a server whose role it changes."""
-    for _ in range(3):
-        with contextlib.suppress(Closed, ConnectionError), server.client() as c:
-            return c(*arguments)
-    raise AssertionError("the server keeps closing connections")
 
 
 def filled_group(start, count=2, kind="keel", config=None, keys=100):
