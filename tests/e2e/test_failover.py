@@ -148,6 +148,7 @@ def test_a_replica_that_refuses(start):
         assert leads(first) and c("SET", "k", 1) == "OK"
 
 
+@keel.plain_only
 def test_an_unanswered_promotion_request_is_not_abandoned(start):
     """The target may be a primary, and failed attempts to reconnect do not show otherwise."""
     first = primary(start, {"repl-timeout": 3, "repl-ping-replica-period": 1})
