@@ -460,7 +460,7 @@ def test_check_names_the_bad_line(database, server_with, connector_with):
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$nmae")), 4, "$nmae"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "$1")), 4, "$1"),
         (writable, database.write_lines("users", save=UPDATE.replace("$name", "'$name'")), 4, "quotes"),
-        (writable, database.write_lines("users", save=UPDATE.replace("$name", '"$name"')), 4, "quotes around"),
+        (writable, database.write_lines("users", save=UPDATE.replace("$name", '"$name"')), 4, '"$name"'),
         (writable, database.write_lines("users", save=UPDATE + "; COMMIT"), 4, "statement"),
         (writable, database.write_lines("users", delete="DELETE FROM usres WHERE id = $key"), 5, "usres"),
         (writable, database.write_lines("users", delete=UPDATE), 5, "only parameter"),
@@ -491,6 +491,14 @@ def test_a_delete_that_leaves_its_row_is_rejected(database, jobs_for):
     jobs = jobs_for(delete="DELETE FROM users WHERE id = $key AND visits > 1")
     assert jobs.save({500: ADA, 501: None}) == "SAVED"
     assert_not_saved(database, jobs, {500: None}, "REJECTED", "still exists")
+
+
+@sql_databases
+def test_a_column_name_may_start_with_a_dollar_sign(database, jobs_for):
+    column = "`$type`" if isinstance(database, Sqlite) else '"$type"'
+    database.sql(f"ALTER TABLE users ADD COLUMN {column} text")
+    assert jobs_for(save=UPDATE.replace("SET", f"SET {column} = 'user',")).save({7: ADA}) == "SAVED"
+    assert database.sql(f"SELECT {column} FROM users WHERE id = 7") == [("user",)]
 
 
 @sql_databases

@@ -84,8 +84,11 @@ Status set_statement(const StoreConfig& store, SqlLine& line, const std::string&
     if (store.driver == Driver::redis) return Error{"a redis:// store takes no statement"};
     if (!Statement{sql}.uses_key()) return Error{"the statement must use $key, without quotes around it"};
     if (sql.find('\0') != std::string::npos) return Error{"a statement cannot contain a NUL byte"};
-    if (const Bytes quoted = Statement{sql}.quoted_parameter(); &line == &store.save && !quoted.empty())
-        return Error{fmt::format("remove the quotes around the parameter {}", quoted)};
+    // SQLite takes an unknown name in double quotes for a string.
+    const Bytes quotes = store.driver == Driver::sqlite ? "'\"" : "'";
+    if (const Bytes quoted = Statement{sql}.quoted_parameter(quotes); &line == &store.save && !quoted.empty())
+        return Error{fmt::format("remove the quotes around the parameter {}{}", quoted,
+                                 quoted[0] == '"' ? "; for a column of that name, use backticks" : "")};
     line = {sql, place};
     return {};
 }

@@ -63,12 +63,10 @@ Statement::Statement(Bytes sql) : sql_(sql) {
 
 bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParameter) > 0; }
 
-Bytes Statement::quoted_parameter() const {
-    const auto found = std::ranges::find_if(tokens_, [](Bytes word) {
-        // SQLite takes an unknown name in double quotes for a string.
-        if (word.size() < 4 || !is_one_of(word.substr(0, 2), {"'$", "\"$"}) ||
-            std::isdigit(static_cast<unsigned char>(word[2])) != 0)
-            return false;
+Bytes Statement::quoted_parameter(Bytes quotes) const {
+    const auto found = std::ranges::find_if(tokens_, [quotes](Bytes word) {
+        if (word.size() < 4 || quotes.find(word[0]) == Bytes::npos || word[1] != '$') return false;
+        if (std::isdigit(static_cast<unsigned char>(word[2])) != 0) return false;
         return std::ranges::all_of(word.substr(2, word.size() - 3), is_word_byte);
     });
     return found == tokens_.end() ? Bytes{} : *found;

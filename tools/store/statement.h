@@ -17,8 +17,8 @@ class Statement {
     explicit Statement(Bytes sql);
 
     [[nodiscard]] bool uses_key() const;
-    // A literal such as '$name'. Empty if there is none.
-    [[nodiscard]] Bytes quoted_parameter() const;
+    // A token such as '$name', in one of these kinds of quotes. Empty if there is none.
+    [[nodiscard]] Bytes quoted_parameter(Bytes quotes) const;
     // With their $, in the order of their first use.
     [[nodiscard]] std::vector<std::string> parameters() const;
     // Whether a row count of 0 can mean that the row is missing. Not for an upsert of VALUES, or a call of a routine.
