@@ -15,8 +15,9 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 find_program(CCACHE ccache)
 if(CCACHE)
-  # Without this it keeps nothing that is compiled with a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  # Paths are hashed relative to the clone, so that all clones share one cache. tools/lib.sh reads the hit rate from the log.
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+      CCACHE_STATSLOG=${PROJECT_BINARY_DIR}/ccache.log ${CCACHE})
 endif()
 
 find_package(Boost 1.81 REQUIRED)
@@ -41,6 +42,8 @@ pkg_check_modules(JEMALLOC IMPORTED_TARGET jemalloc)
 add_library(keel_options INTERFACE)
 target_include_directories(keel_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(keel_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -fno-omit-frame-pointer)
+# Unity files include their sources by absolute path, which __FILE__ would otherwise put into every object file.
+target_compile_options(keel_options INTERFACE -ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KEEL_SANITIZE)
   target_compile_options(keel_options INTERFACE -g)
 else()

@@ -22,7 +22,8 @@ else()
   target_include_directories(keel_unit_tests PRIVATE support/catch3)
   target_link_libraries(keel_unit_tests PRIVATE Catch2::Catch2WithMain)
 endif()
-target_compile_definitions(keel_unit_tests PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+set_source_files_properties(support/source_path.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
+                            COMPILE_DEFINITIONS KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 set_target_properties(keel_unit_tests PROPERTIES INTERPROCEDURAL_OPTIMIZATION OFF)
 # What tests is not what is tested: the former needs no speed but that of being built.
 # An option of the target itself would come before the -O3 of keel_options and have no effect.

@@ -28,6 +28,8 @@
 #include <string_view>
 #include <vector>
 
+#include "tests/support/source_path.h"
+
 namespace {
 
 namespace fs = std::filesystem;
@@ -146,7 +148,7 @@ void read_includes(const fs::path& root, const fs::path& file, std::vector<Inclu
 }
 
 std::vector<fs::path> all_sources() {
-    const fs::path root = KEEL_SOURCE_DIR;
+    const fs::path root = keel::test::source_dir();
     std::vector<fs::path> all;
     for (const auto folder : kFolders) {
         if (!fs::exists(root / folder)) continue;
@@ -160,7 +162,7 @@ std::vector<fs::path> all_sources() {
 
 std::vector<Include> all_includes() {
     std::vector<Include> all;
-    for (const fs::path& file : all_sources()) read_includes(KEEL_SOURCE_DIR, file, all);
+    for (const fs::path& file : all_sources()) read_includes(keel::test::source_dir(), file, all);
     return all;
 }
 
@@ -170,7 +172,7 @@ std::string complaint(const Include& include) {
     if (asio && !may_see_asio(include.file)) return "only server/net, *_io files and server_main may include Asio";
     if (!include.quoted) return {};
     const auto to = layer_of(include.target);
-    if (!to || !fs::exists(fs::path(KEEL_SOURCE_DIR) / include.target)) return "names no file from the root";
+    if (!to || !fs::exists(fs::path(keel::test::source_dir()) / include.target)) return "names no file from the root";
     const auto from = layer_of(include.file);
     if (!from) return "is in a directory that kServerLayers lacks";
     if (include.target == "server/server.h" && may_use_server(include.file)) return {};
@@ -242,7 +244,7 @@ TEST_CASE("layers: only Waiters suspends a client") {
     for (const fs::path& file : all_sources()) {
         std::ifstream in(file);
         const std::string text{std::istreambuf_iterator<char>{in}, {}};
-        const std::string name = fs::relative(file, KEEL_SOURCE_DIR).generic_string();
+        const std::string name = fs::relative(file, keel::test::source_dir()).generic_string();
         if (!name.starts_with("tests/") && text.find(assignment) != std::string::npos) files.push_back(name);
     }
     std::sort(files.begin(), files.end());
@@ -253,7 +255,7 @@ TEST_CASE("layers: only the Dialer constructs a link") {
     const std::regex construction{R"((make_\w+<|optional<|new )OutgoingLink\b|\bOutgoingLink( \w+)?[({]|\bOutgoingLink \w+;)"};
     std::vector<std::string> files;
     for (const fs::path& file : all_sources()) {
-        const std::string name = fs::relative(file, KEEL_SOURCE_DIR).generic_string();
+        const std::string name = fs::relative(file, keel::test::source_dir()).generic_string();
         if (!name.starts_with("server/") || name.starts_with("server/net/outgoing_link.")) continue;
         std::ifstream in(file);
         for (std::string line; std::getline(in, line);) {

@@ -19,7 +19,6 @@ KEEL_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 KEEL_JOBS=${KEEL_JOBS:-$(nproc)}
 KEEL_PYTHON=/usr/bin/python3      # the distribution's own: its python3-redis and python3-pytest belong to it
 KEEL_SINCE=$SECONDS
-export CCACHE_BASEDIR=${CCACHE_BASEDIR:-$KEEL_ROOT} CCACHE_NOHASHDIR=1
 
 say()  { printf '\033[1m== [%3ds] %s\033[0m\n' $((SECONDS - KEEL_SINCE)) "$*"; }
 note() { printf '   %s\n' "$*"; }
@@ -299,10 +298,18 @@ build() {
     # Only a new folder is told its compiler: telling an old one makes CMake start over.
     [ -e "$KEEL_ROOT/build/$preset/CMakeCache.txt" ] || options+=(-DCMAKE_CXX_COMPILER="$compiler")
     say "building: $preset ($KEEL_JOBS jobs; CMake's words are in build/$preset.configure.log)"
+    rm -f "$KEEL_ROOT/build/$preset/ccache.log"
     ( cd "$KEEL_ROOT"
       cmake --preset "$preset" "${options[@]}" >"$log" 2>&1 || { cat "$log"; exit 1; }
       cmake --build "build/$preset" -j "$KEEL_JOBS" "${targets[@]}"
     ) || die "building the $preset preset failed; the reason stands above."
+    report_cache_hits "$KEEL_ROOT/build/$preset/ccache.log"
+}
+
+# The statistics log of ccache has a line "# SOURCE" for each compilation, followed by the names of its counters.
+report_cache_hits() {   # LOG
+    [ -s "$1" ] || return 0
+    note "compiler cache: $(grep -cE '^(direct|preprocessed)_cache_hit$' "$1") hits in $(grep -c '^# ' "$1") compilations"
 }
 
 # The server to compare with, under a name that makes it a server.

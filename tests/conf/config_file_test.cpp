@@ -10,6 +10,7 @@
 #include "conf/parameters.h"
 #include "conf/settings/process.h"
 #include "tests/support/fake_machine.h"
+#include "tests/support/source_path.h"
 
 namespace keel {
 namespace {
@@ -250,7 +251,7 @@ TEST_CASE("config file: files as Redis 7.0, 7.4 and 8.0 and Valkey 9 know them l
         INFO(name);
         FakeMachine machine;
         machine.directories.insert("/var/lib/store");
-        const std::string lines = content_of(KEEL_SOURCE_DIR "/tests/conf/samples/" + std::string{name} + ".conf");
+        const std::string lines = content_of(keel::test::source_dir() + "/tests/conf/samples/" + std::string{name} + ".conf");
         REQUIRE(lines.size() > 1000);
         Config config{machine, "keel test"};
         CHECK(Fixture::said(config.load_text(lines)) == "OK");

@@ -10,12 +10,13 @@
 #include "conf/parameters.h"
 #include "protocol/base/words.h"
 #include "tests/support/fake_machine.h"
+#include "tests/support/source_path.h"
 
 namespace keel {
 namespace {
 
 std::string shipped() {
-    std::ifstream file{KEEL_SOURCE_DIR "/conf/keel.conf"};
+    std::ifstream file{keel::test::source_dir() + "/conf/keel.conf"};
     std::ostringstream out;
     out << file.rdbuf();
     return out.str();

@@ -10,6 +10,7 @@
 
 #include "conf/config.h"
 #include "tests/support/fake_machine.h"
+#include "tests/support/source_path.h"
 
 namespace keel {
 namespace {
@@ -19,7 +20,7 @@ struct Known {
 };
 
 std::vector<Known> known_parameters() {
-    std::ifstream file{KEEL_SOURCE_DIR "/tests/conf/samples/defaults.tsv"};
+    std::ifstream file{keel::test::source_dir() + "/tests/conf/samples/defaults.tsv"};
     REQUIRE(file);
     std::vector<Known> out;
     for (std::string line; std::getline(file, line);) {

@@ -5,8 +5,10 @@
 #include <fstream>
 #include <iterator>
 
+#include "tests/support/source_path.h"
+
 TEST_CASE("command reference: matches the command definitions") {
-    std::ifstream file{KEEL_SOURCE_DIR "/docs/reference/commands.md"};
+    std::ifstream file{keel::test::source_dir() + "/docs/reference/commands.md"};
     const std::string page{std::istreambuf_iterator<char>{file}, {}};
     INFO("To regenerate: cmake --build BUILD --target keel-reference && BUILD/tools/keel-reference docs/reference");
     const bool is_current = page == keel::commands_page();

@@ -8,9 +8,10 @@
 #include <iterator>
 
 #include "conf/parameters.h"
+#include "tests/support/source_path.h"
 
 TEST_CASE("configuration reference: matches the parameter definitions") {
-    std::ifstream file{KEEL_SOURCE_DIR "/docs/reference/configuration.md"};
+    std::ifstream file{keel::test::source_dir() + "/docs/reference/configuration.md"};
     const std::string page{std::istreambuf_iterator<char>{file}, {}};
     INFO("To regenerate: cmake --build BUILD --target keel-reference && BUILD/tools/keel-reference docs/reference");
     const bool is_current = keel::configuration_page(page) == page;

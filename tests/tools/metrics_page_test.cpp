@@ -5,8 +5,10 @@
 #include <fstream>
 #include <iterator>
 
+#include "tests/support/source_path.h"
+
 TEST_CASE("metrics reference: matches the catalog") {
-    std::ifstream file{KEEL_SOURCE_DIR "/docs/reference/info.md"};
+    std::ifstream file{keel::test::source_dir() + "/docs/reference/info.md"};
     const std::string page{std::istreambuf_iterator<char>{file}, {}};
     INFO("To regenerate: cmake --build BUILD --target keel-reference && BUILD/tools/keel-reference docs/reference");
     const bool is_current = page == keel::metrics_page();
