@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures the consistency levels, compares them with Valkey and etcd, and prints Markdown tables.
 
-    tools/bench consistency [--only quorum,pipeline,strong,cost,failover] [--seconds S] [--rounds N]
+    tools/bench consistency [--only quorum,pipeline,strong,cost,failover,recovery] [--seconds S] [--rounds N]
                             [--valkey BINARY] [--etcd BINARY]
 
 quorum    QUORUM SET against Valkey's SET + WAIT 1, with WAIT sent after the reply to SET, and together with SET
@@ -9,13 +9,18 @@ pipeline  QUORUM SET against EVENTUAL SET on the same group, in pipelines of 16
 strong    STRONG SET against etcd's Put, with a connection per client, and with all clients on one connection
 cost      throughput of 50 clients and latency of one, for GET and SET at each level; a run takes half of --seconds
 failover  time until QUORUM writes resume after SIGKILL and SIGSTOP of the primary; twice --rounds of each
+recovery  time until STRONG writes resume after a kill, a restart or a full disk of a primary that a client writes to; twice
+          --rounds of each. Only consistency-voters 3, appendonly yes and consistency-election-timeout 1000 are set.
+          For the full disk, the primary has a tmpfs in its own mount namespace, which needs root or user namespaces
 
 Every group has three servers on loopback, with their data in $TMPDIR. Servers and load generator share all cores. The
 cases of a row alternate, and each result is the median of its rounds. A goal is compared with the peer's faster case.
 An error reply fails the row, and the exit status is then 1. A missed goal or a missing peer is only reported.
 """
+import errno
 import http.client
 import json
+import math
 import os
 import random
 import signal
@@ -24,21 +29,28 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
 from gate import encode, free_port
 
-KINDS = ["quorum", "pipeline", "strong", "cost", "failover"]
+KINDS = ["quorum", "pipeline", "strong", "cost", "failover", "recovery"]
 CLIENTS = 50
 KEYS = 100_000
 VALUE_BYTES = 64
 VOTERS = ("--consistency-voters", "3")
 AOF = ("--appendonly", "yes")
+ELECTIONS = ("--consistency-election-timeout", "1000")
+QUICK_SETUP = ("--save", "", "--repl-diskless-sync-delay", "0")
+ON_SMALL_DISK = ("unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs -o size=64m keel . && cd "$PWD" && exec "$@"', "sh")
 FAILOVER_GOAL_SECONDS = 2.5
-FAILOVER_ERRORS = ("-READONLY", "-NOREPLICAS", "-LOADING", "-TRYAGAIN", "-UNCERTAIN")
+RECOVERY_GOAL_SECONDS = 3
+MAX_OUTAGE_SECONDS = 30
+FAILOVER_ERRORS = ("-READONLY", "-NOREPLICAS", "-LOADING", "-TRYAGAIN", "-UNCERTAIN", "-MISCONF")
 Metrics = Dict[str, float]
 
 
@@ -84,15 +96,28 @@ class Group:
         self.stack = stack
         self.directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="keel-consistency-", ignore_cleanup_errors=True))
         self.processes: List[subprocess.Popen[bytes]] = []
+        self._commands: List[Sequence[str]] = []
 
     def start(self, command: Sequence[str]) -> None:
-        directory = os.path.join(self.directory, str(len(self.processes)))
-        os.mkdir(directory)
-        with open(os.path.join(directory, "log"), "wb") as log:
-            process = subprocess.Popen(command, cwd=directory, stdout=log, stderr=log)
+        self._commands.append(command)
+        self.processes.append(self._spawn(len(self.processes)))
+
+    def stop(self, number: int, stop_signal: signal.Signals) -> None:
+        self.processes[number].send_signal(stop_signal)
+        self.processes[number].wait(60)
+
+    def restart(self, number: int, stop_signal: signal.Signals) -> None:
+        self.stop(number, stop_signal)
+        self.processes[number] = self._spawn(number)
+
+    def _spawn(self, number: int) -> subprocess.Popen[bytes]:
+        directory = os.path.join(self.directory, str(number))
+        os.makedirs(directory, exist_ok=True)
+        with open(os.path.join(directory, "log"), "ab") as log:
+            process = subprocess.Popen(self._commands[number], cwd=directory, stdout=log, stderr=log)
         self.stack.callback(process.wait)
         self.stack.callback(process.kill)
-        self.processes.append(process)
+        return process
 
     def wait_until(self, what: str, condition: Callable[[], bool]) -> None:
         deadline = time.monotonic() + 60
@@ -135,13 +160,14 @@ def free_ports(count: int) -> List[int]:
 class RespGroup(Group):
     """A primary with two replicas, of keel or Valkey."""
 
-    def __init__(self, stack: ExitStack, binary: str, settings: Sequence[str] = (), keys: int = KEYS) -> None:
+    def __init__(self, stack: ExitStack, binary: str, settings: Sequence[str] = (), keys: int = KEYS,
+                 base_settings: Sequence[str] = QUICK_SETUP, primary_prefix: Sequence[str] = ()) -> None:
         super().__init__(stack)
         self.ports = free_ports(3)
         for port in self.ports:
             replicaof = ["--replicaof", "127.0.0.1", str(self.ports[0])] if port != self.ports[0] else []
-            self.start([binary, "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--repl-diskless-sync-delay", "0",
-                        *settings, *replicaof])
+            prefix = () if replicaof else primary_prefix
+            self.start([*prefix, binary, "--bind", "127.0.0.1", "--port", str(port), *base_settings, *settings, *replicaof])
             self.wait_until("a server to start", lambda: bool(call(port, "PING")))
         self.settle()
         for first in range(0, keys, 1000):
@@ -259,28 +285,77 @@ def run_alternating(options: Options, cases: Sequence[Case], seconds: float) -> 
                    "max_per_second": max(run["per_second"] for run in runs)} for name, runs in rounds.items()}
 
 
+# --- faults of the primary ---
+def measure_outage(group: RespGroup, level: str, fault: Callable[[RespGroup], None], ports: Sequence[int]) -> float:
+    """Seconds from the start of the fault until one of `ports` acknowledges a write; infinite if none does."""
+    time.sleep(1 + random.random())  # past the timers of the startup, and at a random phase of the periodic ones
+    expect("+OK", group.ports[0], "CONSISTENCY", level, "SET", "before", "acknowledged")
+    start = time.monotonic()
+    fault(group)
+    while time.monotonic() < start + MAX_OUTAGE_SECONDS:
+        for port in ports:
+            try:
+                reply = call(port, "CONSISTENCY", level, "SET", "after", "acknowledged")
+            except ConnectionError:
+                continue  # the server is down, or a change of role has closed the connection
+            if reply == "+OK":
+                elapsed = time.monotonic() - start
+                expect("acknowledged", port, "CONSISTENCY", level, "GET", "before")
+                return elapsed
+            if not reply.startswith(FAILOVER_ERRORS):
+                raise RowFailed("SET after the fault returned " + reply)
+        time.sleep(0.01)
+    return math.inf
+
+
 def measure_failover(options: Options, fault: signal.Signals) -> float:
-    """Seconds from the signal until another voter of a new group acknowledges a QUORUM write."""
     with ExitStack() as stack:
-        group = RespGroup(stack, options.keel, (*VOTERS, "--consistency-election-timeout", "1000"), keys=0)
-        time.sleep(1 + random.random())  # past the timers of the startup, and at a random phase of the periodic ones
-        expect("+OK", group.ports[0], "CONSISTENCY", "QUORUM", "SET", "before", "acknowledged")
-        start = time.monotonic()
-        group.processes[0].send_signal(fault)
-        while time.monotonic() < start + 30:
-            for port in group.ports[1:]:
-                try:
-                    reply = call(port, "CONSISTENCY", "QUORUM", "SET", "after", "acknowledged")
-                except ConnectionError:
-                    continue  # a change of role can close connections
-                if reply == "+OK":
-                    elapsed = time.monotonic() - start
-                    expect("acknowledged", port, "CONSISTENCY", "QUORUM", "GET", "before")
-                    return elapsed
-                if not reply.startswith(FAILOVER_ERRORS):
-                    raise RowFailed("SET after %s returned %s" % (fault.name, reply))
-            time.sleep(0.01)
-    raise RowFailed("writes did not resume within 30 s after " + fault.name)
+        group = RespGroup(stack, options.keel, VOTERS + ELECTIONS, keys=0)
+        seconds = measure_outage(group, "QUORUM", lambda group: group.processes[0].send_signal(fault), group.ports[1:])
+    return seconds
+
+
+def fill_primary_disk(group: RespGroup) -> None:
+    with open("/proc/%d/cwd/filler" % group.processes[0].pid, "wb", buffering=0) as filler:
+        if os.fstat(filler.fileno()).st_dev == os.stat(group.directory).st_dev:
+            raise RowFailed("the primary has no file system of its own")
+        try:
+            while True:
+                filler.write(bytes(1 << 20))
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+    # This write overflows the AOF's last page. The replicas can still acknowledge it, so it does not show a recovery.
+    with suppress(ConnectionError):
+        call(group.ports[0], "CONSISTENCY", "STRONG", "SET", "overflow", "x" * os.sysconf("SC_PAGE_SIZE"))
+
+
+RECOVERY_FAULTS: Dict[str, Callable[[RespGroup], None]] = {
+    "a kill": lambda group: group.stop(0, signal.SIGKILL),
+    "a kill and an immediate start": lambda group: group.restart(0, signal.SIGKILL),
+    "a clean restart": lambda group: group.restart(0, signal.SIGTERM),
+    "a full disk": fill_primary_disk,
+}
+
+
+def write_until_error(port: int) -> None:
+    """Keeps a write in flight, so that the fault can leave the voters at different offsets."""
+    with suppress(OSError), socket.create_connection(("127.0.0.1", port), 10) as connection, connection.makefile("rb") as replies:
+        while True:
+            connection.sendall(encode(("CONSISTENCY", "STRONG", "INCR", "counter")))
+            if not replies.readline().startswith(b":"):
+                return
+
+
+def measure_recovery(options: Options, fault: Callable[[RespGroup], None]) -> float:
+    with ExitStack() as stack:
+        group = RespGroup(stack, options.keel, VOTERS + AOF + ELECTIONS, base_settings=(),
+                          primary_prefix=ON_SMALL_DISK if fault is fill_primary_disk else ())
+        primary = group.settle()
+        group.wait_until("the first STRONG write", lambda: call(primary, "CONSISTENCY", "STRONG", "SET", "counter", 0) == "+OK")
+        threading.Thread(target=write_until_error, args=(primary,), daemon=True).start()
+        seconds = measure_outage(group, "STRONG", fault, group.ports)
+    return seconds
 
 
 # --- rows ---
@@ -305,6 +380,13 @@ class Report:
         else:
             measured = ["{:,.0f}/s; {} was not found".format(first, reference), "skipped"]
         self.goals.append([title, "%gx %s" % (goal, reference), *measured])
+
+    def add_outages(self, title: str, goal_seconds: float, rounds: List[float]) -> Metrics:
+        median, maximum = statistics.median(rounds), max(rounds)
+        texts = ["over %d" % MAX_OUTAGE_SECONDS if math.isinf(seconds) else "%.2f" % seconds for seconds in (median, maximum)]
+        self.goals.append([title, "%g s" % goal_seconds, "median %s s, maximum %s s of %d" % (texts[0], texts[1], len(rounds)),
+                           "yes" if maximum <= goal_seconds else "no"])
+        return {"median_seconds": median, "max_seconds": maximum}
 
     def print_tables(self) -> None:
         for header, rows in (
@@ -362,16 +444,26 @@ def cost_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Me
     return medians
 
 
+def outage_row(options: Options, report: Report, level: str, goal_seconds: float,
+               faults: Dict[str, Callable[[], float]]) -> Dict[str, Metrics]:
+    rounds = [{name: measure() for name, measure in faults.items()} for _ in range(2 * options.rounds)]
+    results = {name: report.add_outages("%s writes resume after %s of the primary" % (level, name), goal_seconds,
+                                        [seconds[name] for seconds in rounds]) for name in faults}
+    for name, metrics in results.items():
+        if math.isinf(metrics["max_seconds"]):
+            raise RowFailed("writes did not resume within %d s after %s" % (MAX_OUTAGE_SECONDS, name))
+    return results
+
+
 def failover_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
-    rounds: Dict[signal.Signals, List[float]] = {signal.SIGKILL: [], signal.SIGSTOP: []}
-    for _ in range(2 * options.rounds):
-        for fault, seconds in rounds.items():
-            seconds.append(measure_failover(options, fault))
-    for fault, seconds in rounds.items():
-        report.goals.append(["QUORUM writes resume after %s of the primary" % fault.name, "%g s" % FAILOVER_GOAL_SECONDS,
-                             "median %.2f s, maximum %.2f s of %d" % (statistics.median(seconds), max(seconds), len(seconds)),
-                             "yes" if max(seconds) <= FAILOVER_GOAL_SECONDS else "no"])
-    return {fault.name: {"median_seconds": statistics.median(seconds), "max_seconds": max(seconds)} for fault, seconds in rounds.items()}
+    return outage_row(options, report, "QUORUM", FAILOVER_GOAL_SECONDS,
+                      {fault.name: partial(measure_failover, options, fault) for fault in (signal.SIGKILL, signal.SIGSTOP)})
+
+
+def recovery_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
+    require_disk()
+    return outage_row(options, report, "STRONG", RECOVERY_GOAL_SECONDS,
+                      {name: partial(measure_recovery, options, fault) for name, fault in RECOVERY_FAULTS.items()})
 
 
 def print_environment(options: Options) -> None:
@@ -387,7 +479,8 @@ def run(options: Options, only: List[str], json_path: Optional[str]) -> int:
     """Returns the exit status."""
     if options.rounds < 1 or options.seconds <= 0:
         raise SystemExit("--rounds and --seconds must be positive")
-    rows = {"quorum": quorum_row, "pipeline": pipeline_row, "strong": strong_row, "cost": cost_row, "failover": failover_row}
+    rows = {"quorum": quorum_row, "pipeline": pipeline_row, "strong": strong_row, "cost": cost_row, "failover": failover_row,
+            "recovery": recovery_row}
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     print_environment(options)
     report = Report()
