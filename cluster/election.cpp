@@ -120,8 +120,12 @@ std::int64_t Election::replica_rank() const {
     // If this replica won without some of the slots, the shard would split. It goes after all that know them.
     const bool lacks_slots = std::ranges::any_of(
         replicas, [&](const Node* other) { return is_rival(other) && other->offset > 0 && knows_more_slots(*other); });
+    // The primary may have moved to the sibling's shard without reaching this replica, whose offset is then meaningless.
+    const bool may_be_drained = cx_.host.data().is_empty && std::ranges::any_of(replicas, [&](const Node* other) {
+                                    return is_rival(other) && other->offset > 0 && !in_one_shard(*other, self);
+                                });
     // Without data, also wait for replicas whose offsets have not arrived yet.
-    return ahead + (lacks_slots ? std::ssize(replicas) : 0) + (copy_.exists() ? 0 : 1);
+    return ahead + (lacks_slots || may_be_drained ? std::ssize(replicas) : 0) + (copy_.exists() ? 0 : 1);
 }
 
 // The number of failed shards that go first.

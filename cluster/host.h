@@ -47,6 +47,8 @@ class Host {
     [[nodiscard]] virtual DataState data() const = 0;
     // Another node may have the primary's address, so the host connects only while ThisNode::is_primary_verified().
     virtual void replicate_from(const Node& primary) = 0;
+    // The same, but it also reconnects and resets `has_synced` if the primary is unchanged.
+    virtual void resync_with(const Node& primary) { replicate_from(primary); }
     // Starts the promotion to primary. It is complete when is_primary() returns true.
     virtual void promote() = 0;
     [[nodiscard]] virtual bool is_primary() const = 0;

@@ -21,6 +21,17 @@ void ShardCopy::on_demoted(bool was_paused, std::int64_t now) {
     current_us_ = now;
 }
 
+// An id that is already in use means that the primary has joined that shard and was promoted there, unnoticed by this
+// replica. An unused id only renames the shard.
+void ShardCopy::on_new_shard_id() {
+    const Node& primary = cx_.nodes.leader();
+    if (cx_.nodes.self().shard == primary.id) return;  // a placeholder until the first announcement
+    const auto has_id = [&](const Node* node) { return node != &primary && in_one_shard(*node, primary); };
+    if (std::ranges::none_of(cx_.nodes.others(), has_id)) return;
+    discard();
+    cx_.host.resync_with(primary);
+}
+
 void ShardCopy::update(std::int64_t now) {
     if (!cx_.nodes.self().is_replica) return;
     const DataState data = cx_.host.data();

@@ -7,7 +7,8 @@
 //     primary ─ demoted within its shard ────────────────> undated; dated if its writes were paused for the failover
 //     any ─ moves to another shard ──────────────────────> none
 //
-// A new primary within the shard changes nothing: the copy is as recent as before.
+// A new primary within the shard changes nothing: the copy is as recent as before. A replica also moves to
+// another shard when its primary does. Offsets of different shards are not comparable.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +25,8 @@ class ShardCopy {
     // A replica has loaded its files.
     void on_loaded();
     void on_demoted(bool was_paused, std::int64_t now);
+    // The primary has announced another shard id, which this replica is about to adopt.
+    void on_new_shard_id();
     void discard() { state_ = State::none; }
     // Samples the replication link.
     void update(std::int64_t now);

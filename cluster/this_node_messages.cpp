@@ -322,14 +322,15 @@ void ThisNode::handle_gossip(Node& sender, const Message& message, std::int64_t 
 void ThisNode::handle_extensions(Node& sender, const Message& message, std::int64_t now) {
     if (!message.sends_extensions) return;
     const Extensions& extensions = message.extensions;
-    const bool has_new_shard = !extensions.shard.empty() && sender.shard != extensions.shard;
+    const Node& self = nodes_.self();
+    const bool moves_self = self.primary == &sender && !sender.is_replica && self.shard != extensions.shard;
+    const bool has_new_shard = !extensions.shard.empty() && (sender.shard != extensions.shard || moves_self);
     if (has_new_shard) {
         sender.shard = extensions.shard;
-        Node& self = nodes_.self();
-        // An elected replica stays in its shard if its former primary has joined another one.
-        const bool stays = sender.is_replica && election_.is_promoting();
-        for (Node* const replica : sender.replicas) {
-            if (replica != &self || !stays) replica->shard = sender.shard;
+        if (moves_self && !election_.is_promoting()) copy_.on_new_shard_id();
+        // The replicas of a node that has joined another shard still have the data of the old one.
+        if (!sender.is_replica) {
+            for (Node* const replica : sender.replicas) replica->shard = sender.shard;
         }
     }
     sender.client_ipv4 = extensions.client_ipv4;

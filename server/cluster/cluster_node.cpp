@@ -255,6 +255,11 @@ void ClusterNode::replicate_from(const cluster::Node& primary) {
     deps_.replicator.follow(primary.at.ip, port);
 }
 
+void ClusterNode::resync_with(const cluster::Node& primary) {
+    primary_id_.clear();
+    replicate_from(primary);
+}
+
 void ClusterNode::promote() {
     primary_id_.clear();
     deps_.replicator.set_cluster_primary(nullptr);

@@ -77,6 +77,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] bool uses_tls() const override;
     [[nodiscard]] cluster::DataState data() const override;
     void replicate_from(const cluster::Node& primary) override;
+    void resync_with(const cluster::Node& primary) override;
     void promote() override;
     [[nodiscard]] bool is_primary() const override;
     void pause_writes(bool on) override;

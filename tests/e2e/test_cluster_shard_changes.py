@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Only a replica with its shard's data is elected, and a promoted node is a primary like any other."""
+import pytest
+
+from clusters import SLOTS, agreed, ask, id_of, join, order, primary_of, slot_of, start_node, stop, view
+from keel import keel_only, plain_only, stopped, wait_for
+
+pytestmark = [keel_only, plain_only]
+KEYS = 1000
+DRAINED_SLOT = slot_of("d")
+
+
+def set_sync_delay(node, seconds):
+    with node.client() as c:
+        assert c("CONFIG", "SET", "repl-diskless-sync-delay", seconds) == "OK"
+
+
+def four_shards(start, config=None):
+    """Returns two primaries, each followed by its replica. The second has one slot, one key and the higher offset."""
+    nodes = target, good, drained, empty, *others = [start_node(start, config=config) for _ in range(6)]
+    order(target, "ADDSLOTSRANGE", 2, DRAINED_SLOT - 1, DRAINED_SLOT + 1, SLOTS - 1)
+    for node, slot in zip([*others, drained], [0, 1, DRAINED_SLOT]):
+        order(node, "ADDSLOTS", slot)
+    for epoch, node in enumerate(nodes, 1):
+        order(node, "SET-CONFIG-EPOCH", epoch)
+    join(nodes)
+    order(good, "REPLICATE", id_of(target))
+    order(empty, "REPLICATE", id_of(drained))
+    agreed(nodes)
+    with target.client() as c:
+        assert set(c.pipeline(["SET", "{a}%d" % i, i] for i in range(KEYS))) == {"OK"}
+        assert c("WAIT", 1, 0) == 1
+    with drained.client() as c:
+        assert c.pipeline([["SET", "d", "x" * 1_000_000], ["SET", "d", 1], ["WAIT", 1, 0]]) == ["OK", "OK", 1]
+    return nodes[:4]
+
+
+def drain(source, target):
+    order(source, "MIGRATESLOTS", "SLOTSRANGE", DRAINED_SLOT, DRAINED_SLOT, "NODE", id_of(target))
+    wait_for(lambda: not view(source)[id_of(source)].slots, 30)
+
+
+def wait_for_replica(node, primary):
+    wait_for(lambda: view(node)[id_of(node)].primary == id_of(primary), 30)
+
+
+def keys_after_failover(primary, replicas):
+    stop(primary)
+    with wait_for(lambda: primary_of(replicas, slot_of("a")), 60, 0.1).client() as c:
+        return c("CLUSTER", "COUNTKEYSINSLOT", slot_of("a"))
+
+
+@pytest.mark.parametrize("migration", ["yes", "no"])
+def test_the_empty_replica_of_a_drained_shard_is_not_elected(start, migration):
+    target, good, drained, empty = four_shards(start, {"cluster-allow-replica-migration": migration})
+    set_sync_delay(target, 1000)  # the default of 5 s could end before the kill on a loaded machine
+    if migration == "yes":
+        with stopped(empty):
+            with drained.client() as c:  # so that the bus is ahead of the replication stream
+                assert c("CLIENT", "KILL", "TYPE", "replica") == 1
+            drain(drained, target)
+            wait_for_replica(drained, target)
+    else:
+        drain(drained, target)
+        wait_for(lambda: ask(drained, "REPLICATE", id_of(target)) == "OK", 30)
+    wait_for_replica(empty, target)
+    assert keys_after_failover(target, [good, drained, empty]) == KEYS
+
+
+def test_a_replica_is_not_elected_after_its_primary_was_promoted_in_another_shard(start):
+    target, good, drained, empty = four_shards(start, {"cluster-allow-replica-migration": "no"})
+    drain(drained, target)
+    with stopped(empty):
+        set_sync_delay(drained, 1000)
+        wait_for(lambda: ask(drained, "REPLICATE", id_of(target)) == "OK", 30)
+        order(drained, "FAILOVER")
+        wait_for_replica(good, drained)
+        wait_for_replica(target, drained)
+    wait_for(lambda: view(empty)[id_of(drained)].slots, 30)
+    wait_for(lambda: not view(good)[id_of(empty)].flags & {"fail", "fail?"}, 30)
+    assert keys_after_failover(drained, [good, target, empty]) == KEYS
