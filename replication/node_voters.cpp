@@ -151,7 +151,7 @@ void Node::fetch_from(const Address& voter, const LogEnd& end) {
     link_.retry_in(0);
 }
 
-bool Node::is_fetching() const { return link_.up() || link_.state() >= ReplicaLink::State::receiving; }
+bool Node::is_fetching() const { return link_.up() || link_.state() >= ReplicaLink::State::asking; }
 
 void Node::lead_epoch(std::uint64_t epoch) {
     fetches_ = false;

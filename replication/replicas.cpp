@@ -58,6 +58,17 @@ bool has_waited(const std::vector<Replica*>& replicas, std::int64_t now_us, std:
     });
 }
 
+// A candidate, or a voter that its group lacks, waits for a snapshot. Writes may stop until it has one.
+bool is_voter_waiting(const std::vector<Replica*>& replicas, std::int32_t voter_count) {
+    return std::any_of(replicas.begin(), replicas.end(), [&](const Replica* replica) {
+        if (replica->state != Replica::State::waiting || replica->voter.empty()) return false;
+        const auto others = std::count_if(replicas.begin(), replicas.end(), [replica](const Replica* other) {
+            return other->is_online() && !other->voter.empty() && other->voter != replica->voter;
+        });
+        return replica->fetches || others + 1 < voter_count;
+    });
+}
+
 void pass(ReplicaOutput& output, Block& block, std::size_t at, std::size_t size) {
     if (size < kWorthLending)
         output.write({block.data() + at, size});
@@ -410,7 +421,8 @@ void Replicas::maybe_begin_snapshot(std::int64_t now_us) {
     }
     const auto waiting = std::count_if(first, all().end(), waits);
     const bool enough = settings.diskless_sync_max_replicas > 0 && waiting >= settings.diskless_sync_max_replicas;
-    if (enough || has_waited(all(), now_us, settings.diskless_sync_delay_s * kSecondUs))
+    if (enough || is_voter_waiting(all(), settings.consistency_voters) ||
+        has_waited(all(), now_us, settings.diskless_sync_delay_s * kSecondUs))
         begin_snapshot(snapshot_request_of(**first));
 }
 
