@@ -206,8 +206,9 @@ void Node::restore(const Place& place, bool leads) {
 }
 
 std::string Node::divergence_text() const {
-    if (!is_replica_ || diverged_from_.empty()) return {};
-    return fmt::format("{}{}", kDivergedPrefix, diverged_from_);
+    const std::string& id = has_history_ && has_own_writes_ ? history_.id() : diverged_from_;
+    if (!is_replica_ || id.empty()) return {};
+    return fmt::format("{}{}", kDivergedPrefix, id);
 }
 
 void Node::restore_divergence(Bytes text) {

@@ -45,6 +45,8 @@ void AppendLog::take(std::string&& bytes, int selected) {
 }
 
 void AppendLog::take_own(std::string&& bytes, int selected) {
+    place_due_ = on_;
+    annotate();  // ends the position, or a restart would count these bytes as the primary's
     take(std::move(bytes), selected);
     place_due_ = place_urgent_ = on_;  // the primary's stream goes on where it was, in the database that it selected
 }

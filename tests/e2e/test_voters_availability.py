@@ -70,3 +70,16 @@ def test_the_only_candidate_is_behind_the_backlog(start):
     assert serving(servers[1:]) is behind
     assert call(behind, "EXISTS", 0, 1, 2, 3) == 4
     assert current.info("stats")["sync_full"] != "0"
+
+
+def test_local_writes_do_not_make_a_restarted_voter_the_newest(start):
+    primary, writable, _ = servers = group(start, AOF, second={"replica-read-only": "no"})
+    serving(servers, "STRONG", "k", "confirmed")
+    wait_for(lambda: call(writable, "GET", "k"))
+    assert call(writable, "SET", "k", "local" * 10_000) == "OK"
+    for server in servers:
+        stop(server, signal.SIGTERM)
+    for server in (writable, primary):
+        start_again(server, **{"repl-diskless-sync-delay": 0})
+    start_again(servers[2])
+    assert call(serving(servers), "GET", "k") == b"confirmed"
