@@ -17,6 +17,12 @@ namespace {
 constexpr std::int64_t kResendUs = 400'000;
 constexpr std::int64_t kMaxBackoffUs = 300'000;
 constexpr std::int64_t kFetchTimeoutUs = 5'000'000;
+constexpr int kMaxFetchDoublings = 4;
+// A candidate yields after it has fetched for so long: soon if it chose itself, later if it was chosen.
+constexpr std::int64_t kEarlyYieldUs = 300'000;
+constexpr std::int64_t kLateYieldUs = 5'000'000;
+// The time that a voter gets to take over from a candidate that could win now.
+constexpr std::int64_t kTakeoverUs = 1'000'000;
 
 }  // namespace
 
@@ -31,9 +37,15 @@ Bytes state_name(Election::State state) {
 }
 
 void Election::begin(Reason reason) {
-    if (reason == Reason::requested) deadline_us_ = 0;
+    if (reason == Reason::requested) {
+        reason_ = reason;
+        deadline_us_ = 0;
+    }
     if (active() && (reason == Reason::no_primary || is_candidate())) return;
     state_ = reason == Reason::no_primary ? State::pre_vote : State::candidate;
+    reason_ = reason;
+    nominated_until_us_ = 0;
+    failed_fetches_ = 0;
     deadline_us_ = reason == Reason::handover ? clock_.steady_us() + kHandoverTimeoutUs : 0;
     log_notice("Starting {} among {} voters", is_candidate() ? "an election" : "a pre-vote",
                owner_.voters().all.size());
@@ -49,8 +61,9 @@ void Election::begin_round() {
     voters_ = owner_.voters();
     synced_ = owner_.synced_offsets();
     votes_.clear();
-    retry_us_ = 0;
-    voted_us_ = clock_.steady_us();
+    retry_us_ = yielded_us_ = 0;
+    is_yield_refused_ = false;
+    voted_us_ = heartbeat_us_ = clock_.steady_us();
     epoch_ = std::max(highest_epoch_, owner_.voted_epoch()) + 1;
     if (state_ != State::pre_vote) {
         state_ = State::candidate;
@@ -67,6 +80,7 @@ void Election::withdraw(Bytes why) {
     KEEL_CHECK(is_candidate());
     log_warning("Giving up the election for epoch {}: {}. Looking for the current primary", epoch_, why);
     state_ = State::pre_vote;
+    reason_ = Reason::no_primary;
     deadline_us_ = 0;
     begin_round();
 }
@@ -87,7 +101,8 @@ void Election::request_votes() {
     const std::vector<Voter> all = voters_.all;  // an answer may change the list
     for (const Voter& voter : all) {
         if (voter.id != owner_.own_id() && !votes_.contains(voter.id))
-            owner_.request_vote(voter, epoch_, state_ == State::pre_vote);
+            owner_.send(state_ == State::pre_vote ? VoterRequest::Kind::pre_vote : VoterRequest::Kind::vote, epoch_,
+                        voter);
     }
 }
 
@@ -117,6 +132,7 @@ void Election::on_answer(const std::string& voter, Bytes line) {
         if (read_epoch(line, epoch)) handle_rejection(epoch);
         return;
     }
+    if (word == "-INELIGIBLE" || word == "-ERR") is_yield_refused_ = yielded_us_ != 0;
     if (state_ != State::pre_vote) return;
     if (word == "-LEADS") return handle_known_primary(voter, line);
     if (word != "+WOULD") return;
@@ -137,18 +153,20 @@ void Election::handle_known_primary(const std::string& voter, Bytes words) {
     if (!address || address->host.empty() || !is_id(id) || id == owner_.own_id()) return;
     if (epoch < owner_.voted_epoch()) return owner_.report_higher_epoch({id, *address});
     log_notice("{}:{} is the primary of epoch {}: replicating from it", address->host, address->port, epoch);
-    state_ = State::idle;
+    cancel();
     owner_.follow(*address);
 }
 
-// <epoch> <epoch of its data> <offset> <0|1: recovering> <voters>
+// <epoch> <epoch of its data> <offset> <flags: 1 recovering, 2 modified> <voters>
 void Election::handle_vote(const std::string& voter, Bytes words) {
     std::uint64_t epoch = 0;
     Vote vote;
     const bool is_valid = read_epoch(take_word(words, ' '), epoch) &&
                           read_epoch(take_word(words, ' '), vote.end.epoch) &&
                           read_hex(take_word(words, ' '), vote.end.offset);
-    vote.is_recovering = take_word(words, ' ') != "0";
+    const Bytes flags = take_word(words, ' ');
+    vote.is_recovering = flags != "0" && flags != "2";
+    vote.is_modified = flags == "2" || flags == "3";
     auto voters = VoterList::parse(words);
     if (!is_valid || !voters || state_ != State::candidate || epoch != epoch_) return;
     learn(*voters);
@@ -167,7 +185,10 @@ void Election::handle_rejection(std::uint64_t voted_epoch) {
 
 void Election::evaluate() {
     if (state_ == State::pre_vote) {
-        if (vote_count() < voters_.majority() || !owner_.is_eligible()) return;
+        if (vote_count() < voters_.majority()) return;
+        const Candidacy candidacy = owner_.candidacy();
+        if (candidacy == Candidacy::by_cluster) nominate();
+        if (candidacy != Candidacy::automatic) return;
         state_ = State::candidate;
         return begin_round();
     }
@@ -183,55 +204,134 @@ bool Election::has_stale_disk(const std::string& voter) const {
     return rules_.detects_stale_disk && is_candidate() && vote != votes_.end() && vote->second.end < synced_.of(voter);
 }
 
+// The voter has voted, and its stream has every write that it acknowledged.
+bool Election::is_complete(const std::string& voter) const {
+    const auto vote = votes_.find(voter);
+    return vote != votes_.end() && !vote->second.is_recovering && !has_stale_disk(voter);
+}
+
+std::size_t Election::count_complete(const LogEnd& least) const {
+    return static_cast<std::size_t>(std::count_if(voters_.all.begin(), voters_.all.end(), [&](const Voter& voter) {
+        return is_complete(voter.id) && votes_.at(voter.id).end >= least;
+    }));
+}
+
 // Invariants 3 and 4.
 bool Election::has_quorum() const {
-    std::size_t usable = 0;
-    std::size_t complete = 0;
+    if (count_complete({}) >= voters_.majority() || vote_count() == voters_.all.size()) return true;
+    const auto usable = std::count_if(voters_.all.begin(), voters_.all.end(), [this](const Voter& voter) {
+        return votes_.contains(voter.id) && !has_stale_disk(voter.id);
+    });
+    return std::cmp_greater_equal(usable, voters_.majority()) && clock_.steady_us() - voted_us_ >= kVoteWaitUs;
+}
+
+// The voter with the newest data, among those whose id passes the filter. In a tie, unmodified data comes first, and then
+// this server's.
+template <typename Filter>
+const Voter* Election::find_newest(Filter filter) const {
+    const Voter* newest = nullptr;
+    Vote best;
     for (const auto& [id, vote] : votes_) {
-        if (voters_.find(id) == nullptr || has_stale_disk(id)) continue;
-        ++usable;
-        if (!vote.is_recovering) ++complete;
+        const Voter* const voter = voters_.find(id);
+        if (voter == nullptr || vote.end == LogEnd{} || !filter(id)) continue;
+        const bool wins_tie = vote.is_modified == best.is_modified ? id == owner_.own_id() : best.is_modified;
+        if (newest != nullptr && (wins_tie ? is_newer(best.end, vote.end) : !is_newer(vote.end, best.end))) continue;
+        newest = voter;
+        best = vote;
     }
-    if (complete >= voters_.majority()) return true;
-    const bool has_waited = usable >= voters_.majority() && clock_.steady_us() - voted_us_ >= kVoteWaitUs;
-    if (vote_count() < voters_.all.size() && !has_waited) return false;
-    log_warning("Too many voters crashed or lost data: recent writes acknowledged by WAIT may be lost");
-    return true;
+    return newest;
 }
 
 void Election::count_votes() {
-    if (!votes_.contains(owner_.own_id()) || !has_quorum()) return;
-    const bool is_voter = voters_.find(owner_.own_id()) != nullptr;
-    newest_ = is_voter ? owner_.own_vote().end : LogEnd{};
-    const Voter* source = nullptr;
-    for (const auto& [id, vote] : votes_) {
-        const Voter* const voter = voters_.find(id);
-        const bool is_first = !is_voter && source == nullptr;
-        const bool has_data = vote.end != LogEnd{};
-        if (voter == nullptr || !has_data || (!is_first && !is_newer(vote.end, newest_))) continue;
-        newest_ = vote.end;
-        source = voter;
-    }
-    if (source == nullptr) return win();
-    const Voter from{source->id, owner_.address_of(*source)};
-    log_notice("Voter {}:{} has the newest data: synchronizing with it", from.address.host, from.address.port);
-    fetched_us_ = clock_.steady_us();
-    owner_.fetch(from, newest_);
+    const std::string& own_id = owner_.own_id();
+    if (!votes_.contains(own_id) || !has_quorum()) return;
+    votes_[own_id] = owner_.own_vote();
+    const bool has_complete_majority = count_complete({}) >= voters_.majority();
+    // That majority has every acknowledged write. What only a crashed voter has would cost a full resync.
+    const bool skips_crashed = has_complete_majority && reason_ != Reason::requested && rules_.yields;
+    const Voter* const source =
+        find_newest([&](const std::string& id) { return !skips_crashed || id == own_id || is_complete(id); });
+    const bool has_newest = source == nullptr || source->id == own_id;
+    if (defers_to_unmodified(source) || (has_newest && skips_crashed && defers_to_majority())) return;
+    if (!has_complete_majority)
+        log_warning("Too many voters crashed or lost data: recent writes acknowledged by WAIT may be lost");
+    if (has_newest) return win();
+    source_ = {source->id, owner_.address_of(*source)};
+    log_notice("Voter {}:{} has the newest data: synchronizing with it", source_.address.host, source_.address.port);
+    fetched_us_ = fetch_began_us_ = clock_.steady_us();
+    owner_.fetch(source_, votes_.at(source_.id));
     state_ = State::catching_up;
+}
+
+// Invariant 5. This server would probably evict again as the primary, so it fetches unmodified data only if no other voter
+// takes over. If the unmodified data is older, its voter must lead, since only a candidate fetches the rest of the stream.
+bool Election::defers_to_unmodified(const Voter* source) {
+    if (!votes_.at(owner_.own_id()).is_modified || source == nullptr) return false;
+    const bool has_waited = clock_.steady_us() - voted_us_ >= kVoteWaitUs;
+    if (!votes_.at(source->id).is_modified && (is_yield_refused_ || has_waited)) return false;
+    if (const Voter* const intact = find_newest([this](const std::string& id) { return !votes_.at(id).is_modified; })) {
+        yield_to(*intact, "this server's data was modified locally. If that voter does not take over, promote it");
+        return true;
+    }
+    if (vote_count() < voters_.all.size() && !has_waited) return true;
+    log_warning("No voter with unmodified data has voted: local writes and evictions become part of the group's data");
+    return false;
+}
+
+// A server has no backlog after a crash, so each voter that lacks its last write would need a full resync.
+bool Election::defers_to_majority() {
+    const Vote& own = votes_.at(owner_.own_id());
+    if (reason_ != Reason::no_primary || !own.is_recovering || count_complete(own.end) + 1 >= voters_.majority())
+        return false;
+    if (is_yield_refused_ || clock_.steady_us() - voted_us_ >= kTakeoverUs) return false;
+    const Voter* const successor =
+        find_newest([this](const std::string& id) { return is_complete(id) && !votes_.at(id).is_modified; });
+    if (successor != nullptr) yield_to(*successor, "the other voters would need a full resync from this server");
+    return successor != nullptr;
+}
+
+void Election::yield_to(const Voter& voter, Bytes why) {
+    KEEL_CHECK(is_candidate() && voter.id != owner_.own_id());
+    const std::int64_t now_us = clock_.steady_us();
+    if (yielded_us_ != 0 && now_us - yielded_us_ < kResendUs) return;
+    if (std::exchange(yielded_us_, now_us) == 0)
+        log_warning("Asking voter {}:{} to become primary instead: {}", voter.address.host, voter.address.port, why);
+    owner_.send(VoterRequest::Kind::yield, epoch_, voter);
+}
+
+// Voters start no election of their own while they get these. A candidate that is stuck stops sending them.
+void Election::send_heartbeats() {
+    const std::int64_t now_us = clock_.steady_us();
+    const bool is_stuck =
+        state_ == State::candidate ? now_us - voted_us_ >= kVoteWaitUs : now_us - fetched_us_ >= kResendUs;
+    if (is_stuck || now_us - heartbeat_us_ < kResendUs) return;
+    heartbeat_us_ = now_us;
+    for (const Voter& voter : voters_.all) {
+        const bool has_voted = state_ == State::catching_up || votes_.contains(voter.id);  // late votes are not kept
+        if (has_voted && voter.id != owner_.own_id()) owner_.send(VoterRequest::Kind::pre_vote, epoch_, voter);
+    }
 }
 
 void Election::win() {
     KEEL_CHECK(is_candidate() && votes_.contains(owner_.own_id()));
     if (owner_.voted_epoch() != epoch_) return withdraw("a later epoch has begun");
-    state_ = State::idle;
+    cancel();
     owner_.become_leader(epoch_, voters_);
 }
 
 void Election::check_catch_up() {
     const std::int64_t now_us = clock_.steady_us();
-    if (owner_.is_connected() && !is_newer(newest_, owner_.own_vote().end)) return win();
-    if (owner_.is_fetching()) fetched_us_ = now_us;
-    if (now_us - fetched_us_ < kFetchTimeoutUs) return;
+    const LinkStatus link = owner_.link_status();
+    const Vote own = owner_.own_vote();
+    const bool accepts_modified = votes_.at(owner_.own_id()).is_modified && votes_.at(source_.id).is_modified;
+    if (link.is_up && own.is_modified && !accepts_modified) return begin_round();  // it was modified during the fetch
+    if (link.is_up && !is_newer(votes_.at(source_.id).end, own.end)) return win();
+    if (link.is_waiting || link.has_progress) fetched_us_ = now_us;
+    const std::int64_t limit_us = reason_ == Reason::no_primary ? kEarlyYieldUs : kLateYieldUs;
+    if (!link.is_up && now_us - fetch_began_us_ >= limit_us && rules_.yields)
+        yield_to(source_, "it has the newest data, and this server needs a full resync");
+    if (now_us - fetched_us_ < (kFetchTimeoutUs << failed_fetches_)) return;
+    failed_fetches_ = std::min(failed_fetches_ + 1, kMaxFetchDoublings);
     log_warning("Lost the voter with the newest data: restarting the election");
     begin_round();
 }
@@ -252,6 +352,7 @@ void Election::warn_of_missing_votes() {
 void Election::tick() {
     if (!active()) return;
     const std::int64_t now_us = clock_.steady_us();
+    if (is_candidate() && retry_us_ == 0) send_heartbeats();
     if (state_ == State::catching_up) return check_catch_up();
     if (state_ == State::candidate && deadline_us_ != 0 && now_us >= deadline_us_)
         return withdraw("FAILOVER timed out");
@@ -262,7 +363,8 @@ void Election::tick() {
     if (now_us - requested_us_ >= kResendUs) {
         if (state_ == State::pre_vote) return begin_round();  // answers to a pre-vote are valid only briefly
         if (votes_.contains(owner_.own_id())) request_votes();
-        if (now_us - warned_us_ >= kVoteWaitUs && now_us - voted_us_ >= kResendUs) warn_of_missing_votes();
+        if (now_us - warned_us_ >= kVoteWaitUs && now_us - voted_us_ >= kResendUs && !has_quorum())
+            warn_of_missing_votes();
     }
     evaluate();
 }

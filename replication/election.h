@@ -8,6 +8,9 @@
 // A server that starts an election automatically begins with a pre-vote, which changes nothing on any voter. REPLICAOF NO ONE
 // and FAILOVER skip it: a primary that is asked for its vote steps down.
 //
+// A candidate that would delay writes by a full resync yields: it asks a better voter to start an election. It continues its
+// own meanwhile, because that voter may be unable to lead.
+//
 // Invariants:
 //   1. An epoch has at most one primary: a majority has recorded its vote for that server on disk.
 //   2. The winner first fetches the newest data of that majority. The data of a candidate that is not a voter is not
@@ -16,6 +19,7 @@
 //      all voters have voted, or no further vote has arrived for kVoteWaitUs.
 //   4. A voter with less data than it is known to have fsynced was restored from an old disk. Its vote counts only when all
 //      voters have voted.
+//   5. Data that was modified outside the stream does not win while a voter with unmodified data takes part.
 //
 // Not here: what a vote means for the voter that casts it (voter_group.h).
 #pragma once
@@ -27,6 +31,7 @@
 
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
+#include "replication/voter_request.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -46,6 +51,11 @@ struct VoterRules {
     bool relays_vote_request = true;     // ... and relays the request to voters whose address the candidate lacks
     bool removes_departed = true;        // a voter that has discarded its id is removed from the list,
     bool checks_departure_epoch = true;  // ... unless it had voted for a successor of this primary
+    bool reports_modified = true;        // invariant 5
+    // Availability.
+    bool yields = true;                // a candidate that needs a full resync yields
+    bool hands_over = true;            // a primary whose disk fails hands its role over
+    bool ignores_lone_primary = true;  // a primary without a majority does not prevent an election
     // Consistency levels and session reads.
     bool confirms_reads = true;         // a read waits for a majority, or needs a lease
     bool reads_wait_for_writes = true;  // a read waits until the writes that it saw are confirmed at its level
@@ -60,6 +70,22 @@ struct VoterRules {
 struct Vote {
     LogEnd end;
     bool is_recovering = false;
+    bool is_modified = false;  // by eviction or by a client of a writable replica; its backlog is still exact
+};
+
+// The replication link, as far as it matters to elections.
+struct LinkStatus {
+    bool is_up = false;
+    bool is_waiting = false;    // for a snapshot, from a server that sends keepalives
+    bool is_resyncing = false;  // a snapshot is being received or loaded
+    bool has_progress = false;  // data has arrived recently, or is being loaded
+};
+
+// Whether a server may become a candidate automatically.
+enum class Candidacy : std::uint8_t {
+    none,
+    by_cluster,  // it must first win the cluster's election
+    automatic,
 };
 
 class Election {
@@ -68,7 +94,8 @@ class Election {
     enum class Reason : std::uint8_t {
         no_primary,  // begins with a pre-vote
         requested,
-        handover,  // requested by FAILOVER; falls back to a pre-vote when the primary has given up
+        handover,   // requested by FAILOVER; falls back to a pre-vote when the primary has given up
+        successor,  // another candidate has yielded
     };
 
     class Owner {
@@ -79,21 +106,18 @@ class Election {
         [[nodiscard]] virtual Address address_of(const Voter& voter) const = 0;
         [[nodiscard]] virtual const SyncedOffsets& synced_offsets() const = 0;
         [[nodiscard]] virtual std::uint64_t voted_epoch() const = 0;
-        // Whether it may become a candidate automatically. If not, the pre-vote only looks for the primary.
-        [[nodiscard]] virtual bool is_eligible() const = 0;
+        // Unless it is automatic, the pre-vote only looks for the primary.
+        [[nodiscard]] virtual Candidacy candidacy() const = 0;
         [[nodiscard]] virtual Vote own_vote() const = 0;
         // Stops replicating. False: not now, as a snapshot is being loaded.
         [[nodiscard]] virtual bool leave_primary() = 0;
         // on_own_vote_saved() follows.
         virtual void vote_for_self(std::uint64_t epoch) = 0;
         // on_answer() may follow.
-        virtual void request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) = 0;
-        // Replicates from that voter, whose data ends at `end` or later.
-        virtual void fetch(const Voter& from, const LogEnd& end) = 0;
-        // The data is being received or loaded,
-        [[nodiscard]] virtual bool is_fetching() const = 0;
-        // ... or the link to that voter is up.
-        [[nodiscard]] virtual bool is_connected() const = 0;
+        virtual void send(VoterRequest::Kind kind, std::uint64_t epoch, const Voter& voter) = 0;
+        // Replicates from the voter that cast this vote.
+        virtual void fetch(const Voter& from, const Vote& vote) = 0;
+        [[nodiscard]] virtual LinkStatus link_status() const = 0;
         // `voters`: the newest list that a majority has.
         virtual void become_leader(std::uint64_t epoch, const VoterList& voters) = 0;
         virtual void follow(const Address& primary) = 0;
@@ -105,7 +129,14 @@ class Election {
         : owner_(owner), clock_(clock), random_(random), rules_(rules) {}
 
     void begin(Reason reason);
-    void cancel() { state_ = State::idle; }
+    void cancel() {
+        state_ = State::idle;
+        nominated_until_us_ = 0;
+    }
+    // Cluster mode: the voters need a new primary, so this replica should start the cluster's election. A nomination
+    // expires unless it is repeated.
+    void nominate() { nominated_until_us_ = clock_.steady_us() + kNominationUs; }
+    [[nodiscard]] bool is_nominated() const { return clock_.steady_us() < nominated_until_us_; }
     // A voter has voted in this epoch, so the next round needs a higher one.
     void observe_epoch(std::uint64_t epoch) { highest_epoch_ = std::max(highest_epoch_, epoch); }
     void on_own_vote_saved();
@@ -124,6 +155,7 @@ class Election {
 
   private:
     static constexpr std::int64_t kVoteWaitUs = 10'000'000;
+    static constexpr std::int64_t kNominationUs = 2'000'000;
 
     void learn(const VoterList& voters);
     void begin_round();
@@ -132,7 +164,15 @@ class Election {
     void evaluate();
     [[nodiscard]] bool has_stale_disk(const std::string& voter) const;
     [[nodiscard]] bool has_quorum() const;
+    [[nodiscard]] bool is_complete(const std::string& voter) const;
+    [[nodiscard]] std::size_t count_complete(const LogEnd& least) const;
+    template <typename Filter>
+    [[nodiscard]] const Voter* find_newest(Filter filter) const;
     void count_votes();
+    [[nodiscard]] bool defers_to_unmodified(const Voter* source);
+    [[nodiscard]] bool defers_to_majority();
+    void yield_to(const Voter& voter, Bytes why);
+    void send_heartbeats();
     void check_catch_up();
     void win();
     void handle_vote(const std::string& voter, Bytes words);
@@ -146,6 +186,7 @@ class Election {
     Random& random_;
     const VoterRules& rules_;
     State state_ = State::idle;
+    Reason reason_ = Reason::no_primary;
     VoterList voters_;      // the newest list among the answers
     SyncedOffsets synced_;  // merged from the answers
     std::uint64_t epoch_ = 0;
@@ -156,8 +197,16 @@ class Election {
     std::int64_t retry_us_ = 0;     // when the next round begins; 0: this one continues
     std::int64_t deadline_us_ = 0;  // of a handover; 0: none
     std::int64_t voted_us_ = 0;     // when the last vote arrived
-    LogEnd newest_;                 // where the newest data ends
-    std::int64_t fetched_us_ = 0;   // when some of it last arrived
+    std::int64_t heartbeat_us_ = 0;
+    std::int64_t yielded_us_ = 0;  // 0: not in this round
+    bool is_yield_refused_ = false;
+    std::int64_t nominated_until_us_ = 0;
+
+    // While catching up.
+    Voter source_;
+    std::int64_t fetch_began_us_ = 0;
+    std::int64_t fetched_us_ = 0;  // when the source last sent something
+    int failed_fetches_ = 0;       // each doubles the timeout, so that a slow source is not abandoned forever
 };
 
 // As INFO names it.

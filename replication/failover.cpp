@@ -11,6 +11,8 @@ namespace keel::repl {
 
 namespace {
 
+constexpr std::int64_t kFailoverRetryUs = 1'000'000;
+
 constexpr ErrorText kInProgress{"ERR FAILOVER already in progress."};
 constexpr ErrorText kNoFailover{"ERR No failover in progress."};
 constexpr ErrorText kIsReplica{"ERR FAILOVER is not valid when server is a replica."};
@@ -81,6 +83,18 @@ Status Failover::begin(const Request& request) {
     return {};
 }
 
+void Failover::begin_if_needed() {
+    if (active() || settings_.cluster_enabled || clock_.steady_us() < retry_us_) return;
+    const Voter* const successor = node_.voters().needed_successor();
+    const Replica* const replica = successor == nullptr ? nullptr : node_.voters().acks().find(*successor);
+    if (replica == nullptr) return;
+    log_warning("This primary cannot write to its disk: handing over to {}. Free space or repair the disk",
+                replica->name());
+    retry_us_ = clock_.steady_us() + kFailoverRetryUs;
+    const Status begun = begin({.to = Address{replica->host, replica->port}, .timeout_ms = kHandoverTimeoutUs / 1000});
+    if (!begun) log_warning("Cannot hand over: {}", begun.error().text());
+}
+
 Status Failover::abort() {
     if (!active()) return kNoFailover;
     fail("Failover manually aborted");
@@ -129,7 +143,7 @@ void Failover::hand_over(const Address& to, const std::string& voter_id) {
 void Failover::wait_for_promotion() {
     const bool is_late = clock_.steady_us() >= deadline_us_;
     if (!has_demoted_) {
-        if (const std::string& refusal = node_.voters().transfer_refusal(); !refusal.empty()) return fail(refusal);
+        if (const std::string& refusal = node_.voters().transfer().refusal; !refusal.empty()) return fail(refusal);
         if (is_late) fail("the replica was not elected in time");
         return;
     }
@@ -141,7 +155,8 @@ void Failover::wait_for_promotion() {
 
 void Failover::fail(Bytes why) {
     log_warning("FAILOVER aborted: {}", why);
-    node_.voters().cancel_transfer();
+    node_.voters().transfer().successor.clear();
+    retry_us_ = clock_.steady_us() + kFailoverRetryUs;
     if (has_demoted_ && node_.follows()) host_.promote();
     end();
 }

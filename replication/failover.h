@@ -7,7 +7,8 @@
 //                  `─> in_progress: replicates from it, with PSYNC FAILOVER ─────────> is its replica
 //                        `─ refused, or not reachable ───────────────────────────────> resumes as primary
 //
-// With voters the replica starts an election instead, and the primary steps down when it is asked for its vote.
+// With voters the replica starts an election instead, and the primary steps down when it is asked for its vote. A
+// primary with voters also begins a failover automatically when its disk is full or hung.
 //
 // Invariants:
 //   1. The data does not change from begin() until the failover ends.
@@ -54,6 +55,8 @@ class Failover {
     [[nodiscard]] bool active() const { return state_ != State::none; }
     // Once per event-loop iteration.
     void tick();
+    // Several times a second: begins a failover if this primary cannot serve, and another voter could.
+    void begin_if_needed();
 
   private:
     [[nodiscard]] bool is_eligible(const Replica& replica) const;
@@ -75,6 +78,7 @@ class Failover {
     std::uint64_t offset_ = 0;  // that the replica must acknowledge
     std::int64_t began_us_ = 0;
     std::int64_t deadline_us_ = 0;
+    std::int64_t retry_us_ = 0;  // no automatic failover before this time
 };
 
 // The replica's side: why it refuses PSYNC FAILOVER from its primary, which is at `position`.

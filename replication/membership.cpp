@@ -59,12 +59,49 @@ std::optional<Voter> Membership::next_voter() const {
     return std::nullopt;
 }
 
+const Voter* Membership::find_successor(VoterHealth least) const {
+    std::size_t votes = 0;
+    const Voter* successor = nullptr;
+    std::uint64_t newest = 0;
+    for (const Voter& voter : list.all) {
+        const Replica* const replica = voter.id == self.id ? nullptr : acks.find_responsive(voter);
+        if (replica == nullptr || replica->confirmed < list_offset || probes.health(voter) < least) continue;
+        ++votes;
+        if (probes.health(voter) != VoterHealth::ok || replica->confirmed <= newest) continue;
+        successor = &voter;
+        newest = replica->confirmed;
+    }
+    return votes >= list.majority() ? successor : nullptr;
+}
+
+bool Membership::survives_loss_of_primary() const {
+    if (list.all.size() == 1) return settings.consistency_voters == 1;
+    const bool is_changing = list.all.size() > static_cast<std::size_t>(settings.consistency_voters);
+    return find_successor(VoterHealth::mismatch) != nullptr && !is_changing && !update_addresses();
+}
+
+bool Membership::should_shrink() const {
+    const std::size_t size = list.all.size();
+    if (size <= static_cast<std::size_t>(settings.consistency_voters)) return false;
+    if (size % 2 == 0 && size > 2) return true;  // a replacement: one voter less tolerates as many failures
+    std::size_t agreeing = 0;
+    for (const Voter& voter : list.all) {
+        if (voter.id != self.id) {
+            if (acks.find_responsive(voter) == nullptr) continue;
+            const std::uint64_t configured = probes.configured_voters(voter);
+            if (configured == 0 || configured >= size) return false;
+        }
+        ++agreeing;
+    }
+    return agreeing >= list.majority();
+}
+
 std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
     std::vector<Voter> voters = list.all;
     const auto left =
         std::find_if(list.all.begin(), list.all.end(), [this](const Voter& one) { return acks.has_left(one); });
     const bool has_departure = left != list.all.end() && voters.size() > 1;
-    if (has_departure || voters.size() > static_cast<std::size_t>(settings.consistency_voters)) {
+    if (has_departure || should_shrink()) {
         const Voter* const removed = has_departure ? &*left : least_recently_seen();
         if (removed == nullptr) return std::nullopt;
         log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);

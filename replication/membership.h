@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Which change of the voter list a primary makes next: new addresses, or one voter more or less.
+// What a primary derives from the state of its voters: the next change of the list (new addresses, or one voter more or
+// less), and whether another voter could take over.
 //
 // A voter is replaced in two steps: its successor is added, then it is removed. An absent voter without a successor stays in
 // the list, so a partitioned primary never becomes a majority by itself. A synced replica succeeds an absent voter
 //   - immediately, if it connected after the voter's last acknowledgement: the voter returned with an empty volume;
 //   - otherwise after `consistency-replace-time`.
+//
+// The list grows with the primary's `consistency-voters`, but shrinks only if the connected voters have a lower value too.
 //
 // Not here: when a change may be made (VoterGroup::maybe_change_list).
 #pragma once
@@ -15,6 +18,7 @@
 #include <vector>
 
 #include "replication/voter_acks.h"
+#include "replication/voter_probes.h"
 #include "replication/voters.h"
 
 namespace keel {
@@ -26,8 +30,10 @@ namespace keel::repl {
 struct Membership {
     const VoterList& list;
     const VoterAcks& acks;
+    const VoterProbes& probes;
     const Replication& settings;
-    Voter self;  // the primary; its host is empty if no replica is connected
+    Voter self;                 // the primary; its host is empty if no replica is connected
+    std::uint64_t list_offset;  // after the record of the list
     std::uint64_t end_offset;
     std::int64_t now_us;
 
@@ -37,8 +43,13 @@ struct Membership {
     [[nodiscard]] std::optional<std::vector<Voter>> update_addresses() const;
     // The voters with one added or removed; none if no change is due.
     [[nodiscard]] std::optional<std::vector<Voter>> add_or_remove_voter() const;
+    // The candidate with the newest data, if the other voters that have at least this health are a majority.
+    [[nodiscard]] const Voter* find_successor(VoterHealth least) const;
+    // A single voter is as safe as it was configured to be.
+    [[nodiscard]] bool survives_loss_of_primary() const;
 
   private:
+    [[nodiscard]] bool should_shrink() const;
     [[nodiscard]] const Voter* least_recently_seen() const;
     [[nodiscard]] bool succeeds(const Replica& replica, const Voter& voter) const;
     [[nodiscard]] std::optional<Voter> next_voter() const;

@@ -45,7 +45,8 @@ Node::Node(Host& host, StreamTarget& data, const Identity& identity, const Setti
 void Node::follow(const Address& primary, bool takes_over) {
     voters_.election().cancel();
     static_cast<void>(consistency_.group());  // a former primary keeps its group
-    promote_when_idle_ = transfer_requested_ = fetches_ = false;
+    promote_when_idle_ = fetches_ = false;
+    campaign_.reset();
     if (!std::exchange(is_replica_, true)) replicas_.on_demoted();
     if (!takes_over) redirected_.clear();
     link_.follow(primary, takes_over);
@@ -78,7 +79,7 @@ void Node::become_primary(std::uint64_t epoch) {
     is_replica_ = promote_when_idle_ = false;
     diverged_from_.clear();
     reader_.begin(reader_.database());  // half a transaction of the old primary is given up
-    if (has_history_ && !std::exchange(has_own_writes_, false))
+    if (!std::exchange(has_own_writes_, false) && has_history_)
         history_.branch(host_.new_id(), epoch);
     else
         history_.begin(host_.new_id(), history_.offset(), epoch);
@@ -254,6 +255,8 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
     if (is_replica_ && !serves && (ring || fetches_ || !link_.up()))
         return fmt::format("-NOMASTERLINK Can't SYNC while not connected with my master {}\r\n",
                            chain_text(*this, identity_.node));
+    if (serves && has_own_writes_ && !(history_.contains(position) && backlog_.can_read(position.offset)))
+        return "-NOMASTERLINK this voter's data was modified locally, and its backlog lacks the missing writes\r\n";
     if (!backlog_.active()) {
         begin_history();
         begin_backlog();
@@ -268,7 +271,8 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
 // ---- The link to the primary
 
 std::optional<Position> Node::position() const {
-    if (!has_history_) return std::nullopt;
+    const bool replaces_modified = fetches_ && has_own_writes_ && !fetched_vote_.is_modified;
+    if (!has_history_ || replaces_modified) return std::nullopt;
     return history_.position();
 }
 

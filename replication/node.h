@@ -171,9 +171,9 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] bool has_primary_link() const override { return is_replica_ && !fetches_ && link_.up(); }
     [[nodiscard]] bool is_loading() const override;
     [[nodiscard]] bool leave_primary() override;
-    void fetch_from(const Address& voter, const LogEnd& end) override;
-    [[nodiscard]] bool is_fetching() const override;
-    [[nodiscard]] bool is_connected() const override { return link_.up(); }
+    void fetch_from(const Address& voter, const Vote& vote) override;
+    [[nodiscard]] LinkStatus link_status() const override;
+    [[nodiscard]] bool is_modified() const override { return is_replica_ && has_own_writes_; }
     void lead_epoch(std::uint64_t epoch) override;
     void raise_epoch(std::uint64_t epoch) override;
     void write_record(const std::string& text) override;
@@ -182,8 +182,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] bool replicates_from(const Address& primary) const override {
         return is_replica_ && !fetches_ && link_.is_enabled() && link_.primary() == primary;
     }
-    void on_leaderless() override { voters_.note_leaderless(false); }
-    void campaign_soon() override { transfer_requested_ = true; }
+    void on_leaderless() override { voters_.timer().shorten(false); }
+    void campaign_soon(Election::Reason reason) override { campaign_ = reason; }
 
     void promote(Election::Reason reason);
     void campaign_or_promote(Election::Reason reason);
@@ -204,14 +204,14 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     Consistency consistency_;
     int silent_ticks_ = 0;  // since the primary was last heard
     bool is_replica_ = false;
-    std::vector<std::string> redirected_;  // run ids of replicas that are to go,
-    Address redirect_target_;              //   and where
-    bool fetches_ = false;                 // from a voter, to lead with its data
-    LogEnd fetched_end_;                   // where that ends
-    bool transfer_requested_ = false;      // by its primary: send() goes on
-    bool promote_when_idle_ = false;       // as soon as all that was received is applied
-    bool has_history_ = false;             // the history names the data
-    bool began_empty_ = false;             // ... from the first command on
+    std::vector<std::string> redirected_;       // run ids of replicas that are to go,
+    Address redirect_target_;                   //   and where
+    bool fetches_ = false;                      // from a voter, to lead with its data
+    Vote fetched_vote_;                         // of that voter
+    std::optional<Election::Reason> campaign_;  // send() starts this election
+    bool promote_when_idle_ = false;            // as soon as all that was received is applied
+    bool has_history_ = false;                  // the history names the data
+    bool began_empty_ = false;                  // ... from the first command on
     bool has_own_writes_ = false;
     std::string successor_run_id_;           // FAILOVER: of the process that has caught up; empty: not known
     std::string diverged_from_;              // a replication ID, until a full sync or a promotion

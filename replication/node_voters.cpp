@@ -37,10 +37,9 @@ std::int64_t Node::count_acked(std::uint64_t offset, bool on_disk) const {
 }
 
 void Node::send() {
-    if (transfer_requested_) {
-        transfer_requested_ = false;
-        log_notice("FAILOVER: the primary requests an election");
-        promote(Election::Reason::handover);
+    if (const auto reason = std::exchange(campaign_, std::nullopt)) {
+        if (reason == Election::Reason::handover) log_notice("FAILOVER: the primary requests an election");
+        promote(*reason);
     }
     if (voters_.election().active()) voters_.election().tick();
     consistency_.flush();
@@ -66,17 +65,19 @@ void Node::extend_ack(Ack& ack) {
 // `consistency-election-timeout`. Counting ticks too ensures that a stall of this server is not taken for one of the primary.
 void Node::check_heartbeat() {
     constexpr int kMinSilentTicks = 3;
-    const std::int64_t timeout_us = std::int64_t{1000} * settings_.replication.election_timeout_ms;
+    const std::int64_t timeout_us =
+        voters_.has_list() ? 1000 * election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms) : 0;
     const std::int64_t silence_us = clock_.steady_us() - link_.heard_us();
-    const bool applies = timeout_us > 0 && voters_.has_list() && has_primary_link() && consistency_.has_heartbeats();
+    const bool applies = timeout_us > 0 && has_primary_link() && consistency_.has_heartbeats();
     if (!applies || silence_us < timeout_us / 4 || link_.stored_bytes() > 0) {
         silent_ticks_ = 0;
         return;
     }
     if (silent_ticks_++ == 0) link_.acknowledge();
     if (silence_us < timeout_us || silent_ticks_ < kMinSilentTicks) return;
-    link_.refuse(fmt::format("no data received for {} ms (`consistency-election-timeout`)", silence_us / 1000));
-    voters_.note_leaderless(true);
+    link_.refuse(fmt::format("no data received for {} ms (`{}`)", silence_us / 1000,
+                             settings_.cluster_enabled ? "cluster-node-timeout" : "consistency-election-timeout"));
+    voters_.timer().shorten(true);
 }
 
 // The primary has handed its role over. A replica that was pointed at it since then stays.
@@ -108,7 +109,7 @@ void Node::change_group(const Address& assigned) {
 bool Node::accepts(Bytes greeting) {
     consistency_.on_greeting(greeting);
     if (fetches_) {  // it may have ended since it promised, and have less
-        const bool has_all = log_end_in(greeting) >= fetched_end_;
+        const bool has_all = log_end_in(greeting) >= fetched_vote_.end;
         if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
         return has_all;
     }
@@ -141,17 +142,27 @@ bool Node::leave_primary() {
     return true;
 }
 
-void Node::fetch_from(const Address& voter, const LogEnd& end) {
+void Node::fetch_from(const Address& voter, const Vote& vote) {
     if (is_replica_)
         follow(voter);
     else
         host_.switch_primary(voter);
     fetches_ = true;
-    fetched_end_ = end;
+    fetched_vote_ = vote;
     link_.retry_in(0);
 }
 
-bool Node::is_fetching() const { return link_.up() || link_.state() >= ReplicaLink::State::asking; }
+LinkStatus Node::link_status() const {
+    using State = ReplicaLink::State;
+    constexpr std::int64_t kSilenceUs =
+        2'500'000;  // a source that is preparing a snapshot sends a line end each second
+    const bool is_alive = clock_.steady_us() - link_.heard_us() < kSilenceUs;
+    const State state = link_.state();
+    return {.is_up = link_.up(),
+            .is_waiting = state == State::asking && is_alive,
+            .is_resyncing = state == State::receiving || is_loading(),
+            .has_progress = is_loading() || link_.has_stored() || (state >= State::receiving && is_alive)};
+}
 
 void Node::lead_epoch(std::uint64_t epoch) {
     fetches_ = false;

@@ -4,13 +4,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
-#include "protocol/base/number.h"
 #include "replication/history.h"
 
 namespace keel::repl {
@@ -18,13 +16,9 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kOneSecondUs = 1'000'000;
-// By default, a voter without a primary starts a pre-vote after this time. Sentinel, and a candidate that waits for more
-// votes, are faster.
-constexpr std::int64_t kElectionTimeoutUs = 15 * kOneSecondUs;
-
-std::int64_t election_timeout_us(const Replication& settings) {
-    return settings.election_timeout_ms == 0 ? kElectionTimeoutUs : std::int64_t{1000} * settings.election_timeout_ms;
-}
+// A disk counts as failed when an fsync takes so long. A primary waits longer before it hands its role over.
+constexpr std::int64_t kDiskStallUs = 3 * kOneSecondUs;
+constexpr std::int64_t kMinHandoverStallUs = 5 * kOneSecondUs;
 
 // The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
@@ -38,53 +32,24 @@ std::optional<VoterList> list_in(Bytes greeting) {
     return VoterList::parse(find_word(greeting, "voters:").value_or(Bytes{}));
 }
 
-std::string request_text(Bytes verb, std::uint64_t epoch, const Voter& to, const Voter& from, const VoterList& list) {
-    return fmt::format("{} {:x} {} {},{},{} {}", verb, epoch, to.id, from.id, from.address.port, from.address.host,
-                       list.text());
+std::string request_text(VoterRequest::Kind kind, std::uint64_t epoch, const Voter& to, const Voter& from,
+                         const VoterList& list) {
+    return VoterRequest{kind, epoch, to.id, from, list}.text();
+}
+
+// A voter is receiving or loading a snapshot of this server.
+bool is_resyncing_voter(const Replicas& replicas, const VoterList& list, std::int64_t now_us) {
+    return std::any_of(replicas.all().begin(), replicas.all().end(), [&](const Replica* replica) {
+        return replica->state >= Replica::State::receiving && replica->acked == 0 &&
+               now_us - replica->progress_us < 2 * kOneSecondUs && list.find(replica->voter) != nullptr;
+    });
 }
 
 }  // namespace
 
-struct VoterGroup::Request {
-    enum class Kind : std::uint8_t {
-        vote,
-        pre_vote,
-        rejoin,          // the sender leads this epoch, and has no link from this voter
-        elected,         // the sender has just won this epoch
-        higher_epoch,    // the sender has voted in an epoch above the primary's, which has no primary
-        transfer_probe,  // FAILOVER: can this voter take over?
-        transfer,        // FAILOVER: start an election
-        health,          // see voter_probes.h
-        departure,       // the sender has discarded its voter id, which had voted in this epoch at most
-    };
-
-    Kind kind;
-    std::uint64_t epoch = 0;
-    std::string voter;  // the addressee: another server may have its address now
-    Voter sender;       // without a host: that of the connection
-    VoterList voters;
-
-    // <verb> <epoch> <voter> <id>,<port>,<host> <voters>
-    static std::optional<Request> parse(Bytes text) {
-        Request out{};
-        const Bytes verb = take_word(text, ' ');
-        constexpr std::array<Bytes, 9> kVerbs{"ask",   "try",  "alone",  "leads", "ahead",
-                                              "ready", "lead", "health", "left"};
-        const auto found = std::find(kVerbs.begin(), kVerbs.end(), verb);
-        if (found == kVerbs.end()) return std::nullopt;
-        out.kind = static_cast<Kind>(found - kVerbs.begin());
-        if (!read_epoch(take_word(text, ' '), out.epoch)) return std::nullopt;
-        out.voter = take_word(text, ' ');
-        Bytes sender = take_word(text, ' ');
-        out.sender.id = take_word(sender, ',');
-        const auto port = parse_integer(take_word(sender, ','));
-        auto voters = VoterList::parse(text);
-        if (!is_id(out.sender.id) || !port || *port <= 0 || *port > 65535 || !voters) return std::nullopt;
-        out.sender.address = {std::string{sender}, static_cast<std::int32_t>(*port)};
-        out.voters = *std::move(voters);
-        return out;
-    }
-};
+std::int64_t election_timeout_ms(const Replication& settings, std::int64_t cluster_timeout_ms) {
+    return cluster_timeout_ms > 0 ? std::max<std::int64_t>(cluster_timeout_ms, 1000) : settings.election_timeout_ms;
+}
 
 const VoterRules& VoterGroup::Host::voter_rules() const {
     static const VoterRules all;
@@ -98,18 +63,19 @@ VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const
       replicas_(replicas),
       settings_(settings),
       clock_(clock),
-      random_(random),
       rules_(host.voter_rules()),
       election_(*this, clock, random, rules_),
       acks_(replicas, clock),
-      probes_(clock) {}
+      probes_(clock),
+      timer_(clock, random) {}
 
 // ---- Life cycle
 
 void VoterGroup::begin(VoterRecord record, bool has_all) {
     active_ = true;
     primary_has_voters_ = false;
-    leaderless_since_us_ = clock_.steady_us();
+    timer_.set_timeout(election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms));
+    timer_.restart();
     record_ = std::move(record);
     is_recovering_ = record_.voters.any() && !has_all;
     record_.clean_end.reset();  // before it acknowledges anything
@@ -141,7 +107,7 @@ void VoterGroup::stop() {
 
 void VoterGroup::leave(VoterRecord record) {
     for (const Voter& voter : record_.voters.all) {
-        if (voter.id != record_.id && !node_.leads()) send("left", record_.epoch, voter);
+        if (voter.id != record_.id && !node_.leads()) send(Kind::departure, record_.epoch, voter);
     }
     stop();
     begin(std::move(record), false);
@@ -151,12 +117,14 @@ Bytes VoterGroup::state() const {
     if (!record_.voters.formed) return "forming";
     if (node_.leads()) {
         if (lacks_majority_) return "no-majority";
-        return survives_loss_of_primary() ? "ready" : "degraded";
+        return state_as_primary() == GroupState::ready ? "ready" : "degraded";
     }
     if (election_.active()) return state_name(election_.state());
-    if (!node_.is_connected()) return "no-primary";
+    if (!link_status().is_up) return "no-primary";
     if (is_recovering_) return "recovering";
-    return is_group_ready_ ? "ready" : "degraded";
+    const bool is_current = node_.log_end() >= catch_up_;  // else the last status record may be an old one
+    return group_state_ == GroupState::ready && is_current && own_health() > VoterHealth::modified ? "ready"
+                                                                                                   : "degraded";
 }
 
 // ---- The record
@@ -241,8 +209,8 @@ void VoterGroup::on_status(Bytes text) {
         primary_has_voters_ = true;
         return;
     }
-    const bool is_ready = take_word(text, ' ') == "1";
-    if (node_.log_end() > catch_up_) is_group_ready_ = is_ready;  // else it is an old record from the backlog
+    const Bytes state = take_word(text, ' ');
+    group_state_ = state == "1" ? GroupState::ready : state == "2" ? GroupState::no_majority : GroupState::degraded;
     synced_.merge(SyncedOffsets::parse(take_word(text, ' ')));
     synced_.retain(record_.voters);
 }
@@ -259,7 +227,7 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
         return;
     if (address.is_loopback() && !address_of(*candidate).is_loopback()) return;
     host_.send_to_voter({candidate->id, address_of(*candidate)},
-                        request_text("try", record_.epoch, *candidate, {voter, address}, record_.voters));
+                        request_text(Kind::pre_vote, record_.epoch, *candidate, {voter, address}, record_.voters));
 }
 
 Address VoterGroup::address_of(const Voter& voter) const {
@@ -269,24 +237,21 @@ Address VoterGroup::address_of(const Voter& voter) const {
 
 // ---- Requests between voters
 
-void VoterGroup::send(Bytes verb, std::uint64_t epoch, const Voter& voter) {
+void VoterGroup::send(Kind kind, std::uint64_t epoch, const Voter& voter) {
+    if (kind == Kind::pre_vote && node_.leads() && leads_current_epoch())
+        return send(Kind::rejoin, acks_.epoch(), voter);
     host_.send_to_voter({voter.id, address_of(voter)},
-                        request_text(verb, epoch, voter, {record_.id, host_.own_address()}, record_.voters));
-}
-
-void VoterGroup::request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) {
-    if (pre_vote && node_.leads() && leads_current_epoch()) return send("alone", acks_.epoch(), voter);
-    send(pre_vote ? "try" : "ask", epoch, voter);
+                        request_text(kind, epoch, voter, {record_.id, host_.own_address()}, record_.voters));
 }
 
 void VoterGroup::report_higher_epoch(const Voter& primary) {
-    host_.send_to_voter(
-        primary, request_text("ahead", record_.epoch, primary, {record_.id, host_.own_address()}, record_.voters));
+    host_.send_to_voter(primary, request_text(Kind::higher_epoch, record_.epoch, primary,
+                                              {record_.id, host_.own_address()}, record_.voters));
 }
 
 void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
     if (!active_) return reply("-ERR this server is not a voter: it has `consistency-voters 0`");
-    const auto request = Request::parse(text);
+    const auto request = VoterRequest::parse(text);
     if (!request) return reply("-ERR malformed voter request");
     if (request->voter != record_.id) return reply("-ERR this server is not the voter that had this address");
     const VoterList& own = record_.voters;
@@ -296,38 +261,66 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
     if (sender.host.empty()) sender.host = from;
     note_address(request->sender.id, sender);
     switch (request->kind) {
-        case Request::Kind::vote: return handle_vote_request(*request, sender, reply);
-        case Request::Kind::pre_vote: return reply(pre_vote_answer(request->sender.id));
-        case Request::Kind::rejoin:
+        case Kind::vote: return handle_vote_request(*request, sender, reply);
+        case Kind::pre_vote:
+            if (request->epoch == record_.epoch && request->sender.id == record_.candidate) timer_.note_candidate();
+            return reply(pre_vote_answer(request->sender.id));
+        case Kind::rejoin:
             if (node_.is_loading() || node_.leads() || node_.has_primary_link() || record_.epoch > request->epoch)
                 return reply(pre_vote_answer(request->sender.id));
-            follow(sender);
+            timer_.forget_candidate();
+            if (!node_.replicates_from(sender) || !rules_.ignores_lone_primary) follow(sender);
+            node_.reconnect(0);
             break;
-        case Request::Kind::elected:
-            if (!node_.leads() && request->epoch == record_.epoch) node_.reconnect(0);
+        case Kind::elected:
+            if (node_.leads() || request->epoch != record_.epoch) break;
+            election_.cancel();
+            timer_.note_candidate();
+            node_.reconnect(0);
             break;
-        case Request::Kind::higher_epoch:
+        case Kind::higher_epoch:
             election_.observe_epoch(request->epoch);
             if (node_.leads() && request->epoch > acks_.epoch()) election_.begin(Election::Reason::requested);
             break;
-        case Request::Kind::transfer_probe: return handle_transfer_probe(reply);
-        case Request::Kind::transfer:
-            if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable()) node_.campaign_soon();
+        case Kind::transfer_probe: return handle_transfer_probe(reply);
+        case Kind::transfer:
+            if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable())
+                node_.campaign_soon(Election::Reason::handover);
             break;
-        case Request::Kind::health: {
-            const bool ignores_priority = host_.assigned_primary().has_value();  // as the cluster's elections do
-            VoterHealth health =
-                settings_.replication.priority > 0 || ignores_priority ? VoterHealth::ok : VoterHealth::priority_zero;
-            if (!host_.is_disk_writable() || save_again_us_ != 0) health = VoterHealth::disk_error;
-            return reply(fmt::format("+HEALTH {}", health_name(health)));
-        }
-        case Request::Kind::departure:
+        case Kind::yield:
+        case Kind::resign: return reply(handle_yield(*request) ? "+OK" : "-INELIGIBLE");
+        case Kind::health:
+            return reply(fmt::format("+VOTERS {:x}\r\n+HEALTH {}", settings_.replication.consistency_voters,
+                                     health_name(own_health())));
+        case Kind::departure:
             if (request->epoch > acks_.epoch() && rules_.checks_departure_epoch) break;
             if (own.find(request->sender.id) != nullptr && rules_.removes_departed)
                 acks_.note_departure(request->sender.id);
             break;
     }
     reply("+OK");
+}
+
+VoterHealth VoterGroup::own_health() const {
+    const bool is_stalled = std::max(aof_stall_.stalled_us(), record_stall_.stalled_us()) >= kDiskStallUs;
+    if (!host_.is_disk_writable() || save_again_us_ != 0 || is_stalled) return VoterHealth::disk_error;
+    if (own_vote().is_modified) return VoterHealth::modified;
+    if (!host_.may_lead()) return VoterHealth::mismatch;
+    // The cluster's elections ignore the priority.
+    return settings_.replication.priority > 0 || host_.assigned_primary() ? VoterHealth::ok
+                                                                          : VoterHealth::priority_zero;
+}
+
+// Returns false if this server will not take over.
+bool VoterGroup::handle_yield(const VoterRequest& request) {
+    const bool has_won = request.kind == Kind::yield && node_.has_primary_link();
+    if (node_.leads() || request.epoch != record_.epoch || has_won) return false;
+    switch (candidacy()) {
+        case Candidacy::none: return false;
+        case Candidacy::by_cluster: election_.nominate(); break;
+        case Candidacy::automatic: node_.campaign_soon(Election::Reason::successor); break;
+    }
+    return true;
 }
 
 // Rewrites the voter file, as the election will have to.
@@ -337,7 +330,7 @@ void VoterGroup::handle_transfer_probe(const Reply& reply) {
     if (saving_ == 0) begin_saving();
 }
 
-void VoterGroup::handle_vote_request(const Request& request, const Address& candidate, const Reply& reply) {
+void VoterGroup::handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply) {
     if (node_.is_loading()) return reply("-LOADING this voter is loading a snapshot");
     const bool is_repeated = request.epoch == record_.epoch && request.sender.id == record_.candidate;
     if (request.epoch <= record_.epoch && !is_repeated) return reply(fmt::format("-PROMISED {:x}", record_.epoch));
@@ -346,7 +339,7 @@ void VoterGroup::handle_vote_request(const Request& request, const Address& cand
         log_warning("Stepping down: {}:{} is a candidate for epoch {}", candidate.host, candidate.port, request.epoch);
     }
     election_.cancel();
-    leaderless_since_us_ = voted_us_ = clock_.steady_us();
+    timer_.note_candidate();
     set_vote(request.epoch, request.sender.id);
     acks_.begin_epoch(0);
     lacks_majority_ = false;
@@ -360,60 +353,70 @@ void VoterGroup::handle_vote_request(const Request& request, const Address& cand
     for (const Voter& voter : request.voters.all) {
         const Voter seen{voter.id, address_of(voter)};
         if (is_repeated || seen == voter || voter.id == request.sender.id || !rules_.relays_vote_request) continue;
-        host_.send_to_voter(seen,
-                            request_text("ask", request.epoch, seen, {request.sender.id, candidate}, request.voters));
+        host_.send_to_voter(
+            seen, request_text(Kind::vote, request.epoch, seen, {request.sender.id, candidate}, request.voters));
     }
     save([this, reply, epoch = request.epoch, vote = own_vote()] {
         // A line of its own, which older releases ignore.
         const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
         reply(fmt::format("{}+PROMISE {:x} {:x} {:x} {} {}", synced, epoch, vote.end.epoch, vote.end.offset,
-                          vote.is_recovering ? 1 : 0, record_.voters.text()));
+                          (vote.is_recovering ? 1 : 0) + (vote.is_modified ? 2 : 0), record_.voters.text()));
     });
 }
 
 std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     const bool leads = node_.leads() && !lacks_majority_;
-    if (leads || (node_.has_primary_link() && !followed_.empty())) {
+    const bool is_primary_alone =
+        group_state_ == GroupState::no_majority && candidate != followed_ && rules_.ignores_lone_primary;
+    const bool has_primary = node_.has_primary_link() && !is_primary_alone;
+    if (leads || (has_primary && !followed_.empty())) {
         const Address at = leads ? host_.own_address() : node_.primary();
         return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
                            leads ? acks_.epoch() : primary_epoch_, at.port, at.host, record_.voters.text());
     }
-    if (node_.has_primary_link() || node_.is_loading() || election_.is_candidate() || waits_for_other(candidate))
-        return "-NO";
+    // An election would restart a full resync, which might then never end.
+    const LinkStatus link = link_status();
+    const bool is_resyncing =
+        (link.is_resyncing && link.has_progress) || is_resyncing_voter(replicas_, record_.voters, clock_.steady_us());
+    if (has_primary || is_resyncing || election_.is_candidate() || waits_for_other(candidate)) return "-NO";
     return "+WOULD " + record_.voters.text();
 }
 
 // The candidate that has this server's vote needs time to win.
 bool VoterGroup::waits_for_other(Bytes candidate) const {
-    return record_.candidate != candidate && clock_.steady_us() - voted_us_ < kElectionTimeoutUs;
+    return record_.candidate != candidate && timer_.awaits_candidate();
 }
 
 void VoterGroup::on_answer(const std::string& voter, Bytes line) {
-    const Voter* const successor = voter == successor_ ? record_.voters.find(voter) : nullptr;
+    const Voter* const successor = voter == transfer_.successor ? record_.voters.find(voter) : nullptr;
     if (successor != nullptr && line == "+READY") {
-        successor_.clear();
-        return send("lead", acks_.epoch(), *successor);
+        transfer_.successor.clear();
+        return send(Kind::transfer, acks_.epoch(), *successor);
     }
-    if (successor != nullptr && line.starts_with("-MISCONF")) transfer_refusal_ = line;
+    if (successor != nullptr && line.starts_with("-MISCONF")) transfer_.refusal = line;
     probes_.on_answer(voter, line);
     election_.on_answer(voter, line);
 }
 
 // ---- As a candidate
 
-bool VoterGroup::is_eligible() const {
-    if (host_.assigned_primary()) return false;  // the cluster's election comes first
-    return is_voter() && settings_.replication.priority > 0 && host_.is_disk_writable() && is_saved();
+// A voter with modified data is a candidate too: it fetches unmodified data, or yields.
+Candidacy VoterGroup::candidacy() const {
+    if (!is_voter() || !is_saved() || own_health() == VoterHealth::disk_error || !host_.may_lead())
+        return Candidacy::none;
+    if (host_.assigned_primary()) return Candidacy::by_cluster;
+    return settings_.replication.priority > 0 ? Candidacy::automatic : Candidacy::none;
 }
 
 // Data without a known position may lack anything.
 Vote VoterGroup::own_vote() const {
     const LogEnd end = node_.log_end();
-    return {end, is_recovering_ || end == LogEnd{}};
+    return {end, is_recovering_ || end == LogEnd{}, node_.is_modified() && rules_.reports_modified};
 }
 
 void VoterGroup::vote_for_self(std::uint64_t epoch) {
     set_vote(epoch, record_.id);
+    timer_.forget_candidate();
     save([this, epoch] {
         if (record_.epoch == epoch) election_.on_own_vote_saved();
     });
@@ -430,14 +433,14 @@ void VoterGroup::become_leader(std::uint64_t epoch, const VoterList& voters) {
     list.place = {epoch, 0};
     publish(std::move(list));
     for (const Voter& voter : record_.voters.all) {
-        if (voter.id != record_.id) send("leads", epoch, voter);
+        if (voter.id != record_.id) send(Kind::elected, epoch, voter);
     }
 }
 
 // ---- As a replica
 
 void VoterGroup::follow(const Address& primary) {
-    leaderless_since_us_ = clock_.steady_us();  // connecting takes a moment
+    timer_.restart();  // connecting takes a moment
     if (!node_.replicates_from(primary)) host_.switch_primary(Address{primary});
     node_.reconnect(0);
 }
@@ -448,7 +451,9 @@ std::string VoterGroup::greeting() const {
     // Voters replicate from the primary itself.
     const std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
     // A primary sends a status record to each replica that comes online.
-    const Bytes status = !has_list() ? "" : node_.has_primary_link() && is_group_ready_ ? "status:1 " : "status:0 ";
+    const Bytes status = !has_list()                                                     ? ""
+                         : node_.has_primary_link() && group_state_ == GroupState::ready ? "status:1 "
+                                                                                         : "status:0 ";
     const LogEnd end = node_.log_end();
     return fmt::format("{}{}voter:{} epoch:{:x} end:{:x},{:x} voters:{} ", leader, status, record_.id, epoch, end.epoch,
                        end.offset, record_.voters.text());
@@ -494,7 +499,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     followed_ = find_word(greeting, "voter:").value_or(Bytes{});
     const auto list = list_in(greeting);
     const auto status = find_word(greeting, "status:");
-    is_group_ready_ = status != "0";  // older releases report no status
+    group_state_ = status != "0" ? GroupState::ready : GroupState::degraded;  // older releases report no status
     if (!active_) {
         primary_has_voters_ = status || (list && list->any());
         return std::nullopt;
@@ -540,15 +545,6 @@ bool VoterGroup::promise_lease() {
     return true;
 }
 
-void VoterGroup::note_leaderless(bool is_silent) {
-    if (waits_for_other({})) return;
-    const std::int64_t timeout_us = election_timeout_us(settings_.replication);
-    const std::int64_t spread_us = is_silent ? timeout_us / 3 : kOneSecondUs;
-    const std::int64_t delay_us = (is_silent ? 0 : 2 * kOneSecondUs) +
-                                  static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(spread_us)));
-    leaderless_since_us_ = std::min(leaderless_since_us_, clock_.steady_us() - timeout_us + delay_us);
-}
-
 bool VoterGroup::serves(const Replica& replica) const {
     return has_list() && replica.fetches && replica.voter == record_.candidate && replica.promised == record_.epoch;
 }
@@ -558,10 +554,10 @@ bool VoterGroup::serves(const Replica& replica) const {
 void VoterGroup::transfer_leadership(const std::string& voter) {
     KEEL_CHECK(node_.leads());
     const Voter* const successor = record_.voters.find(voter);
-    transfer_refusal_ = successor == nullptr ? "the replica is not a voter" : "";
+    transfer_.refusal = successor == nullptr ? "the replica is not a voter" : "";
     if (successor == nullptr) return;
-    successor_ = voter;
-    send("ready", acks_.epoch(), *successor);
+    transfer_.successor = voter;
+    send(Kind::transfer_probe, acks_.epoch(), *successor);
 }
 
 std::int64_t VoterGroup::count_acked(std::uint64_t offset, bool on_disk) const {
@@ -584,30 +580,26 @@ bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
     return own + others + static_cast<std::size_t>(departed) >= record_.voters.majority();
 }
 
-// The other voters are a majority that can vote, and one of them would start an election. A single voter is as safe as it was
-// configured to be.
-bool VoterGroup::survives_loss_of_primary() const {
-    const VoterList& list = record_.voters;
-    if (!list.formed || lacks_majority_ || !leads_current_epoch()) return false;
-    if (list.all.size() == 1) return settings_.replication.consistency_voters == 1;
-    std::size_t votes = 0;
-    bool has_candidate = false;
-    for (const Voter& voter : list.all) {
-        const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
-        if (replica == nullptr || replica->confirmed < list_offset_) continue;
-        const VoterHealth health = probes_.health(voter);
-        if (health == VoterHealth::ok || health == VoterHealth::priority_zero) ++votes;
-        has_candidate = has_candidate || health == VoterHealth::ok;
-    }
-    const bool is_changing = list.all.size() > static_cast<std::size_t>(settings_.replication.consistency_voters);
-    return votes >= list.majority() && has_candidate && !is_changing && !membership().update_addresses();
+VoterGroup::GroupState VoterGroup::state_as_primary() const {
+    if (lacks_majority_) return GroupState::no_majority;
+    const bool is_ready = record_.voters.formed && leads_current_epoch() && own_health() != VoterHealth::disk_error &&
+                          host_.cluster_failover().is_possible && membership().survives_loss_of_primary();
+    return is_ready ? GroupState::ready : GroupState::degraded;
+}
+
+const Voter* VoterGroup::needed_successor() const {
+    if (leading_epoch() == 0 || !rules_.hands_over) return nullptr;
+    const bool is_hung = aof_stall_.stalled_us() >= std::max(timer_.timeout_us(), kMinHandoverStallUs);
+    return is_hung || !host_.is_disk_writable() ? membership().find_successor(VoterHealth::modified) : nullptr;
 }
 
 Membership VoterGroup::membership() const {
     return {.list = record_.voters,
             .acks = acks_,
+            .probes = probes_,
             .settings = settings_.replication,
             .self = {record_.id, host_.own_address()},
+            .list_offset = list_offset_,
             .end_offset = node_.log_end().offset,
             .now_us = clock_.steady_us()};
 }
@@ -654,6 +646,8 @@ void VoterGroup::maybe_form() {
         return;
     }
     if (list.any() && clock_.steady_us() - listed_us_ < kFormingTimeoutUs) return;
+    // A replica counts as synchronized once it has acknowledged a byte, and the first PING may be a long way off.
+    if (node_.log_end().offset == 0 && replicas_.count() > 0) node_.write_record("forming");
     std::vector<const Replica*> others = acks_.synced_replicas(node_.log_end().offset);
     std::erase_if(others, [this](const Replica* replica) { return replica->voter == record_.id; });
     const auto wanted = static_cast<std::size_t>(settings_.replication.consistency_voters);
@@ -723,11 +717,11 @@ void VoterGroup::maybe_publish_status() {
         may_lack_list = may_lack_list || (is_spare && replica->connected_us <= listed_us_);
     }
     if (may_lack_list && audience != status_.audience) node_.write_record("voters " + record_.voters.text());
-    const bool is_ready = survives_loss_of_primary();
-    if (is_ready == is_group_ready_ && audience == status_.audience && synced_ == before) return;
-    is_group_ready_ = is_ready;
+    const GroupState state = state_as_primary();
+    if (state == group_state_ && audience == status_.audience && synced_ == before) return;
+    group_state_ = state;
     status_.audience = audience;
-    node_.write_record(fmt::format("status {} {}; {}", is_ready ? 1 : 0, synced_.text(),
+    node_.write_record(fmt::format("status {} {}; {}", static_cast<char>(state), synced_.text(),
                                    record_.voters.formed ? Bytes{record_.voters.group} : Bytes{}));
     status_.offset = node_.log_end().offset;
 }
@@ -738,16 +732,20 @@ void VoterGroup::contact_voters() {
     for (const Voter& voter : record_.voters.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
         if (replica != nullptr && probes_.begin_probe(voter, replica->session))
-            host_.send_to_voter(
-                voter, request_text("health", acks_.epoch(), voter, {record_.id, host_.own_address()}, record_.voters));
+            host_.send_to_voter(voter, request_text(Kind::health, acks_.epoch(), voter,
+                                                    {record_.id, host_.own_address()}, record_.voters));
     }
+    // Outside a cluster, Failover hands the role over.
+    if (const Voter* const successor = settings_.cluster_enabled ? needed_successor() : nullptr)
+        send(Kind::resign, acks_.epoch(), *successor);
     // A voter that was down while all others changed their addresses cannot find the group.
     const std::int64_t now_us = clock_.steady_us();
-    if (!record_.voters.formed || now_us - contacted_us_ < kElectionTimeoutUs / 3) return;
+    if (!record_.voters.formed || now_us - contacted_us_ < ElectionTimer::kDefaultTimeoutUs / 3) return;
     contacted_us_ = now_us;
     for (const Voter& voter : record_.voters.all) {
-        const bool is_lost = acks_.is_absent(voter) && now_us - acks_.last_ack_us(voter) >= kElectionTimeoutUs;
-        if (voter.id != record_.id && is_lost) send("alone", acks_.epoch(), voter);
+        const bool is_lost =
+            acks_.is_absent(voter) && now_us - acks_.last_ack_us(voter) >= ElectionTimer::kDefaultTimeoutUs;
+        if (voter.id != record_.id && is_lost) send(Kind::rejoin, acks_.epoch(), voter);
     }
 }
 
@@ -770,6 +768,9 @@ void VoterGroup::tick() {
         return;
     }
     const std::int64_t now_us = clock_.steady_us();
+    timer_.set_timeout(election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms));
+    aof_stall_.sample(host_.is_fsync_pending(), node_.on_disk().value_or(0), now_us);
+    record_stall_.sample(saving_ != 0, saved_, now_us);
     if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
     release_votes();
     const bool promises_leases = settings_.replication.lease_reads || lease_.is_binding(now_us);
@@ -782,19 +783,15 @@ void VoterGroup::tick() {
         log_notice("This voter has caught up with the primary");
     }
     adopt_greeted_list();
-    const std::int64_t timeout_us = election_timeout_us(settings_.replication);
-    if (node_.leads() || node_.has_primary_link())  // with a random part, so that voters do not time out together
-        leaderless_since_us_ =
-            now_us + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(timeout_us / 3)));
+    const LinkStatus link = link_status();
+    if (node_.leads() || node_.has_primary_link() || link.has_progress) timer_.restart();
     if (node_.has_primary_link()) {
-        seen_at_.clear();  // the primary keeps the list up to date
-        if (primary_epoch_ == record_.epoch) voted_us_ = now_us - kElectionTimeoutUs;  // that election is over
-        if (election_.state() == Election::State::pre_vote) election_.cancel();
+        seen_at_.clear();                                                // the primary keeps the list up to date
+        if (primary_epoch_ == record_.epoch) timer_.forget_candidate();  // that election is over
     }
-    // A full resync or the election of another voter may take longer than a short timeout.
-    const bool is_busy = node_.is_fetching() || waits_for_other({});
-    if (has_list() &&
-        now_us - leaderless_since_us_ >= (is_busy ? std::max(timeout_us, kElectionTimeoutUs) : timeout_us))
+    const bool has_source = node_.has_primary_link() || link.has_progress || timer_.awaits_candidate();
+    if (has_source && !node_.leads() && election_.state() == Election::State::pre_vote) election_.cancel();
+    if (has_list() && timer_.has_expired(link.is_waiting || link.is_resyncing))
         election_.begin(Election::Reason::no_primary);
     election_.tick();
 }

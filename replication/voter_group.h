@@ -9,9 +9,9 @@
 //
 // The primary writes two kinds of control records to the stream. Older releases ignore the second.
 //
-//     voters <list>                            the voter list; the first one is made when enough replicas are in sync
-//     status <0|1> <synced offsets>; <group>   whether the group would survive the loss of the primary; what each voter has
-//                                              fsynced; the group's id, for a replica whose snapshot has skipped the list
+//     voters <list>                        the voter list; the first one is made when enough replicas are in sync
+//     status <state> <offsets>; <group>    a GroupState; what each voter has fsynced; the group's id, for a replica whose
+//                                          snapshot has skipped the list
 //
 // Invariants:
 //   1. A voter acknowledges nothing to the primary of an epoch below its vote, and that epoch never decreases.
@@ -23,7 +23,7 @@
 //   6. No vote, not even its own, is reported or counted while a lease promise lasts.
 //
 // Not here: counting acknowledgements (voter_acks.h), probing voters (voter_probes.h), choosing the next voter
-// (membership.h).
+// (membership.h), timeouts (election_timer.h).
 #pragma once
 
 #include <cstdint>
@@ -36,9 +36,11 @@
 #include "conf/settings_view.h"
 #include "protocol/base/result.h"
 #include "replication/election.h"
+#include "replication/election_timer.h"
 #include "replication/lease_promise.h"
 #include "replication/membership.h"
 #include "replication/replicas.h"
+#include "replication/stall_detector.h"
 #include "replication/voter_acks.h"
 #include "replication/voter_probes.h"
 #include "replication/voters.h"
@@ -47,6 +49,9 @@ namespace keel::repl {
 
 // Where a server's data ends, according to its handshake reply.
 [[nodiscard]] LogEnd log_end_in(Bytes greeting);
+
+// The election timeout that is configured, directly or for the cluster; 0: none.
+[[nodiscard]] std::int64_t election_timeout_ms(const Replication& settings, std::int64_t cluster_timeout_ms);
 
 class VoterGroup final : private Election::Owner {
   public:
@@ -62,9 +67,10 @@ class VoterGroup final : private Election::Owner {
         // Its data is being replaced.
         [[nodiscard]] virtual bool is_loading() const = 0;
         [[nodiscard]] virtual bool leave_primary() = 0;
-        virtual void fetch_from(const Address& voter, const LogEnd& end) = 0;
-        [[nodiscard]] virtual bool is_fetching() const = 0;
-        [[nodiscard]] virtual bool is_connected() const = 0;
+        virtual void fetch_from(const Address& voter, const Vote& vote) = 0;
+        [[nodiscard]] virtual LinkStatus link_status() const = 0;
+        // See Vote::is_modified.
+        [[nodiscard]] virtual bool is_modified() const = 0;
         virtual void lead_epoch(std::uint64_t epoch) = 0;
         // Renumbers the epoch that this primary leads.
         virtual void raise_epoch(std::uint64_t epoch) = 0;
@@ -74,8 +80,13 @@ class VoterGroup final : private Election::Owner {
         [[nodiscard]] virtual const Address& primary() const = 0;
         // Whether it is connected to this primary, or keeps trying.
         [[nodiscard]] virtual bool replicates_from(const Address& primary) const = 0;
-        // The primary hands its role over to this server.
-        virtual void campaign_soon() = 0;
+        // The primary or a candidate hands its role over to this server.
+        virtual void campaign_soon(Election::Reason reason) = 0;
+    };
+
+    struct ClusterFailover {
+        std::int64_t timeout_ms = 0;  // takes the place of `consistency-election-timeout`
+        bool is_possible = true;      // the cluster could replace this shard's primary
     };
 
     // What it needs of the process, or of the simulator.
@@ -89,6 +100,11 @@ class VoterGroup final : private Election::Owner {
         // Like REPLICAOF.
         virtual void switch_primary(const Address& /*primary*/) {}
         [[nodiscard]] virtual bool is_disk_writable() const { return true; }
+        // An fsync of the AOF has begun and not returned.
+        [[nodiscard]] virtual bool is_fsync_pending() const { return false; }
+        // False if this server's settings would corrupt the data. It then starts no election automatically.
+        [[nodiscard]] virtual bool may_lead() const { return true; }
+        [[nodiscard]] virtual ClusterFailover cluster_failover() const { return {}; }
         // Fsyncs the AOF soon, whatever `appendfsync` says.
         virtual void request_fsync() {}
         // True while nothing may be added to the stream.
@@ -166,9 +182,7 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] bool promise_lease();
     // The voter id of the primary that it last connected to.
     [[nodiscard]] const std::string& primary_id() const { return followed_; }
-    // Shortens the election timeout. The configured primary is reachable but is not a primary, or `is_silent`: it has not
-    // replied for the whole timeout.
-    void note_leaderless(bool is_silent);
+    [[nodiscard]] ElectionTimer& timer() { return timer_; }
     // The primary has voters and this server has `consistency-voters 0`, so its promotion would bypass them.
     [[nodiscard]] bool is_outside_primary_group() const { return !active_ && primary_has_voters_; }
     // False for a replica that Sentinel must not promote.
@@ -186,16 +200,22 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Asks the voter to start an election, once it has shown that it runs and can write its voter file.
     void transfer_leadership(const std::string& voter);
-    void cancel_transfer() { successor_.clear(); }
-    // Why the voter cannot take over; empty: it has not refused.
-    [[nodiscard]] const std::string& transfer_refusal() const { return transfer_refusal_; }
+    struct Transfer {
+        std::string successor;  // the voter that was probed; empty: none, or it was asked to start the election
+        std::string refusal;    // why it cannot take over; empty: it has not refused
+    };
+    [[nodiscard]] Transfer& transfer() { return transfer_; }
+    // The voter that should take over because this primary's disk is full or hung; null if it works, or none could.
+    [[nodiscard]] const Voter* needed_successor() const;
     [[nodiscard]] const VoterAcks& acks() const { return acks_; }
     [[nodiscard]] VoterHealth health(const Voter& voter) const { return probes_.health(voter); }
     // No majority has responded for a second, so writes could be lost.
     [[nodiscard]] bool lacks_majority() const { return lacks_majority_; }
 
   private:
-    struct Request;
+    using Kind = VoterRequest::Kind;
+    // The values are those of the status record. Older releases read the last as degraded.
+    enum class GroupState : char { degraded = '0', ready = '1', no_majority = '2' };
 
     // Election::Owner
     [[nodiscard]] const std::string& own_id() const override { return record_.id; }
@@ -205,13 +225,12 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] std::uint64_t voted_epoch() const override { return record_.epoch; }
     [[nodiscard]] Vote own_vote() const override;
     void vote_for_self(std::uint64_t epoch) override;
-    void request_vote(const Voter& voter, std::uint64_t epoch, bool pre_vote) override;
+    void send(Kind kind, std::uint64_t epoch, const Voter& voter) override;
     [[nodiscard]] bool leave_primary() override { return node_.leave_primary(); }
-    void fetch(const Voter& from, const LogEnd& end) override { node_.fetch_from(from.address, end); }
-    [[nodiscard]] bool is_fetching() const override { return node_.is_fetching(); }
-    [[nodiscard]] bool is_connected() const override { return node_.is_connected(); }
+    void fetch(const Voter& from, const Vote& vote) override { node_.fetch_from(from.address, vote); }
+    [[nodiscard]] LinkStatus link_status() const override { return node_.link_status(); }
     void become_leader(std::uint64_t epoch, const VoterList& voters) override;
-    [[nodiscard]] bool is_eligible() const override;
+    [[nodiscard]] Candidacy candidacy() const override;
     void follow(const Address& primary) override;
     void report_higher_epoch(const Voter& primary) override;
 
@@ -222,15 +241,16 @@ class VoterGroup final : private Election::Owner {
     void begin_saving();
     void release_votes();
     [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
-    void send(Bytes verb, std::uint64_t epoch, const Voter& voter);
+    [[nodiscard]] VoterHealth own_health() const;
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
-    void handle_vote_request(const Request& request, const Address& candidate, const Reply& reply);
+    void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);
+    [[nodiscard]] bool handle_yield(const VoterRequest& request);
     void handle_transfer_probe(const Reply& reply);
 
     [[nodiscard]] bool leads_current_epoch() const { return acks_.epoch() != 0 && acks_.epoch() == record_.epoch; }
     [[nodiscard]] bool majority_has_list(VoterAcks::Medium medium) const;
-    [[nodiscard]] bool survives_loss_of_primary() const;
+    [[nodiscard]] GroupState state_as_primary() const;
     [[nodiscard]] Membership membership() const;
     void check_quorum();
     void publish(VoterList list);
@@ -245,12 +265,14 @@ class VoterGroup final : private Election::Owner {
     const Replicas& replicas_;
     const SettingsView& settings_;
     const Clock& clock_;
-    Random& random_;
     const VoterRules& rules_;
     Election election_;
     VoterAcks acks_;
     VoterProbes probes_;
     LeasePromise lease_;
+    ElectionTimer timer_;
+    StallDetector aof_stall_;
+    StallDetector record_stall_;
 
     bool active_ = false;
     VoterRecord record_;
@@ -258,13 +280,11 @@ class VoterGroup final : private Election::Owner {
     std::map<std::string, Address> seen_at_;  // by voter id: addresses that may be newer than the list's
     bool is_recovering_ = false;
     bool primary_has_voters_ = false;
-    bool is_group_ready_ = false;             // according to the last status record
-    LogEnd catch_up_;                         // where the primary's data ended at the handshake
-    std::uint64_t primary_epoch_ = 0;         // of the primary that this server replicates from
-    std::string followed_;                    // its voter id
-    std::optional<VoterList> greeted_;        // its list, until this server has the data that precedes it
-    std::int64_t voted_us_ = -3'600'000'000;  // for another server
-    std::int64_t leaderless_since_us_ = 0;
+    GroupState group_state_ = GroupState::degraded;  // according to the last status record
+    LogEnd catch_up_;                                // where the primary's data ended at the handshake
+    std::uint64_t primary_epoch_ = 0;                // of the primary that this server replicates from
+    std::string followed_;                           // its voter id
+    std::optional<VoterList> greeted_;               // its list, until this server has the data that precedes it
 
     // Writing the record to disk.
     struct Waiting {
@@ -285,8 +305,7 @@ class VoterGroup final : private Election::Owner {
     std::int64_t contacted_us_ = 0;
     bool lacks_majority_ = false;
     bool logged_forming_ = false;
-    std::string successor_;  // the voter that was probed for FAILOVER
-    std::string transfer_refusal_;
+    Transfer transfer_;
     struct LastStatus {
         std::uint64_t offset = 0;    // after the record
         std::uint64_t data_end = 0;  // after the last part of the stream that is not a status record

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/voter_probes.h"
 
+#include "replication/history.h"
+
 namespace keel::repl {
 
 namespace {
@@ -14,6 +16,8 @@ Bytes health_name(VoterHealth health) {
     switch (health) {
         case VoterHealth::unreachable: return "unreachable";
         case VoterHealth::disk_error: return "disk-error";
+        case VoterHealth::modified: return "data-differs";
+        case VoterHealth::mismatch: return "settings-differ";
         case VoterHealth::priority_zero: return "priority-0";
         case VoterHealth::ok: break;
     }
@@ -39,10 +43,13 @@ void VoterProbes::on_answer(const std::string& voter, Bytes line) {
     }
     const bool is_older_release =
         line == "-ERR what a voter is asked has another form" || line == "-ERR malformed voter request";
-    if (take_word(line, ' ') != "+HEALTH" && !is_older_release) return;
+    const Bytes word = take_word(line, ' ');
+    if (word == "+VOTERS" && !read_hex(line, probe.configured_voters)) probe.configured_voters = 0;
+    if (word != "+HEALTH" && !is_older_release) return;
     probe.answered_us = clock_.steady_us();
     probe.health = VoterHealth::ok;
-    for (const VoterHealth health : {VoterHealth::disk_error, VoterHealth::priority_zero}) {
+    for (const VoterHealth health :
+         {VoterHealth::disk_error, VoterHealth::modified, VoterHealth::mismatch, VoterHealth::priority_zero}) {
         if (line == health_name(health)) probe.health = health;
     }
 }
@@ -56,6 +63,11 @@ VoterHealth VoterProbes::health(const Voter& voter) const {
     const bool is_current = found != probes_.end() && found->second.address == voter.address &&
                             clock_.steady_us() - found->second.answered_us < kProbeTimeoutUs;
     return is_current ? found->second.health : VoterHealth::unreachable;
+}
+
+std::uint64_t VoterProbes::configured_voters(const Voter& voter) const {
+    const auto found = probes_.find(voter.id);
+    return found == probes_.end() ? 0 : found->second.configured_voters;
 }
 
 }  // namespace keel::repl

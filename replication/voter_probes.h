@@ -3,7 +3,10 @@
 // The primary's periodic check that each voter could take part in an election.
 //
 // Acknowledgements do not show that: they use the connection that the voter opened, whereas a candidate connects to the
-// voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the voter's state.
+// voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the voter's state:
+//
+//     +VOTERS <its consistency-voters>      older releases neither send nor read this line
+//     +HEALTH <name>
 #pragma once
 
 #include <cstdint>
@@ -18,6 +21,8 @@ namespace keel::repl {
 enum class VoterHealth : std::uint8_t {
     unreachable,
     disk_error,     // cannot record a vote
+    modified,       // votes, but has evicted keys or accepted writes of its own
+    mismatch,       // votes, but its settings would corrupt data if it were the primary
     priority_zero,  // votes, but starts no election
     ok,
 };
@@ -35,6 +40,8 @@ class VoterProbes {
     // Forgets the servers that are not in the list.
     void retain(const VoterList& list);
     [[nodiscard]] VoterHealth health(const Voter& voter) const;
+    // The voter's `consistency-voters`; 0: not known.
+    [[nodiscard]] std::uint64_t configured_voters(const Voter& voter) const;
 
   private:
     struct Probe {
@@ -43,6 +50,7 @@ class VoterProbes {
         std::int64_t next_us = 0;
         std::int64_t answered_us = 0;
         VoterHealth health = VoterHealth::unreachable;
+        std::uint64_t configured_voters = 0;
     };
 
     const Clock& clock_;

@@ -188,6 +188,7 @@ void schedule_periodic_tasks(Server& server) {
         server.compaction.look();
     });
     scheduler.add_periodic([&server] { server.replicator.cron(); });
+    scheduler.add_periodic([&server] { server.failover.cron(); });
     scheduler.add_periodic([&server] { server.verification.cron(); });
     scheduler.add_periodic([&server] { server.discovery.cron(); });
     scheduler.add_periodic([&server] { server.shutdown.cron(); });

@@ -23,6 +23,10 @@ Status Failover::begin(const Request& request) {
     return rules_.begin(request);
 }
 
+void Failover::cron() {
+    if (!deps_.pause.is_held_for(Pause::Reason::shutdown)) rules_.begin_if_needed();
+}
+
 void Failover::pause_writes(bool paused) {
     if (paused) {
         deps_.pause.hold(Pause::Reason::failover);

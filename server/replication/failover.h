@@ -22,6 +22,7 @@ class Failover final : private repl::Failover::Host {
     [[nodiscard]] bool active() const { return rules_.active(); }
     // Once per event-loop iteration while it is active.
     void look() { rules_.tick(); }
+    void cron();
 
   private:
     void pause_writes(bool paused) override;

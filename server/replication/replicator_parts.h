@@ -110,6 +110,9 @@ struct Replicator::Parts final : repl::Node::Host {
     [[nodiscard]] bool is_disk_writable() const override {
         return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes();
     }
+    [[nodiscard]] bool is_fsync_pending() const override {
+        return deps.append_log.has_all() && deps.append_log.figures().sync_pending;
+    }
 
     Replicator& owner;
     const ReplicationDependencies& deps;

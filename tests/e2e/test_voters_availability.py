@@ -1,12 +1,18 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A healthy majority of voters serves while a fault lasts. Settings have their defaults unless a test needs another value."""
 import signal
+import subprocess
 
-from group import replication
-from keel import keel_only, plain_only, wait_for
-from levels import call
-from test_voters import ready
-from test_voters_membership import address, start_again, stop
+import pytest
+
+from group import replication, together
+from keel import free_port, keel_only, plain_only, stopped, wait_for
+from levels import call, stalled_fsync
+from resp import Closed
+from surroundings import SmallDisk
+from test_voters import ready, state
+from test_voters_membership import address, full_disk, problems, start_again, stop
+from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
 VOTERS = {"consistency-voters": 3}
@@ -33,8 +39,11 @@ def configure(servers, settings):
 def serving(servers, level="QUORUM", key="probe", value=1):
     """Waits until one of the servers confirms a write, and returns that server."""
     def confirms(server):
-        return call(server, "CONSISTENCY", level, "SET", key, value) == "OK"
-    return wait_for(lambda: next(filter(confirms, servers), None), 30, 0.05, "a confirmed write")
+        try:
+            return call(server, "CONSISTENCY", level, "SET", key, value) == "OK"
+        except Closed:  # after a disk error
+            return False
+    return wait_for(lambda: next(filter(confirms, servers), None), 60, 0.05, "a confirmed write")
 
 
 def test_a_primary_without_an_aof_restarts_at_once(start):
@@ -83,3 +92,165 @@ def test_local_writes_do_not_make_a_restarted_voter_the_newest(start):
         start_again(server, **{"repl-diskless-sync-delay": 0})
     start_again(servers[2])
     assert call(serving(servers), "GET", "k") == b"confirmed"
+
+
+def block_snapshots(server):
+    """Starts a BGSAVE that does not end, so the server cannot begin a full resync."""
+    configure([server], {"rdb-key-save-delay": 1_000_000_000})
+    assert call(server, "BGSAVE") == "Background saving started"
+
+
+def close_port(server):
+    """The server accepts no connection at its address, but still opens connections."""
+    port = free_port()
+    configure([server], {"port": port})
+    server.port = port
+
+
+def test_an_empty_candidate_yields_to_a_voter_that_is_saving(start):
+    primary, *replicas = servers = group(start)
+    serving(servers, key="before")
+    together(*servers)
+    for replica in replicas:
+        block_snapshots(replica)
+    stop(primary)
+    start_again(primary)
+    assert call(serving(replicas), "GET", "before") == b"1"
+    assert "to become primary instead" in primary.log()
+
+
+def test_a_primary_that_restarts_ahead_causes_no_full_resync_of_the_majority(start):
+    primary, *replicas = servers = group(start, AOF)
+    serving(servers, "STRONG", "before")
+    with stopped(replicas[0]), stopped(replicas[1]), primary.client() as c:
+        assert c("DEBUG", "PAUSE-CRON", 1) == "OK"
+        assert c.pipeline([["CLIENT", "KILL", "TYPE", "replica"], ["SET", "ahead", 1]]) == [2, "OK"]
+        stop(primary)
+    start_again(primary)
+    assert call(serving(replicas, "STRONG"), "GET", "before") == b"1"
+    ready(servers)
+    assert primary.info("stats")["sync_full"] == "0"
+
+
+def test_a_full_resync_that_outlasts_the_default_election_timeout(start):
+    primary, *replicas = servers = group(start)
+    for key in range(200):
+        assert call(primary, "SETRANGE", key, 100_000, "x") == 100_001
+    for _ in range(3):  # more than the backlog holds
+        serving(servers, value="x" * 1_000_000)
+    configure([primary], {"rdb-key-save-delay": 110_000, "rdbcompression": "no"})
+    epoch = replication(primary)["consistency_epoch"]
+    for replica in replicas:
+        stop(replica)
+    for replica in replicas:
+        start_again(replica)
+    assert serving(servers) is primary
+    assert replication(primary)["consistency_epoch"] == epoch
+
+
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_primary_that_can_only_connect_outwards_is_replaced(start, count):
+    """With five voters, one of them keeps its link."""
+    primary = start({"consistency-voters": count})
+    replicas = [start({"consistency-voters": count, "replicaof": address(primary)}) for _ in range(count - 1)]
+    ready([primary] + replicas)
+    configure([primary], {"replica-announce-port": primary.port})
+    configure(replicas, {"consistency-election-timeout": 2000})
+    close_port(primary)
+    for replica in replicas[:3]:
+        call(replica, "CLIENT", "KILL", "TYPE", "master")
+    serving(replicas)
+
+
+def test_a_primary_with_a_full_disk_hands_over(start):
+    primary, *replicas = servers = group(start, AOF, surroundings=[SmallDisk(1)])
+    serving(servers, "STRONG", "before")
+    with full_disk(primary):
+        serving(servers, "STRONG", value="x" * 100_000)
+        successor = serving(replicas, "STRONG")
+        assert call(successor, "GET", "before") == b"1"
+        assert "ready" not in map(state, servers)
+    assert ready(servers) is successor
+
+
+def test_a_primary_with_a_full_disk_stays_if_no_majority_could_replace_it(start):
+    primary, _, absent = servers = group(start, AOF, surroundings=[SmallDisk(1)])
+    stop(absent)
+    wait_for(lambda: state(primary) == "degraded")
+    with full_disk(primary):
+        assert call(primary, "SET", "k", "x" * 100_000).code == "MISCONF"
+    assert serving(servers[:2], "STRONG") is primary
+    assert "handing over" not in primary.log()
+
+
+def test_a_primary_whose_fsync_fails_hands_over(start):
+    primary, *replicas = servers = group(start, AOF)
+    command = [needs_strace(), "-f", "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:error=EIO", "-o", "/dev/null"]
+    with subprocess.Popen(command + ["-p", str(primary.pid)], stderr=subprocess.DEVNULL) as tracer:
+        try:
+            wait_until_traced(primary)
+            serving(servers, "STRONG")
+            serving(replicas, "STRONG")
+        finally:
+            tracer.terminate()
+    ready(servers)
+
+
+def test_a_primary_whose_fsync_hangs_hands_over(start):
+    primary, *replicas = servers = group(start, AOF, first=AUTOMATIC)
+    with stalled_fsync(primary):
+        serving(servers, "STRONG", "before")
+        assert call(serving(replicas, "STRONG"), "GET", "before") == b"1"
+    ready(servers)
+
+
+def test_a_replica_whose_fsync_hangs_degrades_the_group(start):
+    servers = group(start, AOF)
+    with stalled_fsync(servers[1]):
+        assert serving(servers, "STRONG") is servers[0]
+        wait_for(lambda: problems(servers[0]) == ["disk-error"], 20)
+        ready(servers, expected="degraded")
+    ready(servers)
+
+
+@pytest.mark.parametrize("other", ["current", "behind", "no candidate"])
+def test_a_voter_that_has_evicted_keys_does_not_spread_its_data(start, other):
+    primary, evicting, intact = group(start, AOF)
+    with primary.client() as c:
+        assert c.pipeline([["SET", key, "x" * 1000] for key in range(100)] + [["WAIT", 2, 0]])[-1] == 2
+    configure([evicting], {"replica-ignore-maxmemory": "no", "maxmemory-policy": "allkeys-lru", "maxmemory": 1})
+    wait_for(lambda: call(evicting, "DBSIZE") < 100)
+    if other == "no candidate":
+        configure([evicting], {"maxmemory": 0})
+        configure([intact], NEVER_CANDIDATE)
+    if other == "behind":
+        stop(intact, signal.SIGTERM)
+    serving([primary], "STRONG", 100)
+    wait_for(lambda: other == "behind" or replication(intact)["master_repl_offset"] == replication(primary)["master_repl_offset"])
+    stop(primary)
+    if other == "behind":
+        start_again(intact)
+    assert call(evicting, "REPLICAOF", "NO", "ONE") == "OK"
+    assert call(serving([evicting, intact], "STRONG"), "EXISTS", *range(101)) == 101
+
+
+def test_a_voter_with_local_writes_degrades_the_group(start):
+    servers = group(start, second={"replica-read-only": "no"})
+    assert call(servers[1], "SET", "local", 1) == "OK"
+    wait_for(lambda: problems(servers[0]) == ["data-differs"])
+    ready(servers, expected="degraded")
+
+
+def test_the_list_shrinks_only_when_the_voters_agree(start):
+    servers = group(start, second={"consistency-voters": 1})
+    assert call(servers[0], "FAILOVER", "TO", "127.0.0.1", servers[1].port) == "OK"
+    serving([servers[1]])
+    configure([servers[2]], NEVER_CANDIDATE)
+    wait_for(lambda: problems(servers[1]) == ["priority-0"], what="a later probe of both voters")
+    assert (state(servers[1]), replication(servers[1])["consistency_voters"]) == ("degraded", "3")
+    configure(servers, {"consistency-voters": 1})
+    wait_for(lambda: replication(servers[1])["consistency_voters"] == "1")
+
+
+def test_an_idle_group_forms_without_pings(start):
+    assert serving(group(start, {"repl-ping-replica-period": 2_000_000_000}))

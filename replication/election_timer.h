@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// When a voter without a primary starts a pre-vote, and how long it waits for the candidate that has its vote.
+//
+// Only progress restarts the timer: a link that is up, snapshot data, a vote or its candidate's heartbeat, or a new address
+// of the primary. A message from a primary that this voter cannot connect to does not.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include "protocol/base/clock.h"
+#include "protocol/base/random.h"
+
+namespace keel::repl {
+
+class ElectionTimer {
+  public:
+    // Longer than a failover by Sentinel usually takes.
+    static constexpr std::int64_t kDefaultTimeoutUs = 15'000'000;
+
+    ElectionTimer(const Clock& clock, Random& random) : clock_(clock), random_(random) {}
+
+    // 0: the default.
+    void set_timeout(std::int64_t timeout_ms) { timeout_us_ = timeout_ms == 0 ? kDefaultTimeoutUs : 1000 * timeout_ms; }
+    [[nodiscard]] std::int64_t timeout_us() const { return timeout_us_; }
+
+    // With a random part, so that voters do not time out together.
+    void restart() { started_us_ = clock_.steady_us() + random_below(timeout_us_ / 3); }
+    // The primary is reachable but is not a primary, or `is_silent`: it has not replied for the whole timeout.
+    void shorten(bool is_silent) {
+        const std::int64_t left_us = is_silent ? random_below(timeout_us_ / 3) : 2'000'000 + random_below(1'000'000);
+        if (!awaits_candidate()) started_us_ = std::min(started_us_, clock_.steady_us() - timeout_us_ + left_us);
+    }
+    // A full resync may pause for longer than a short timeout.
+    [[nodiscard]] bool has_expired(bool is_resyncing) const {
+        const std::int64_t limit_us = is_resyncing ? std::max(timeout_us_, kDefaultTimeoutUs) : timeout_us_;
+        return !awaits_candidate() && clock_.steady_us() - started_us_ >= limit_us;
+    }
+
+    // The candidate that has this server's vote is running.
+    void note_candidate() {
+        candidate_us_ = clock_.steady_us();
+        restart();
+    }
+    void forget_candidate() { candidate_us_.reset(); }
+    [[nodiscard]] bool awaits_candidate() const {
+        constexpr std::int64_t kMinWaitUs = 1'000'000;  // more than two heartbeats
+        return candidate_us_ &&
+               clock_.steady_us() - *candidate_us_ < std::clamp(timeout_us_, kMinWaitUs, kDefaultTimeoutUs);
+    }
+
+  private:
+    std::int64_t random_below(std::int64_t limit) {
+        return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(limit)));
+    }
+
+    const Clock& clock_;
+    Random& random_;
+    std::int64_t timeout_us_ = kDefaultTimeoutUs;
+    std::int64_t started_us_ = 0;
+    std::optional<std::int64_t> candidate_us_;
+};
+
+}  // namespace keel::repl
