@@ -454,6 +454,8 @@ if(long)
   add_chaos(chaos.kubernetes.long test_kubernetes.py::test_long chaos ${core_slots} 7200)
   add_chaos(chaos.kubernetes.controls test_kubernetes.py::test_control chaos 1 1200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)
+  add_chaos(chaos.upgrade.voters test_seeds.py::test_upgrade_of_voters_with_acl_users chaos ${core_slots} 3600)
+  add_chaos(chaos.known_faults test_known_faults.py chaos ${core_slots} 3600)
 endif()
 
 # Log folders of ours loaded by redis-server, and the other way round.

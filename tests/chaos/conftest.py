@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Tests of tools/chaos, and the runs of it that ctest starts."""
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -31,3 +32,11 @@ def chaos(command):
         print(done.stdout)
         return done.returncode, done.stdout
     return run
+
+
+@pytest.fixture
+def older_server():
+    """The server of a released commit. KEEL_SERVER_<commit> saves building it."""
+    def build(commit):
+        return os.environ.get(f"KEEL_SERVER_{commit}") or subprocess.check_output([ROOT / "tools/older_server", commit], text=True).strip()
+    return build

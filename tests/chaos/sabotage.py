@@ -3,7 +3,7 @@
 import os
 import signal
 
-from chaos_harness import checks, violation
+from chaos_harness import checks, replies, time_limits, violation
 from chaos_harness.actions.migration import checked_migration
 from chaos_harness.actions.registry import action
 from chaos_harness.cluster import slot_of
@@ -46,12 +46,11 @@ def second_primary(step):
 
 @action(lossless=True, weight=0)
 def diverge_replica(step):
-    """Write to a replica."""
+    """Write to a replica just before the comparison. Any earlier, its voters would not become ready."""
     _, replica = step.any_replica()
     replica.call("CONFIG", "SET", "replica-read-only", "no")
-    replica.call("SET", "stray", 1)
     check_replicas = checks.check_replicas
-    checks.check_replicas = lambda deployment: (expect_timeout(), check_replicas(deployment))
+    checks.check_replicas = lambda deployment: (replica.call("SET", "stray", 1), expect_timeout(), check_replicas(deployment))
 
 
 @action(lossless=True, weight=0)
@@ -72,6 +71,23 @@ def wrong_type(step):
     for tag in TAGS:
         step.any_shard().primary.call("SET", f"{{{tag}}}:script", 1)
     step.workload.await_progress(1000)
+
+
+@action(lossless=True, weight=0)
+def stall_voters(step):
+    """Pause both replicas, and expect writes."""
+    shard = step.any_shard()
+    for node in shard.replicas:
+        node.pause()
+    time_limits.ALLOWANCE = 1
+    step.deployment.await_writes(shard, time_limits.Failure.NONE, *shard.replicas)
+
+
+@action(lossless=True, weight=0)
+def withhold_reply(step):
+    """Send a request that never ends."""
+    step.replies.repeat(step.any_shard().primary, [("BLPOP", "never", 0)])
+    replies.ALLOWANCE = 3
 
 
 @action(lossless=True, weight=0)

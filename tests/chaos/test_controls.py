@@ -8,7 +8,7 @@ import pytest
 from chaos_harness.violation import Check
 from keel import PEER
 
-PLAIN = ["--seeds=1", "--set=tls=no", "--set=ip=4", "--set=persistence=none"]
+PLAIN = ["--seeds=1", "--set=tls=no", "--set=ip=4", "--set=persistence=none", "--set=timing=fast"]
 
 
 def assert_rejected(status, output):

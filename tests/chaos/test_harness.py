@@ -11,7 +11,7 @@ import pytest
 from chaos_harness.violation import Check
 from keel import wait_for
 
-SMALL = ["--seeds=1", "--set=topology=voters", "--set=persistence=aof", "--set=tls=no"]
+SMALL = ["--seeds=1", "--set=topology=voters", "--set=persistence=aof", "--set=tls=no", "--set=timing=fast"]
 
 
 @pytest.mark.parametrize("action, check, detail", [
@@ -22,6 +22,8 @@ SMALL = ["--seeds=1", "--set=topology=voters", "--set=persistence=aof", "--set=t
     ("stop_persisting", Check.RESTART, "has other data"),
     ("crash", Check.PROCESS, "exited with status -9"),
     ("wrong_type", Check.CLIENTS, "WRONGTYPE"),
+    ("stall_voters", Check.AVAILABILITY, "with no fault of the primary"),
+    ("withhold_reply", Check.REPLIES, "has not answered"),
 ])
 def test_a_broken_guarantee_is_reported(chaos, tmp_path, action, check, detail):
     status, output = chaos(*SMALL, "--load", Path(__file__).with_name("sabotage.py"), "--actions", action, "--logs", tmp_path)

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Which histories the ledger accepts and rejects, and what seeds select. These tests start no server."""
+import itertools
+
 import pytest
 
-from chaos_harness.actions import ACTIONS, migration
-from chaos_harness.config import server_config
+from chaos_harness.actions import ACTIONS, crashes, migration
+from chaos_harness.config import sentinel_config, server_config
 from chaos_harness.ledger import Contents, Kind, Ledger, Promise, Write
 from chaos_harness.options import TOPOLOGIES, choose_options
 from chaos_harness.plan import make_migration_plan, make_plan
 from chaos_harness.run import promise_after
+from chaos_harness.timing import VALUES
 from chaos_harness.violation import Violation
 from test_seeds import MIGRATION_SEEDS, MIGRATION_STEPS
 
@@ -68,6 +71,19 @@ def test_what_a_check_found_is_promised_from_then_on(later, problem):
         verify([], later, Promise.CHECKED, checked())
 
 
+def test_a_write_that_reached_all_replicas_survives_a_crash():
+    def ledger(replicated):
+        result = Ledger()
+        result.record(write(Kind.KEY))
+        result.mark_replicated(lambda: result.record(write(Kind.KEY, "during the wait")) or replicated)
+        return result
+    verify([], Contents(keys=["a"]), Promise.CHECKED, ledger(True)).check_coverage()
+    with pytest.raises(Violation, match="a is lost"):
+        verify([], Contents(), Promise.CHECKED, ledger(True))
+    with pytest.raises(Violation, match="no write had to survive"):
+        verify([], Contents(), Promise.CHECKED, ledger(False)).check_coverage()
+
+
 def test_a_promised_pop_is_not_undone():
     with pytest.raises(Violation, match="LMOVE of a is lost"):
         verify([write(Kind.PUSH), write(Kind.POP, "b", reply="a")], Contents(queue=["a"]))
@@ -105,6 +121,24 @@ def test_a_hundred_seeds_select_every_topology_and_action():
     assert {plan.options.topology for plan in plans} == set(TOPOLOGIES)
     unselected = {name for name, action in ACTIONS.items() if action.weight} - {action.name for plan in plans for action in plan.actions}
     assert unselected == {"kill_group", "partition_replica_from_primary"}, "these need --consistency"
+    assert set(crashes.NAMES) <= {action.name for plan in plans for action in plan.actions}
+
+
+def test_a_third_of_the_seeds_configure_no_timing():
+    options = [choose_options(seed, {}) for seed in range(1, 61)]
+    defaults = [one for one in options
+                if not VALUES.keys() & " ".join(server_config(one, "host") + sentinel_config(one, "host", "primary")).split()]
+    assert len(defaults) == 20
+    assert {one.topology for one in defaults} == set(TOPOLOGIES)
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_timing_settings_vary_independently(topology):
+    changes = [choose_options(seed, {"topology": topology, "timing": "varied"}).timing.changed for seed in range(300)]
+    names = set().union(*changes)
+    assert "repl-diskless-sync-delay" in names
+    for first, second in itertools.combinations(names, 2):
+        assert len({(first in changed, second in changed) for changed in changes}) == 4
 
 
 def test_the_long_migration_run_has_a_hundred_migrations_and_every_action():

@@ -6,7 +6,7 @@ import pytest
 
 from chaos_harness.violation import Check
 
-SMALL_CLUSTER = ["--migrations", "--seeds=1", "--set=shards=3", "--set=persistence=none", "--set=tls=no"]
+SMALL_CLUSTER = ["--migrations", "--seeds=1", "--set=shards=3", "--set=persistence=none", "--set=tls=no", "--set=timing=fast"]
 
 
 @pytest.mark.parametrize("action, check, detail", [

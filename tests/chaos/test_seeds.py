@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Runs of tools/chaos, with redis-py and ioredis. Each test is a ctest entry (tests/ctest_list.cmake)."""
 import os
-import subprocess
 
 import pytest
 
-from keel import ROOT, npm_package
+from keel import npm_package
 
-LAST_RELEASE = "5ec477f"
 SHORT_SEEDS = "1,2,3,4,10"  # one per topology
-SHORT_CONSISTENCY_SEEDS = "1,22,73"  # kill_group without and with Sentinel; resharding with lease reads
+SHORT_CONSISTENCY_SEEDS = "1,22,73"  # a power loss without and with Sentinel; resharding with lease reads
 MIGRATION_SEEDS, MIGRATION_STEPS = range(1, 9), 15
 
 
@@ -22,11 +20,11 @@ def passes(chaos):
 
 
 def test_short(passes):
-    passes("--seeds", SHORT_SEEDS)
+    passes("--steps", 2, "--seeds", SHORT_SEEDS)
 
 
 def test_long(passes):
-    passes("--seeds", "1-100")
+    passes("--seeds", "1-100", "--parallel", 10)
 
 
 def test_tier(passes):
@@ -34,19 +32,22 @@ def test_tier(passes):
 
 
 def test_consistency_short(passes):
-    passes("--consistency", "--steps", 1, "--seeds", SHORT_CONSISTENCY_SEEDS)
+    passes("--consistency", "--steps", 1, "--set=consistency-election-timeout=1000", "--seeds", SHORT_CONSISTENCY_SEEDS)
 
 
 def test_consistency_long(passes):
-    passes("--consistency", "--seeds", "1-100")
+    passes("--consistency", "--seeds", "1-100", "--parallel", 10)
 
 
 def test_migrations(passes):
     passes("--migrations", "--steps", MIGRATION_STEPS, "--seeds", ",".join(map(str, MIGRATION_SEEDS)), "--parallel", 2)
 
 
-def test_upgrade(passes):
+def test_upgrade(passes, older_server):
     """Each topology three times. KEEL_RELEASED_SERVER saves building the older server."""
-    older = os.environ.get("KEEL_RELEASED_SERVER") or subprocess.check_output(
-        [os.path.join(ROOT, "tools/older_server"), LAST_RELEASE], text=True).strip()
-    passes("--seeds", "1-15", "--upgrade-from", older)
+    passes("--seeds", "1-15", "--upgrade-from", os.environ.get("KEEL_RELEASED_SERVER") or older_server("5ec477f"))
+
+
+def test_upgrade_of_voters_with_acl_users(passes, older_server):
+    """Each topology with voters three times. The replication user keeps the permissions that f4801fab documents."""
+    passes("--seeds", "1,2,4,6,7,9,11,12,14", "--set=acl=yes", "--upgrade-from", older_server("f4801fab"))

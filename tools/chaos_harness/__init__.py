@@ -2,10 +2,12 @@
 """tools/chaos: operator actions and faults on real processes, under client load.
 
     __main__, launcher     the command line; one sandboxed process per seed
-    plan, options          what a seed selects
+    plan, options, timing  what a seed selects
+    time_limits            how long writes and replies may take during a fault
+    replies                clients without a timeout, whose requests must all end
     run                    the steps of one seed, and which writes each step promises to keep
     actions/               what operators and faults do
-    workload, driver       the client threads, and the writes of the ledger
+    workload, driver       the client threads, and the writes of the ledger; pace slows them down during long waits
     clients                the clients that use redis-py; ioredis_client uses ioredis
     snapshot_load          saves and AOF rewrites during the actions; snapshot_settings selects each node's method
     tiers                  selects each node's tier, and checks that its values are cold

@@ -25,8 +25,9 @@ from .migration_counts import describe_migrations
 from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, TOPOLOGIES
 from .plan import Plan, make_consistency_plan, make_migration_plan, make_plan
 from .run import Run
+from .timing import TIMING_CHOICES, at_default
 
-SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **CONSISTENCY_CHOICES}
+SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **TIMING_CHOICES, **CONSISTENCY_CHOICES}
 
 
 def seed_list(text: str) -> list[int]:
@@ -106,6 +107,8 @@ def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]
         raise ValueError("forkless snapshots need keel-server")
     if not keel and fixed.setdefault("tier", "off") != "off":
         raise ValueError("a tier needs keel-server")
+    if not keel:
+        fixed = at_default("cluster-manual-failover-timeout") | fixed  # Redis lacks it
     is_plain = not arguments.consistency and not arguments.control
     if is_plain and fixed.keys() & CONSISTENCY_CHOICES.keys():
         raise ValueError(f"the options {', '.join(CONSISTENCY_CHOICES)} need --consistency")

@@ -5,10 +5,10 @@ import os
 from . import sandbox
 from .network import DOMAIN
 from .options import Options
+from .timing import SENTINEL_SETTINGS
 
 PORT = 6379
 GROUP = "chaos"
-FAILURE_TIMEOUT_MS = 2000
 PASSWORD = "chaos-password"
 CERTIFICATE = sandbox.ROOT / "node.crt"
 KEY = sandbox.ROOT / "node.key"
@@ -57,13 +57,13 @@ def _consistency(options: Options) -> list[str]:
     lines += [f"consistency-user {name} {name}" for name in map(str.lower, options.levels)]
     lines += [f"consistency-user app {options.levels[0].lower()}"] if options.levels else []
     lines += ["consistency-lease-reads yes"] if options.lease_reads else []
-    lines += ["consistency-election-timeout 1000", f"consistency-group-name {GROUP}"] if options.elections else []
     return lines
 
 
 def server_config(options: Options, host_name: str) -> list[str]:
     lines = _listener(options) + PERSISTENCE[options.persistence]
-    lines += [f"io-threads {options.io_threads}", "enable-debug-command local", "repl-diskless-sync-delay 0"]
+    lines += [f"io-threads {options.io_threads}", "enable-debug-command local"]
+    lines += [f"{name} {value}" for name, value in options.timing.changed.items() if name not in SENTINEL_SETTINGS]
     if options.acl:
         lines += ["user default off", "masteruser replica", f"masterauth {PASSWORD}"]
         users = USERS | ({"replica": f"{USERS['replica']} {MIGRATION_RULES}"} if options.migrations else {})
@@ -72,13 +72,12 @@ def server_config(options: Options, host_name: str) -> list[str]:
         lines += [f"consistency-voters {1 if options.single else 3}"]
     if options.consistency:
         lines += _consistency(options)
-    if options.migrations:  # repl-timeout also limits how long a migration waits for its peer
-        lines += ["repl-timeout 15", "repl-ping-replica-period 3"]
+    if options.elections:
+        lines += [f"consistency-group-name {GROUP}"]
     if options.names:
         lines += [f"replica-announce-ip {host_name}"]
     if options.cluster:
-        lines += ["cluster-enabled yes", f"cluster-node-timeout {FAILURE_TIMEOUT_MS}", "cluster-require-full-coverage no",
-                  "cluster-allow-replica-migration no", "cluster-replica-validity-factor 0"]
+        lines += ["cluster-enabled yes", "cluster-require-full-coverage no", "cluster-allow-replica-migration no"]
         lines += ["tls-cluster yes"] if options.tls else []
         lines += [f"cluster-announce-hostname {host_name}", "cluster-preferred-endpoint-type hostname"] if options.names else []
     return lines
@@ -88,8 +87,8 @@ def sentinel_config(options: Options, host_name: str, primary: str) -> list[str]
     lines = _listener(options)
     if options.names:
         lines += ["sentinel resolve-hostnames yes", "sentinel announce-hostnames yes", f"sentinel announce-ip {host_name}"]
-    lines += [f"sentinel monitor {GROUP} {primary} {PORT} 2", f"sentinel down-after-milliseconds {GROUP} {FAILURE_TIMEOUT_MS}",
-              f"sentinel failover-timeout {GROUP} {4 * FAILURE_TIMEOUT_MS}"]
+    lines += [f"sentinel monitor {GROUP} {primary} {PORT} 2"]
+    lines += [f"sentinel {name} {GROUP} {value}" for name, value in options.timing.changed.items() if name in SENTINEL_SETTINGS]
     if options.acl:
         lines += [f"requirepass {PASSWORD}", f"sentinel auth-user {GROUP} sentinel", f"sentinel auth-pass {GROUP} {PASSWORD}"]
     return lines

@@ -4,6 +4,7 @@ import abc
 import dataclasses
 import random
 import subprocess
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,9 +12,11 @@ from . import config
 from .network import Network
 from .node import Node, NodeSettings
 from .options import Options
-from .violation import Check, Violation, poll, require
+from .time_limits import Failure, repair_seconds, write_limit
+from .violation import Check, CommandFailed, Violation, poll, require, require_within
 
 FAILOVER_ATTEMPTS = 3
+REPLICATION_TIMEOUT_MS = 10000
 
 
 def is_keel(binary: Path) -> bool:
@@ -65,8 +68,9 @@ class Deployment(abc.ABC):
     def request_failover(self, shard: Shard, target: Node) -> None:
         """Sends the command for a planned failover. Sentinel chooses its own target."""
 
-    def on_primary_failure(self, shard: Shard, rng: random.Random) -> None:
-        """What the operator must do when a primary has failed."""
+    def promote_by_hand(self, shard: Shard, rng: random.Random) -> bool:
+        """Called when a primary has failed. Returns whether the operator has promoted a replica."""
+        return False
 
     def configure(self, node: Node, shard: Shard) -> None:
         """Writes the configuration of a replica from the template, as an orchestrator does before it starts a container."""
@@ -134,10 +138,43 @@ class Deployment(abc.ABC):
         self.settle()
         self.unplanned_failovers += self.failure_reports() != reports
 
-    def await_replacement(self, shard: Shard) -> None:
-        """Waits until another member of the shard is primary and accepts writes."""
-        old = shard.primary
-        require(Check.PRIMARY, lambda: self._replacement_problem(shard, old))
+    def await_writes(self, shard: Shard, failure: Failure, *faulty: Node) -> Node:
+        """Returns the member, other than the faulty ones, that serves writes within the time limit for the failure."""
+        # After a split vote, Redis and Valkey wait for several timeouts.
+        limit = write_limit(self.options, failure) + (0 if self.keel else 2 * repair_seconds(self.options))
+        began = time.monotonic()
+        problems: dict[Node, str | None] = {}
+
+        def problem() -> str | None:
+            self.check_alive()
+            problems.update({node: self._availability_problem(shard, node) for node in shard.members if node not in faulty})
+            return f"with {failure.value}, {'; '.join(map(str, problems.values()))}" if all(problems.values()) else None
+        require_within(Check.AVAILABILITY, limit, problem)
+        primary = next(node for node, found in problems.items() if not found)
+        self.note(f"with {failure.value}, {primary} serves writes after {time.monotonic() - began:.1f} of {limit:.0f} s")
+        return primary
+
+    def await_replication(self) -> bool:
+        """Whether the primaries are unchanged, and all replicas acknowledge the writes made so far."""
+        try:
+            return all(shard.primary.pipeline([("SET", self.probe_key(shard), 1), ("WAIT", len(shard.replicas), REPLICATION_TIMEOUT_MS)])[1]
+                       >= len(shard.replicas) for shard in self.shards)
+        except CommandFailed:
+            return False
+
+    def persist(self) -> None:
+        """Returns when the files of every server have the writes that it has received so far."""
+        def unsynced(shard: Shard) -> str | None:
+            problem = self.shard_problem(shard)
+            counts = [1, len(shard.replicas)]
+            synced = shard.primary.pipeline([("SET", self.probe_key(shard), 1), ("WAITAOF", *counts, REPLICATION_TIMEOUT_MS)])[1]
+            return problem or (None if synced == counts else f"WAITAOF on {shard.primary} returns {synced}")
+        if self.options.has_aof:
+            for shard in self.shards:
+                require(Check.REPLICAS, lambda: unsynced(shard))
+        elif self.options.persistent:
+            for node in self.servers:
+                node.insist("SAVE")
 
     def write_problem(self, shard: Shard, node: Node) -> str | None:
         reply = node.call("SET", self.probe_key(shard), 1)
@@ -146,6 +183,23 @@ class Deployment(abc.ABC):
     def check_alive(self) -> None:
         for node in self.nodes:
             node.check_alive(Check.PROCESS)
+
+    def _availability_problem(self, shard: Shard, node: Node) -> str | None:
+        """With voters, a majority must acknowledge the write."""
+        key = self.probe_key(shard)
+        try:
+            info = node.info("replication")
+            if info["role"] != "master":
+                return f"{node} is a replica" + (f" ({info['consistency_state']})" if self.options.voters else "")
+            if self.options.levels:
+                node.call("CONSISTENCY", self.options.levels[-1], "SET", key, 1)
+            elif not self.options.voters:
+                return self.write_problem(shard, node)
+            elif node.pipeline([("SET", key, 1), ("WAIT", 1, 1000)])[1] < 1:
+                return f"no voter acknowledges the writes of {node}"
+        except CommandFailed as error:
+            return str(error)
+        return None
 
     def _replacement_problem(self, shard: Shard, old: Node) -> str | None:
         self.check_alive()

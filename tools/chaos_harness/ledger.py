@@ -7,6 +7,7 @@ the clients wait and all replicas are equal, so whatever it finds is on every no
 import collections
 import dataclasses
 import enum
+from collections.abc import Callable
 
 from .violation import Check, Violation
 
@@ -23,7 +24,7 @@ class Kind(enum.Enum):
 class Promise(enum.IntEnum):
     """Which writes must exist after a step. Each level includes those before it."""
     NOTHING = 0
-    CHECKED = 1       # found by an earlier check
+    CHECKED = 1       # found by an earlier check, or on all replicas before the action began
     CONFIRMED = 2     # WAIT reported a majority of voters
     ACKNOWLEDGED = 3  # the client got a successful reply
 
@@ -35,11 +36,13 @@ class Write:
     id: str
     acknowledged: bool = False
     confirmed: bool = False
+    replicated: bool = False
     attempts: int = 1  # a client library may repeat a request whose reply was lost
     reply: object = None
 
     def is_promised(self, promise: Promise) -> bool:
-        return (self.acknowledged and promise >= Promise.ACKNOWLEDGED) or (self.confirmed and promise >= Promise.CONFIRMED)
+        return ((self.acknowledged and promise >= Promise.ACKNOWLEDGED) or (self.confirmed and promise >= Promise.CONFIRMED)
+                or (self.replicated and promise >= Promise.CHECKED))
 
 
 @dataclasses.dataclass
@@ -71,6 +74,17 @@ class Ledger:
     def record(self, write: Write) -> None:
         self._pending.append(write)
         self._writes[write.id] = write
+
+    def mark_replicated(self, await_replication: Callable[[], bool]) -> None:
+        """Promises the writes that are acknowledged now, if they then reach all replicas."""
+        writes = [write for write in self._pending if write.acknowledged]
+        if await_replication():
+            for write in writes:
+                write.replicated = True
+
+    def check_coverage(self) -> None:
+        if not self.promised:
+            raise Violation(Check.WRITES, "no write had to survive its step, so the run could not have found a loss")
 
     def verify(self, data: dict[str, Contents], promise: Promise) -> None:
         problems = []

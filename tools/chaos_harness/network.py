@@ -66,9 +66,12 @@ class Network:
     def command_prefix(self, host: str) -> list[str]:
         return ["nsenter", f"--net=/run/netns/{host}"]
 
-    def partition(self, side: Iterable[str], other_side: Iterable[str]) -> None:
-        pairs = list(itertools.product(side, other_side))
-        self._drop(f"iif {self._devices[a]} to {self._addresses[b]}" for a, b in pairs + [(b, a) for a, b in pairs])
+    def partition(self, side: list[str], other_side: list[str]) -> None:
+        self._drop(self._selectors(side, other_side) + self._selectors(other_side, side))
+
+    def drop_packets(self, senders: list[str], receivers: list[str], port: int | None = None) -> None:
+        """A one-way partition. With a destination port, connections that the receivers open still work."""
+        self._drop(selector + (f" ipproto 6 dport {port}" if port else "") for selector in self._selectors(senders, receivers))
 
     def isolate_all(self) -> None:
         self._drop(f"iif {device}" for device in self._devices.values())
@@ -84,6 +87,9 @@ class Network:
 
     def restore_rate(self, host: str) -> None:
         sandbox.execute("tc", "qdisc", "delete", "dev", self._devices[host], "root")
+
+    def _selectors(self, senders: list[str], receivers: list[str]) -> list[str]:
+        return [f"iif {self._devices[sender]} to {self._addresses[receiver]}" for sender in senders for receiver in receivers]
 
     def _drop(self, selectors: Iterable[str]) -> None:
         rules = list(selectors)

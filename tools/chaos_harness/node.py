@@ -3,9 +3,11 @@
 
 The operator's commands use a Unix socket, so partitions and slow links do not affect them.
 """
+import contextlib
 import os
 import signal
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -43,12 +45,13 @@ class Node:
         self.volume = Volume(name)
         self.log = logs / f"{name}.log"
         self.host_name = f"{name}.{DOMAIN}"
+        self.socket = sandbox.ROOT / f"{name}.sock"
         self.starts = 0
+        self.stalled = False  # by pause() or hung_disk(), so it need not reply
         self._options = options
         self._network = network
         self._sentinel = sentinel
         self._settings = settings
-        self._socket = sandbox.ROOT / f"{name}.sock"
         self._process: subprocess.Popen[bytes] | None = None
         self._connection = self._new_connection(PATIENCE / 2)
 
@@ -72,7 +75,7 @@ class Node:
         return host in (self.host_name, self.address)
 
     def write_config(self, lines: list[str]) -> None:
-        (self.volume.path / CONFIG_FILE).write_text("\n".join([f"dir {self.volume.path}", f"unixsocket {self._socket}", *lines, ""]))
+        (self.volume.path / CONFIG_FILE).write_text("\n".join([f"dir {self.volume.path}", f"unixsocket {self.socket}", *lines, ""]))
 
     def start(self) -> None:
         """Returns when the node has loaded its files."""
@@ -115,10 +118,38 @@ class Node:
     def pause(self) -> None:
         assert self._process is not None
         self._process.send_signal(signal.SIGSTOP)
+        self.stalled = True
 
     def resume(self) -> None:
         if self._process is not None:
             self._process.send_signal(signal.SIGCONT)
+        self.stalled = False
+
+    @contextlib.contextmanager
+    def hung_disk(self) -> Iterator[None]:
+        """strace holds each thread that calls fsync. The kernel releases them when strace ends, for any reason."""
+        assert self._process is not None
+        status = Path(f"/proc/{self._process.pid}/status")
+        tracer = subprocess.Popen(["strace", "-f", "-qq", "-o", os.devnull, "-e", "trace=fsync,fdatasync",
+                                   "-e", "inject=fsync,fdatasync:delay_enter=1000s", "-p", str(self._process.pid)])
+        self.stalled = True
+        try:
+            require(Check.COMMAND, lambda: f"strace has not attached to {self}" if "TracerPid:\t0" in status.read_text() else None)
+            yield
+        finally:
+            tracer.kill()
+            tracer.wait()
+            self.stalled = False
+
+    @contextlib.contextmanager
+    def idle_clients(self, count: int) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for _ in range(count):
+                connection = self._new_connection(PATIENCE / 2)
+                stack.callback(connection.disconnect)
+                connection.send_command("PING")
+                connection.read_response()
+            yield
 
     def has_exited(self) -> bool:
         """Whether the process has ended without stop() or kill()."""
@@ -173,11 +204,12 @@ class Node:
         return self.info("replication")["role"] == "master"
 
     def _new_connection(self, timeout: float) -> Any:
-        return redis.UnixDomainSocketConnection(str(self._socket), socket_timeout=timeout, decode_responses=True,
+        return redis.UnixDomainSocketConnection(str(self.socket), socket_timeout=timeout, decode_responses=True,
                                                 **config.credentials(self._options, "default" if self._sentinel else "admin"))
 
     def _forget_process(self) -> None:
         self._process = None
+        self.stalled = False
         self._connection.disconnect()
 
 

@@ -4,6 +4,8 @@ import dataclasses
 import random
 from collections.abc import Mapping
 
+from .timing import Timing, choose_timing
+
 TOPOLOGIES = ("sentinel", "voters", "sentinel-voters", "cluster", "cluster-voters")
 # Each option and its values. A value that is listed twice is chosen twice as often.
 CHOICES = {
@@ -22,11 +24,10 @@ CONSISTENCY_TOPOLOGIES = ("single",) + ("voters", "sentinel-voters", "cluster-vo
 CONSISTENCY_CHOICES = {
     "level": ("strong", "strong", "mixed"),  # without an AOF it is always QUORUM
     "lease-reads": ("no", "yes"),
-    "elections": ("no", "yes", "yes"),  # only the topology "voters" has its own elections
 }
 # The options that each control needs.
 CONTROLS = {
-    "replica-reads": {"topology": "voters", "elections": "no"},
+    "replica-reads": {"topology": "voters", "consistency-election-timeout": "0"},
     "wait": {"topology": "sentinel"},
 }
 
@@ -43,9 +44,9 @@ class Options:
     shards: int
     snapshot_method: str
     tier: str
+    timing: Timing
     levels: tuple[str, ...] = ()  # the consistency levels of the clients
     lease_reads: bool = False
-    elections: bool = False  # the voters replace a primary and answer SENTINEL commands
     control: str | None = None
     migrations: bool = False  # the nodes are configured for atomic slot migrations
 
@@ -73,12 +74,26 @@ class Options:
     def persistent(self) -> bool:
         return self.persistence != "none"
 
+    @property
+    def has_aof(self) -> bool:
+        return self.persistence.startswith("aof")
+
+    @property
+    def elections(self) -> bool:
+        """Whether the voters take the place of Sentinel: they detect a failure, and answer SENTINEL commands."""
+        return self.timing["consistency-election-timeout"] > 0
+
+    @property
+    def survives_restart(self) -> bool:
+        """Otherwise a killed primary may return with older data, which its replicas then copy."""
+        return self.voters or self.persistence == "aof-always"
+
     def __str__(self) -> str:
         features = {f"{self.shards} shards": self.cluster, "IPv6": self.ipv6, "names": self.names, "TLS": self.tls, "ACL": self.acl,
                     self.persistence: self.persistent, "io-threads": self.io_threads > 1, " and ".join(self.levels): self.levels,
                     f"{self.snapshot_method} snapshots": self.snapshot_method != "fork", f"{self.tier} tier": self.tier != "off",
-                    "lease reads": self.lease_reads, "elections": self.elections, f"control {self.control}": self.control}
-        return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled])
+                    "lease reads": self.lease_reads, f"control {self.control}": self.control}
+        return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled] + [str(self.timing)])
 
 
 def _draw(seed: int, choices: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
@@ -91,7 +106,8 @@ def choose_options(seed: int, fixed: dict[str, str]) -> Options:
     topology = fixed.get("topology", TOPOLOGIES[seed % len(TOPOLOGIES)])
     shards = {"cluster": int(value["shards"]), "cluster-voters": 3}.get(topology, 1)
     return Options(topology, value["ip"] == "6", value["names"] == "yes", value["tls"] == "yes", value["acl"] == "yes",
-                   value["persistence"], int(value["io-threads"]), shards, value["snapshot-method"], value["tier"])
+                   value["persistence"], int(value["io-threads"]), shards, value["snapshot-method"], value["tier"],
+                   choose_timing(seed, topology, fixed))
 
 
 def choose_consistency_options(seed: int, fixed: dict[str, str], control: str | None) -> Options:
@@ -101,10 +117,8 @@ def choose_consistency_options(seed: int, fixed: dict[str, str], control: str | 
     options = dataclasses.replace(choose_options(seed, fixed), control=control)
     if control == "wait":
         return options
-    has_aof = options.persistence.startswith("aof")
-    if not options.voters or (options.single and not has_aof):
+    if not options.voters or (options.single and not options.has_aof):
         raise ValueError(f"--consistency needs voters, and an AOF for a single server; seed {seed} has {options}")
     value = _draw(seed, CONSISTENCY_CHOICES) | fixed
-    levels = {"strong": ("STRONG",), "mixed": ("QUORUM", "STRONG")}[value["level"]] if has_aof else ("QUORUM",)
-    return dataclasses.replace(options, levels=levels, lease_reads=value["lease-reads"] == "yes",
-                               elections=options.topology == "voters" and value["elections"] == "yes")
+    levels = {"strong": ("STRONG",), "mixed": ("QUORUM", "STRONG")}[value["level"]] if options.has_aof else ("QUORUM",)
+    return dataclasses.replace(options, levels=levels, lease_reads=value["lease-reads"] == "yes")

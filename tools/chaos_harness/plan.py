@@ -3,9 +3,10 @@
 import dataclasses
 import random
 
-from .actions import ACTIONS, migration
+from .actions import ACTIONS, crashes, migration
 from .actions.registry import Action
-from .options import Options, choose_consistency_options, choose_options
+from .options import TOPOLOGIES, Options, choose_consistency_options, choose_options
+from .timing import at_default
 
 UPGRADE = ["upgrade_some", "kill_primary", "upgrade_rest"]
 SINGLE_SERVER = ["kill_group", "brief_primary_outage", "kill_group"]
@@ -27,7 +28,8 @@ class Plan:
 def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, keel: bool, upgrade: bool) -> Plan:
     """`names` replaces the seed's actions. A killed primary follows them: the deployment must still survive that."""
     if upgrade:
-        fixed = {"ip": "4"} | fixed  # older releases cannot replicate over IPv6
+        # Older releases cannot replicate over IPv6, and lack these settings.
+        fixed = {"ip": "4"} | at_default("consistency-election-timeout", "consistency-timeout") | fixed
     if not keel and "topology" not in fixed:
         fixed = fixed | {"topology": ("sentinel", "cluster")[seed % 2]}
     options = choose_options(seed, fixed)
@@ -35,7 +37,8 @@ def make_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, ke
         raise ValueError("the topology single needs --consistency")
     if names or upgrade:
         return _plan(seed, options, names or UPGRADE + ["kill_primary"])
-    return _plan(seed, options, _draw_actions(seed, options, steps, keel) + ["kill_primary", _draw_resync_fault(seed, options, keel)])
+    drawn = _draw_actions(seed, options, steps, keel) + ([_draw_crash(seed, options)] if keel else [])
+    return _plan(seed, options, drawn + ["kill_primary", _draw_resync_fault(seed, options, keel)])
 
 
 def make_consistency_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, control: str | None) -> Plan:
@@ -64,6 +67,12 @@ def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[s
     # Each action draws its own rank, so that a new action leaves most plans unchanged.
     candidates.sort(key=lambda action: random.Random(f"{seed}/{action.name}").expovariate(action.weight))
     return [action.name for action in candidates[:steps]]
+
+
+def _draw_crash(seed: int, options: Options) -> str:
+    """The seeds of a topology cycle through the operator actions."""
+    names = [name for name in crashes.NAMES if ACTIONS[name].applies(options)]
+    return names[(seed // len(TOPOLOGIES) + seed % len(TOPOLOGIES) * 3) % len(names)]
 
 
 def _draw_resync_fault(seed: int, options: Options, keel: bool) -> str:

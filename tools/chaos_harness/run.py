@@ -21,12 +21,15 @@ from .migration import jobs_of
 from .migration_counts import count_migrations, describe_migrations
 from .node import Node, NodeSettings
 from .options import Options
+from .pace import Pace
 from .plan import Plan
+from .replies import ReplyWatch
 from .sentinel_group import SentinelGroup
 from .snapshot_load import SnapshotLoad
 from .snapshot_settings import SnapshotSettings
 from .tiers import Tiers
-from .violation import Check, CommandFailed, Violation
+from .time_limits import repair_seconds
+from .violation import Check, CommandFailed, Violation, extend_patience
 from .voter_group import VoterGroup
 from .workload import TAGS, LedgerWriter, Workload
 
@@ -49,7 +52,9 @@ class Run:
         self._directory = directory
         self._started = time.monotonic()
         self._stage = "setup"
+        self._pace = Pace()
         sandbox.prepare()
+        extend_patience(repair_seconds(plan.options))
         if plan.options.tls:
             config.create_certificate()
         snapshot_settings = SnapshotSettings(plan.seed, plan.options.snapshot_method, server, plan.options.cluster)
@@ -58,7 +63,8 @@ class Run:
         arguments = plan.options, older_server or server, directory, self._note, settings
         self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
-        self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory)
+        self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory, self._pace)
+        self._replies = ReplyWatch(self._deployment)
         self._ledger = Ledger()
         client_count = 1 if plan.options.consistency else 4 if plan.options.migrations else 2
         clients = [new_redis_py_client(self._deployment) for _ in range(client_count)]
@@ -66,7 +72,7 @@ class Run:
         confirm = plan.options.voters and not plan.options.levels  # with a level, the reply is the confirmation
         writers = [LedgerWriter(number, client, self._ledger, plan.seed, confirm) for number, client in enumerate(clients)]
         self._consistency = ConsistencySuite(self._deployment, plan.seed) if plan.options.consistency else None
-        self._workload = Workload([*writers, *(self._consistency.drivers if self._consistency else [])])
+        self._workload = Workload([*writers, *(self._consistency.drivers if self._consistency else [])], self._pace)
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
@@ -81,6 +87,7 @@ class Run:
             self._note(self._stage)
             checks.check_restart(self._deployment)
             self._verify(Promise.CHECKED if self._plan.options.persistent else Promise.NOTHING)
+            self._ledger.check_coverage()
             if self._consistency:
                 self._consistency.check_coverage()
         except CommandFailed as error:
@@ -94,7 +101,7 @@ class Run:
             if self._consistency:
                 self._consistency.save_history(self._directory / "history.log")
         summary = f"{self._ledger.acknowledged} writes were acknowledged; {self._ledger.promised} had to survive their step"
-        summary += f"; {self._snapshots.summary()}"
+        summary += f"; {self._replies.requests} requests without a client timeout ended; {self._snapshots.summary()}"
         if self._plan.options.tier != "off":
             summary += f"; {self._tiers.summary()}"
         if self._plan.options.migrations:
@@ -119,15 +126,18 @@ class Run:
         failovers, starts = deployment.unplanned_failovers, {node: node.starts for node in deployment.nodes}
         self._resume_clients()
         self._workload.await_progress()
-        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency, self._snapshots)
-        with self._snapshots.running():
-            action.run(step)
-        self._workload.tags = TAGS
-        deployment.settle()
-        self._workload.await_progress()
-        deployment.settle()
+        self._ledger.mark_replicated(deployment.await_replication)
+        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency, self._snapshots, self._replies)
+        with self._replies.running():
+            with self._snapshots.running():
+                action.run(step)
+            self._workload.tags = TAGS
+            deployment.settle()
+            self._workload.await_progress()
+            deployment.settle()
         restart = starts != {node: node.starts for node in deployment.nodes}
-        self._verify(promise_after(deployment.options, step.lossless, deployment.unplanned_failovers != failovers, restart))
+        promise = promise_after(deployment.options, step.lossless, deployment.unplanned_failovers != failovers, restart)
+        self._verify(min(promise, step.max_promise))
 
     def _verify(self, promise: Promise) -> None:
         self._workload.pause()
@@ -164,4 +174,5 @@ class Run:
                 (state / "MIGRATIONS").write_text("".join(f"{job}\n" for job in jobs_of(node)))
 
     def _note(self, text: str) -> None:
+        self._pace.speed_up()
         print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self._started:5.1f} s  {text}", flush=True)

@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 
 ENTER = ["setpriv", "--pdeathsig", "KILL", "unshare", "--pid", "--kill-child", "--mount-proc", "--net"]
-PROGRAMS = ("setpriv", "unshare", "nsenter", "mount", "ip", "tc", "openssl", "redis-cli")
+PROGRAMS = ("setpriv", "unshare", "nsenter", "mount", "ip", "tc", "openssl", "redis-cli", "strace")
 ROOT = Path("/run/chaos")  # on a private tmpfs
 HOSTS = ROOT / "hosts"
 

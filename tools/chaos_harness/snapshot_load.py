@@ -14,10 +14,11 @@ from pathlib import Path
 
 from .deployment import Deployment, Shard
 from .node import Argument, Node, parse_fields
+from .pace import Pace
 from .violation import CommandFailed
 
 FILLER_KEYS = 500
-HASH_FIELDS = 2000
+HASH_FIELDS = 3900  # enough for a sliced HGETALL
 # One HSET: with a tier, each command serializes the whole hash, and thousands would stall the node until it is replaced.
 FILL = ("for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, i) end "
         "local fields = {} for i = 1, ARGV[2] do fields[2 * i - 1], fields[2 * i] = i, string.rep('x', 70) end "
@@ -28,6 +29,10 @@ REPLY_TIMEOUT = 0.3  # the node may be paused, or the write may wait for the sna
 COMMANDS = {"rdb": ["BGSAVE"], "aof": ["BGREWRITEAOF", "BGREWRITEAOF", "BGSAVE"]}
 KINDS = {"saving": "saves", "append only file rewriting": "AOF rewrites", "RDB transfer": "full resyncs"}
 STARTED = re.compile(f"Background ({'|'.join(KINDS)}) started (without fork|by pid)")
+
+
+def large_hash(tag: str) -> str:
+    return f"{{{tag}}}:filler"
 
 
 def count_snapshots(log: Path) -> collections.Counter[tuple[str, str]]:
@@ -41,7 +46,8 @@ def _in_progress(info: dict[str, str]) -> bool:
 
 
 class SnapshotLoad:
-    def __init__(self, deployment: Deployment, seed: int, logs: Path) -> None:
+    def __init__(self, deployment: Deployment, seed: int, logs: Path, pace: Pace) -> None:
+        self._pace = pace
         self._deployment = deployment
         self._logs = logs
         self._rng = random.Random(f"{seed}/snapshot-load")
@@ -52,7 +58,7 @@ class SnapshotLoad:
 
     def fill(self) -> None:
         for shard in self._deployment.shards:
-            self._hashes[shard] = f"{{{self._deployment.probe_key(shard)}}}:filler"
+            self._hashes[shard] = large_hash(self._deployment.probe_key(shard))
             shard.primary.insist("EVAL", FILL, 1, self._hashes[shard], FILLER_KEYS, HASH_FIELDS)
 
     @contextlib.contextmanager
@@ -67,6 +73,7 @@ class SnapshotLoad:
             yield
         finally:
             ended.set()
+            self._pace.speed_up()
             thread.join()
 
     def count_fault(self, node: Node) -> None:
@@ -87,6 +94,7 @@ class SnapshotLoad:
             self._request_snapshot(self._rng.choice([shard.primary, *shard.members]))
             with contextlib.suppress(CommandFailed):  # the primary may have changed, or the slot may have moved
                 self._call(shard.primary, "HINCRBY", self._hashes[shard], "changes", 1)
+            self._pace.throttle()
 
     def _request_snapshot(self, node: Node) -> None:
         with contextlib.suppress(CommandFailed):  # the node may be down or loading

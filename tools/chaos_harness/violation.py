@@ -6,12 +6,15 @@ from collections.abc import Callable
 
 # Seconds after which a condition counts as never holding. It is generous because the machine may be loaded.
 PATIENCE = 60.0
-POLL_INTERVAL = 0.2
+MIN_POLL_INTERVAL = 0.025
+MAX_POLL_INTERVAL = 0.5
 
 
 class Check(enum.Enum):
     WRITES = "every promised write exists exactly once"
     PRIMARY = "each shard has one writable primary"
+    AVAILABILITY = "a healthy majority serves writes while a fault lasts"
+    REPLIES = "every request gets a reply, a redirection or a closed connection"
     REPLICAS = "replicas are equal to their primary"
     RESTART = "every node restarts from its own files"
     PROCESS = "no server exits or hangs unexpectedly"
@@ -39,7 +42,7 @@ class CommandFailed(Exception):
 def poll(problem: Callable[[], str | None], seconds: float) -> str | None:
     """Calls `problem` until it returns None. Returns the last problem if the time runs out."""
     deadline = time.monotonic() + seconds
-    interval = POLL_INTERVAL / 8
+    interval = MIN_POLL_INTERVAL
     while True:
         try:
             found = problem()
@@ -48,10 +51,20 @@ def poll(problem: Callable[[], str | None], seconds: float) -> str | None:
         if found is None or time.monotonic() > deadline:
             return found
         time.sleep(interval)
-        interval = min(2 * interval, POLL_INTERVAL)
+        interval = min(1.4 * interval, MAX_POLL_INTERVAL)
+
+
+def require_within(check: Check, seconds: float, problem: Callable[[], str | None]) -> None:
+    found = poll(problem, seconds)
+    if found is not None:
+        raise Violation(check, f"after {seconds:.0f} s, {found}")
 
 
 def require(check: Check, problem: Callable[[], str | None]) -> None:
-    found = poll(problem, PATIENCE)
-    if found is not None:
-        raise Violation(check, f"after {PATIENCE:.0f} s, {found}")
+    require_within(check, PATIENCE, problem)
+
+
+def extend_patience(seconds: float) -> None:
+    """Adds the timeouts of a seed's settings to each require(). A process runs one seed."""
+    global PATIENCE
+    PATIENCE += seconds

@@ -39,9 +39,10 @@ class VoterGroup(ReplicationGroup):
     def request_failover(self, shard: Shard, target: Node) -> None:
         shard.primary.call("FAILOVER", "TO", target.endpoint, config.PORT, "TIMEOUT", 10000)
 
-    def on_primary_failure(self, shard: Shard, rng: random.Random) -> None:
-        if self.options.elections:
-            return
+    def promote_by_hand(self, shard: Shard, rng: random.Random) -> bool:
+        if self.options.elections or rng.random() < 0.3:
+            return False
         candidate = rng.choice(shard.replicas)
         self.note(f"REPLICAOF NO ONE on {candidate}")
         candidate.call("REPLICAOF", "NO", "ONE")
+        return True

@@ -12,6 +12,7 @@ from .clients import Client, Command, ErrorReply
 from .driver import Driver
 from .ledger import Contents, Kind, Ledger, Write
 from .node import Server
+from .pace import Pace
 from .violation import Check, Violation, require
 
 TAGS = [f"tag{number}" for number in range(12)]
@@ -20,7 +21,7 @@ SECONDS_AFTER_ERROR = 0.3
 SCRIPT = "redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('HINCRBY', KEYS[1], 'total', 1)"
 # Errors that faults, failovers and migrations cause.
 EXPECTED_ERROR = re.compile(r"MOVED|ASK|TRYAGAIN|CLUSTERDOWN|cluster is down|LOADING|MASTERDOWN|READONLY|NOREPLICAS|MISCONF|OOM|EXECABORT"
-                            r"|UNCERTAIN")
+                            r"|UNCERTAIN|max number of clients")
 
 
 def commands_of(write: Write) -> list[Command]:
@@ -85,9 +86,10 @@ class LedgerWriter(Driver):
 class Workload:
     """One thread per driver. It starts paused."""
 
-    def __init__(self, drivers: list[Driver]) -> None:
+    def __init__(self, drivers: list[Driver], pace: Pace | None = None) -> None:
         self.tags = TAGS  # an action can narrow this to concentrate the writes
         self._awaited = [driver for driver in drivers if driver.awaited]
+        self._pace = pace
         self._errors: list[Exception] = []
         self._running = threading.Event()
         self._busy = [threading.Lock() for _ in drivers]
@@ -114,6 +116,8 @@ class Workload:
         goals = {driver: driver.successes + writes for driver in self._awaited}
 
         def problem() -> str | None:
+            if self._pace:
+                self._pace.speed_up()
             self.check_errors()
             stuck = [driver.last_error for driver, goal in goals.items() if driver.successes < goal]
             return f"a client cannot write: {stuck[0]}" if stuck else None
@@ -140,3 +144,5 @@ class Workload:
                 time.sleep(driver.seconds_after_error)
                 driver.recover()
             time.sleep(driver.rng.uniform(0, 2 * driver.seconds_between))
+            if self._pace:
+                self._pace.throttle()

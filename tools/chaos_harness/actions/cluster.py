@@ -5,6 +5,7 @@ import threading
 from ..deployment import Shard
 from ..node import Node
 from ..options import Options
+from ..time_limits import Failure, detection_seconds
 from ..workload import TAGS
 from .faults import FAULTS, congest, outage, slow_link
 from .registry import Step, action
@@ -23,13 +24,16 @@ def fail_several_shards(step: Step) -> None:
     with outage(step, step.rng.choice(FAULTS), *victims):
         for shard in shards[:minority]:
             step.replace_primary(shard)
+        for shard in shards[minority:]:
+            step.cluster.await_writes(shard, Failure.NONE, *victims)
 
 
 @action(lossless=False, when=in_cluster)
 def fail_all_primaries(step: Step) -> None:
     """Pause or partition all primaries at once, so that no election is possible until they return."""
     with outage(step, step.rng.choice(FAULTS[1:]), *(shard.primary for shard in step.cluster.shards)):
-        step.linger(2, 5)
+        timeout = detection_seconds(step.cluster.options)
+        step.linger(timeout, timeout + 3)
 
 
 @action(lossless=True, when=in_cluster)
@@ -43,6 +47,7 @@ def reset_replica(step: Step) -> None:
     node.stop()
     node.start()
     step.cluster.introduce(node, shard)
+    step.crash_point(shard, node)
 
 
 @action(lossless=True, when=in_cluster)
@@ -54,16 +59,19 @@ def exchange_replicas(step: Step) -> None:
         step.note(f"{node} replicates from {target.primary}")
         source.members.remove(node)
         cluster.replicate(node, target)
+    step.crash_point(target, node)
 
 
 @action(lossless=False, when=lambda options: options.topology == "cluster" and options.persistence == "aof-always", weight=4)
 def restart_replica_of_dead_primary(step: Step) -> None:
     """Kill a primary and its replica. Only the replica returns, and must take over with the data of its AOF."""
     shard, replica = step.any_replica()
+    replica.reconfigure("cluster-replica-validity-factor", 0)  # otherwise it must have synced since its start
     with outage(step, "kill", shard.primary):
         with outage(step, "kill", replica):
             step.linger(0, 1)
         step.replace_primary(shard)
+    replica.reconfigure("cluster-replica-validity-factor", step.cluster.options.timing["cluster-replica-validity-factor"])
 
 
 @action(lossless=True, when=in_cluster)

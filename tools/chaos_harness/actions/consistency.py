@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Actions that only --consistency selects."""
+from ..time_limits import Failure
+from .faults import cut_power
 from .registry import Step, action
 
 
@@ -7,19 +9,16 @@ from .registry import Step, action
 def kill_group(step: Step) -> None:
     """Kill all servers of a shard at once, and drop the unsynced ends of their AOFs."""
     deployment, shard = step.deployment, step.any_shard()
-    for node in shard.members:
-        node.pause()  # so that no server outlives another
-    for node in shard.members:
-        node.kill()
-        step.note(f"kill {node}, and drop {node.volume.drop_unsynced_aof_bytes()} bytes of its AOF")
+    cut_power(step, shard.members)
     if deployment.options.elections:  # the replicas must have every confirmed write without the primary's disk
         for node in shard.replicas:
             node.start()
-        step.replace_primary(shard)
+        step.await_successor(shard, Failure.POWER_LOSS)
     for node in step.rng.sample(shard.members, len(shard.members)):
         if not node.started:
             node.start()
             step.linger(0, 0.5)
+    deployment.await_writes(shard, Failure.POWER_LOSS)
 
 
 @action(lossless=False, when=lambda options: bool(options.levels), weight=2)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 from ..deployment import Shard
 from ..node import Node
+from ..time_limits import Failure, detection_seconds
 from ..violation import CommandFailed
 from .registry import Step, action
 
@@ -43,12 +44,19 @@ def slow_link(step: Step, node: Node, kilobytes_per_second: int) -> Iterator[Non
 def full_disk(step: Step, node: Node) -> Iterator[None]:
     step.note(f"fill the disk of {node}")
     step.snapshots.count_fault(node)
-    node.volume.fill()
-    yield
-    node.volume.free()
+    with node.volume.full():
+        yield
     if not step.deployment.keel and node.has_exited():  # Redis and Valkey exit after some failed writes
         node.kill()
         node.start()
+
+
+def cut_power(step: Step, nodes: list[Node]) -> None:
+    for node in nodes:
+        node.pause()  # so that no server outlives another
+    for node in nodes:
+        node.kill()
+        step.note(f"kill {node}, and drop {node.volume.drop_unsynced_aof_bytes()} bytes of its AOF")
 
 
 def congest(step: Step, shard: Shard, kilobytes: int) -> None:
@@ -87,17 +95,18 @@ def partition_primary(step: Step) -> None:
 def brief_primary_outage(step: Step) -> None:
     """End the outage of a primary at about the time of the failover."""
     options = step.deployment.options
-    # Without these, a killed primary may return with older data, which its replicas then copy.
-    restarts_complete = options.voters or options.persistence == "aof-always"
-    with outage(step, step.rng.choice(FAULTS if restarts_complete else FAULTS[1:]), step.any_shard().primary):
-        step.linger(0.2, 4)
+    timeout = detection_seconds(options) or 2
+    with outage(step, step.rng.choice(FAULTS if options.survives_restart else FAULTS[1:]), step.any_shard().primary):
+        step.linger(max(0.2, timeout - 2), timeout + 2)
 
 
 @action(lossless=True)
 def replica_outage(step: Step) -> None:
     """Kill, pause or partition a replica for a few seconds."""
-    with outage(step, step.rng.choice(FAULTS), step.any_replica()[1]):
+    shard, replica = step.any_replica()
+    with outage(step, step.rng.choice(FAULTS), replica):
         step.linger(0.5, 4)
+        step.deployment.await_writes(shard, Failure.NONE, replica)
 
 
 @action(lossless=False)
@@ -118,10 +127,4 @@ def full_replica_disk(step: Step) -> None:
     with full_disk(step, replica):
         congest(step, shard, 8)  # more than the last page of the AOF can take
         step.linger(2, 6)
-
-
-@action(lossless=False, when=lambda options: options.persistent, keel_only=True)
-def full_primary_disk(step: Step) -> None:
-    """Fill the disk of a primary for a few seconds."""
-    with full_disk(step, step.any_shard().primary):
-        step.linger(3, 6)
+        step.deployment.await_writes(shard, Failure.NONE, replica)

@@ -91,6 +91,7 @@ def swap_addresses(step: Step) -> None:
     for node, shard in zip(nodes, shards):
         deployment.configure(node, shard)
         node.start()
+    step.crash_point(shards[0], nodes[0])
 
 
 @action(lossless=True)
@@ -101,12 +102,14 @@ def replace_replica(step: Step) -> None:
     new = deployment.new_node()
     step.note(f"add {new}")
     deployment.join(new, shard)
+    step.crash_point(shard, new)
     deployment.settle()
     if old is shard.primary:
         old = new
     step.note(f"remove {old}")
     deployment.remove(old, shard)
     deployment.discard(old)
+    step.crash_point(shard, shard.replicas[-1])
 
 
 @action(lossless=True)
@@ -121,6 +124,7 @@ def reuse_address(step: Step) -> None:
     if deployment.options.cluster:
         step.cluster.forget(old)
     deployment.join(new, shard)
+    step.crash_point(shard, new)
 
 
 @action(lossless=True, when=lambda options: options.persistent)
@@ -144,6 +148,7 @@ def stale_volume(step: Step) -> None:
         file.unlink()
     deployment.configure(node, shard)
     node.start()
+    step.crash_point(shard, node)
 
 
 @action(lossless=False, when=lambda options: options.topology != "voters")

@@ -9,10 +9,12 @@ from ..migration_counts import record_migration
 from ..migration_timing import MigrationTimer
 from ..node import Node
 from ..options import Options
+from ..snapshot_load import FILL, HASH_FIELDS, large_hash
 from .faults import outage
 from .registry import Function, Step, action
 
 NAMES: list[str] = []
+SLICED_READERS = 4
 
 
 def migration_action(*, lossless: bool, when: Callable[[Options], bool] = lambda options: True) -> Callable[[Function], Function]:
@@ -22,12 +24,21 @@ def migration_action(*, lossless: bool, when: Callable[[Options], bool] = lambda
     return register
 
 
+def _read_large_hash(step: Step, migration: AtomicMigration) -> None:
+    """Sliced reads run one at a time, so some of these are queued when the slot moves."""
+    source, key = migration.source.primary, large_hash(migration.tags[0])
+    source.insist("EVAL", FILL, 1, key, 0, HASH_FIELDS)
+    for _ in range(SLICED_READERS):
+        step.replies.repeat(source, [("HGETALL", key)])
+
+
 @contextlib.contextmanager
 def checked_migration(step: Step) -> Iterator[tuple[AtomicMigration, MigrationTimer]]:
     """Directs all writes to the slots of a migration, which the block must start. Afterwards it checks the outcome."""
     cluster = step.cluster
     failovers = cluster.unplanned_failovers
     migration = AtomicMigration(cluster, step.rng)
+    _read_large_hash(step, migration)
     migration.fill()
     step.workload.tags = migration.tags
     step.workload.await_progress()

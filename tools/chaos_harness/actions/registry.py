@@ -13,10 +13,13 @@ from pathlib import Path
 from ..cluster import Cluster
 from ..consistency.suite import ConsistencySuite
 from ..deployment import Deployment, Shard
+from ..ledger import Promise
 from ..node import Node
 from ..options import Options
+from ..replies import ReplyWatch
 from ..sentinel_group import SentinelGroup
 from ..snapshot_load import SnapshotLoad
+from ..time_limits import Failure
 from ..workload import Workload
 
 
@@ -29,6 +32,9 @@ class Step:
     lossless: bool
     consistency: ConsistencySuite | None
     snapshots: SnapshotLoad
+    replies: ReplyWatch
+    max_promise: Promise = Promise.ACKNOWLEDGED
+    points_until_crash: int = 0
 
     @property
     def cluster(self) -> Cluster:
@@ -55,12 +61,39 @@ class Step:
         time.sleep(self.rng.uniform(shortest, longest))
 
     def replace_primary(self, shard: Shard) -> None:
-        """Waits for the successor of a failed primary."""
+        """Waits for the successor of a primary that was killed, paused or partitioned."""
+        failure = Failure.SILENCE if shard.primary.started else Failure.CRASH
+        self.await_successor(shard, Failure.DEPOSED if self.deployment.promote_by_hand(shard, self.rng) else failure)
+
+    def await_successor(self, shard: Shard, failure: Failure) -> None:
         old = shard.primary
-        self.deployment.on_primary_failure(shard, self.rng)
-        self.deployment.await_replacement(shard)
+        shard.primary = self.deployment.await_writes(shard, failure, old)
         if self.consistency and old.started:
             self.consistency.read_from_deposed(shard, old)
+        self.replies.check_deposed(old)
+
+    def schedule_crash(self, points: int) -> None:
+        """Selects one of the next calls of crash_point()."""
+        if not self.deployment.options.voters:
+            self.deployment.persist()  # replicas copy whatever their primary restarts with
+        self.points_until_crash = self.rng.randint(1, points)
+
+    def crash_point(self, shard: Shard, joining: Node | None = None) -> None:
+        """If a crash is scheduled for this point, kills a member of the shard and starts it again.
+
+        `joining` may lack data. The crash of another member is then a second fault, which not every configuration survives.
+        """
+        self.points_until_crash -= 1
+        if self.points_until_crash != 0:
+            return
+        options = self.deployment.options
+        elects_empty_replica = options.cluster and options.timing["cluster-replica-validity-factor"] == 0
+        survives_second_fault = options.has_aof if options.voters else options.persistent and not elects_empty_replica
+        victim = joining if joining and not survives_second_fault else self.rng.choice([shard.primary, *shard.members])
+        self.linger(0, self.rng.choice([0.005, 0.3]))
+        self.note(f"kill and start {victim}")
+        victim.kill()
+        victim.start()
 
     def switch_over(self, shard: Shard, target: Node | None = None) -> None:
         if self.deployment.options.sentinels and not self.deployment.keel:
@@ -74,6 +107,7 @@ class Step:
             if node is shard.primary:
                 self.switch_over(shard)
             restart(node)
+            self.crash_point(shard, node)
             self.deployment.settle()
 
 

@@ -5,10 +5,10 @@ import contextlib
 from .. import config
 from ..cluster import slot_of
 from ..deployment import Shard
-from ..violation import CommandFailed
+from ..violation import Check, CommandFailed, require
 from ..workload import TAGS
 from .cluster import in_cluster
-from .faults import outage, slow_link
+from .faults import congest, outage, slow_link
 from .registry import Step, action
 
 
@@ -111,10 +111,50 @@ def add_and_remove_shard(step: Step) -> None:
     cluster.add_shard(new, f"{{{tag}}}:probe")
     step.workload.tags = [tag]
     Migration(step, tag, old, new).run()
+    step.crash_point(new)
+    cluster.settle()
     step.workload.await_progress(20)
     cluster.shards.remove(new)
     Migration(step, tag, new, old).run()
+    step.crash_point(old)
+    cluster.settle()
     for node in new.replicas + [new.primary]:
         step.note(f"remove {node}")
         cluster.remove(node, new)
+        cluster.discard(node)
+
+
+def _overtake_offset(step: Step, shard: Shard, other: Shard) -> None:
+    own, others = (int(one.primary.info("replication")["master_repl_offset"]) for one in (shard, other))
+    congest(step, shard, max(0, others - own) // 1000 + 500)
+
+
+@action(lossless=False, when=in_cluster, keel_only=True, weight=2)
+def drain_shard_and_kill_target(step: Step) -> None:
+    """Drain a shard, whose nodes then replicate from the target. Kill the target before they have synced."""
+    cluster, tag = step.cluster, step.rng.choice(TAGS)
+    target, drained = cluster.shard_of(tag), cluster.new_shard()
+    size = len(target.members)
+    cluster.add_shard(drained, f"{{{tag}}}:probe")
+    Migration(step, tag, target, drained).run()
+    _overtake_offset(step, drained, target)  # so that an election by offset alone selects an empty node
+    cluster.shards.remove(drained)
+    Migration(step, tag, drained, target).run()
+    require(Check.REPLICAS, lambda: None if cluster.await_replication() else "a replica lacks the moved keys")
+    for setting, value in ("repl-diskless-sync-delay", 60), ("rdb-key-save-delay", 100_000):  # both end with the process
+        target.primary.call("CONFIG", "SET", setting, value)
+    step.note(f"{drained.primary} replicates from {target.primary}")
+    cluster.replicate(drained.primary, target)
+    for node in drained.replicas:
+        require(Check.COMMAND, lambda: None if target.primary.is_at(node.info("replication").get("master_host", ""))
+                else f"{node} does not replicate from {target.primary}")
+        target.members.append(node)
+    step.linger(0.5, 1.5)
+    with outage(step, "kill", target.primary):
+        step.replace_primary(target)
+    cluster.settle()
+    while len(target.members) > size:
+        node = target.replicas[-1]
+        step.note(f"remove {node}")
+        cluster.remove(node, target)
         cluster.discard(node)

@@ -3,6 +3,7 @@
 from ..deployment import Shard
 from ..node import Node
 from ..snapshot_load import count_snapshots
+from ..time_limits import Failure
 from ..violation import Check, require
 from .faults import FAULTS, outage
 from .maintenance import restart_empty
@@ -34,6 +35,7 @@ def replica_fails_in_resync(step: Step) -> None:
     step.snapshots.count_fault(shard.primary)
     with outage(step, step.rng.choice(FAULTS), replica):
         step.linger(0.2, 2)
+        step.deployment.await_writes(shard, Failure.NONE, replica)
 
 
 # In the other topologies, the rest of the shard has no majority or no data.

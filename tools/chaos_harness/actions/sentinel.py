@@ -3,6 +3,7 @@
 from .. import config
 from ..deployment import Shard
 from ..options import Options
+from ..time_limits import Failure, detection_seconds
 from ..violation import Check, Violation, require
 from .faults import FAULTS, outage
 from .registry import Step, action
@@ -25,6 +26,7 @@ def rewrite_sentinel_conf(step: Step) -> None:
         sentinel.stop()
         group.configure_sentinel(sentinel, group.shards[0].primary)
         sentinel.start()
+        step.crash_point(group.shards[0])
         group.settle()
 
 
@@ -33,6 +35,7 @@ def reset_sentinels(step: Step) -> None:
     """Send SENTINEL RESET to each Sentinel."""
     for sentinel in step.deployment.sentinels:
         sentinel.call("SENTINEL", "RESET", config.GROUP)
+        step.crash_point(step.deployment.shards[0])
         step.deployment.settle()
 
 
@@ -53,7 +56,7 @@ def pre_stop_hook(step: Step) -> None:
     old.call("CLIENT", "PAUSE", 600_000, "WRITE")
     step.linger(3, 3.5)
     group.request_failover(shard, shard.replicas[0])
-    group.await_replacement(shard)
+    shard.primary = group.await_writes(shard, Failure.SILENCE, old)
     old.kill()
     old.start()
 
@@ -77,6 +80,7 @@ def repoint_replica(step: Step) -> None:
     target = step.rng.choice([("NO", "ONE"), (sibling.endpoint, str(config.PORT))])
     step.note(f"REPLICAOF {' '.join(target)} on {node}")
     node.call("REPLICAOF", *target)
+    step.crash_point(step.deployment.shards[0], node)
 
 
 @action(lossless=False, when=without_voters)
@@ -113,7 +117,8 @@ def empty_replica_returns_first(step: Step) -> None:
         node.stop()
     first.volume.erase()
     step.deployment.join(first, shard)
-    step.linger(6, 8)
+    timeout = detection_seconds(step.deployment.options)
+    step.linger(timeout + 4, timeout + 6)
     for node in [shard.primary] + shard.replicas:
         if node is not first:
             node.start()

@@ -23,7 +23,7 @@ class ServerError(Exception):
     @property
     def expected(self) -> bool:
         """Whether a fault, a failover or a migration explains it."""
-        return self.code in REFUSALS | UNKNOWN_OUTCOMES
+        return self.code in REFUSALS | UNKNOWN_OUTCOMES or str(self).startswith("ERR max number of clients")
 
 
 @functools.cache
@@ -34,7 +34,7 @@ def _tls_context() -> ssl.SSLContext:
     return context
 
 
-def _encode(command: Command) -> str:
+def encode(command: Command) -> str:
     return f"*{len(command)}\r\n" + "".join(f"${len(text)}\r\n{text}\r\n" for text in map(str, command))
 
 
@@ -64,7 +64,7 @@ class Connection:
 
     def pipeline(self, commands: list[Command]) -> Any:
         """Returns the last reply. If that is an error, or an array with one, raises the error."""
-        self._socket.sendall("".join(map(_encode, commands)).encode())
+        self._socket.sendall("".join(map(encode, commands)).encode())
         replies = [self._read_reply() for _ in commands]
         last = replies[-1]
         errors = [reply for reply in (last if isinstance(last, list) else [last]) if isinstance(reply, ServerError)]
