@@ -85,7 +85,7 @@ class DemoServers {
             return Error{fmt::format("cannot create {}: {}", directory.string(), error.message())};
         std::vector<std::string> command{program, "--port", std::to_string(port), "--dir", directory, "--save", ""};
         for (const Bytes word : client::split("--bind 127.0.0.1 --cluster-enabled yes --cluster-node-timeout 5000 "
-                                              "--cluster-slot-stats-enabled yes --repl-diskless-sync-delay 0",
+                                              "--cluster-slot-stats-enabled yes",
                                               " "))
             command.emplace_back(word);
         const pid_t parent = ::getpid();
