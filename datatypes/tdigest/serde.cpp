@@ -4,7 +4,8 @@
 //
 //     d compression, min, max | u capacity, n, 0, compressions | d weight, 0 | n d means | n d weights
 //
-// The zeros are the count and the weight of unmerged observations: Redis compresses before it saves.
+// The zeros are the count and the weight of unmerged observations, whose values the format omits. Redis compresses
+// before it saves, but leaves a single observation unmerged. Its value is then known only from min and max.
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -71,36 +72,56 @@ Result<std::unique_ptr<TDigest>> TDigest::load(ModuleLoader& in) {
     KEEL_TRY(const std::uint64_t unmerged_count, in.number());
     KEEL_TRY(const std::uint64_t compressions, in.number());
     KEEL_TRY(const std::uint64_t weight, load_whole_double(in));
-    KEEL_TRY(const double unmerged_weight, in.real());
+    KEEL_TRY(const std::uint64_t unmerged_weight, load_whole_double(in));
     if (compression == 0 || count > std::min(capacity, capacity_for(compression))) return kCorrupt;
-    if (unmerged_count != 0 || unmerged_weight != 0) return kCorrupt;
+    if ((unmerged_count == 0) != (unmerged_weight == 0)) return kCorrupt;
+    const std::uint64_t total = weight + unmerged_weight;
+    if (total > kMaxWeight) return kTooLarge;
 
     auto digest = std::make_unique<TDigest>(compression);
-    if (count > 0) {
-        if (!std::isfinite(min) || !std::isfinite(max) || min > max) return kCorrupt;
-        digest->min_ = min;
-        digest->max_ = max;
+    if (count > 0 || total > 0) {
+        if (total == 0 || std::isnan(min) || std::isnan(max) || min > max) return kCorrupt;
+        constexpr double kLargest = std::numeric_limits<double>::max();
+        digest->min_ = std::clamp(min, -kLargest, kLargest);
+        digest->max_ = std::clamp(max, -kLargest, kLargest);
         KEEL_TRY(digest->load_centroids(in, count));
     }
-    if (digest->weight_ != weight) return kCorrupt;
+    // A server that has loaded a single observation may keep counting it without having a centroid for it.
+    if (digest->weight_ != weight && digest->weight_ + 1 != weight) return kCorrupt;
+    digest->restore_omitted(total - digest->weight_);
     if (!digest->is_exact()) digest->compressions_ = compressions;
     return digest;
 }
 
-// Another server's rounding or overflow may leave a mean out of order or out of range. That is repaired, not refused.
+// Another server's rounding or overflow may leave a mean out of order, out of range or NaN. That is repaired.
 Status TDigest::load_centroids(ModuleLoader& in, std::uint64_t count) {
     for (std::uint64_t i = 0; i < count; ++i) {
         KEEL_TRY(const double mean, in.real());
-        if (std::isnan(mean)) return kCorrupt;
-        centroids_.push_back({std::clamp(mean, min_, max_), 0});
+        const double previous = centroids_.empty() ? min_ : centroids_.back().mean;
+        centroids_.push_back({std::isnan(mean) ? previous : std::clamp(mean, min_, max_), 0});
     }
     for (Centroid& centroid : centroids_) {
         KEEL_TRY(centroid.weight, load_whole_double(in));
         weight_ += centroid.weight;
-        if (centroid.weight == 0 || weight_ > kMaxWeight) return kCorrupt;
+        if (weight_ > kMaxWeight) return kCorrupt;
     }
+    std::erase_if(centroids_, [](const Centroid& centroid) { return centroid.weight == 0; });
     sort_centroids();
     return {};
+}
+
+// Adds observations that the file only counts. An extreme without a centroid is one of them. The values of any others
+// are unknown: they join the middle centroid.
+void TDigest::restore_omitted(std::uint64_t weight) {
+    for (const double extreme : {min_, max_}) {
+        const bool is_stored = !empty() && centroids_.front().mean <= extreme && extreme <= centroids_.back().mean;
+        if (weight == 0 || is_stored || count() == capacity()) continue;
+        insert({&extreme, 1});
+        --weight;
+    }
+    if (weight == 0) return;
+    centroids_[count() / 2].weight += weight;
+    weight_ += weight;
 }
 
 }  // namespace keel::tdigest

@@ -75,6 +75,7 @@ class TDigest {
     void sort_centroids();
     void compress();
     Status load_centroids(ModuleLoader& in, std::uint64_t count);
+    void restore_omitted(std::uint64_t weight);
 
     std::vector<Centroid> centroids_;
     std::uint64_t compression_;

@@ -108,12 +108,23 @@ TEST_CASE("t-digest: the loader refuses inconsistent values, and repairs the ord
                   {3, 1},
                   {4, -1},
                   {5, 1},
-                  {7, 9.0},
+                  {7, 7.0},
+                  {7, 10.0},
                   {8, 1.0},
-                  {9, nan},
                   {11, -4.0},
                   {11, 4.5}});
     check_exchanges(keel, {{"TDIGEST.QUANTILE k 0 0.25 0.5 1", "0 2 4 8"}, {"TDIGEST.CDF k 1 7", "0.125 0.875"}});
+}
+
+TEST_CASE("t-digest: the loader restores omitted observations and overflowed means") {
+    const auto check = [](const Parts& parts, const char* by_rank) {
+        DumpRunner keel;
+        REQUIRE(keel.restore("k", module_payload("TDIS-TYPE", parts)) == "+OK\r\n");
+        check_exchanges(keel, {{"TDIGEST.BYRANK k 0 1 2 3", by_rank}});
+    };
+    check({10.0, 5.0, 5.0, 70, 0, 1, 0, 0.0, 3.0}, "5 5 5 inf");
+    check({10.0, 2.0, 5.0, 70, 3, 0, 1, 3.0, 0.0, 0.0, 2.0, 3.0, 0.0, 1.0, 1.0}, "2 3 5 inf");
+    check({10.0, 2.0, 5.0, 70, 3, 0, 1, 3.0, 0.0, 2.0, std::nan(""), 5.0, 1.0, 1.0, 1.0}, "2 2 5 inf");
 }
 
 TEST_CASE("t-digest: reads, saves and reloads do not affect later writes") {
