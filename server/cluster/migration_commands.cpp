@@ -101,7 +101,9 @@ Status MigrationCommands::migrateslots(Context& cx) {
     std::vector<std::pair<SlotSet, Bytes>> exports;
     SlotSet named;
     while (cx.args.more()) {
-        if (!cx.args.accept("SLOTSRANGE")) return errors::kSyntax;
+        // valkey-cli 9.1 sends the keyword with its terminating NUL.
+        if (!cx.args.accept("SLOTSRANGE") && !cx.args.accept({"SLOTSRANGE", sizeof("SLOTSRANGE")}))
+            return errors::kSyntax;
         KEEL_TRY(const SlotSet slots, read_slot_ranges(cx.args));
         if (slots.intersects(named)) return Error{"ERR Slot ranges in migrations overlap"};
         if (!cx.args.accept_with_value("NODE")) return errors::kSyntax;

@@ -4,7 +4,8 @@ import threading
 
 import pytest
 
-from clusters import Router, agreed, cluster, order
+import peers
+from clusters import Router, agreed, at, cli, cluster, fill, id_of, missing, order, view
 from group import syncs
 from keel import keel_only, plain_only, wait_for
 from slot_migrations import SLOT, TAG, begin, contents, jobs, migrate, put_all_types, put_keys, run, stored, wait_state
@@ -71,3 +72,18 @@ def test_redis_replicas_follow_both_sides(start):
     wait_for(lambda: [stored(node) for node in replicas] == [0, 1001])
     assert [syncs(node)[0] for node in (source, target)] == [1, 1]
     assert not any("CRITICAL" in node.log() for node in replicas)
+
+
+@pytest.mark.newest_peers
+def test_valkey_cli_reshards_and_rebalances_atomically(start):
+    program = peers.binary("valkey-9.1").removesuffix("server") + "cli"
+    source, target = nodes = cluster(start, 2)
+    data = fill(nodes, 200)
+    reshard = ["reshard", at(source), "--cluster-from", id_of(source), "--cluster-to", id_of(target), "--cluster-slots", 1000]
+    # The rebalance of valkey-cli 9.1.2 moves one slot more than it reports, also between Valkey nodes.
+    for arguments, slots in [(reshard, ["1000-8191"]), (["rebalance", at(source)], ["0-8191", "0-8192"])]:
+        output = cli(*arguments, "--cluster-yes", "--cluster-use-atomic-slot-migration", program=program)
+        agreed(nodes)
+        assert " ".join(view(source)[id_of(source)].slots) in slots, output
+        assert not missing(nodes, data)
+    wait_for(lambda: [job["state"] for job in jobs(source)] == ["success"] * 2)
