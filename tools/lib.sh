@@ -90,17 +90,17 @@ EXTENDED_NEEDS=(
     "python3-selenium          | has_python selenium                    | python3-selenium"
 )
 
-# Puts prometheus and promtool on the PATH. Debian's packages are only unpacked, because installing them starts a service.
-# Debian 13 has promtool in a package of its own.
+# Puts prometheus, promtool and redis_exporter on the PATH. Debian's packages are only unpacked, because installing them
+# starts a service. Debian 13 has promtool in a package of its own.
 use_prometheus() {
     local directory=$KEEL_ROOT/build/prometheus package
     PATH=$PATH:$directory/usr/bin
-    if has_program prometheus && has_program promtool; then return; fi
+    if has_program prometheus && has_program promtool && has_program prometheus-redis-exporter; then return; fi
     system_is_known || return 0
     if can_install; then apt_update_once; fi
     mkdir -p "$directory"
-    for package in prometheus promtool; do
-        apt_knows $package || continue
+    for package in prometheus promtool prometheus-redis-exporter; do
+        if has_program $package || ! apt_knows $package; then continue; fi
         (cd "$directory" && apt-get download -qq $package 2>/dev/null && dpkg-deb -x ${package}_*.deb . && rm ${package}_*.deb) ||
             note "going on without $package: it cannot be downloaded"
     done

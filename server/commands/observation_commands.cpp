@@ -20,7 +20,7 @@ Status ObservationCommands::info(Context& cx) {
             std::any_of(wanted.begin(), wanted.end(), [](Bytes word) { return equal_nocase(word, "keysizes"); });
         server_.key_sizes.ask(by_name ? KeySizes::Wish::now : KeySizes::Wish::by_the_way);
     }
-    cx.reply().verbatim("txt", info_text(server_, wanted));
+    cx.reply().verbatim("txt", info_text(server_, wanted, session_of(cx).name));
     return {};
 }
 

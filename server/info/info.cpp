@@ -95,8 +95,9 @@ void report_info(const Server& server, MetricSink& out) {
     }
 }
 
-std::string info_text(const Server& server, std::span<const Bytes> wanted) {
-    InfoText out;
+std::string info_text(const Server& server, std::span<const Bytes> wanted, Bytes client_name) {
+    // redis_exporter before 1.81 reports 0 keys for a `db<n>` line with more than four fields.
+    InfoText out{client_name != "redis_exporter"};
     for (const Section& section : kSections) {
         if (!shows(server, wanted, section)) continue;
         out.heading(section.heading);

@@ -22,7 +22,7 @@ class MetricSink;
 struct Server;
 
 // `wanted`: names of sections, in any case; none means "default". O(clients + commands).
-[[nodiscard]] std::string info_text(const Server& server, std::span<const Bytes> wanted = {});
+[[nodiscard]] std::string info_text(const Server& server, std::span<const Bytes> wanted = {}, Bytes client_name = {});
 
 // Reports every section but `keysizes`, which would need a scan of all keys.
 void report_info(const Server& server, MetricSink& out);

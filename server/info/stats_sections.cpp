@@ -168,8 +168,10 @@ void keyspace(const Server& server, MetricSink& out) {
         // Prometheus gets db0 even if it is empty, so that a sum of keys is 0 rather than absent.
         if (db.size() == 0 && (i != 0 || out.wants_lines())) continue;
         const std::string name = fmt::format("db{}", i);
-        out.line(name, "keys={},expires={},avg_ttl={},subexpiry={},keys_with_volatile_items={}", db.size(),
-                 db.deadline_count(), db.mean_ttl_ms(), db.member_deadline_count(), db.member_deadline_count());
+        const std::string alias =
+            out.wants_aliases() ? fmt::format(",keys_with_volatile_items={}", db.member_deadline_count()) : "";
+        out.line(name, "keys={},expires={},avg_ttl={},subexpiry={}{}", db.size(), db.deadline_count(), db.mean_ttl_ms(),
+                 db.member_deadline_count(), alias);
         out.sample("redis_db_keys", {{"db", name}}, db.size());
         out.sample("redis_db_keys_expiring", {{"db", name}}, db.deadline_count());
         out.sample("redis_db_avg_ttl_seconds", {{"db", name}}, db.mean_ttl_ms());

@@ -18,7 +18,9 @@ namespace keel {
 
 class InfoText final : public MetricSink {
   public:
-    InfoText() : MetricSink(true) {}
+    explicit InfoText(bool wants_aliases = true) : MetricSink(true), wants_aliases_(wants_aliases) {}
+
+    [[nodiscard]] bool wants_aliases() const override { return wants_aliases_; }
 
     void heading(Bytes title) {
         if (!text_.empty()) text_ += "\r\n";
@@ -34,6 +36,7 @@ class InfoText final : public MetricSink {
         text_ += "\r\n";
     }
 
+    bool wants_aliases_;
     std::string text_;
 };
 

@@ -60,6 +60,8 @@ class MetricSink {
     // ---- INFO only
 
     [[nodiscard]] bool wants_lines() const { return wants_lines_; }
+    // Whether a line may repeat a number under Valkey's name for it.
+    [[nodiscard]] virtual bool wants_aliases() const { return true; }
     template <typename... Values>
     void line(Bytes name, fmt::format_string<const Values&...> format, const Values&... values) {
         if (wants_lines_) add_line(name, fmt::vformat(format, fmt::make_format_args(values...)));

@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The distribution's redis_exporter, with its default options, reports the keys of a server."""
+import http.client
+import shutil
+import subprocess
+
+import pytest
+
+from keel import free_port, plain_only, wait_for
+
+EXPORTER = shutil.which("prometheus-redis-exporter")
+pytestmark = [plain_only, pytest.mark.skipif(not EXPORTER, reason="needs redis_exporter")]
+
+
+def scrape(port):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    try:
+        connection.request("GET", "/metrics")
+        return set(connection.getresponse().read().decode().splitlines())
+    except ConnectionRefusedError:
+        return None
+    finally:
+        connection.close()
+
+
+def test_the_exporter_counts_keys(server, c):
+    c.pipeline([["SET", i, i] for i in range(53)] + [["EXPIRE", 0, 3600], ["SELECT", 3], ["SET", "key", 1]])
+    port = free_port()
+    with subprocess.Popen([EXPORTER, "-redis.addr=redis://127.0.0.1:%d" % server.port,
+                           "-web.listen-address=127.0.0.1:%d" % port]) as exporter:
+        try:
+            lines = wait_for(lambda: scrape(port))
+        finally:
+            exporter.kill()
+    expected = {"redis_up 1", 'redis_db_keys{db="db0"} 53', 'redis_db_keys_expiring{db="db0"} 1', 'redis_db_keys{db="db3"} 1'}
+    assert not expected - lines
