@@ -12,6 +12,7 @@
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "protocol/resp/errors.h"
+#include "server/acl/replication_access.h"
 #include "server/metrics/stats.h"
 #include "server/session/call.h"
 #include "server/session/client_info.h"
@@ -185,11 +186,12 @@ std::uint64_t& counter(Stats& stats, Denied what) {
     }
 }
 
-Error told(const Session& session, const Call& call, Denied what) {
+Error told(const Session& session, const Call& call, const Refusal& refusal) {
+    const Denied what = refusal.what;
     if (what == Denied::key) return errors::kNoPermKey;
     if (what == Denied::channel) return errors::kNoPermChannel;
     if (what == Denied::database) return errors::kNoPermDatabase;
-    return errors::no_permission(session.user_name(), call.command->name());
+    return errors::no_permission(session.user_name(), missing_permission(*call.command, refusal));
 }
 
 Error refused_in_exec(Denied what) {
@@ -221,11 +223,11 @@ Error refused(const Access& access, Session& session, const Call& call, const Re
     note(access, session,
          {.reason = refusal.what,
           .where = where,
-          .object = std::string{command ? call.command->name() : call.words[refusal.word]},
+          .object = std::string{command ? missing_permission(*call.command, refusal) : call.words[refusal.word]},
           .user = std::string{session.user_name()},
           .client = {}});
     if (where == Where::exec) return refused_in_exec(refusal.what);
-    Error error = told(session, call, refusal.what);
+    Error error = told(session, call, refusal);
     if (where != Where::lua) return error;
     return Error{fmt::format("NOPERM ACL failure in script: {}", error.text().substr(kNoPerm.size()))};
 }
@@ -263,7 +265,8 @@ Error refused_login(const Access& access, const Session& session, Bytes command,
 
 std::string reason_text(const User& user, const Request& request, const Refusal& refusal) {
     if (refusal.what == Denied::command) {
-        return fmt::format("User {} has no permissions to run the '{}' command", user.name(), request.command.name());
+        return fmt::format("User {} has no permissions to run the '{}' command", user.name(),
+                           missing_permission(request.command, refusal));
     }
     if (refusal.what == Denied::database) {
         return fmt::format("User {} has no permissions to access database {}", user.name(),

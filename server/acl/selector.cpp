@@ -206,6 +206,10 @@ void Selector::remember(Bytes name, bool allow) {
 
 // ---- Checks ----
 
+bool Selector::grants_by_name(Bytes name) const {
+    return std::ranges::any_of(rules_, [name](Bytes rule) { return rule.starts_with('+') && rule.substr(1) == name; });
+}
+
 bool Selector::allows_single_key(const Command& command, std::span<const Bytes> words) const {
     const Commands::SingleKey key = commands_->single_key(command);
     if (!all_databases_ || key.word == 0 || key.word >= words.size() || !bits_.test(command.id())) return false;

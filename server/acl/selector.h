@@ -111,6 +111,8 @@ class Selector {
     [[nodiscard]] bool allows_all() const { return all_commands_ && all_keys_ && all_channels_ && all_databases_; }
     // By Command::id(). Without those that are allowed only with a certain first argument.
     [[nodiscard]] const Bits& allowed_commands() const { return bits_; }
+    // Whether the rule +`name` is present. `name` is in lower case.
+    [[nodiscard]] bool grants_by_name(Bytes name) const;
     [[nodiscard]] bool all_databases() const { return all_databases_; }
     // Every key that there may be can be read.
     [[nodiscard]] bool reads_all_keys() const;

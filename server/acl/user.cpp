@@ -83,6 +83,9 @@ void User::note_rights() {
     free_ = commands_->for_strangers();
     free_ &= commands_->without_names();
     for (const Selector& selector : selectors_) selector.add_free(free_);
+    for (const Bytes name : {"replconf", "psync"}) {  // their arguments matter: see replication_access.h
+        if (const Command* const command = commands_->find(name)) free_.set(command->id(), false);
+    }
     quick_ = {.commands = Bits{commands_->count()}};
     for (const Selector& selector : selectors_) {
         if (auto right = selector.quick_right()) {

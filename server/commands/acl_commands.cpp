@@ -9,6 +9,7 @@
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
 #include "server/acl/access.h"
+#include "server/acl/replication_access.h"
 #include "server/request/consistency_prefix.h"
 #include "server/server.h"
 
@@ -68,7 +69,7 @@ Status AclCommands::dry_run(Context& cx) {
 
     KeyList keys;
     acl::Request request{*call.command, call.words, keys, session_of(cx).db_index};
-    const acl::Refusal refusal = user->check(request);
+    const acl::Refusal refusal = acl::check_request(server_.access, *user, request);
     const bool told = acl::told_by_command(*call.command, refusal);
     if (refusal.what == acl::Denied::malformed && !told) return errors::kInvalidArguments;
     if (told || refusal.what == acl::Denied::no)

@@ -11,6 +11,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/tier.h"
 #include "server/acl/access.h"
+#include "server/acl/replication_access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/request/audit_hooks.h"
 #include "server/script/scripting.h"
@@ -166,7 +167,7 @@ Status Admission::look_up_rights(Session& session, const Call& call, acl::Where 
         const bool selects = session.in_transaction() && session.transaction->selected >= 0;
         acl::Request request{*call.command, call.words, permit_keys_,
                              selects ? session.transaction->selected : session.db_index};
-        refusal = session.rights->check(request);
+        refusal = acl::check_request(server_.access, *session.rights, request);
         if (refusal.what == acl::Denied::no) [[likely]]
             return {};
         if (acl::told_by_command(*call.command, refusal)) return {};
