@@ -278,7 +278,10 @@ void ReplicaLink::on_line(Bytes line) {
 }
 
 void ReplicaLink::on_ping(Bytes line) {
-    const bool alive = line[0] == '+' || line.starts_with("-NOAUTH") || line.starts_with("-NOPERM") ||
+    // A primary at `maxclients` admits a voter once it has introduced itself.
+    const bool uses_reserve = line.starts_with("-ERR max number of clients") && !owner_.abilities().empty();
+    if (uses_reserve) log_notice("The primary has reached `maxclients`: requesting a connection reserved for voters");
+    const bool alive = line[0] == '+' || uses_reserve || line.starts_with("-NOAUTH") || line.starts_with("-NOPERM") ||
                        line.starts_with("-ERR operation not permitted") || line.starts_with("-MISCONF");
     // A primary that restarted at a new address answers LOADING until it has reached its voters, which it may know
     // only by old addresses. So a voter introduces itself before it disconnects.

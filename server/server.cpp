@@ -184,7 +184,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       users(registry, settings.acl),
       access{users, facts.users, access_log, clients, settings, stats, clock},
       audit(settings.acl, users, clients, clock),
-      acceptor(clients, tls, users, settings, stats),
+      reserved_connections(clients, stats, clock),
+      acceptor(clients, reserved_connections, tls, users, settings, stats),
       source(keyspace, settings, clock),
       replay_deps{.settings = settings,
                   .clock = clock,
@@ -322,6 +323,11 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         if (stores) stores->on_disconnect(session);
         audit.record_disconnect(session);
         replicator.forget(session);
+        reserved_connections.on_close(session);
+    });
+    reserved_connections.set_voter_host_check([this](Bytes host) {
+        return std::ranges::any_of(replicator.node().voters().record().voters.all,
+                                   [host](const repl::Voter& voter) { return voter.address.host == host; });
     });
     after_command.set_events(&key_events);
     after_command.set_keyspace(&keyspace);

@@ -165,6 +165,7 @@ struct Server {
     acl::AccessLog access_log;
     const acl::Access access;
     AuditLog audit;
+    ReservedConnections reserved_connections;
     ClientAcceptor acceptor;
     std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes
     ConfiguredSource source;

@@ -178,7 +178,7 @@ void follow_cluster(Server& server) {
 void follow_clients(Server& server) {
     server.config.on_change({"maxclients"}, [&server]() -> Status {
         const std::uint32_t wanted = server.settings.clients.max_clients;
-        const std::uint32_t possible = raise_file_limit(wanted);
+        const std::uint32_t possible = reserve_client_files(server.settings);
         if (possible >= wanted) return {};
         return Error{fmt::format(
             "The operating system is not able to handle the specified number of clients, try with {}", possible)};

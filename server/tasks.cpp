@@ -165,6 +165,7 @@ void schedule_periodic_tasks(Server& server) {
         server.call_recorder.update_thresholds();
     });
     scheduler.add_periodic([&server] {
+        server.reserved_connections.cron();
         server.clients.cron(server.keyspace.now());
         server.clients.evict_clients();
     });

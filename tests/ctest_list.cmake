@@ -226,7 +226,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
-             test_replication_client_kill
+             test_replication_client_kill test_reserved_connections
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port
              test_tier_faults test_tier_loading test_tier_persistence)

@@ -46,9 +46,7 @@ ReplicationAccess required_replication_access(const Command& command, std::span<
 ReplicationAccess granted_replication_access(const Access& access, const User& user) {
     const auto may_run = [&](Bytes name) {
         const Command* const command = access.users.commands().find(name);
-        return command != nullptr && std::ranges::any_of(user.selectors(), [command](const Selector& selector) {
-                   return selector.allowed_commands().test(command->id());
-               });
+        return command != nullptr && user.may_run(*command);
     };
     const std::string& own_name = access.settings.replication.primary_user;
     const auto own_user = access.users.find(own_name.empty() ? Bytes{"default"} : Bytes{own_name});

@@ -78,6 +78,11 @@ class User {
         return std::any_of(selectors_.begin(), selectors_.end(),
                            [&](const Selector& selector) { return selector.allows_single_key(command, words); });
     }
+    // Whether a selector allows the command itself, whatever it says about keys, channels and databases.
+    [[nodiscard]] bool may_run(const Command& command) const {
+        return std::any_of(selectors_.begin(), selectors_.end(),
+                           [&](const Selector& selector) { return selector.allowed_commands().test(command.id()); });
+    }
     [[nodiscard]] Refusal check(Request& request) const;
     [[nodiscard]] bool may_listen(Bytes name, bool is_pattern) const;
     // A single selector allows the request, and reading every key.

@@ -7,6 +7,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/network.h"
+#include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
 #include "server/acl/users.h"
@@ -32,10 +33,13 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
         set_keepalive(socket, settings_.network.tcp_keepalive_s);
     }
     const std::uint32_t max_clients = settings_.clients.max_clients;
-    if (clients_.count() >= max_clients) clients_.close_gone();
-    if (clients_.count() >= max_clients) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
+    const auto is_full = [&] { return clients_.count() >= max_clients + reserved_.count(); };
+    if (is_full()) clients_.close_gone();
+    const bool needs_reserve = is_full();
+    if (needs_reserve && settings_.replication.consistency_voters == 0)
+        return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
     if (settings_.network.protected_mode && users_.default_user()->without_password() && !accepted.loopback) {
-        if (!incoming.tls) {
+        if (!incoming.tls || needs_reserve) {
             ++stats_.connections_received;
             return refuse(incoming, accepted.peer, errors::kProtectedMode.text);
         }
@@ -46,7 +50,8 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
         accepted.tls = tls_.accept();
         if (accepted.tls == nullptr) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
     }
-    const Session& session = clients_.adopt(std::move(accepted));
+    Session& session = clients_.adopt(std::move(accepted));
+    if (needs_reserve) reserved_.add(session, max_clients);
     log_verbose("Accepted {}", session.peer_address);
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "conf/settings_view.h"
+#include "server/clients/reserved_connections.h"
 #include "server/net/listener.h"
 
 namespace keel {
@@ -18,9 +19,9 @@ class Users;
 
 class ClientAcceptor final : public ConnectionSink {
   public:
-    ClientAcceptor(ClientSet& clients, TlsContext& tls, const acl::Users& users, const SettingsView& settings,
-                   Stats& stats)
-        : clients_(clients), tls_(tls), users_(users), settings_(settings), stats_(stats) {}
+    ClientAcceptor(ClientSet& clients, ReservedConnections& reserved, TlsContext& tls, const acl::Users& users,
+                   const SettingsView& settings, Stats& stats)
+        : clients_(clients), reserved_(reserved), tls_(tls), users_(users), settings_(settings), stats_(stats) {}
 
     void on_connection(const Incoming& incoming) override;
     void after_accepting() override;
@@ -29,6 +30,7 @@ class ClientAcceptor final : public ConnectionSink {
     void refuse(const Incoming& incoming, Bytes peer, Bytes error);
 
     ClientSet& clients_;
+    ReservedConnections& reserved_;
     TlsContext& tls_;
     const acl::Users& users_;
     const SettingsView& settings_;

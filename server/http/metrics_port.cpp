@@ -2,10 +2,10 @@
 #include "server/http/metrics_port.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "conf/settings/clients.h"
 #include "conf/settings/network.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "protocol/base/log.h"
 #include "server/http/routes.h"
@@ -74,9 +74,8 @@ SSL_CTX* MetricsPort::wanted_tls() const {
 std::size_t MetricsPort::max_connections() const {
     constexpr std::uint32_t kWanted = 64;
     constexpr std::uint32_t kAlways = 4;  // from the server's reserve
-    const std::uint32_t clients = std::min(max_clients_, std::numeric_limits<std::uint32_t>::max() - kWanted);
-    const std::uint32_t possible = raise_file_limit(clients + kWanted);
-    return std::max(possible - std::min(possible, clients), kAlways);
+    const std::uint64_t for_voters = server_.settings.replication.consistency_voters > 0 ? kVoterConnections : 0;
+    return std::max(reserve_files(max_clients_ + for_voters, kWanted), kAlways);
 }
 
 }  // namespace keel

@@ -25,6 +25,7 @@
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "protocol/base/background.h"
 #include "protocol/base/log.h"
@@ -298,13 +299,29 @@ std::uint32_t raise_file_limit(std::uint32_t clients, int* refusal) {
     return limit.rlim_cur <= kReservedFiles ? 0 : static_cast<std::uint32_t>(limit.rlim_cur - kReservedFiles);
 }
 
+std::uint32_t reserve_files(std::uint64_t clients, std::uint32_t extra, int* refusal) {
+    const auto base = static_cast<std::uint32_t>(std::min<std::uint64_t>(clients, UINT32_MAX - extra));
+    const std::uint32_t possible = raise_file_limit(base + extra, refusal);
+    return possible - std::min(possible, base);
+}
+
+std::uint32_t reserve_client_files(const SettingsView& settings, int* refusal) {
+    const std::uint32_t fitting = raise_file_limit(settings.clients.max_clients, refusal);
+    if (settings.replication.consistency_voters == 0) return fitting;
+    const std::uint32_t total = fitting + reserve_files(fitting, kVoterConnections, refusal);
+    return std::min(fitting, total - std::min(kVoterConnections, total / 2));
+}
+
 Status fit_clients_to_file_limit(Config& config) {
     const std::uint32_t asked = config.settings().clients.max_clients;
-    const std::uint64_t wanted = asked + kReservedFiles;
+    const bool has_voters = config.settings().replication.consistency_voters > 0;
+    const std::uint64_t wanted = asked + kReservedFiles + (has_voters ? kVoterConnections : 0);
     rlimit before{};
     getrlimit(RLIMIT_NOFILE, &before);
     int refusal = EPERM;
-    const std::uint32_t fitting = raise_file_limit(asked, &refusal);
+    const std::uint32_t fitting = reserve_client_files(config.settings(), &refusal);
+    rlimit after{};
+    getrlimit(RLIMIT_NOFILE, &after);
     if (fitting == 0) {
         return Error{fmt::format(
             "Your current 'ulimit -n' of {} is not enough for the server to start. Please increase your open "
@@ -312,8 +329,8 @@ Status fit_clients_to_file_limit(Config& config) {
             before.rlim_cur, kReservedFiles + 1, wanted, asked)};
     }
     if (fitting == asked) {
-        if (before.rlim_cur < wanted) {
-            log_notice("Increased maximum number of open files to {} (it was originally set to {}).", wanted,
+        if (before.rlim_cur < after.rlim_cur) {
+            log_notice("Increased maximum number of open files to {} (it was originally set to {}).", after.rlim_cur,
                        before.rlim_cur);
         }
         return {};
@@ -324,7 +341,7 @@ Status fit_clients_to_file_limit(Config& config) {
     log_warning(
         "Current maximum open files is {}. maxclients has been reduced to {} to compensate for low ulimit. If you need "
         "higher maxclients increase 'ulimit -n'.",
-        fitting + kReservedFiles, fitting);
+        after.rlim_cur, fitting);
     return {};
 }
 

@@ -43,6 +43,12 @@ void announce_ready(const SettingsView& settings);
 // Raises the limit of open files to what so many clients need, where that is allowed. Returns how many clients fit,
 // at most as many as asked for; `refusal` (may be null) becomes the error number if the system would not.
 std::uint32_t raise_file_limit(std::uint32_t clients, int* refusal = nullptr);
+// The same for `extra` descriptors in addition to the clients. Returns how many of those fit.
+std::uint32_t reserve_files(std::uint64_t clients, std::uint32_t extra, int* refusal = nullptr);
+// The connections above maxclients that a voter accepts.
+inline constexpr std::uint32_t kVoterConnections = 128;
+// The same for maxclients. With voters, it leaves descriptors for kVoterConnections.
+std::uint32_t reserve_client_files(const SettingsView& settings, int* refusal = nullptr);
 // The same at the start: lowers maxclients to what fits, with lines in the log. An error if nobody fits.
 Status fit_clients_to_file_limit(Config& config);
 

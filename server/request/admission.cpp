@@ -54,10 +54,29 @@ Verdict Admission::check_while_busy(Session& session, Call& call) {
 }
 
 [[gnu::always_inline]] inline Verdict Admission::gate_authenticated(Session& session, Call& call) {
-    if (session.authenticated) [[likely]]
+    if (session.authenticated && session.reservation == Reservation::none) [[likely]]
         return Verdict::pass;
+    if (session.reservation != Reservation::none) return check_reservation(session, call);
     if (call.command != nullptr && call.command->is(Flag::no_auth)) return Verdict::pass;
     return refuse(errors::kNoAuth);
+}
+
+// A connection above `maxclients` may send only what a voter sends.
+[[gnu::cold, gnu::noinline]] Verdict Admission::check_reservation(Session& session, Call& call) {
+    const Bytes name = call.command != nullptr ? Bytes{call.command->name()} : Bytes{};
+    if (name == "auth") return Verdict::pass;
+    if (session.authenticated && name == "replconf") {
+        constexpr auto kVoter = acl::ReplicationAccess::voter;
+        if (acl::required_replication_access(*call.command, call.words) == kVoter &&
+            acl::granted_replication_access(server_.access, *session.rights) == kVoter &&
+            session.rights->may_run(*call.command))
+            session.reservation = Reservation::voter;
+        return Verdict::pass;
+    }
+    if (session.authenticated && name == "psync" && session.reservation == Reservation::voter) return Verdict::pass;
+    // The replication handshake begins with PING. A voter continues after the error.
+    if (name != "ping") session.close_after_reply = true;
+    return refuse(errors::kTooManyClients);
 }
 
 [[gnu::always_inline]] inline Verdict Admission::gate_known(Session&, Call& call) {
@@ -349,7 +368,8 @@ bool Admission::deletes_from_disk(const Session& session, const Call& call) cons
 [[gnu::noinline]] Verdict Admission::check_consistency(Session& session, Call& call) {
     if (server_.audit.refuses(session, call)) return refuse(kMisconfAudit);
     Result<Ran> admitted = server_.consistency.admit(session, call);
-    if (server_.audit.is_refusing()) session.is_eventual = false;  // so that the next request is checked too
+    if (server_.audit.is_refusing() || session.reservation != Reservation::none)
+        session.is_eventual = false;  // so that the next request is checked too
     if (!admitted) return refuse(std::move(admitted).error());
     return *admitted == Ran::parked ? Verdict::park : Verdict::pass;
 }

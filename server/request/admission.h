@@ -79,6 +79,7 @@ class Admission {
     Verdict gate_consistency(Session& session, Call& call);
     Verdict gate_busy(Session& session, Call& call);
     // The rest of a gate, if its first test does not pass the request.
+    Verdict check_reservation(Session& session, Call& call);
     Verdict check_protected(Session& session, Call& call);
     Verdict check_rights(Session& session, Call& call);
     Verdict check_locked_keys(Session& session, Call& call);

@@ -51,6 +51,9 @@ enum class Parked : std::uint8_t {
 // The request or transaction that ASKING applies to. The current one keeps it for the commands of its scripts.
 enum class Asking : std::uint8_t { no, next_request, current_request };
 
+// Of a connection above `maxclients` (clients/reserved_connections.h).
+enum class Reservation : std::uint8_t { none, pending, voter };
+
 class Session : public Caller {
   public:
     explicit Session(std::uint64_t session_id) : id(session_id), reply(output) {}
@@ -67,6 +70,7 @@ class Session : public Caller {
     [[nodiscard]] bool reads_all_keys(const Command& command, std::span<const Bytes> words) const override;
     [[nodiscard]] bool may_read_key(Bytes key) const override;
     bool authenticated = false;
+    Reservation reservation = Reservation::none;  // next to `authenticated`, so that one comparison tests both
     bool known = false;         // has been authenticated at some time: RESET leaves that as it is
     int fd = -1;
     bool unix_socket = false;
