@@ -40,6 +40,18 @@ call() {
 # has_line TEXT PATTERN
 has_line() { printf '%s\n' "$1" | grep -qxE "$2"; }
 
+sha256() { printf %s "$1" | sha256sum | cut -d' ' -f1; }
+
+# add_replication_user RULES: pods of earlier manifests lack the user. In a rolling update they have lower ordinals.
+add_replication_user() (
+    set -f
+    for ordinal in $(seq 0 $((ORDINAL - 1))); do
+        # shellcheck disable=SC2086  # one argument for each rule
+        call "$(pod_name "$ordinal")" ACL SETUSER keel-replication $1 >/dev/null &
+    done
+    wait
+)
+
 # exec_server DIRECTIVE...: replaces the shell with the server. Standard input keeps the password off the disk.
 exec_server() {
     if [ -z "${REDISCLI_AUTH:-}" ]; then
@@ -47,11 +59,17 @@ exec_server() {
         exit 1
     fi
     escaped_password=$(printf %s "$REDISCLI_AUTH" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g')
+    # Servers send this password to each other. The administrator's cannot be derived from it.
+    replication_password=$(sha256 "keel-replication:$REDISCLI_AUTH")
+    rules="on #$(sha256 "$replication_password") +psync +replconf +ping +replconf|keel-voter ${MIGRATION_RULES:-}"
+    add_replication_user "$rules"
     exec keel-server - <<END
 include $(dirname "$0")/keel.conf
 port $PORT
 requirepass "$escaped_password"
-masterauth "$escaped_password"
+user keel-replication $rules
+masteruser keel-replication
+masterauth $replication_password
 replica-announce-ip $SELF
 $(printf '%s\n' "$@")
 END

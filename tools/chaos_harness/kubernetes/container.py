@@ -14,7 +14,7 @@ from pathlib import Path
 from .. import sandbox
 
 # A part of Debian's essential packages, and redis-tools, which the Dockerfile installs.
-IMAGE_PROGRAMS = "sh cat cut date dirname getent grep head hostname od sed seq sleep sort tail timeout tr redis-cli".split()
+IMAGE_PROGRAMS = "sh cat cut date dirname getent grep head hostname od sed seq sha256sum sleep sort tail timeout tr redis-cli".split()
 IMAGE_PATH = "/image"
 
 
