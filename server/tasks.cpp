@@ -10,6 +10,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/http/metrics_port.h"
 #include "server/process/crash_report.h"
+#include "server/replication/stranded_clients.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/stores/backing_stores.h"
@@ -192,6 +193,8 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] { server.failover.cron(); });
     scheduler.add_periodic([&server] { server.verification.cron(); });
     scheduler.add_periodic([&server] { server.discovery.cron(); });
+    scheduler.add_periodic([stranded = StrandedClients{server.replication_deps,
+                                                       server.clients.held_replies()}]() mutable { stranded.cron(); });
     scheduler.add_periodic([&server] { server.shutdown.cron(); });
     scheduler.add_periodic([&server] { server.migrations.cron(); });
 }

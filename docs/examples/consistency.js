@@ -7,7 +7,7 @@
 const Redis = require("ioredis");
 const { setTimeout: sleep } = require("node:timers/promises");
 
-const TRANSIENT_CODES = /^(UNCERTAIN|NOREPLICAS|READONLY|TRYAGAIN|LOADING|CLUSTERDOWN) /;
+const TRANSIENT_CODES = /^(UNCERTAIN|UNBLOCKED|MISCONF|NOREPLICAS|READONLY|TRYAGAIN|LOADING|CLUSTERDOWN) /;
 
 // Repeats an idempotent request until it has a definite result. If this throws, the outcome is unknown.
 async function retry(request, seconds = 30) {

@@ -14,7 +14,7 @@ from redis.retry import Retry  # type: ignore[import]
 
 TRANSIENT_TYPES = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ReadOnlyError,
                    exceptions.TryAgainError, exceptions.ClusterError, exceptions.RedisClusterException)
-TRANSIENT_CODES = ("UNCERTAIN", "NOREPLICAS", "TRYAGAIN")
+TRANSIENT_CODES = ("UNCERTAIN", "UNBLOCKED", "MISCONF", "NOREPLICAS", "TRYAGAIN")
 
 
 def retry(request: Callable[[], Any], seconds: float = 30) -> Any:

@@ -91,11 +91,16 @@ bool Waiters::unblock(std::uint64_t session_id, bool with_error) {
 }
 
 void Waiters::on_role_change() {
-    for (std::size_t reason = 0; reason < kReasonCount; ++reason) {
-        visit(static_cast<WaitReason>(reason), [this](const Wait& wait) {
-            if (wait.options.ends_on_role_change) cancel(wait.session.id, kRoleChanged);
-        });
-    }
+    visit_all([this](const Wait& wait) {
+        const ErrorText* const error = wait.options.role_change_error;
+        if (wait.options.ends_on_role_change) cancel(wait.session.id, error != nullptr ? *error : kRoleChanged);
+    });
+}
+
+void Waiters::on_no_majority() {
+    visit_all([this](const Wait& wait) {
+        if (const ErrorText* const error = wait.options.no_majority_error) cancel(wait.session.id, *error);
+    });
 }
 
 void Waiters::on_disconnect(Session& session) {
@@ -119,6 +124,10 @@ void Waiters::visit(WaitReason reason, absl::FunctionRef<void(const Wait&)> visi
         visitor(*wait);
         at = queue.upper_bound(wait->ticket);
     }
+}
+
+void Waiters::visit_all(absl::FunctionRef<void(const Wait&)> visitor) {
+    for (std::size_t reason = 0; reason < kReasonCount; ++reason) visit(static_cast<WaitReason>(reason), visitor);
 }
 
 // The caller holds a WaitPtr, so `wait` stays valid.

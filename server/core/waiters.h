@@ -52,11 +52,16 @@ enum class WaitReason : std::uint8_t {
     shutdown,          // SHUTDOWN, for the replicas
 };
 
+// Ends a wait for earlier writes, where NOREPLICAS would suggest that they were refused.
+inline constexpr ErrorText kUnblockedWithoutMajority{"UNBLOCKED No majority of the voters responds"};
+
 struct WaitOptions {
     WaitReason reason;
     std::int64_t timeout_ms = 0;   // 0: none
     std::size_t memory_bytes = 0;  // held by the feature; counts for maxmemory-clients
     bool ends_on_role_change = true;
+    const ErrorText* role_change_error = nullptr;  // null: UNBLOCKED
+    const ErrorText* no_majority_error = nullptr;  // null: the wait continues on a primary without a majority
     // The reply after a timeout or CLIENT UNBLOCK. If empty, neither applies.
     std::function<void(Reply&)> timeout_reply{};
     // Called by check(): ends or replaces the wait if its condition holds.
@@ -102,6 +107,8 @@ class Waiters {
     bool unblock(std::uint64_t session_id, bool with_error);
     // The server has become a replica, or replicates from another primary.
     void on_role_change();
+    // Repeatedly, while the server is a primary without a majority of its voters.
+    void on_no_majority();
     void on_disconnect(Session& session);
 
     [[nodiscard]] bool any(WaitReason reason) const { return !by_reason_[static_cast<std::size_t>(reason)].empty(); }
@@ -122,6 +129,7 @@ class Waiters {
     [[nodiscard]] WaitPtr find(std::uint64_t session_id) const;
     [[nodiscard]] Queue& queue_of(WaitReason reason) { return by_reason_[static_cast<std::size_t>(reason)]; }
     void visit(WaitReason reason, absl::FunctionRef<void(const Wait&)> visitor);
+    void visit_all(absl::FunctionRef<void(const Wait&)> visitor);
     void check_all(WaitReason reason);
     void remove(const Wait& wait);
     void resume(Session& session, absl::FunctionRef<void(Reply&)> write);

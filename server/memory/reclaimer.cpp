@@ -34,12 +34,13 @@ bool Reclaimer::evict() {
         Session* const session = deps_.clients.find(id);
         if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
     };
-    if (deps_.keyspace.views.is_buffer_full) {  // evicted keys would only move into that buffer
+    // Evicted keys would only move into a full buffer. Without eviction, as after a demotion, no client waits for it.
+    if (deps_.keyspace.views.is_buffer_full || !may_evict()) {
         if (!limit.anyone_waits()) return false;
         limit.wake_all(wake);
         return true;
     }
-    if (!may_evict() || !(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
+    if (!(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
     const std::uint64_t started = CycleClock::ticks();
     is_evicting_ = limit.work();
     finish_eviction(started);

@@ -50,9 +50,12 @@ void Blocking::wait(Context& cx, Wait wait) {
             timeseries::write_available_samples(keyspace_.db(session.db_index), session, words, out);
         };
     }
+    // An EVENTUAL read needs no majority, but without one only its timeout can end it.
+    const bool needs_majority = cx.command->is(Flag::write) || session.holds_reply || wait.timeout_ms == 0;
     waits_.suspend(session, {.reason = WaitReason::keys,
                              .timeout_ms = wait.timeout_ms,
                              .memory_bytes = bytes_of(waiter.words),
+                             .no_majority_error = needs_majority ? &errors::kNoReplicas : nullptr,
                              .timeout_reply = std::move(timeout_reply),
                              .on_cancel = [this, id = session.id](bool) { remove(id); }});
 }
@@ -113,7 +116,7 @@ void Blocking::note_due_looks() {
 
 void Blocking::postpone(Session& session) {
     Waiters::keep_waiting(session);
-    postponed_.push_back(session.id);
+    if (waiters_.contains(session.id)) postponed_.push_back(session.id);  // SlicedReplies retries its own
 }
 
 void Blocking::note_postponed() {

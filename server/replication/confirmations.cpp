@@ -37,8 +37,10 @@ void Confirmations::write_numbers(Reply& out, const Wish& wish) const {
 
 void Confirmations::wait(Context& cx, const Wish& wish, std::int64_t timeout_ms) {
     if (cx.caller->deny_blocking || holds(wish)) return write_numbers(cx.reply(), wish);
+    const bool needs_majority = timeout_ms == 0 && wish.replicas > 0;
     waiters_.suspend(session_of(cx), {.reason = WaitReason::acknowledgements,
                                       .timeout_ms = timeout_ms,
+                                      .no_majority_error = needs_majority ? &kUnblockedWithoutMajority : nullptr,
                                       .timeout_reply = [this, wish](Reply& out) { write_numbers(out, wish); },
                                       .check = [this, wish](Session& session) { check(session, wish); }});
     asks_ = true;

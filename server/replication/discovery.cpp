@@ -42,15 +42,14 @@ void Discovery::cron() {
 }
 
 // A client that connected to a replica on purpose keeps its connection.
-void Discovery::note_refusal(const Session& session, const Error& error) {
+void Discovery::note_refusal(const Session& session, Bytes error) {
     if (deps_.settings.replication.group_name.empty()) return;
     constexpr std::int64_t kDiscoveryLagMs = 1000;  // other voters name this server until they notice the change
     const bool was_primary = session.created_ms <= led_until_ms_ + kDiscoveryLagMs;
-    const bool is_isolated =
-        deps_.replicator.node().voters().lacks_majority() && error.text().starts_with("NOREPLICAS ");
+    const bool is_isolated = deps_.replicator.node().voters().lacks_majority() && error.starts_with("NOREPLICAS ");
+    const bool is_replica_error = error.starts_with("READONLY ") || error.starts_with("MASTERDOWN ");
     const bool is_new = refused_.empty() || refused_.back() != session.id;
-    if (is_new && (is_isolated || (was_primary && error.text().starts_with("READONLY "))))
-        refused_.push_back(session.id);
+    if (is_new && (is_isolated || (was_primary && is_replica_error))) refused_.push_back(session.id);
 }
 
 void Discovery::close_refused() {

@@ -31,8 +31,8 @@ class Discovery {
     // The last one that this server knew.
     [[nodiscard]] const std::optional<repl::Voter>& last_primary() const { return announced_; }
 
-    // The session's request is about to be refused with this error.
-    void note_refusal(const Session& session, const Error& error);
+    // The session's request, or a write of its script, is refused with this error.
+    void note_refusal(const Session& session, Bytes error);
     // Once per event-loop iteration.
     void settle() {
         if (!refused_.empty()) [[unlikely]]

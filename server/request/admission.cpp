@@ -9,6 +9,7 @@
 
 #include "conf/settings/acl.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
 #include "server/acl/access.h"
 #include "server/acl/replication_access.h"
@@ -23,6 +24,12 @@ namespace keel {
 namespace {
 bool needs_primary(const Session& session, Flag flags) {
     return has(flags, Flag::write) || (has(flags, Flag::readonly) && !session.reads_replica);
+}
+
+// A voter that cannot accept writes says so instead of OOM or MISCONF, which would keep its clients from the successor.
+bool is_write_for_other_voter(const Server& server, Flag flags) {
+    return has(flags, Flag::write) && server.settings.replication.consistency_voters > 0 &&
+           server.replicator.restricts() && server.replicator.refusal_of_writes() != nullptr;
 }
 }  // namespace
 
@@ -235,7 +242,7 @@ bool Admission::lacks_memory(const Call& call) const {
 [[gnu::noinline]] Verdict Admission::check_memory(Session& session, Call& call) {
     if (!lacks_memory(call)) return Verdict::pass;
     const Need need = need_of_memory(session, call);
-    if (need == Need::no) return Verdict::pass;
+    if (need == Need::no || is_write_for_other_voter(server_, wanted_flags(session, call))) return Verdict::pass;
     const Room room = server_.reclaimer.make_room(&call);
     server_.dispatcher.begin_laps();  // eviction does not count as time of this command
     if (room == Room::enough) return Verdict::pass;
@@ -261,6 +268,7 @@ void Admission::wait_for_room(Session& session) {
     const Error* const log_fails = server_.append_log.refusal();
     const bool writes = has(wanted_flags(session, call), Flag::write);
     if (!writes && call.command->spec().name != "ping") return Verdict::pass;
+    if (is_write_for_other_voter(server_, wanted_flags(session, call))) return Verdict::pass;
     if (log_fails == nullptr && deletes_from_disk(session, call)) return Verdict::pass;
     return refuse(snapshot_fails ? Error{errors::kMisconfSnapshot} : Error{*log_fails});
 }

@@ -404,7 +404,10 @@ void Dispatcher::answer_late(Session& session, absl::FunctionRef<void(Reply&)> w
     write(session.reply);
     server_.audit.record_late_result(session, error_replied_since(session, errors_before));
     // A timeout says that there was no data. An error says nothing about it.
-    if (session.reply.errors_written() != errors_before) session.holds_reply = false;
+    if (session.reply.errors_written() != errors_before) {
+        session.holds_reply = false;
+        server_.discovery.note_refusal(session, session.reply.last_error());
+    }
     if (session.holds_reply) server_.consistency.hold(session, nullptr);
     // A session's last command is the one that waited; rows are constant, what is counted of them is not.
     count(session, const_cast<Command&>(*session.last_command), std::exchange(session.sliced_ns, 0), errors_before);
@@ -472,7 +475,7 @@ Error Dispatcher::refuse_exec(Session& session, const Error& error) {
 
 Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (!session.is_eventual) server_.consistency.note_refusal(session, call, error);
-    server_.discovery.note_refusal(session, error);
+    server_.discovery.note_refusal(session, error.text());
     server_.audit.record_rejection({.client = session, .db = session.db_index}, call, error.text());
     if (call.command != nullptr && is_exec(*call.command)) {
         // A cluster client has to read where to go.

@@ -15,6 +15,10 @@ Status ScriptHost::admit_write() {
     return {};
 }
 
+void ScriptHost::note_refusal(const Session& client, const Error& error) {
+    server_.discovery.note_refusal(client, error.text());
+}
+
 Status ScriptHost::check_slot(Session& client, const Call& call, int& slot) {
     return server_.cluster->router().check_script(client, call, slot);
 }

@@ -14,6 +14,7 @@ class ScriptHost final : public script::Host {
     explicit ScriptHost(Server& server) : server_(server) {}
 
     Status admit_write() override;
+    void note_refusal(const Session& client, const Error& error) override;
     Status check_slot(Session& client, const Call& call, int& slot) override;
     void serve_while_busy() override;
 

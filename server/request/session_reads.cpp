@@ -14,7 +14,8 @@ namespace keel {
 namespace {
 
 constexpr ErrorText kMalformedToken{"ERR malformed session token. Pass a reply of CONSISTENCY TOKEN unchanged"};
-constexpr ErrorText kForeignToken{"ERR the session token comes from another group of voters or another cluster"};
+constexpr ErrorText kForeignToken{
+    "SESSIONLOST The session token comes from a removed shard, another group of voters or another cluster"};
 constexpr ErrorText kTokensNeedVoters{"ERR session tokens and MAXAGE need `consistency-voters` on the primary"};
 constexpr ErrorText kPrimaryLacksTokens{
     "ERR session tokens and MAXAGE need a primary that supports CONSISTENCY and has a formed group of voters"};
@@ -55,13 +56,13 @@ std::string SessionReads::own_shard() {
 
 Status SessionReads::check_origin(const repl::SessionToken& token) {
     if (token.position_of(own_shard())) return {};
-    if (!server_.cluster) return kForeignToken;
+    if (!server_.cluster) return session_lost(kForeignToken);
     const auto& nodes = server_.cluster->rules().nodes().all();
     const auto is_named = [&token](const auto& entry) { return token.position_of(entry.second->shard).has_value(); };
     if (std::any_of(nodes.begin(), nodes.end(), is_named)) return {};
     // A node that has just joined learns the shard ids with the first heartbeats. Until then a node's id stands in.
     const auto lacks_id = [](const auto& entry) { return entry.second->shard == entry.second->id; };
-    return std::any_of(nodes.begin(), nodes.end(), lacks_id) ? kUnknownShards : kForeignToken;
+    return std::any_of(nodes.begin(), nodes.end(), lacks_id) ? Error{kUnknownShards} : session_lost(kForeignToken);
 }
 
 Result<std::optional<repl::LogEnd>> SessionReads::position_in(Bytes token_text) {
@@ -74,9 +75,9 @@ Result<std::optional<repl::LogEnd>> SessionReads::position_in(Bytes token_text) 
     return std::optional{token.position_of(shard).value_or(repl::LogEnd{})};
 }
 
-Error SessionReads::session_lost() {
+Error SessionReads::session_lost(const ErrorText& why) {
     ++server_.stats.consistency.sessions_lost;
-    return kSessionLost;
+    return why;
 }
 
 Result<std::string> SessionReads::token_for(const Session& session, std::span<const Bytes> others) {
@@ -85,7 +86,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
     // A later position would hide a lost one, so each is checked before it is merged.
     for (const Bytes other : others) {
         KEEL_TRY(const auto position, position_in(other));
-        if (position && reach(*position, repl::kLongAgoUs) == repl::Reach::lost) return session_lost();
+        if (position && reach(*position, repl::kLongAgoUs) == repl::Reach::lost) return session_lost(kSessionLost);
         if (position && position->epoch > node.log_end().epoch) return kLaterEpoch;
         if (!token.add(other)) return kMalformedToken;
     }
@@ -93,7 +94,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
     const std::string shard = own_shard();
     repl::LogEnd end = node.log_end();
     if (shard.empty() || end.epoch == 0) return node.follows() ? kNotSynchronized : kGroupNotFormed;
-    if (server_.replicator.take_lost_write(session)) return session_lost();
+    if (server_.replicator.take_lost_write(session)) return session_lost(kSessionLost);
     if (!node.follows()) end.offset += server_.stream.waiting_bytes();
     token.raise(shard, end);
     return token.text();
@@ -142,7 +143,7 @@ Result<Ran> SessionReads::admit(Session& session, const Call& call, const Consis
     if (may_have_left) fresh_us = arrived_us;
     const repl::LogEnd after = demand.after.value_or(repl::LogEnd{});
     const auto found = reach(after, fresh_us);
-    if (found == repl::Reach::lost) return session_lost();
+    if (found == repl::Reach::lost) return session_lost(kSessionLost);
     if (found == repl::Reach::reached) {
         if (may_have_left) {
             if (served_.positions().size() > repl::SessionToken::kMaxShards) served_ = {};

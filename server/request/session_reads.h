@@ -62,7 +62,7 @@ class SessionReads {
     [[nodiscard]] Status check_origin(const repl::SessionToken& token);
     [[nodiscard]] std::optional<repl::Reach> reach(const repl::LogEnd& after, std::int64_t fresh_us);
     [[nodiscard]] bool has_unserved_position(const repl::SessionToken& token);
-    [[nodiscard]] Error session_lost();
+    [[nodiscard]] Error session_lost(const ErrorText& why);
     [[nodiscard]] Result<Ran> defer(Session& session, const Call& call, const Deferred& wait);
     void readmit_ready();
 

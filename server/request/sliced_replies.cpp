@@ -11,6 +11,10 @@
 
 namespace keel {
 
+namespace {
+constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica during the read"};
+}  // namespace
+
 class SlicedReplies::Job final : public ValuePin {
   public:
     Job(Session& client, ReplyKind kind) : session(client), kind_(kind), reply_(elements, client.reply.protocol()) {
@@ -135,6 +139,7 @@ void SlicedReplies::suspend(Context& cx, Job& job) {
     has_work_ = true;
     server_.waiters.suspend(session, {.reason = WaitReason::sliced_reply,
                                       .ends_on_role_change = session.holds_reply,
+                                      .role_change_error = &kDemotedDuringRead,
                                       .on_cancel = [this, id = session.id](bool) { cancel(id); }});
 }
 
@@ -142,6 +147,7 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
     const auto is_cancelled = [session_id](const auto& job) { return job != nullptr && job->session.id == session_id; };
     for (Lane& lane : lanes_) {
         server_.stats.sliced_commands_cancelled += std::erase_if(lane.queued, is_cancelled);
+        server_.stats.sliced_commands_cancelled += std::erase_if(lane.postponed, is_cancelled);
         if (!is_cancelled(lane.running)) continue;
         ++server_.stats.sliced_commands_cancelled;
         const auto garbage = std::make_shared<OutputBuffer>(std::move(take_running(lane)->elements));
@@ -158,18 +164,27 @@ std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
 
 std::int64_t SlicedReplies::next_work_us() const {
     if (!has_work_) return kNeverUs;
+    if (std::ranges::all_of(lanes_, &Lane::is_free)) return requeue_us_;
     const auto is_waiting = [](const Lane& lane) { return lane.running == nullptr && !lane.is_free(); };
     return std::ranges::any_of(lanes_, is_waiting) ? 0 : pacer_.next_us();
 }
 
+void SlicedReplies::requeue_postponed() {
+    requeue_us_ = kNeverUs;
+    for (Lane& lane : lanes_) {
+        for (std::unique_ptr<Job>& job : std::exchange(lane.postponed, {})) lane.queued.push_back(std::move(job));
+    }
+}
+
 void SlicedReplies::run_slice() {
+    if (requeue_us_ != kNeverUs && server_.clock.steady_us() >= requeue_us_) requeue_postponed();
     for (Lane& lane : lanes_) {
         if (lane.idle_iterations > 0) --lane.idle_iterations;
         if (lane.idle_iterations == 0 && lane.running == nullptr && !lane.queued.empty()) start_next(lane);
     }
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
-    has_work_ = !std::ranges::all_of(lanes_, &Lane::is_free);
+    has_work_ = requeue_us_ != kNeverUs || !std::ranges::all_of(lanes_, &Lane::is_free);
 }
 
 // The server may have become a replica, lost its primary or begun a full resync since the request was admitted.
@@ -182,13 +197,17 @@ Status SlicedReplies::check_role(const Session& session) const {
 }
 
 void SlicedReplies::start_next(Lane& lane) {
-    const std::unique_ptr<Job> job = std::move(lane.queued.front());
+    constexpr std::int64_t kPostponeUs = 10'000;
+    std::unique_ptr<Job> job = std::move(lane.queued.front());
     lane.queued.pop_front();
     if (const Status admitted = check_role(job->session); !admitted)
         return server_.waiters.cancel(job->session.id, admitted.error());
     retried_ = &job->session;
-    static_cast<void>(server_.waiters.retry(job->session.id, job->request));
+    const bool is_postponed = server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;
+    if (!is_postponed) return;
+    lane.postponed.push_back(std::move(job));
+    requeue_us_ = std::min(requeue_us_, server_.clock.steady_us() + kPostponeUs);
 }
 
 void SlicedReplies::continue_running(Lane& lane) {

@@ -14,6 +14,7 @@
 //   2. If a writer has waited for a command, nothing is pinned here until that writer has had its turn. So readers starve
 //      neither a writer of several keys nor the replication stream.
 //   3. A command that was cancelled holds no pin and no scan.
+//   4. Each suspended client has a job here: running, queued or postponed.
 #pragma once
 
 #include <array>
@@ -23,6 +24,7 @@
 
 #include "datatypes/command/slicer.h"
 #include "protocol/base/slice_pacer.h"
+#include "server/core/scheduler.h"
 #include "server/session/session.h"
 
 namespace keel {
@@ -52,8 +54,9 @@ class SlicedReplies final : public Slicer {
     class Job;
     struct Lane {
         std::unique_ptr<Job> running;
-        std::deque<std::unique_ptr<Job>> queued;  // they have not started
-        int idle_iterations = 0;                  // invariant 2
+        std::deque<std::unique_ptr<Job>> queued;     // they have not started
+        std::deque<std::unique_ptr<Job>> postponed;  // their slot was paused, or their key locked, in their turn
+        int idle_iterations = 0;                     // invariant 2
 
         [[nodiscard]] bool is_free() const { return running == nullptr && queued.empty() && idle_iterations == 0; }
     };
@@ -63,6 +66,7 @@ class SlicedReplies final : public Slicer {
     void run_slice();
     [[nodiscard]] Status check_role(const Session& session) const;
     void start_next(Lane& lane);
+    void requeue_postponed();
     void continue_running(Lane& lane);
     static std::unique_ptr<Job> take_running(Lane& lane);
     static void probe_connection(Job& job);
@@ -72,7 +76,8 @@ class SlicedReplies final : public Slicer {
     SlicePacer pacer_;
     std::array<Lane, 2> lanes_;
     std::size_t next_lane_ = 0;
-    const Session* retried_ = nullptr;  // its turn has come
+    std::int64_t requeue_us_ = kNeverUs;  // when the postponed jobs get another turn
+    const Session* retried_ = nullptr;    // its turn has come
     bool has_work_ = false;
 };
 

@@ -268,7 +268,9 @@ Status Runner::check_write(const Call& call) const {
     const bool full = over_memory_ && !wrote_ && !has(flags_, ScriptFlag::allow_oom);
     if (full && command.is(Flag::denyoom)) return errors::kOom;
     if (!command.is(Flag::write) || wrote_ || obeys()) return {};
-    return deps_.host.admit_write();
+    Status admitted = deps_.host.admit_write();
+    if (!admitted) deps_.host.note_refusal(client_of(session_), admitted.error());
+    return admitted;
 }
 
 Status Runner::check(const Call& call) {

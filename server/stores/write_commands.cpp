@@ -65,9 +65,11 @@ Status StoreCommands::sync(Context& cx) {
     const auto check = [&waiters, state, reply](Session& client) {
         if (state->poll()) waiters.reply(client.id, reply);
     };
-    waiters.suspend(
-        session_of(cx),
-        {.reason = WaitReason::store_sync, .timeout_ms = timeout_ms, .timeout_reply = reply, .check = check});
+    waiters.suspend(session_of(cx), {.reason = WaitReason::store_sync,
+                                     .timeout_ms = timeout_ms,
+                                     .no_majority_error = timeout_ms == 0 ? &kUnblockedWithoutMajority : nullptr,
+                                     .timeout_reply = reply,
+                                     .check = check});
     return {};
 }
 

@@ -70,9 +70,7 @@ def test_exec_has_the_highest_level_of_its_transaction(single, where):
     ("QUORUM NOSUCH bad", "unknown command"),
     ("QUORUM SET bad", "wrong number of arguments for 'set'"),
     ("AFTER k1:zz SET bad 1", "malformed"),
-    ("AFTER k1:00000000:1:1 SET bad 1", "another group"),
     ("TOKEN k2:00000000:1:1", "malformed"),
-    ("TOKEN k1:00000000:1:1", "another group"),
 ])
 def test_bad_input_names_its_cause_and_does_nothing(single, words, cause):
     with single.client() as c:

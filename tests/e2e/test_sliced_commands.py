@@ -250,6 +250,6 @@ def test_only_a_confirmed_read_ends_with_a_role_change(start):
         set_delay(c, HOLD_US)
         with reading(primary, c, "SMEMBERS", "set") as eventual, reading(primary, c, "CONSISTENCY", "QUORUM", "SMEMBERS", "set") as quorum:
             assert call(successor, "REPLICAOF", "NO", "ONE") == "OK"
-            assert quorum.read().code == "UNBLOCKED"
+            assert quorum.read().code == "TRYAGAIN"
             set_delay(c, 0)
             assert len(eventual.read()) == LARGE
