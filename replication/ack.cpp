@@ -12,7 +12,8 @@
 namespace keel::repl {
 
 std::string Ack::request() const {
-    const std::string offset_text = std::to_string(offset);
+    const std::string offset_text = std::to_string(offset - queued_bytes);
+    const std::string queued_text = std::to_string(queued_bytes);
     const std::string on_disk_text = std::to_string(on_disk.value_or(0));
     const std::string epoch_text = std::to_string(epoch);
     const std::string archived_text = archived_ms == 0 ? std::string{} : std::to_string(archived_ms);
@@ -27,6 +28,7 @@ std::string Ack::request() const {
     if (wants_heartbeat) add("HEARTBEAT", "1");
     if (archived_ms != 0) add("keel-archived", archived_text);
     if (!echo_requests.empty()) add("ECHO", echo_requests);
+    if (queued_bytes != 0) add("QUEUED", queued_text);
     std::string out;
     append_request(out, std::span<const Bytes>{words.data(), words.size()});
     return out;
@@ -52,7 +54,10 @@ std::optional<Ack> Ack::parse(std::span<const Bytes> arguments) {
             ack.archived_ms = static_cast<std::int64_t>(number);
         else if (equal_nocase(name, "echo"))
             add_echo_requests(ack.echo_requests, arguments[i + 1]);
+        else if (equal_nocase(name, "queued"))
+            ack.queued_bytes = number;
     }
+    ack.offset += ack.queued_bytes;
     return ack;
 }
 

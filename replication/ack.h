@@ -2,8 +2,10 @@
 //
 // A replica's acknowledgement. Redis, Valkey and older releases ignore the pairs that they do not know.
 //
-//     REPLCONF ACK <offset> [FACK <offset>] [EPOCH <epoch>] [LEASE 1] [HEARTBEAT 1] [ECHO <requests>]
+//     REPLCONF ACK <offset> [FACK <offset>] [EPOCH <epoch>] [LEASE 1] [HEARTBEAT 1] [ECHO <requests>] [QUEUED <bytes>]
 //     REPLCONF ACK 0 keel-archived <unix ms>                 from a backup
+//
+// On the wire, <offset> covers only what has been applied. Ack::offset is that plus QUEUED.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +25,7 @@ struct Ack {
     bool wants_heartbeat = false;            // `consistency-election-timeout`
     std::string echo_requests{};             // freshness.h
     std::int64_t archived_ms = 0;            // the newest time that a backup can restore; 0: none
+    std::uint64_t queued_bytes = 0;  // the end of `offset` that is in the backlog and the AOF, but not applied yet
 
     // The whole command.
     [[nodiscard]] std::string request() const;

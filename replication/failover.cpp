@@ -119,7 +119,8 @@ void Failover::wait_for_sync() {
     for (const auto& replica : node_.replicas().all()) {
         const Address address{replica->host, replica->port};
         const bool is_wanted = !request_.to || address == *request_.to;
-        const bool has_caught_up = replica->is_online() && replica->acked > 0 && replica->acked >= offset_;
+        const bool has_caught_up =
+            replica->is_online() && replica->acked > 0 && replica->acked >= offset_ + replica->queued_bytes;
         if (is_wanted && has_caught_up && replica->port != 0 && is_eligible(*replica))
             return hand_over(address, replica->voter);
     }

@@ -691,6 +691,7 @@ void ReplicaLink::acknowledge() {
     const std::optional<Position> position = owner_.position();
     if (!up() || !position) return;
     Ack ack{.offset = position->offset, .on_disk = owner_.on_disk(), .epoch = owner_.ack_epoch().value_or(0)};
+    ack.queued_bytes = reader_.queued_bytes();
     owner_.extend_ack(ack);
     host_.send(ack.request());
 }

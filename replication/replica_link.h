@@ -165,6 +165,8 @@ class ReplicaLink {
     void acknowledge();
     // The same after each fsync, until all that has been applied by now is on disk.
     void acknowledge_when_durable();
+    // A command of the stream has failed.
+    void on_diverged(const Status& why);
     void note_durable();
 
     // ---- What holds
@@ -242,7 +244,6 @@ class ReplicaLink {
     std::size_t keep_stream(Bytes bytes);
     void received_all();
     std::size_t apply(Bytes input, std::size_t most);
-    void on_diverged(const Status& why);
     void back_off();
     void fail(Bytes why);
     void lose_stream(Bytes why);

@@ -102,10 +102,11 @@ struct Replica {
     SnapshotFilter filter = SnapshotFilter::none;
 
     std::uint64_t offset = 0;   // up to here it was given the stream
-    std::uint64_t acked = 0;    // up to here it has applied it
+    std::uint64_t acked = 0;    // up to here it has applied or queued it
     std::uint64_t on_disk = 0;  // ... and has it on its disk
     bool has_aof = false;       // its last acknowledgement had FACK
     std::int64_t acked_us = 0;
+    std::uint64_t queued_bytes = 0;  // the end of `acked` that reads do not see yet
     std::int64_t connected_us = 0;
     std::int64_t lag_us = 0;    // the age of the first byte that its last acknowledgement lacked
     std::string echo_requests;  // freshness.h

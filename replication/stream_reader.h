@@ -7,13 +7,15 @@
 //     `---- data ------´  `ctl´  `--------- data ---------------´  `- incomplete: stays in the input
 //
 // Invariants:
-//   1. What is passed on is exactly the bytes that came, in order, and only after they were applied.
+//   1. What is passed on is exactly the bytes that came, in order, and only after the target has applied or
+//      queued them.
 //   2. A transaction is passed on as a whole. If the link is lost in the middle of one, nothing of it was applied.
 //
 // Not here: receiving (replica_link.h), and what a command does (StreamTarget, implemented by the server).
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -32,6 +34,8 @@ class StreamTarget : public Applier {
     [[nodiscard]] virtual bool must_wait(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
     // After must_wait(): one of the commands behind that one, whose values can be loaded meanwhile. False: no more.
     [[nodiscard]] virtual bool look_ahead(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
+    // How far the data is behind what was passed on, if the target queues commands.
+    [[nodiscard]] virtual std::uint64_t queued_bytes() const { return 0; }
 };
 
 // Whole commands that were applied.
@@ -62,11 +66,13 @@ class StreamReader {
     static constexpr Bytes kFsyncRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nfsync\r\n";
 
     StreamReader(StreamTarget& target, StreamListener& listener) : target_(target), listener_(listener) {}
+    [[nodiscard]] static RequestLimits no_limits();
 
     // The stream begins, or goes on after a lost link, where this database is selected.
     void begin(int db);
     // The database that is selected behind all that was passed on.
     [[nodiscard]] int database() const { return passed_db_; }
+    [[nodiscard]] std::uint64_t queued_bytes() const { return target_.queued_bytes(); }
 
     struct Taken {
         std::size_t bytes = 0;   // of the front of the input
@@ -95,7 +101,6 @@ class StreamReader {
     StreamTarget& target_;
     StreamListener& listener_;
     RequestParser parser_{no_limits()};
-    [[nodiscard]] static RequestLimits no_limits();
     ArgumentList words_;
     std::vector<Request> requests_;  // of the batch, those to be applied
     std::vector<Run> runs_;

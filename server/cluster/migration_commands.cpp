@@ -151,7 +151,8 @@ Status MigrationCommands::getslotmigrations(Context& cx) {
                                   {"keys_total", number(progress.keys_total)},
                                   {"keys_sent", number(progress.keys_sent)},
                                   {"bytes_sent", number(progress.bytes_sent)},
-                                  {"pause_ms", (summary.pause_us + 999) / 1000}});
+                                  {"pause_ms", (summary.pause_us + 999) / 1000},
+                                  {"write_delay_ms", (progress.write_delay_us + 999) / 1000}});
     }
     return {};
 }

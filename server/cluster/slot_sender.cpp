@@ -138,7 +138,14 @@ std::uint64_t SlotSender::memory_bytes() const {
     return bytes + bytes / 4 + kCopies * std::max(largest_bytes_->load(), largest_write_bytes_);
 }
 
+void SlotSender::measure_write_delay() {
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (writer_seen_us_ != 0) progress_.write_delay_us += now_us - writer_seen_us_;
+    writer_seen_us_ = task_ != 0 && deps_.keyspace.views.has_waiting_writer ? now_us : 0;
+}
+
 Status SlotSender::work(OutgoingLink& link) {
+    measure_write_delay();
     if (!status_) return status_;
     if (queue_ != nullptr) {
         KEEL_TRY(send_snapshot(link));

@@ -30,6 +30,7 @@ class SlotSender {
         std::uint64_t keys_sent = 0;
         std::uint64_t bytes_sent = 0;
         std::uint64_t backlog_bytes = 0;
+        std::int64_t write_delay_us = 0;  // in total, while at least one write waited during the snapshot
     };
 
     // No other snapshot is running. The moment is now.
@@ -53,6 +54,7 @@ class SlotSender {
   private:
     class ChunkQueue;
     [[nodiscard]] Status send_snapshot(OutgoingLink& link);
+    void measure_write_delay();
     void send_backlog_chunk(OutgoingLink& link);
 
     const ClusterDependencies& deps_;
@@ -66,8 +68,9 @@ class SlotSender {
     std::deque<std::string> backlog_;  // each chunk begins with SELECT
     std::uint64_t backlog_bytes_ = 0;
     std::uint64_t backlog_capacity_ = 0;
-    std::uint64_t unsent_bytes_ = 0;  // of the link, at the last work()
-    int db_ = -1;                     // that the last chunk has selected
+    std::uint64_t unsent_bytes_ = 0;   // of the link, at the last work()
+    int db_ = -1;                      // that the last chunk has selected
+    std::int64_t writer_seen_us_ = 0;  // the last work(), if a write was waiting then
     bool has_caught_up_ = false;
     Progress progress_;
 };

@@ -10,6 +10,8 @@
 #include "replication/verify/coordinator.h"
 #include "server/info/info.h"
 #include "server/info/sections.h"
+#include "server/replication/primary_connection.h"
+#include "server/replication/stream_applier.h"
 #include "server/server.h"
 
 namespace keel::info {
@@ -120,7 +122,8 @@ void write_link(const Server& server, MetricSink& out) {
               {at_host, at_port});
     out.field("master_sync_in_progress", syncs ? 1 : 0, {at_host, at_port});
     out.field("slave_read_repl_offset", node.history().offset() + link.stored_bytes());
-    out.field("slave_repl_offset", node.history().offset(), {at_host, at_port});
+    out.field("slave_repl_offset", node.history().offset() - server.replicator.applier().queued_bytes(),
+              {at_host, at_port});
     if (syncs) {
         out.field("master_sync_total_bytes", total);
         out.field("master_sync_read_bytes", read);
@@ -142,7 +145,7 @@ void write_link(const Server& server, MetricSink& out) {
 }
 
 void write_link_stats(const Server& server, MetricSink& out) {
-    const LinkStats& stats = server.replicator.link_stats();
+    const LinkStats& stats = server.replicator.primary_connection().stats();
     out.field("replica_full_sync_buffer_size", server.replicator.node().link().stored_bytes());
     out.field("replica_full_sync_buffer_peak", stats.peak_stored_bytes);
     out.field("master_current_sync_attempts", stats.current_attempts);
@@ -262,7 +265,7 @@ void replication(const Server& server, MetricSink& out) {
     out.field("master_replid2", before == nullptr ? std::string(40, '0') : before->id);
     out.field("master_replids", history.ids());
     out.field("master_history_began_empty", node.began_empty() ? 1 : 0);
-    out.field("master_repl_offset", history.offset());
+    out.field("master_repl_offset", history.offset() - server.replicator.applier().queued_bytes());
     out.field("second_repl_offset", before == nullptr ? -1 : static_cast<std::int64_t>(history.first()) + 1);
     out.field("repl_backlog_active", backlog.active() ? 1 : 0);
     out.field("repl_backlog_size", server.settings.replication.backlog_bytes);

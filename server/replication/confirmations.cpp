@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/replication/confirmations.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "datatypes/command/context.h"
@@ -20,7 +21,13 @@ bool Confirmations::is_durable_here(const Wish& wish) const {
 }
 
 std::int64_t Confirmations::replica_count(const Wish& wish) const {
-    return replicator_.node().count_acked(wish.offset, wish.on_disk);
+    // Clients read from a replica after WAIT, so a write that it has only queued does not count.
+    const auto has_applied = [&wish](const repl::Replica* replica) {
+        return replica->is_online() && replica->acked >= wish.offset + replica->queued_bytes;
+    };
+    const repl::Node& node = replicator_.node();
+    return std::min<std::int64_t>(node.count_acked(wish.offset, wish.on_disk),
+                                  std::ranges::count_if(node.replicas().all(), has_applied));
 }
 
 bool Confirmations::holds(const Wish& wish) const {

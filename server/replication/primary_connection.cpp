@@ -153,8 +153,9 @@ bool PrimaryConnection::receive() {
     if (!applier_.is_waiting()) node_.link().take_stored(kShareBytes);
     const bool more_on_second = take_second();
     const bool more_on_main = take_received();
+    const bool more_queued = applier_.work();
     update_stats();
-    return more_on_second || more_on_main || (node_.link().has_stored() && !applier_.is_waiting());
+    return more_queued || more_on_second || more_on_main || (node_.link().has_stored() && !applier_.is_waiting());
 }
 
 void PrimaryConnection::count_received(std::uint64_t bytes) {

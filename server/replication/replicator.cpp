@@ -152,6 +152,7 @@ void Replicator::lead() {
 }
 
 void Replicator::Parts::on_became_primary() {
+    applier.apply_queued();
     owner.role_.is_replica = owner.asks_again_ = deps.keyspace.is_replica = false;
     deps.config.edit(deps.settings.replication).primary_host.clear();  // nobody may have said so
     log_role('M');
@@ -260,6 +261,8 @@ void Replicator::change_id() {
     parts_->deps.append_log.note_new_history();
 }
 
+void Replicator::apply_queued() { parts_->applier.apply_queued(); }
+
 std::optional<repl::Place> Replicator::place() const { return parts_->node.place(parts_->deps.stream.selected()); }
 
 std::string Replicator::divergence_text() const { return parts_->node.divergence_text(); }
@@ -281,6 +284,7 @@ void Replicator::on_ack(Session& session, const repl::Ack& ack) {
     repl::Replica* const replica = parts_->node.replicas().find(session.id);
     if (replica == nullptr) return;
     parts_->node.replicas().on_ack(*replica, ack);
+    replica->queued_bytes = ack.queued_bytes;
     parts_->deps.confirmations.note_news();
 }
 
@@ -340,6 +344,7 @@ Status Replicator::look_at_voters() {
 }
 
 Status Replicator::leave_group() {
+    apply_queued();
     if (node().voters().active()) {
         KEEL_TRY(parts_->voters.reset_identity());
         look_at_settings();
@@ -375,8 +380,6 @@ void Replicator::on_vote_message(Session& session, Bytes question) {
 }
 
 // ---- The link to the primary
-
-void Replicator::send_to_primary(Bytes request) { parts_->primary.send(request); }
 
 bool Replicator::Parts::may_connect() const {
     if (!is_primary_reachable) return true;
@@ -456,9 +459,9 @@ ConsistencyLevel Replicator::max_level() const {
     return ConsistencyLevel::eventual;
 }
 
-const LinkStats& Replicator::link_stats() const { return parts_->primary.stats(); }
+PrimaryConnection& Replicator::primary_connection() const { return parts_->primary; }
 
-PrimaryConnection& Replicator::primary_connection() { return parts_->primary; }
+StreamApplier& Replicator::applier() const { return parts_->applier; }
 
 bool Replicator::child_running() const { return parts_->sender.running(); }
 
@@ -466,7 +469,8 @@ std::size_t Replicator::own_deadlines() const { return parts_->local_expiry.size
 
 std::uint64_t Replicator::memory_bytes() const {
     const repl::Node& node = parts_->node;
-    return node.backlog().memory_bytes() + node.link().stored_bytes() + parts_->sessions.unsent_bytes();
+    return node.backlog().memory_bytes() + node.link().stored_bytes() + parts_->sessions.unsent_bytes() +
+           parts_->applier.queue().memory_bytes();
 }
 
 }  // namespace keel

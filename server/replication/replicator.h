@@ -27,7 +27,6 @@
 #include "replication/position.h"
 #include "replication/watermark.h"
 #include "server/core/role.h"
-#include "server/replication/link_stats.h"
 #include "server/storage/replication_hooks.h"
 
 namespace keel {
@@ -36,6 +35,7 @@ class Effects;
 class PrimaryConnection;
 struct ReplicationDependencies;
 class Session;
+class StreamApplier;
 namespace repl {
 struct Ack;
 class Node;
@@ -53,6 +53,7 @@ class Replicator final : public ReplicationHooks {
     void note_loaded(std::span<const std::pair<std::string, std::string>> facts) override;
     void note_loaded(const aof::StreamPlace& place, int db) override;
     void forget_loaded() override;
+    void apply_queued() override;
     [[nodiscard]] std::optional<repl::Place> place() const override;
     [[nodiscard]] std::string divergence_text() const override;
     [[nodiscard]] int relayed_db() const override;
@@ -113,8 +114,6 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] bool take_lost_write(const Session& session);
     // DEBUG CHANGE-REPL-ID
     void change_id();
-    // A request that has no reply. Only while the link is up.
-    void send_to_primary(Bytes request);
 
     // ---- Sessions of replicas
 
@@ -157,8 +156,8 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] repl::Watermark committed() const;
     // The highest level that a request would be admitted with now.
     [[nodiscard]] ConsistencyLevel max_level() const;
-    [[nodiscard]] const LinkStats& link_stats() const;
-    [[nodiscard]] PrimaryConnection& primary_connection();
+    [[nodiscard]] PrimaryConnection& primary_connection() const;
+    [[nodiscard]] StreamApplier& applier() const;
     [[nodiscard]] const repl::Node& node() const;
     [[nodiscard]] repl::Node& node();
 

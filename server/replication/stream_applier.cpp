@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "conf/settings/snapshot.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "persistence/rdb/format.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
 #include "server/core/executor.h"
@@ -20,15 +22,38 @@
 
 namespace keel {
 
+namespace {
+
+// Invariant 3.
+bool can_be_queued(const Call& call) {
+    if (call.command == nullptr) return false;
+    if (call.command->is(Flag::write)) return call.first_key_at != 0 || call.command->is(Flag::movablekeys);
+    const Bytes name = call.command->name();
+    if (name == "ping") return !call.words.back().starts_with(rdb::kSlotMigrationPrefix);
+    static constexpr Bytes kNames[] = {"select", "multi", "exec", "replconf", "publish", "spublish"};
+    return std::ranges::find(kNames, name) != std::end(kNames);
+}
+
+}  // namespace
+
 StreamApplier::StreamApplier(const ReplicationDependencies& deps) : CommandApplier(deps.replay), deps_(deps) {}
 
 Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Request> batch) {
+    repl::Node& node = deps_.replicator.node();
+    set_from_peer(node.link().above().empty());
+    if (mode_ == Mode::direct) [[likely]]
+        return apply_now(words, batch);
+    const ApplyQueue::Position before{node.history().offset(), node.consistency().freshness().fresh_us()};
+    for (const Request& request : batch) queue_.push(request.raw, words.view(request.first, request.count), before);
+    return {.applied = batch.size(), .status = {}};
+}
+
+Applier::Outcome StreamApplier::apply_now(ArgumentList& words, std::span<const Request> batch) {
     // The AOF and replicas of this server get the stream's own bytes.
     const bool heard = deps_.effects.heard();
     deps_.effects.set_heard(false);
     deps_.role.is_applying = true;
     deps_.keyspace.is_replica = false;
-    set_from_peer(deps_.replicator.node().link().above().empty());
     Outcome outcome = CommandApplier::apply(words, batch);
     deps_.role.is_applying = false;
     deps_.keyspace.is_replica = true;
@@ -45,14 +70,22 @@ Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Reque
 }
 
 bool StreamApplier::may_wait() const {
+    if (mode_ != Mode::direct) return true;
     return (deps_.keyspace.views.databases != 0 || deps_.keyspace.cold_store != nullptr) && allows_waiting_;
 }
 
 bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
-    waits_since_.reset();
-    waits_for_tier_ = false;
     Call call{.words = words};
     resolve(call);
+    if (mode_ == Mode::direct) return needs_unavailable_key(call, db);
+    if (!can_be_queued(call) || is_queue_full()) mode_ = Mode::draining;
+    return mode_ == Mode::draining;
+}
+
+bool StreamApplier::needs_unavailable_key(const Call& call, int db) {
+    waits_since_.reset();
+    waits_for_tier_ = false;
+    const std::span<const Bytes> words = call.words;
     const bool writes = call.command != nullptr && call.command->is(Flag::write) && db >= 0 &&
                         db < deps_.keyspace.count() && call.command->spec().arity.accepts(words.size());
     if (call.command != nullptr && call.command->is(Flag::unqueued))
@@ -65,6 +98,7 @@ bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
     if (!writes || deps_.keyspace.views.databases == 0 || !call.command->find_keys(words, keys)) return false;
     const auto is_ready = [&](const KeyPosition& key) { return deps_.keyspace.db(db).prepare_write(words[key.index]); };
     if (std::ranges::all_of(keys.all(), is_ready)) return false;
+    waiting_db_ = db;
     waits_since_ = deps_.keyspace.views.releases;
     return true;
 }
@@ -77,10 +111,92 @@ bool StreamApplier::look_ahead(std::span<const Bytes> words, int db) {
     return true;
 }
 
-bool StreamApplier::is_waiting() const {
+bool StreamApplier::is_waiting() const { return mode_ == Mode::direct ? awaits_key() : mode_ == Mode::draining; }
+
+bool StreamApplier::awaits_key() const {
     if (!may_wait()) return false;
     if (waits_for_tier_) return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
     return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
+}
+
+void StreamApplier::allow_waiting(bool allowed) {
+    allows_waiting_ = allowed;
+    if (mode_ != Mode::direct && !may_queue()) apply_queued();
+}
+
+// Writes of this replica's own clients would overtake the queue, but follow it in the AOF.
+bool StreamApplier::may_queue() const {
+    const repl::Node& node = deps_.replicator.node();
+    return allows_waiting_ && node.link().up() && node.voters().is_voter() && !node.voters().election().active() &&
+           deps_.settings.replication.read_only;
+}
+
+bool StreamApplier::is_queue_full() const {
+    constexpr std::uint64_t kDefaultLimitBytes = std::uint64_t{64} << 20;
+    const std::uint64_t limit_bytes = deps_.settings.snapshot.buffer_limit_bytes;
+    return queue_.memory_bytes() >= (limit_bytes != 0 ? limit_bytes : kDefaultLimitBytes);
+}
+
+std::uint64_t StreamApplier::queued_bytes() const {
+    const auto visible = queue_.visible();
+    if (!visible) return 0;
+    const std::uint64_t end = deps_.replicator.node().history().offset();
+    return end - std::min(end, visible->offset);
+}
+
+bool StreamApplier::work() {
+    constexpr std::int64_t kSliceUs = 2000;
+    if (mode_ == Mode::direct) [[likely]] {
+        if (!waits_since_ || !awaits_key() || !may_queue()) return false;
+        if (!std::ranges::all_of(open_transaction().kept(), can_be_queued)) return false;
+        waits_since_.reset();
+        queue_.select(waiting_db_);
+        mode_ = Mode::queueing;
+        return true;
+    }
+    const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
+    while (!queue_.empty()) {
+        if (awaits_key() || must_first_wait()) return false;
+        apply_first();
+        if (deps_.clock.steady_us() >= until_us) return true;
+    }
+    mode_ = Mode::direct;
+    deps_.replicator.node().link().acknowledge();  // for WAIT
+    return true;
+}
+
+void StreamApplier::apply_queued() {
+    if (mode_ == Mode::direct) return;
+    while (!queue_.empty()) apply_first();
+    waits_since_.reset();
+    waits_for_tier_ = false;
+    mode_ = Mode::direct;
+}
+
+bool StreamApplier::must_first_wait() {
+    constexpr std::size_t kLookAheadCommands = 128;
+    const ApplyQueue::Parsed first = queue_.parse(0);
+    Call call{.words = first.words};
+    resolve(call);
+    if (!needs_unavailable_key(call, first.db)) return false;
+    for (std::size_t i = 1; i < std::min(queue_.size(), kLookAheadCommands); ++i) {
+        const ApplyQueue::Parsed next = queue_.parse(i);
+        if (!look_ahead(next.words, next.db)) break;
+    }
+    return true;
+}
+
+void StreamApplier::apply_first() {
+    const ApplyQueue::Parsed first = queue_.parse(0);
+    const Outcome outcome = apply_now(first.arguments, {&first.request, 1});
+    if (outcome.status) return queue_.pop();
+    if (repl::Node& node = deps_.replicator.node(); node.follows()) {
+        queue_.clear();
+        return node.link().on_diverged(outcome.status);
+    }
+    log_warning("A command from the former primary failed: {}. Compare the replicas with VERIFY START",
+                outcome.status.error().text());
+    queue_.pop();
 }
 
 Status StreamApplier::run(Call& call) {

@@ -2,10 +2,22 @@
 //
 // Runs the commands of a primary's stream on this server's data. Clients that wait for keys, watch or cache them hear of
 // it as of any other command.
+//
+// The stream waits while a snapshot or a sliced command reads a key that it writes. A voter queues the commands
+// instead. Their bytes reach the backlog and the AOF at once, so it can acknowledge them for QUORUM and STRONG.
+//
+//     direct ─ a write waits ─> queueing ─ the queue is full, or a command cannot be queued ─> draining
+//        ^────────────────────────┴─────────────── the queue is empty ────────────────────────────'
+//
+// Invariants:
+//   1. Commands run in the order of the stream.
+//   2. The queue is empty before the data is saved or replaced, before the link is up again, and on a primary.
+//   3. Queued commands only change keys or publish. Others may save the data or change the cluster state.
 #pragma once
 
 #include <optional>
 
+#include "server/replication/apply_queue.h"
 #include "server/storage/log_applier.h"
 
 namespace keel {
@@ -21,16 +33,35 @@ class StreamApplier final : public CommandApplier {
     [[nodiscard]] bool may_wait() const override;
     [[nodiscard]] bool must_wait(std::span<const Bytes> words, int db) override;
     [[nodiscard]] bool look_ahead(std::span<const Bytes> words, int db) override;
+    [[nodiscard]] std::uint64_t queued_bytes() const override;
 
     // Whether the last command had to wait, and nothing has been released since.
     [[nodiscard]] bool is_waiting() const;
     // While off, nothing waits: what was received has to be applied now.
-    void allow_waiting(bool allowed) { allows_waiting_ = allowed; }
+    void allow_waiting(bool allowed);
+
+    // Once per event-loop iteration: starts to queue, or applies a part of the queue. True: call it again at once.
+    bool work();
+    // Applies the whole queue. That stalls the server until the readers of its keys have finished with them.
+    void apply_queued();
+    [[nodiscard]] ApplyQueue& queue() { return queue_; }
 
   private:
+    enum class Mode : std::uint8_t { direct, queueing, draining };
+
     Status run(Call& call) override;
+    [[nodiscard]] Outcome apply_now(ArgumentList& words, std::span<const Request> batch);
+    [[nodiscard]] bool needs_unavailable_key(const Call& call, int db);
+    [[nodiscard]] bool awaits_key() const;
+    [[nodiscard]] bool may_queue() const;
+    [[nodiscard]] bool is_queue_full() const;
+    [[nodiscard]] bool must_first_wait();
+    void apply_first();
 
     const ReplicationDependencies& deps_;
+    ApplyQueue queue_;
+    Mode mode_ = Mode::direct;
+    int waiting_db_ = 0;  // of the last command that had to wait
     bool allows_waiting_ = true;
     bool waits_for_tier_ = false;
     std::optional<std::uint64_t> waits_since_;  // ReadViewState::releases

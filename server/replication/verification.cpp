@@ -17,7 +17,9 @@
 #include "server/core/loading.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/key_repair.h"
+#include "server/replication/primary_connection.h"
 #include "server/replication/replicator.h"
+#include "server/replication/stream_applier.h"
 #include "server/script/scripting.h"
 #include "server/session/pause.h"
 #include "server/storage/command_stream.h"
@@ -92,7 +94,7 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
     void send_answer(Bytes text) override {
         std::string request;
         append_request(request, {"REPLCONF", "keel-verify", text});
-        deps.replicator.send_to_primary(request);
+        deps.replicator.primary_connection().send(request);
     }
     void resynchronize() override {
         log_warning("VERIFY START REPAIR on the primary has requested a full resynchronization of this replica");
@@ -146,8 +148,10 @@ void Verification::on_answer(std::uint64_t session, Bytes text) {
 }
 
 void Verification::on_query(Bytes text) {
-    parts_->responder.on_query(text);
-    update_has_work();
+    deps_.replicator.applier().queue().run_in_order([this, query = std::string{text}] {
+        parts_->responder.on_query(query);
+        update_has_work();
+    });
 }
 
 bool Verification::work() {

@@ -7,6 +7,7 @@
 #include "conf/settings/replication.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
+#include "server/replication/stream_applier.h"
 #include "server/server.h"
 
 namespace keel {
@@ -96,6 +97,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
     if (shard.empty() || end.epoch == 0) return node.follows() ? kNotSynchronized : kGroupNotFormed;
     if (server_.replicator.take_lost_write(session)) return session_lost(kSessionLost);
     if (!node.follows()) end.offset += server_.stream.waiting_bytes();
+    end.offset -= server_.replicator.applier().queued_bytes();
     token.raise(shard, end);
     return token.text();
 }
@@ -112,8 +114,11 @@ std::optional<repl::Reach> SessionReads::reach(const repl::LogEnd& after, std::i
         const bool is_written = after.offset <= node.log_end().offset + server_.stream.waiting_bytes();
         found = is_written ? repl::Reach::reached : repl::Reach::lost;
     }
+    const auto visible = server_.replicator.applier().queue().visible();
+    if (found == repl::Reach::reached && visible && after.offset > visible->offset) return repl::Reach::behind;
     if (found != repl::Reach::reached || fresh_us == repl::kLongAgoUs) return found;
-    if (consistency.freshness().fresh_us() >= fresh_us) return found;
+    if (consistency.freshness().fresh_us() >= fresh_us)
+        return visible && visible->fresh_us < fresh_us ? std::nullopt : std::optional{found};
     consistency.freshness().request(fresh_us);
     return std::nullopt;
 }

@@ -213,6 +213,7 @@ Status AppendLog::reload_files() {
 
 // All data goes, and what the files hold comes; the log goes on behind it, or stays off.
 void AppendLog::load_anew(bool goes_on) {
+    deps_.replication.apply_queued();
     deps_.keyspace.clear(false);
     deps_.replay.ledger.clear();
     static_cast<void>(deps_.scripting.libraries.flush());

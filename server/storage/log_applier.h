@@ -47,6 +47,8 @@ class CommandApplier : public repl::StreamTarget {
     void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
     void resolve(Call& call) const;
+    // The commands since MULTI.
+    [[nodiscard]] CommandQueue& open_transaction() { return queue_; }
 
     const ReplayDependencies& replay_;
     Session session_;

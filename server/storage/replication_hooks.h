@@ -29,6 +29,8 @@ class ReplicationHooks {
     // The loaded AOF has commands with an unknown position.
     virtual void forget_loaded() = 0;
 
+    // Before the data is saved or reloaded: applies the commands that a replica has queued, which place() includes.
+    virtual void apply_queued() = 0;
     // The position of the data; none if no other server could continue from it.
     [[nodiscard]] virtual std::optional<repl::Place> place() const = 0;
     // Saved instead of place() by a replica whose data has diverged; otherwise empty.

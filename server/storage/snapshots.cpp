@@ -80,6 +80,7 @@ std::string Snapshots::path() const {
 }
 
 rdb::SnapshotContent Snapshots::content(bool log_base) const {
+    deps_.replication.apply_queued();
     rdb::SnapshotContent content{.keyspace = deps_.keyspace, .settings = deps_.settings};
     content.facts = {{"redis-ver", std::string{kRedisVersion}},
                      {"redis-bits", integer_text(8 * sizeof(void*))},
@@ -292,6 +293,7 @@ Status Snapshots::keep_received(const std::string& received) {
 }
 
 Status Snapshots::reload(bool save_first, bool flush, bool merge) {
+    deps_.replication.apply_queued();
     if (save_first) {
         KEEL_TRY(save_now());
     }

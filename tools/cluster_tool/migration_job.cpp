@@ -24,6 +24,7 @@ Result<MigrationJobs> read_migration_jobs(Peer& peer) {
         job.keys_total = field(entry, "keys_total").integer;
         if (const ReplyValue& pause = field(entry, "pause_ms"); pause.kind == ReplyValue::Kind::integer)
             job.pause_ms = pause.integer;
+        job.write_delay_ms = field(entry, "write_delay_ms").integer;
     }
     return jobs;
 }

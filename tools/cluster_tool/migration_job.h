@@ -21,6 +21,7 @@ struct MigrationJob {
     std::int64_t keys_sent = 0;
     std::int64_t keys_total = 0;
     std::int64_t pause_ms = -1;
+    std::int64_t write_delay_ms = 0;
 
     [[nodiscard]] bool is_running() const { return state != "success" && state != "failed" && state != "cancelled"; }
 };

@@ -176,11 +176,12 @@ class Migrator {
     }
 
     void print_batch(const Move& part, const MigrationJob& job) const {
+        std::string waits = job.pause_ms < 0 ? "" : fmt::format("; writes paused for {} ms", job.pause_ms);
+        if (job.write_delay_ms > 0) waits += fmt::format("; some waited {} ms for the snapshot", job.write_delay_ms);
         print_progress(fmt::format("[{:3}%] Moved {} ({}) from {} to {}{}", 100 * moved_slots_ / total_slots_,
                                    counted(part.slots.count(), "slot"),
                                    bytes_text(load_.sum(Metric::memory, part.slots)), cluster_.name_of(part.source),
-                                   cluster_.name_of(part.target),
-                                   job.pause_ms < 0 ? "" : fmt::format("; writes paused for {} ms", job.pause_ms)));
+                                   cluster_.name_of(part.target), waits));
     }
 
     // After a failover of the target, the new owner is another node of its shard.

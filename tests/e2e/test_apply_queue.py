@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Voters acknowledge the stream while a write in it waits for a large key, and keep all that they have acknowledged."""
+import contextlib
+import random
+import signal
+
+import pytest
+
+from clusters import cluster, start_again, stop
+from group import digest, replication, syncs, together
+from keel import SEED, keel_only, plain_only, wait_for
+from levels import AOF, call, code, voter_group, wait_until_promoted
+from migrations import wait_until_blocked
+from slicing import FORKLESS, HOLD_US, fill, finish_snapshot, load_into, set_delay
+from slot_migrations import TAG, begin, jobs, wait_state
+from test_verify import results, verdicts
+
+pytestmark = [keel_only, plain_only]
+CONFIG = {**FORKLESS, **AOF, "hz": 20, "snapshot-stall-timeout": 3600}
+
+
+def start_group(start, config=None):
+    servers = voter_group(start, {**CONFIG, **(config or {})})
+    with servers[0].client() as c:
+        fill(c, "large", "zset")
+    together(*servers)
+    return servers
+
+
+@contextlib.contextmanager
+def pinned(primary, *replicas, reader="BGREWRITEAOF"):
+    """A write to the large key waits on these replicas. Behind it, a confirmed write sets `n` to 1."""
+    with contextlib.ExitStack() as cleanup:
+        for replica in replicas:
+            client = cleanup.enter_context(replica.client())
+            set_delay(client, HOLD_US)
+            if reader == "ZRANGE":
+                client.send("ZRANGE", "large", 0, -1)
+                wait_until_blocked(replica, 1)
+            elif reader == "BGREWRITEAOF":
+                rewrites = replica.log().count("rewriting started")
+                client(reader)
+                wait_for(lambda: replica.log().count("rewriting started") > rewrites, 30)
+        if reader == "VERIFY":
+            assert call(primary, "VERIFY", "START") == "OK"
+        assert call(primary, "ZINCRBY", "large", 1, "new") == b"1"
+        assert call(primary, "CONSISTENCY", "STRONG", "INCR", "n") == 1
+        assert [call(replica, "GET", "n") for replica in replicas] == [None] * len(replicas)
+        yield
+        for replica in replicas:
+            with replica.client() as c:
+                set_delay(c, 0)
+                finish_snapshot(c)
+
+
+@pytest.mark.parametrize("reader", ["BGREWRITEAOF", "ZRANGE", "VERIFY"])
+def test_writes_to_other_keys_are_confirmed(start, reader):
+    primary, *replicas = servers = start_group(start)
+    before = syncs(primary)
+    with pinned(*servers, reader=reader):
+        assert call(primary, "CONSISTENCY", "QUORUM", "INCR", "n") == 2
+        assert call(primary, "CONSISTENCY", "STRONG", "GET", "n") == b"2"
+    together(*servers)
+    assert syncs(primary) == before
+    assert [replica.info("stats")["total_forced_reads"] for replica in replicas] == ["0", "0"]
+
+
+def test_reads_and_wait_do_not_count_queued_writes(start):
+    primary, replica, _ = servers = start_group(start)
+    earlier = call(primary, "CONSISTENCY", "TOKEN")
+    with primary.client() as c:
+        with pinned(*servers):
+            assert c("CONSISTENCY", "STRONG", "INCR", "n") == 2
+            assert c("WAIT", 1, 50) == 0
+            token = c("CONSISTENCY", "TOKEN")
+            for demand in (["AFTER", token], ["MAXAGE", 0]):
+                assert code(call(replica, "CONSISTENCY", *demand, "TIMEOUT", 300, "GET", "n")) == "TRYAGAIN"
+            for reached in (earlier, call(replica, "CONSISTENCY", "TOKEN")):
+                assert call(replica, "CONSISTENCY", "AFTER", reached, "GET", "n") is None
+            info = replication(replica)
+            assert int(info["slave_repl_offset"]) < int(info["slave_read_repl_offset"])
+        assert c("WAIT", 2, 0) == 2
+    assert call(replica, "CONSISTENCY", "AFTER", token, "MAXAGE", 0, "GET", "n") == b"2"
+
+
+@pytest.mark.parametrize("event", ["promotion", "primary dies", "all die", "shutdown"])
+def test_queued_writes_survive(start, event):
+    primary, *replicas = servers = start_group(start)
+    with pinned(*servers):
+        expected = digest(primary)
+        if event in ("all die", "shutdown"):
+            for replica in replicas:
+                stop(replica, signal.SIGKILL if event == "all die" else signal.SIGTERM)
+        if event != "promotion":
+            stop(primary)
+        for replica in replicas:
+            if not replica.alive():
+                start_again(replica)
+        wait_until_promoted(replicas[0])
+        assert digest(replicas[0]) == expected
+    assert together(*replicas) == expected
+
+
+@pytest.mark.parametrize("command", ["SAVE", "BGREWRITEAOF", "DEBUG LOADAOF"])
+def test_files_have_each_queued_write_once(start, command):
+    primary, replica, _ = servers = start_group(start)
+    with pinned(*servers, reader="ZRANGE"):
+        call(replica, *command.split())
+        wait_for(lambda: call(replica, "GET", "n") == b"1", 30)
+    expected = together(*servers)
+    if command == "SAVE":
+        assert load_into(start(), replica.file("dump.rdb")) == expected
+    assert call(replica, "DEBUG", "LOADAOF") == "OK"
+    assert digest(replica) == expected
+
+
+def test_verify_sees_the_queued_writes_before_it(start):
+    primary, *_ = servers = start_group(start)
+    with pinned(*servers):
+        assert call(primary, "VERIFY", "START") == "OK"
+        assert call(primary, "CONSISTENCY", "STRONG", "INCR", "n") == 2
+    assert verdicts(results(primary)) == ["equal"] * 2
+
+
+@pytest.mark.parametrize("words", [["SET", "k", "x" * 300_000], ["SWAPDB", 1, 2]], ids=["full", "without keys"])
+def test_what_cannot_be_queued_is_not_acknowledged(start, words):
+    primary, *_ = servers = start_group(start, {"snapshot-buffer-limit": 256 * 1024})
+    with pinned(*servers):
+        assert call(primary, *words) == "OK"
+        assert code(call(primary, "CONSISTENCY", "QUORUM", "TIMEOUT", 300, "INCR", "n")) == "UNCERTAIN"
+    together(*servers)
+
+
+def test_a_queued_command_that_fails_causes_a_full_resync(start):
+    primary, replica, _ = servers = start_group(start)
+    assert call(replica, "DEBUG", "POPULATE", 1) == "OK"
+    with pinned(*servers):
+        assert call(primary, "CONSISTENCY", "STRONG", "LPUSH", "key:0", 1) == 1
+    wait_for(lambda: call(replica, "TYPE", "key:0") == "list", 30)
+    together(*servers)
+
+
+def test_random_writes_keep_their_order(start):
+    primary, *replicas = servers = start_group(start, {"slice-delay": 100})
+    before, rng = syncs(primary), random.Random(SEED)
+
+    def write():
+        value = rng.randrange(1000)
+        return rng.choices([["ZINCRBY", "large", 1, value], ["APPEND", "log", value], ["SELECT", value % 2],
+                            ["COPY", "log", value, "DB", 2], ["PUBLISH", "c", value], ["SWAPDB", 1, 2]],
+                           [20, 40, 10, 10, 5, 1])[0]
+    with primary.client() as c:
+        for _ in range(40):
+            call(rng.choice(replicas), rng.choice(["BGSAVE", "BGREWRITEAOF"]))
+            for _ in range(10):
+                writes = [write() for _ in range(4)]
+                c.pipeline(rng.choice([writes, [["MULTI"], *writes, ["EXEC"]]]))
+            assert isinstance(c("CONSISTENCY", "STRONG", "INCR", "n"), int)
+    expected = together(*servers)
+    assert syncs(primary) == before
+    for replica in replicas:
+        assert call(replica, "DEBUG", "LOADAOF") == "OK"
+        assert digest(replica) == expected
+
+
+def test_a_migration_reports_how_long_writes_waited_for_its_snapshot(start):
+    source, target = cluster(start, 2)
+    with source.client() as c, source.client() as writer:
+        fill(c, TAG, "zset")
+        set_delay(c, HOLD_US)
+        begin(source, target)
+        assert wait_state(source, "snapshotting")["write_delay_ms"] == 0
+        writer.send("ZADD", TAG, 1, "new")
+        wait_for(lambda: jobs(source)[0]["write_delay_ms"] >= 100, 30)
+        set_delay(c, 0)
+        assert code(writer.read()) in (1, "MOVED")
+    assert wait_state(source, "success")["write_delay_ms"] >= 100
