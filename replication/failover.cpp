@@ -2,6 +2,7 @@
 #include "replication/failover.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
@@ -91,7 +92,8 @@ void Failover::begin_if_needed() {
     log_warning("This primary cannot write to its disk: handing over to {}. Free space or repair the disk",
                 replica->name());
     retry_us_ = clock_.steady_us() + kFailoverRetryUs;
-    const Status begun = begin({.to = Address{replica->host, replica->port}, .timeout_ms = kHandoverTimeoutUs / 1000});
+    const Status begun = begin(
+        {.to = Address{replica->host, replica->port}, .timeout_ms = kHandoverTimeoutUs / 1000, .is_automatic = true});
     if (!begun) log_warning("Cannot hand over: {}", begun.error().text());
 }
 
@@ -116,6 +118,15 @@ void Failover::wait_for_sync() {
     const std::int64_t patience_us = std::int64_t{1000} * settings_.replication.consistency_timeout_ms;
     if (now_us < std::min(began_us_ + patience_us, deadline_us_) && !node_.consistency().watermarks().is_settled())
         return;
+    if (request_.is_automatic) {
+        // This server cannot record a vote, so a majority without it must have replied since the failover began.
+        const VoterGroup& voters = node_.voters();
+        if (voters.needed_successor() == nullptr) return fail("the disk works again, or another voter has failed");
+        if (std::cmp_less(voters.count_acked(offset_ + 1, false), voters.record().voters.majority())) {
+            if (now_us >= deadline_us_) fail("no majority of the other voters has caught up");
+            return;
+        }
+    }
     for (const auto& replica : node_.replicas().all()) {
         const Address address{replica->host, replica->port};
         const bool is_wanted = !request_.to || address == *request_.to;

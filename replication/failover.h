@@ -31,6 +31,7 @@ class Failover {
         std::optional<Address> to;  // none: the first replica that has caught up
         bool force = false;
         std::int64_t timeout_ms = 0;  // 0: `repl-timeout`
+        bool is_automatic = false;
     };
 
     class Host {
