@@ -108,7 +108,8 @@ void DiscoveryCommands::write_instances(Context& cx, const std::vector<repl::Vot
 // SENTINEL MASTERS | GET-MASTER-ADDR-BY-NAME name | MASTER name | REPLICAS name | SENTINELS name
 Status DiscoveryCommands::sentinel(Context& cx) {
     const std::string& group = server_.settings.replication.group_name;
-    if (group.empty() || !server_.replicator.node().voters().active()) return kDiscoveryOff;
+    if (group.empty() || server_.settings.replication.consistency_voters == 0) return kDiscoveryOff;
+    if (!server_.replicator.node().voters().active()) return errors::kLoading;  // clients then ask the next voter
     const Bytes subcommand = cx.args.next<Bytes>();
     const auto is = [subcommand](Bytes name, Bytes alias) {
         return equal_nocase(subcommand, name) || equal_nocase(subcommand, alias);
