@@ -119,4 +119,16 @@ std::optional<History> History::parse(Bytes text, std::uint64_t offset) {
     return history;
 }
 
+std::string modified_text(const History& history) {
+    return fmt::format("modified:{:x}:{}", history.offset(), history.text());
+}
+
+std::optional<Place> parse_modified(Bytes text, std::uint64_t later_bytes, int db) {
+    std::uint64_t offset = 0;
+    if (take_word(text, ':') != "modified" || !read_hex(take_word(text, ':'), offset)) return std::nullopt;
+    auto history = History::parse(text, offset + later_bytes);
+    if (!history) return std::nullopt;
+    return Place{*std::move(history), db, true};
+}
+
 }  // namespace keel::repl

@@ -79,8 +79,18 @@ class History {
 // Where a server's data is in a history: what is saved with snapshot and AOF.
 struct Place {
     History history;
-    int db;  // selected there
+    int db;                    // selected there
+    bool is_modified = false;  // the data also has local writes or evictions
 };
+
+// What a file has instead of History::text() if its data is not exactly that of the stream. No release parses these as a history.
+//
+//     diverged-from:<replication ID>     there is no position
+//     modified:<offset>:<history>        a voter: it needs a full resync, but its vote must report what it acknowledged
+inline constexpr Bytes kDivergedPrefix = "diverged-from:";
+[[nodiscard]] std::string modified_text(const History& history);
+// `later_bytes`: the stream that follows the text in the file.
+[[nodiscard]] std::optional<Place> parse_modified(Bytes text, std::uint64_t later_bytes, int db);
 
 // Whether it has the form of a replication id.
 [[nodiscard]] bool is_id(Bytes text);

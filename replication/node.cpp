@@ -15,8 +15,6 @@
 namespace keel::repl {
 
 namespace {
-constexpr Bytes kDivergedPrefix = "diverged-from:";
-
 // This server and those that it replicates from, so that a replica can detect a ring: "via:<run id>,<run id>".
 std::string chain_text(const Node& node, const std::string& run_id) {
     std::string out = "via:" + run_id;
@@ -76,7 +74,7 @@ void Node::campaign_or_promote(Election::Reason reason) {
 void Node::become_primary(std::uint64_t epoch) {
     KEEL_CHECK(!link_.up() && !fetches_);
     redirected_.clear();  // replicas that come late stay here
-    is_replica_ = promote_when_idle_ = false;
+    is_replica_ = promote_when_idle_ = needs_full_resync_ = false;
     diverged_from_.clear();
     reader_.begin(reader_.database());  // half a transaction of the old primary is given up
     if (!std::exchange(has_own_writes_, false) && has_history_)
@@ -196,6 +194,11 @@ std::optional<Place> Node::place(int own_db) const {
 }
 
 void Node::restore(const Place& place, bool leads) {
+    if (place.is_modified) {
+        diverged_from_ = place.history.id();
+        if (!voters_.has_list()) return;
+        has_own_writes_ = needs_full_resync_ = true;
+    }
     history_ = place.history;
     has_history_ = true;
     reader_.begin(place.db);
@@ -207,6 +210,7 @@ void Node::restore(const Place& place, bool leads) {
 }
 
 std::string Node::divergence_text() const {
+    if (is_modified() && has_history_ && voters_.has_list() && !is_loading()) return modified_text(history_);
     const std::string& id = has_history_ && has_own_writes_ ? history_.id() : diverged_from_;
     if (!is_replica_ || id.empty()) return {};
     return fmt::format("{}{}", kDivergedPrefix, id);
@@ -272,7 +276,7 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
 
 std::optional<Position> Node::position() const {
     const bool replaces_modified = fetches_ && has_own_writes_ && !fetched_vote_.is_modified;
-    if (!has_history_ || replaces_modified) return std::nullopt;
+    if (!has_history_ || replaces_modified || needs_full_resync_) return std::nullopt;
     return history_.position();
 }
 
@@ -302,7 +306,7 @@ void Node::on_loaded(const Status& loaded, int db, const std::optional<History>&
     began_empty_ = false;
     if (loaded) {
         const Position& position = link_.snapshot_position();
-        has_own_writes_ = false;
+        has_own_writes_ = needs_full_resync_ = false;
         if (history && history->position() == position)
             history_ = *history;
         else

@@ -213,6 +213,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     bool has_history_ = false;                  // the history names the data
     bool began_empty_ = false;                  // ... from the first command on
     bool has_own_writes_ = false;
+    bool needs_full_resync_ = false;         // it has restarted with own writes
     std::string successor_run_id_;           // FAILOVER: of the process that has caught up; empty: not known
     std::string diverged_from_;              // a replication ID, until a full sync or a promotion
     std::int64_t no_replicas_since_us_ = 0;  // no replica is connected

@@ -48,9 +48,9 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
         const auto found = std::find_if(facts.begin(), facts.end(), [&](const auto& one) { return one.first == name; });
         return found == facts.end() ? Bytes{} : Bytes{found->second};
     };
-    parts_->loaded.place.reset();
     parts_->node.restore_divergence(fact("keel-history"));
     parts_->loaded.db = static_cast<int>(parse_integer(fact("repl-stream-db")).value_or(0));
+    parts_->loaded.place = repl::parse_modified(fact("keel-history"), 0, parts_->loaded.db);
     const auto offset = parse_integer(fact("repl-offset"));
     const std::string id{fact("repl-id")};
     if (!offset || *offset < 0 || !repl::is_id(id)) return;
@@ -65,8 +65,9 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
 void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
     parts_->node.restore_divergence(place.history);
     auto history = repl::History::parse(place.history, place.offset);
-    if (!history) return forget_loaded();
-    parts_->loaded.place = repl::Place{std::move(*history), db >= 0 ? db : parts_->loaded.db};
+    if (db < 0) db = parts_->loaded.db;
+    parts_->loaded.place =
+        history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
 }
 
 void Replicator::set_primary_check(std::function<bool()> is_reachable) {

@@ -48,6 +48,7 @@ void AppendLog::set_on(bool on) {
     on_ = on;
     stop_wanted_ = false;
     place_due_ = on;
+    has_divergence_line_ = false;
     skipped_ = 0;
     deps_.stream.look_for_readers();
     deps_.stream.reselect();
@@ -205,6 +206,7 @@ void AppendLog::before_switch() {
     deps_.stream.hand_over();
     deps_.stream.reselect();
     place_due_ = true;
+    has_divergence_line_ = false;
     // A base of commands does not say where in the stream it is.
     place_urgent_ = !deps_.settings.aof.rdb_preamble;
 }

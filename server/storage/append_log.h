@@ -212,6 +212,7 @@ class AppendLog final : private DurabilityListener {
     std::uint64_t skipped_ = 0;         // stream that is not in the log, since the last line that said so
     bool place_due_ = false;            // the next bytes need a line with the position in front of them,
     bool place_urgent_ = false;         //   and so does a crash
+    bool has_divergence_line_ = false;  // the last such line in this file is a divergence_text()
 };
 
 }  // namespace keel

@@ -34,10 +34,14 @@ void AppendLog::annotate(int db) {
         append_request(select, {"SELECT", integer_text(db)});
         parts_->log.append(Bytes{select}, db, deps_.clock.wall_ms());
     }
-    if (const auto place = deps_.replication.place())
-        parts_->log.annotate(aof::place_line({place->history.text(), place->history.offset()}));
-    else if (const std::string text = deps_.replication.divergence_text(); !text.empty())
-        parts_->log.annotate(aof::place_line({text, 0}));
+    if (const auto place = deps_.replication.place()) {
+        has_divergence_line_ = false;
+        return parts_->log.annotate(aof::place_line({place->history.text(), place->history.offset()}));
+    }
+    const std::string text = deps_.replication.divergence_text();
+    if (text.empty()) return;
+    const bool is_repeated = std::exchange(has_divergence_line_, true) && text.starts_with(repl::kDivergedPrefix);
+    if (!is_repeated) parts_->log.annotate(aof::place_line({text, 0}));
 }
 
 void AppendLog::take(std::string&& bytes, int selected) {
@@ -45,8 +49,10 @@ void AppendLog::take(std::string&& bytes, int selected) {
 }
 
 void AppendLog::take_own(std::string&& bytes, int selected) {
-    place_due_ = on_;
-    annotate();  // ends the position, or a restart would count these bytes as the primary's
+    if (!has_divergence_line_) {  // or a restart would count these bytes as the primary's
+        place_due_ = on_;
+        annotate();
+    }
     take(std::move(bytes), selected);
     place_due_ = place_urgent_ = on_;  // the primary's stream goes on where it was, in the database that it selected
 }
