@@ -79,6 +79,7 @@ void Election::begin_round() {
 void Election::withdraw(Bytes why) {
     KEEL_CHECK(is_candidate());
     log_warning("Giving up the election for epoch {}: {}. Looking for the current primary", epoch_, why);
+    if (state_ == State::catching_up) static_cast<void>(owner_.leave_primary());  // ends the fetch
     state_ = State::pre_vote;
     reason_ = Reason::no_primary;
     deadline_us_ = 0;
@@ -327,7 +328,11 @@ void Election::check_catch_up() {
     if (link.is_up && own.is_modified && !accepts_modified) return begin_round();  // it was modified during the fetch
     if (link.is_up && !is_newer(votes_.at(source_.id).end, own.end)) return win();
     if (link.is_waiting || link.has_progress) fetched_us_ = now_us;
-    const std::int64_t limit_us = reason_ == Reason::no_primary ? kEarlyYieldUs : kLateYieldUs;
+    // Another candidate would wait for the missing votes again.
+    const bool has_waited = count_complete({}) < voters_.majority() && vote_count() < voters_.all.size();
+    const std::int64_t limit_us = has_waited                      ? kVoteWaitUs
+                                  : reason_ == Reason::no_primary ? kEarlyYieldUs
+                                                                  : kLateYieldUs;
     if (!link.is_up && now_us - fetch_began_us_ >= limit_us && rules_.yields)
         yield_to(source_, "it has the newest data, and this server needs a full resync");
     if (now_us - fetched_us_ < (kFetchTimeoutUs << failed_fetches_)) return;

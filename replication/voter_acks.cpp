@@ -111,7 +111,7 @@ std::vector<const Replica*> VoterAcks::synced_replicas(std::uint64_t end_offset)
     return out;
 }
 
-bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_current) {
+bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_current, std::int32_t hz) {
     const std::int64_t now_us = clock_.steady_us();
     // With a low `hz`, acknowledgements are no more frequent than these calls.
     const std::int64_t pause_us = checked_us_ == 0 ? 0 : now_us - checked_us_;
@@ -119,8 +119,9 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
     const std::int64_t listed_us = checked_us_ == 0 ? epoch_start_us_ : now_us;
     checked_us_ = now_us;
     const std::int64_t timeout_us = std::max(kQuorumTimeoutUs, 4 * pause_us);
-    // A command that stalled this server stalls the voters for as long.
-    if (pause_us >= kQuorumTimeoutUs / 4) grace_until_us_ = std::max(grace_until_us_, now_us + timeout_us);
+    // A command that stalled this server stalls the voters for as long. The usual pause of a low `hz` is no stall.
+    if (pause_us >= std::max<std::int64_t>(kQuorumTimeoutUs / 4, 2'000'000 / hz))
+        grace_until_us_ = std::max(grace_until_us_, now_us + timeout_us);
     std::erase_if(last_ack_us_, [&list](const auto& entry) { return list.find(entry.first) == nullptr; });
     std::vector<std::int64_t> times;
     for (const Voter& voter : list.all) {
@@ -136,6 +137,10 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
     std::sort(times.rbegin(), times.rend());
     if (is_current && times.size() >= list.majority()) quorum_us_ = std::max(quorum_us_, times[list.majority() - 1]);
     return now_us - quorum_us_ < timeout_us || now_us < grace_until_us_;
+}
+
+bool VoterAcks::is_quorum_overdue(std::int32_t hz) const {
+    return clock_.steady_us() - quorum_us_ >= std::max<std::int64_t>(kQuorumTimeoutUs, 4'000'000 / hz);
 }
 
 }  // namespace keel::repl

@@ -62,7 +62,9 @@ class VoterAcks {
 
     // Several times a second. Returns false if no majority has responded for a second. `is_current`: this server has not
     // voted for a later epoch.
-    [[nodiscard]] bool check_quorum(const VoterList& list, Bytes own_id, bool is_current);
+    [[nodiscard]] bool check_quorum(const VoterList& list, Bytes own_id, bool is_current, std::int32_t hz);
+    // No majority has acknowledged recently, even if check_quorum() still allows for a stall.
+    [[nodiscard]] bool is_quorum_overdue(std::int32_t hz) const;
 
   private:
     [[nodiscard]] bool is_duplicate(const Replica& one, const Replica& other) const;

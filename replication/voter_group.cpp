@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -274,6 +275,7 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             break;
         case Kind::elected:
             if (node_.leads() || request->epoch != record_.epoch) break;
+            if (election_.active()) follow(sender);  // a candidate has left its primary
             election_.cancel();
             timer_.note_candidate();
             node_.reconnect(0);
@@ -605,7 +607,7 @@ Membership VoterGroup::membership() const {
 }
 
 void VoterGroup::check_quorum() {
-    const bool has_quorum = acks_.check_quorum(record_.voters, record_.id, leads_current_epoch());
+    const bool has_quorum = acks_.check_quorum(record_.voters, record_.id, leads_current_epoch(), settings_.process.hz);
     const bool lacks = record_.voters.formed && !has_quorum;
     if (lacks != std::exchange(lacks_majority_, lacks)) {
         if (lacks) {
@@ -616,7 +618,7 @@ void VoterGroup::check_quorum() {
             log_notice("A majority of the voters responds again: accepting writes");
         }
     }
-    if (!has_quorum)
+    if (!has_quorum || acks_.is_quorum_overdue(settings_.process.hz))
         election_.begin(Election::Reason::no_primary);  // there may be a newer primary, or an epoch without one
     else if (election_.state() == Election::State::pre_vote)
         election_.cancel();
