@@ -98,6 +98,7 @@ void Nodes::release_all(Node& node) {
 }
 
 void Nodes::make_primary(Node& node) {
+    if (node.primary != nullptr && !node.is_self) node.had_replicas = true;  // it replaces a primary that had one
     make_replica(node, nullptr);
     node.is_replica = false;
 }

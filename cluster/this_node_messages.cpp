@@ -271,6 +271,7 @@ void ThisNode::handle_heartbeat(Node& sender, const Link& link, const Message& m
         detector_.handle_pong(sender, now);
     }
     sender.no_failover = (message.flags & wire::kNoFailover) != 0;
+    if ((message.flags & wire::kHadReplicas) != 0) sender.had_replicas = true;
     // While the node replies at its known address, only its PONGs on that link can change the address.
     if (message.kind == Kind::ping) {
         const std::string& ip = message.ip.empty() ? link.remote_ip : message.ip;

@@ -2,7 +2,7 @@
 """Only a replica with its shard's data is elected, and a promoted node is a primary like any other."""
 import pytest
 
-from clusters import SLOTS, agreed, ask, id_of, join, order, primary_of, slot_of, start_node, stop, view
+from clusters import SLOTS, agreed, ask, cluster, id_of, join, order, primary_of, slot_of, start_node, stop, view
 from keel import keel_only, plain_only, stopped, wait_for
 
 pytestmark = [keel_only, plain_only]
@@ -79,3 +79,9 @@ def test_a_replica_is_not_elected_after_its_primary_was_promoted_in_another_shar
     wait_for(lambda: view(empty)[id_of(drained)].slots, 30)
     wait_for(lambda: not view(good)[id_of(empty)].flags & {"fail", "fail?"}, 30)
     assert keys_after_failover(drained, [good, target, empty]) == KEYS
+
+
+def test_a_replica_migrates_to_a_promoted_node(start):
+    _, primary, _, first, promoted, _, second = cluster(start, 3, 4)
+    stop(primary)
+    wait_for(lambda: any(view(node)[id_of(node)].primary == id_of(promoted) for node in (first, second)), 30, 0.2)
