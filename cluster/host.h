@@ -29,9 +29,17 @@ struct DataState {
 
 enum class Saved : std::uint8_t { not_yet, yes, no };
 
+// Rules that the simulator disables one at a time, to show that each is needed.
+struct Safeguards {
+    bool tracks_shard_of_copy = true;   // a replica's data does not count for the shard that its primary has joined
+    bool waits_before_handover = true;  // a primary that may have been replaced hands over no slots
+};
+
 class Host {
   public:
     virtual ~Host() = default;
+
+    [[nodiscard]] virtual Safeguards safeguards() const { return {}; }
 
     // ---- Links. The host calls ThisNode::on_connected() and on_lost(), but not after close().
 

@@ -330,7 +330,7 @@ void ThisNode::handle_extensions(Node& sender, const Message& message, std::int6
         sender.shard = extensions.shard;
         if (moves_self && !election_.is_promoting()) copy_.on_new_shard_id();
         // The replicas of a node that has joined another shard still have the data of the old one.
-        if (!sender.is_replica) {
+        if (!sender.is_replica || !host_.safeguards().tracks_shard_of_copy) {
             for (Node* const replica : sender.replicas) replica->shard = sender.shard;
         }
     }

@@ -101,7 +101,7 @@ void SlotExport::poll_transfer() {
         cx_.host.send(channel_, {"SNAPSHOT-EOF"});
         enter(State::streaming);
     }
-    if (state_ == State::pausing && cx_.host.has_caught_up(channel_) && cx_.host.can_write() &&
+    if (state_ == State::pausing && cx_.host.has_caught_up(channel_) && may_hand_over() &&
         !cx_.handover.context().host.data().is_migrating_keys) {
         const Result<bool> is_prepared = cx_.host.prepare_handover(channel_);
         if (!is_prepared) return static_cast<void>(abort(Outcome::failed, std::string{is_prepared.error().text()}));
@@ -111,7 +111,7 @@ void SlotExport::poll_transfer() {
         paused_us_ = now();
         enter(State::paused);
     }
-    if (state_ == State::paused && has_failover_request_ && cx_.host.can_write()) {
+    if (state_ == State::paused && has_failover_request_ && may_hand_over()) {
         write_record(Step::granted);
         enter(State::granting);
     }
@@ -119,6 +119,11 @@ void SlotExport::poll_transfer() {
         cx_.host.send(channel_, {"FAILOVER-GRANTED"});
         enter(State::granted);
     }
+}
+
+// Invariant 4.
+bool SlotExport::may_hand_over() const {
+    return cx_.handover.context().host.safeguards().waits_before_handover ? cx_.may_take_epoch() : cx_.host.can_write();
 }
 
 // Without voters, a target that has failed is given up, unless one of its replicas can be expected to take over.

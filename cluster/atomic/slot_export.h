@@ -15,6 +15,8 @@
 //   1. From `paused` until the outcome is known, no request for the slots runs.
 //   2. FAILOVER-GRANTED is sent only after [granted] is replicated, so that a successor does not serve the slots either.
 //   3. Keys are deleted only after [released], which needs the target's word.
+//   4. After a stall or a partition, the handover waits for configuration updates. A successor that was elected meanwhile
+//      would lack [granted], and never send the outcome to the target.
 #pragma once
 
 #include "cluster/atomic/job.h"
@@ -61,6 +63,7 @@ class SlotExport final : public MigrationJob {
     void poll_outcome();
     void poll_cleaning();
     void poll_notifying();
+    [[nodiscard]] bool may_hand_over() const;
     [[nodiscard]] bool is_target_gone() const;
     void roll_back(Outcome outcome, const std::string& why, bool is_certain);
     // Sends RESOLVE to the primary of the target's shard, unless that is under way.
