@@ -81,8 +81,11 @@ class PacketWriter {
   public:
     template <typename T>
     void number(T value) {
-        for (std::size_t i = sizeof(T); i-- > 0;) out_.push_back(static_cast<char>(value >> (8 * i)));
+        std::array<char, sizeof(T)> encoded{};
+        for (std::size_t i = 0; i < sizeof(T); ++i) encoded[sizeof(T) - 1 - i] = static_cast<char>(value >> (8 * i));
+        out_.append(encoded.data(), encoded.size());
     }
+    void reserve(std::size_t bytes) { out_.reserve(bytes); }
     void text(Bytes text, std::size_t width) {
         out_.append(text.substr(0, width));
         out_.append(width - std::min(width, text.size()), '\0');
@@ -444,6 +447,8 @@ std::string write_message(const Message& message, Encoding encoding) {
     std::size_t count = 0;
     const std::string extensions = message.sends_extensions ? write_extensions(message.extensions, count) : "";
     PacketWriter out;
+    out.reserve((ranges.empty() ? kHeaderBytes : kMinCompactBytes + ranges.size()) +
+                message.gossip.size() * kGossipBytes + extensions.size());
     out.bytes(kSignature);
     out.number(std::uint32_t{0});  // set by take()
     out.number(ranges.empty() ? kVersion : kCompactVersion);

@@ -45,7 +45,11 @@ class SlotSet {
         return both;
     }
     [[nodiscard]] SlotSet within(const SlotSet& others) const { return without(without(others)); }
-    [[nodiscard]] bool intersects(const SlotSet& others) const { return without(others) != *this; }
+    [[nodiscard]] bool intersects(const SlotSet& others) const {
+        std::uint64_t common = 0;
+        for (std::size_t i = 0; i < words_.size(); ++i) common |= words_[i] & others.words_[i];
+        return common != 0;
+    }
     [[nodiscard]] SlotFilter filter() const {
         SlotFilter filter;
         each([&filter](unsigned slot) { filter.set(slot); });
@@ -71,6 +75,7 @@ class SlotSet {
         std::uint64_t previous = 0;  // the last bit of the word before
         for (unsigned i = 0; i < words_.size(); ++i) {
             const std::uint64_t word = words_[i];
+            if (word + previous == 0) continue;  // all of its bits equal the previous one
             for (std::uint64_t edges = word ^ (word << 1 | previous); edges != 0; edges &= edges - 1) {
                 const unsigned slot = i * 64 + static_cast<unsigned>(std::countr_zero(edges));
                 if (test(slot))
