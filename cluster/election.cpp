@@ -16,8 +16,24 @@ namespace {
 
 constexpr std::int64_t kReplicaRankUs = 500'000;
 constexpr std::int64_t kShardRankUs = 250'000;
+constexpr std::int64_t kNominationLapseUs = 3'000'000;  // a nomination outlasts its cause by up to two seconds
 
 }  // namespace
+
+bool can_elect_successor(const Nodes& nodes) {
+    const Node& leader = nodes.leader();
+    if (leader.slot_count == 0 || leader.replicas.empty()) return true;
+    std::size_t votes = 0;
+    bool lacks_shard = false;
+    for (const auto& [id, node] : nodes.all()) {
+        if (node.get() == &leader || !node->is_voting_primary()) continue;
+        if (node->is_up())
+            ++votes;
+        else
+            lacks_shard = true;
+    }
+    return leader.has_failover_candidate() && (!lacks_shard || votes >= nodes.quorum());
+}
 
 std::optional<std::uint64_t> Election::poll(std::int64_t now) {
     KEEL_CHECK(state_ == State::idle || cx_.nodes.self().is_replica);
@@ -53,11 +69,17 @@ void Election::cancel() {
     retries_ = 0;
 }
 
+void Election::on_new_primary(std::int64_t now) {
+    cancel();
+    nominations_from_us_ = now + kNominationLapseUs;
+}
+
 // ---- Candidacy
 
 bool Election::check_candidacy(std::int64_t now) {
     const Node& self = cx_.nodes.self();
-    if (self.primary == nullptr || !(self.primary->is_fail || manual_.allows_election())) {
+    is_nominated_ = self.primary != nullptr && now >= nominations_from_us_ && copy_.is_nominated();
+    if (self.primary == nullptr || !(self.primary->is_fail || is_nominated_ || manual_.allows_election())) {
         obstacle_ = self.is_replica && self.primary == nullptr ? "its primary is unknown or has forgotten it" : "";
         return false;
     }
@@ -75,8 +97,13 @@ std::string Election::find_obstacle(std::int64_t now) const {
     if (primary.slot_count == 0 && !is_migrating) return "its primary has no slots";
     if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
     if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
+    // Voters can need 10 s and a fetch to elect the winner. A nomination that lasts shows that it is stuck or has yielded.
+    constexpr std::int64_t kVoterElectionUs = 15'000'000;
+    const std::int64_t promotion_us =
+        is_nominated_ ? kNominationLapseUs
+                      : std::max(cx_.election_timeout_us(), cx_.host.data().is_voter ? kVoterElectionUs : 0);
     for (const Node* const sibling : primary.replicas) {
-        const bool is_promoting = sibling->elected_us != 0 && now - sibling->elected_us <= cx_.election_timeout_us();
+        const bool is_promoting = sibling->elected_us != 0 && now - sibling->elected_us <= promotion_us;
         if (is_promoting && sibling->is_up()) return fmt::format("replica {} has won the election", sibling->text());
     }
     return find_data_obstacle(now);
@@ -84,7 +111,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
 
 std::string Election::find_data_obstacle(std::int64_t now) const {
     const std::int64_t factor = cx_.settings.replica_validity_factor;
-    if (factor == 0) return {};
+    if (factor == 0 || is_nominated_) return {};
     if (!copy_.exists()) return "it has not completed its first sync";
     if (cx_.nodes.self().primary->has_lost_data) return {};  // a copy of any age is better
     const auto age_ms = copy_.age_ms(now);
@@ -120,12 +147,14 @@ std::int64_t Election::replica_rank() const {
     // If this replica won without some of the slots, the shard would split. It goes after all that know them.
     const bool lacks_slots = std::ranges::any_of(
         replicas, [&](const Node* other) { return is_rival(other) && other->offset > 0 && knows_more_slots(*other); });
+    const DataState data = cx_.host.data();
     // The primary may have moved to the sibling's shard without reaching this replica, whose offset is then meaningless.
-    const bool may_be_drained = cx_.host.data().is_empty && std::ranges::any_of(replicas, [&](const Node* other) {
+    const bool may_be_drained = data.is_empty && std::ranges::any_of(replicas, [&](const Node* other) {
                                     return is_rival(other) && other->offset > 0 && !in_one_shard(*other, self);
                                 });
     // Without data, also wait for replicas whose offsets have not arrived yet.
-    return ahead + (lacks_slots || may_be_drained ? std::ssize(replicas) : 0) + (copy_.exists() ? 0 : 1);
+    return ahead + (lacks_slots || may_be_drained || data.is_unfit_voter ? std::ssize(replicas) : 0) +
+           (copy_.exists() ? 0 : 1);
 }
 
 // The number of failed shards that go first.
@@ -191,7 +220,8 @@ void Election::start_attempt(std::int64_t now) {
     state_ = State::requesting;
     attempts_.push_back({.epoch = choose_epoch(), .started_us = now, .votes = {}});
     cx_.host.save();
-    log_notice("Starting a failover election for epoch {}", attempts_.back().epoch);
+    log_notice("Starting a failover election for epoch {}{}", attempts_.back().epoch,
+               is_nominated_ ? ": the voters of this shard need a new primary" : "");
     request_votes(true, now);
 }
 
@@ -207,25 +237,31 @@ bool Election::should_retry(std::int64_t now) const {
     return now - attempt.started_us > wait_us;
 }
 
-// Rivals cannot vote. They receive the request so that they choose a later epoch.
+// Rivals receive the request so that they choose a later epoch.
 void Election::request_votes(bool notifies_rivals, std::int64_t now) {
     KEEL_CHECK(state_ == State::requesting && !attempts_.empty());
     const Attempt& attempt = attempts_.back();
     requested_us_ = now;
     Message request = cx_.bus.new_message(Kind::vote_request);
     request.current_epoch = attempt.epoch;
-    request.forces_vote = manual_.allows_election();
+    request.forces_vote = manual_.allows_election() || is_nominated_;
+    request.is_nominated = is_nominated_;
     for (Node* const node : cx_.nodes.others()) {
         const bool is_rival = node->primary != nullptr && !node->primary->is_up();
         const bool may_vote = node->is_voting_primary() && !attempt.votes.contains(node->id);
-        if (may_vote || (is_rival && notifies_rivals)) cx_.bus.send_to(*node, request);
+        const bool may_stand_in = is_nominated_ && node->is_keel && node->primary != nullptr &&
+                                  !attempt.replica_votes.contains(node->id) &&
+                                  (node->primary == &cx_.nodes.leader() || !attempt.votes.contains(node->primary->id));
+        if (may_vote || may_stand_in || (is_rival && notifies_rivals)) cx_.bus.send_to(*node, request);
     }
 }
 
 void Election::handle_vote(const Node& voter, const Message& message) {
-    if (!voter.is_voting_primary()) return;
+    const bool is_replica = !message.primary.empty();  // the node table may lag behind a role change
+    if (!is_replica && !voter.is_voting_primary()) return;
     for (Attempt& attempt : attempts_) {
-        if (attempt.epoch == message.current_epoch) attempt.votes.insert(voter.id);
+        if (attempt.epoch == message.current_epoch)
+            (is_replica ? attempt.replica_votes : attempt.votes).insert(voter.id);
     }
 }
 
@@ -235,17 +271,34 @@ void Election::handle_rival_request(const Node& rival, const Message& message, s
     for (Attempt& attempt : attempts_) attempt.is_contested |= message.current_epoch >= attempt.epoch;
     if (rival.primary != primary || manual_.allows_election()) return;
     // If both replicas won, the one with the earlier epoch would be demoted at once and lose its writes.
-    sibling_request_us_ = now;
+    // A nominated sibling repeats its request, and must not delay this replica forever if it cannot win.
+    if (std::exchange(sibling_epoch_, message.current_epoch) != message.current_epoch) sibling_request_us_ = now;
     std::erase_if(attempts_, [&](const Attempt& attempt) { return attempt.epoch < message.current_epoch; });
 }
 
+bool Election::has_all_shards(const Attempt& attempt) const {
+    if (!is_nominated_) return false;
+    const auto replica_votes = [&](const Node& primary) {
+        return std::ranges::count_if(primary.replicas,
+                                     [&](const Node* one) { return attempt.replica_votes.contains(one->id); });
+    };
+    const Node& own = cx_.nodes.leader();
+    if (std::cmp_less(1 + replica_votes(own), cx_.host.data().voter_majority)) return false;
+    return std::ranges::all_of(cx_.nodes.others(), [&](const Node* node) {
+        return node == &own || !node->is_voting_primary() || attempt.votes.contains(node->id) ||
+               replica_votes(*node) > 0;
+    });
+}
+
 void Election::promote_if_elected() {
-    const auto won = std::find_if(attempts_.rbegin(), attempts_.rend(),
-                                  [this](const Attempt& one) { return one.votes.size() >= cx_.nodes.quorum(); });
+    const auto won = std::find_if(attempts_.rbegin(), attempts_.rend(), [this](const Attempt& one) {
+        return one.votes.size() >= cx_.nodes.quorum() || has_all_shards(one);
+    });
     if (won == attempts_.rend()) return;
     KEEL_CHECK(state_ == State::requesting || state_ == State::delayed);
     KEEL_CHECK(obstacle_.empty() && won->epoch <= cx_.epochs.last_vote());
-    log_notice("Failover election won with {} votes in epoch {}", won->votes.size(), won->epoch);
+    log_notice("Failover election won with {} votes in epoch {}", won->votes.size() + won->replica_votes.size(),
+               won->epoch);
     state_ = State::promoting;
     won_epoch_ = won->epoch;
     attempts_.clear();

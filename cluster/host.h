@@ -25,6 +25,11 @@ struct DataState {
     bool is_migrating_keys = false;   // a MIGRATE has yet to delete keys, even if writes are paused
     bool is_migrating_slots = false;  // the ledger of atomic slot migrations has a record
     bool bypasses_voters = false;     // its primary has voters, but this replica has `consistency-voters 0`
+    // Of the voter list that has this node. After a change of shard, that is the old list until the next sync.
+    std::size_t voter_majority = 0;  // 0: this node is in no list
+    bool is_primary_listed = false;  // the list has the address of this replica's primary
+    bool is_nominated = false;       // a majority has no primary, or the primary cannot serve and asks for a successor
+    bool is_unfit_voter = false;     // its promotion would not finish: its disk fails, or its data was modified locally
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };

@@ -128,6 +128,7 @@ struct Message {
     bool is_elected = false;             // keel only: the sender has won an election and is being promoted
     bool has_several_databases = false;  // keel only: so it answers slot queries
     bool reads_compact = false;          // keel only
+    bool is_nominated = false;           // keel only: a vote request that replicas answer too (election.h)
     std::uint64_t id_digest = 0;         // keel only: Nodes::id_digest() of the sender; 0: unknown
 
     std::vector<GossipEntry> gossip;

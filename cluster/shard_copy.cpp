@@ -46,6 +46,17 @@ bool ShardCopy::exists() const {
     return data.is_complete && (state_ != State::none || data.has_synced);
 }
 
+bool ShardCopy::is_shard_voter() const {
+    const DataState data = cx_.host.data();
+    return cx_.nodes.self().primary != nullptr && data.voter_majority > 0 && (data.is_primary_listed || exists());
+}
+
+// If the shard has no keys, only the offset shows that a restarted voter has loaded its files.
+bool ShardCopy::is_nominated() const {
+    const DataState data = cx_.host.data();
+    return data.is_nominated && is_shard_voter() && (exists() || (data.is_complete && data.offset > 0));
+}
+
 std::optional<std::int64_t> ShardCopy::age_ms(std::int64_t now) const {
     if (state_ != State::dated) return std::nullopt;
     return (now - current_us_) / 1000;

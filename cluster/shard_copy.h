@@ -32,6 +32,10 @@ class ShardCopy {
     void update(std::int64_t now);
 
     [[nodiscard]] bool exists() const;
+    // This replica is a voter of its current shard, not of one that it has left.
+    [[nodiscard]] bool is_shard_voter() const;
+    // ... and has data, and those voters need a new primary.
+    [[nodiscard]] bool is_nominated() const;
     // Time since the copy was last known to be current; none if that is unknown.
     [[nodiscard]] std::optional<std::int64_t> age_ms(std::int64_t now) const;
     // The replication offset that this node announces. 0 for a replica without a copy, which ranks it last.

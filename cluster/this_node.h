@@ -6,7 +6,7 @@
 //     packets, ticks, commands ─> ThisNode ─┬─ Heartbeats        when to ping, and what to gossip
 //                                           ├─ FailureDetector   PFAIL and FAIL
 //                                           ├─ Election          this replica as a candidate
-//                                           ├─ VoteGranter       this primary as a voter
+//                                           ├─ VoteGranter       this node as a voter
 //                                           ├─ ManualFailover    CLUSTER FAILOVER
 //                                           ├─ SlotMigration     CLUSTER SETSLOT
 //                                           ├─ SlotHandover      owners change by atomic slot migration
@@ -254,7 +254,7 @@ class ThisNode final : private Bus {
     ShardCopy copy_{context_};
     ManualFailover manual_failover_{context_};
     Election election_{context_, copy_, manual_failover_, unclaimed_, random_};
-    VoteGranter vote_granter_{context_, unclaimed_};
+    VoteGranter vote_granter_{context_, copy_, unclaimed_};
     SlotMigration migration_{context_};
     KeyRetention retention_{context_};
     SlotHandover handover_{context_, unclaimed_, retention_, migration_};

@@ -84,6 +84,12 @@ bool ThisNode::should_reconnect(const Node& node, std::int64_t now) const {
         const bool was_answered = meet_us != 0 && node.pong_received_us >= meet_us;
         if (was_answered && now - meet_us > std::max(heartbeats_.interval_us(), kMinHandshakeUs)) return true;
     }
+    // The node has connected to this one, whose own attempt dates from its absence and may wait for a retransmission.
+    if (const auto inbound = links_.find(node.inbound); inbound != links_.end() && !is_connected(node)) {
+        constexpr std::int64_t kConnectUs = 1'000'000;
+        if (now - node.link_created_us > kConnectUs && inbound->second.identified_us > node.link_created_us)
+            return true;
+    }
     // An overdue PONG may be the fault of the link rather than the node.
     if (node.ping_sent_us == 0 || now - node.link_created_us <= timeout_us()) return false;
     const bool is_sending = now - node.data_received_us <= timeout_us() / 2;

@@ -168,10 +168,9 @@ void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t 
     sender.reads_client_addresses = message.is_keel || (message.flags & wire::kReadsShortHeaders) != 0;
     sender.reads_extensions = sender.reads_extensions || message.reads_extensions;
     sender.offset = message.offset;
-    if (!message.is_elected)
-        sender.elected_us = 0;
-    else if (sender.elected_us == 0)
-        sender.elected_us = now;
+    constexpr std::int64_t kReorderUs = 1'000'000;  // an earlier message can arrive later on the other link
+    if (message.is_elected && sender.elected_us == 0) sender.elected_us = now;
+    if (!message.is_elected && (message.primary.empty() || now - sender.elected_us > kReorderUs)) sender.elected_us = 0;
     epochs_.observe(message.current_epoch);
     if (nodes_.self().primary == &sender) manual_failover_.handle_primary_header(message);
 }
@@ -333,6 +332,14 @@ void ThisNode::handle_extensions(Node& sender, const Message& message, std::int6
         if (!sender.is_replica || !host_.safeguards().tracks_shard_of_copy) {
             for (Node* const replica : sender.replicas) replica->shard = sender.shard;
         }
+    }
+    // The primary may have failed before it sent its shard id. This replica would then not recognize its successor.
+    Node* const primary = self.primary;
+    if (primary != nullptr && sender.primary == primary && primary->shard == primary->id && !primary->is_replica &&
+        (primary->is_keel || primary->data_received_us == 0) && sender.is_keel && !in_one_shard(sender, *primary) &&
+        !extensions.shard.empty()) {
+        nodes_.self().shard = primary->shard = sender.shard;
+        config_changed();
     }
     sender.client_ipv4 = extensions.client_ipv4;
     sender.client_ipv6 = extensions.client_ipv6;

@@ -55,7 +55,7 @@ void ThisNode::become_replica_of(Node& primary) {
     nodes_.release_all(self);
     nodes_.make_replica(self, &primary);
     self.shard = primary.shard;
-    election_.cancel();
+    election_.on_new_primary(now);
     manual_failover_.end();
     host_.replicate_from(primary);
     end_silence();

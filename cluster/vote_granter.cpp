@@ -13,7 +13,7 @@
 namespace keel::cluster {
 
 void VoteGranter::handle_request(Node& candidate, const Message& message, std::int64_t now) {
-    if (!cx_.nodes.self().is_voting_primary()) return;
+    if (!may_vote(candidate, message)) return;
     const std::uint64_t epoch = message.current_epoch;
     if (const auto vote = votes_.find(epoch); vote != votes_.end() && vote->second.candidate == candidate.id) {
         if (vote->second.is_sent) send_vote(candidate, epoch);
@@ -34,6 +34,12 @@ void VoteGranter::handle_request(Node& candidate, const Message& message, std::i
     poll(now);
 }
 
+bool VoteGranter::may_vote(const Node& candidate, const Message& message) const {
+    const Node& self = cx_.nodes.self();
+    if (!self.is_replica) return self.is_voting_primary();
+    return message.is_nominated && (candidate.primary == self.primary ? copy_.is_shard_voter() : copy_.is_nominated());
+}
+
 const char* VoteGranter::find_denial(Node& candidate, const Message& message) {
     const std::uint64_t epoch = message.current_epoch;
     if (epoch < cx_.epochs.current() && !is_overtaken_by_other_shards(candidate, epoch))
@@ -44,6 +50,10 @@ const char* VoteGranter::find_denial(Node& candidate, const Message& message) {
     if (!has_failed && !message.forces_vote) return "its primary is up";
     if (correct_stale_slots(candidate, message)) return "one of its slots has an owner with a later config epoch";
     if (epoch <= candidate.primary->epoch) return "the epoch is not later than the config epoch of its primary";
+    // A slot migration ends only once a majority of the voters has it, so one of those that vote knows of it.
+    const bool is_behind = candidate.primary == cx_.nodes.self().primary && message.offset < copy_.offset();
+    if (is_behind && message.slots.without(unclaimed_) != candidate.primary->slots.without(unclaimed_))
+        return "it has missed a change of the shard's slots";
     return nullptr;
 }
 

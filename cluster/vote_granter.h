@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A primary's part in failover elections: it checks vote requests and grants or denies them.
+// A primary's part in failover elections: it checks vote requests and grants or denies them. A replica votes only
+// for a nominated candidate (election.h): as a voter of the same shard, or in place of its own primary.
 //
 //     request ─ valid ─> recorded in lastVoteEpoch ─ nodes.conf is saved ─> sent, and sent again for a repeated request
 //                                                  `─ the save fails ─> dropped
@@ -20,13 +21,15 @@
 #include <string>
 
 #include "cluster/node_context.h"
+#include "cluster/shard_copy.h"
 
 namespace keel::cluster {
 
 class VoteGranter {
   public:
     // `unclaimed`: slots whose recorded owner no longer claims them.
-    VoteGranter(const NodeContext& context, const SlotSet& unclaimed) : cx_(context), unclaimed_(unclaimed) {}
+    VoteGranter(const NodeContext& context, const ShardCopy& copy, const SlotSet& unclaimed)
+        : cx_(context), copy_(copy), unclaimed_(unclaimed) {}
 
     void handle_request(Node& candidate, const Message& message, std::int64_t now);
     // Sends the votes that have reached the disk, and forgets expired ones.
@@ -45,6 +48,7 @@ class VoteGranter {
         bool is_sent = false;
     };
 
+    [[nodiscard]] bool may_vote(const Node& candidate, const Message& message) const;
     // Null: the vote is granted.
     [[nodiscard]] const char* find_denial(Node& candidate, const Message& message);
     [[nodiscard]] bool is_overtaken_by_other_shards(const Node& candidate, std::uint64_t epoch) const;
@@ -54,6 +58,7 @@ class VoteGranter {
     void send_vote(Node& candidate, std::uint64_t epoch);
 
     const NodeContext& cx_;
+    const ShardCopy& copy_;
     const SlotSet& unclaimed_;
     std::map<std::uint64_t, Vote> votes_;  // by epoch
     std::uint64_t closed_epoch_ = 0;

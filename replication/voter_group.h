@@ -144,6 +144,7 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] const Election& election() const { return election_; }
     // It may lack writes that it acknowledged before a crash, until it has caught up with a primary.
     [[nodiscard]] bool is_recovering() const { return is_recovering_; }
+    [[nodiscard]] VoterHealth own_health() const;
     // `consistency_state` of INFO.
     [[nodiscard]] Bytes state() const;
 
@@ -241,7 +242,6 @@ class VoterGroup final : private Election::Owner {
     void begin_saving();
     void release_votes();
     [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
-    [[nodiscard]] VoterHealth own_health() const;
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
     void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);

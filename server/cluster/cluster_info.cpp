@@ -68,7 +68,8 @@ void report_explanations(ClusterNode& cluster, MetricSink& out) {
     constexpr std::size_t kMinPrimaries = 3;
     if (const std::size_t primaries = rules.nodes().voting_primaries(); primaries > 0 && primaries < kMinPrimaries)
         words("cluster_warning",
-              "fewer than three primaries have slots, so a failed primary cannot be replaced by election");
+              "fewer than three primaries have slots, so a failed primary cannot be replaced by election "
+              "unless its shard has voters");
     for (const auto& [id, node] : rules.nodes().all()) {
         const std::string error = node->is_self ? "" : cluster.links().error(node->target(), node->at.bus_port);
         if (!error.empty())

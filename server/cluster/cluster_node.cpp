@@ -43,7 +43,8 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       foreign_(deps, rules_),
       orders_(deps, rules_),
       transfers_(deps, rules_) {
-    deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); });
+    deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); },
+                                      [this] { return cluster::can_elect_successor(rules_.nodes()); });
     deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
         // A partial resync can deliver the request of an earlier primary.
@@ -227,16 +228,27 @@ bool ClusterNode::uses_tls() const { return deps_.settings.tls.cluster; }
 cluster::DataState ClusterNode::data() const {
     const Replicator& replicator = deps_.replicator;
     const repl::ReplicaLink& link = replicator.node().link();
+    const repl::VoterGroup& voters = replicator.node().voters();
+    const repl::VoterList& list = voters.record().voters;
+    const auto is_primary = [&, primary = rules_.nodes().self().primary](const repl::Voter& voter) {
+        return primary != nullptr && voter.id != voters.record().id && voter.address.host == primary->at.ip &&
+               (voter.address.port == primary->at.port || voter.address.port == primary->at.tls_port);
+    };
+    const bool is_listed = voters.is_voter();
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
             .is_complete = replicator.has_data(),
             .has_synced = !primary_id_.empty() && replicator.follows() && link.was_up(),
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
-            .is_voter = replicator.node().voters().active(),
+            .is_voter = voters.active(),
             .is_migrating_keys = deps_.migrations.is_transferring(),
             .is_migrating_slots = !deps_.ledger.records().empty(),
-            .bypasses_voters = replicator.node().voters().is_outside_primary_group()};
+            .bypasses_voters = voters.is_outside_primary_group(),
+            .voter_majority = is_listed ? list.majority() : 0,
+            .is_primary_listed = std::ranges::any_of(list.all, is_primary),
+            .is_nominated = is_listed && voters.election().is_nominated(),
+            .is_unfit_voter = is_listed && voters.own_health() != repl::VoterHealth::ok};
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {

@@ -7,6 +7,7 @@
 
 #include "conf/config.h"
 #include "conf/settings/aof.h"
+#include "conf/settings/cluster.h"
 #include "conf/settings/replication.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -70,8 +71,14 @@ void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
         history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
 }
 
-void Replicator::set_primary_check(std::function<bool()> is_reachable) {
+void Replicator::set_primary_check(std::function<bool()> is_reachable, std::function<bool()> is_replaceable) {
     parts_->is_primary_reachable = std::move(is_reachable);
+    parts_->is_failover_possible = std::move(is_replaceable);
+}
+
+repl::VoterGroup::ClusterFailover Replicator::Parts::cluster_failover() const {
+    if (!is_failover_possible) return {};
+    return {.timeout_ms = deps.settings.cluster.node_timeout_ms, .is_possible = is_failover_possible()};
 }
 
 void Replicator::set_cluster_primary(const repl::Address* primary) {

@@ -65,7 +65,8 @@ class Replicator final : public ReplicationHooks {
     // ---- The start
 
     // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
-    void set_primary_check(std::function<bool()> is_reachable);
+    // `is_replaceable`: the cluster could elect another primary for this shard now.
+    void set_primary_check(std::function<bool()> is_reachable, std::function<bool()> is_replaceable);
     // Cluster mode: the id that the replica reports to its primary.
     void set_cluster_node_id(std::function<std::string()> id);
     // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.

@@ -106,6 +106,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void request_fsync() override { deps.append_log.request_fsync(); }
     [[nodiscard]] bool is_stream_frozen() const override { return owner.is_offset_frozen(); }
     [[nodiscard]] std::optional<repl::Address> assigned_primary() const override { return cluster_primary; }
+    [[nodiscard]] repl::VoterGroup::ClusterFailover cluster_failover() const override;
     [[nodiscard]] Status reset_voter_identity() override { return voters.reset_identity(); }
     [[nodiscard]] bool is_disk_writable() const override {
         return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes();
@@ -129,6 +130,7 @@ struct Replicator::Parts final : repl::Node::Host {
     ClientWrites client_writes;
     HeardSentinels sentinels;
     std::function<bool()> is_primary_reachable;  // empty outside cluster mode
+    std::function<bool()> is_failover_possible;  // likewise
     std::optional<repl::Address> cluster_primary;
     std::function<std::string()> get_cluster_node_id;
     std::function<void(Bytes, Bytes)> shutdown_failover_handler;

@@ -22,10 +22,13 @@ def assert_serves(nodes, data):
 
 
 def test_voters_elect_no_primary_that_the_cluster_has_not_elected(start):
-    """A cluster with one shard cannot fail over, because no primary is left to vote."""
     primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
     ready(nodes)
     data = fill(nodes)
+    for node in replicas:
+        with node.client() as c:
+            assert c("CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"
+    wait_for(lambda: replication(primary)["consistency_state"] == "degraded", 30)
     stop(primary, signal.SIGTERM)
     # The first of them would have won its pre-vote long before the second starts one.
     wait_for(lambda: all(replication(node)["consistency_state"] == "looking-for-primary" for node in replicas), 60)

@@ -74,7 +74,8 @@ std::vector<std::string> find_warnings(const Cluster& cluster) {
         ++primaries_by_host[member.address.host];
     }
     std::vector<std::string> warnings;
-    if (primaries < 3) warnings.emplace_back("fewer than three primaries have slots, so a failed one is not replaced");
+    if (primaries < 3)
+        warnings.emplace_back("fewer than three primaries have slots, so a failed one is not replaced without voters");
     // A cluster on one host is a test, and one without any replica is a choice.
     for (const auto& [host, count] : primaries_by_host) {
         if (hosts.size() > 1 && primaries >= 3 && 2 * count >= primaries)

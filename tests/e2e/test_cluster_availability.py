@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A shard whose voters have a healthy majority accepts writes while the fault lasts."""
+import resource
+
+import pytest
+
+from clusters import (Router, agreed, cluster, form, id_of, join, key_in, order, primary_of, ranges, start_again,
+                      start_node, stop, view)
+from group import replication
+from keel import keel_only, plain_only, wait_for
+from network import Network
+
+pytestmark = [keel_only, plain_only]
+VOTERS = {"consistency-voters": 3, "appendonly": "yes"}
+
+
+def wait_state(nodes, state):
+    wait_for(lambda: all(replication(node)["consistency_state"] == state for node in nodes), 30, 0.1)
+
+
+def increment(nodes, slots):
+    """Returns the shard's counter once a majority has it on disk."""
+    with Router(nodes) as router:
+        def reply():
+            value = router("INCR", key_in(slots))
+            return isinstance(value, int) and value
+        value = wait_for(reply, 30, 0.1)
+        assert router.last("WAITAOF", 1, 1, 0)[1] >= 1
+        return value
+
+
+def prepare(nodes, voters):
+    """The fixture's sync delay of 0 only speeds up the start."""
+    wait_state(voters, "ready")
+    for node in nodes:
+        with node.client() as c:
+            assert c("CONFIG", "SET", "repl-diskless-sync-delay", 5) == "OK"
+    return nodes
+
+
+def one_shard_with_voters(start, cable=lambda: None):
+    """Three primaries, and the two replicas of the first."""
+    nodes = [start_node(start, config={} if i in (1, 2) else VOTERS, cable=cable()) for i in range(5)]
+    form(nodes[:3])
+    join(nodes)
+    for replica in nodes[3:]:
+        order(replica, "REPLICATE", id_of(nodes[0]))
+    agreed(nodes)
+    return prepare(nodes, [nodes[0], *nodes[3:]])
+
+
+def assert_replaced(replicas, slots, count=2):
+    successor = wait_for(lambda: primary_of(replicas, slots[0]), 40, 0.1, "a new primary")
+    assert increment([successor], slots) == count
+    return successor
+
+
+def test_a_primary_with_a_full_disk_is_replaced(start):
+    primary, _, _, *replicas = nodes = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    increment(nodes, slots)
+    resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    try:
+        with primary.client() as c:
+            c.send("SET", key_in(slots, "other"), 1)
+            successor = assert_replaced(replicas, slots)
+        wait_for(lambda: view(primary)[id_of(primary)].primary == id_of(successor), 30)
+    finally:
+        resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+
+
+@pytest.mark.parametrize("writes", [1, 0])
+def test_voters_elect_after_all_nodes_crash_and_their_primary_stays_down(start, writes):
+    nodes = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    increment(nodes, slots)
+    if writes == 0:
+        with nodes[0].client() as c:
+            assert c.pipeline([["FLUSHALL"], ["WAITAOF", 1, 2, 0]]) == ["OK", [1, 2]]
+    for node in reversed(nodes):
+        stop(node)
+    for node in nodes[1:]:
+        start_again(node)
+    assert_replaced(nodes[3:], slots, writes + 1)
+
+
+def test_a_primary_that_is_cut_from_its_voters_only_is_replaced(start):
+    network = Network()
+    try:
+        primary, _, _, *replicas = nodes = one_shard_with_voters(start, network.cable)
+        slots = ranges(3)[0]
+        increment(nodes, slots)
+        for replica in replicas:
+            for one, other in (primary, replica), (replica, primary):
+                one.surroundings[0].own.run("route", "add", "blackhole", other.surroundings[0].host)
+        assert_replaced(replicas, slots)
+        wait_for(lambda: primary_of([primary], 0) is None, 30)
+    finally:
+        network.end()
+
+
+@pytest.mark.parametrize("shards, dead", [(1, 1), (3, 2)])
+def test_voters_elect_without_a_majority_of_the_primaries(start, shards, dead):
+    nodes = cluster(start, shards, 2 * shards, config=VOTERS)
+    prepare(nodes, nodes)
+    for slots in ranges(shards):
+        increment(nodes, slots)
+    for node in nodes[:dead]:
+        stop(node)
+    for slots in ranges(shards):
+        assert_replaced(nodes[dead:], slots)
+    for node in nodes[:dead]:
+        start_again(node)
+    agreed(nodes)
+    assert [increment(nodes, slots) for slots in ranges(shards)] == [3] * shards
+
+
+def test_voters_are_not_ready_and_do_not_elect_while_the_cluster_lacks_votes(start):
+    primary, other, _, *replicas = one_shard_with_voters(start)
+    stop(other)
+    wait_state([primary, *replicas], "degraded")
+    stop(primary)
+    wait_for(lambda: any("too few votes" in node.log() for node in replicas), 30, 0.1)
+    assert primary_of(replicas, 0) is None
+    start_again(other)
+    assert_replaced(replicas, ranges(3)[0], 1)
