@@ -159,8 +159,12 @@ add_cpu_test(sim.cluster.large.single_faults $<TARGET_FILE:keel_cluster_sim> --s
 add_cpu_test(sim.cluster.scale $<TARGET_FILE:keel_cluster_scale> --nodes 104 --freeze 1 --max-idle-bytes 12000
              --max-recovery-ms 24000)
 list(APPEND sim_tests sim.cluster.large sim.cluster.large.single_faults sim.cluster.scale)
-set(from_votes-on-disk --from 904)
-foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch)
+set(from_votes-on-disk --from 67)
+set(from_whole-data --from 55)
+# The empty replica of a drained shard, and a primary with a failed disk.
+set(from_shard-of-copy --single 1 --steps 1 --from 4)
+set(from_nomination --single 1 --steps 2 --nodes 9 --replicas 2 --voters 1 --from 3)
+foreach(rule votes-on-disk whole-data pauses-forgiven steady-clock greater-epoch shard-of-copy nomination)
   add_cpu_test(sim.cluster.without.${rule} $<TARGET_FILE:keel_cluster_sim> --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
@@ -168,8 +172,9 @@ endforeach()
 set(migration_sim $<TARGET_FILE:keel_cluster_sim> --migration 1 --steps 4)
 add_cpu_test(sim.cluster.migration ${migration_sim} --seeds ${voter_seeds})
 list(APPEND sim_tests sim.cluster.migration)
+set(from_target-commit --from 128)
 foreach(rule target-commit source-commit)
-  add_cpu_test(sim.cluster.without.${rule} ${migration_sim} --seeds 20000 --without ${rule})
+  add_cpu_test(sim.cluster.without.${rule} ${migration_sim} --seeds 20000 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
 # Atomic slot migration: with voters under many faults, and with single faults. Each of its safeguards must be needed.
@@ -180,9 +185,14 @@ add_cpu_test(sim.cluster.atomic.single_faults ${atomic_sim} --voters 1 --replica
 add_cpu_test(sim.cluster.atomic.no_voters ${atomic_sim} --single 1 --seeds ${atomic_seeds})
 list(APPEND sim_tests sim.cluster.atomic sim.cluster.atomic.single_faults sim.cluster.atomic.no_voters)
 # A source restarts in the handover, and nodes.conf lacks its latest config epoch.
-add_cpu_test(sim.cluster.atomic.unsaved_epoch ${atomic_sim} --single 1 --from 835 --seeds 1)
+add_cpu_test(sim.cluster.atomic.unsaved_epoch ${atomic_sim} --single 1 --replay 1 --from 835 --seeds 1)
 list(APPEND sim_tests sim.cluster.atomic.unsaved_epoch)
-set(from_handover-acks --from 89)
+# A source returns from a partition while its replica is elected. The control shows that the seed still has that history.
+set(replaced_source ${atomic_sim} --single 1 --replay 1 --from 1440 --seeds 1)
+add_cpu_test(sim.cluster.atomic.replaced_source ${replaced_source})
+add_cpu_test(sim.cluster.without.handover-wait ${replaced_source} --without handover-wait)
+list(APPEND sim_tests sim.cluster.atomic.replaced_source sim.cluster.without.handover-wait)
+set(from_handover-acks --from 9)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}
                ${from_${rule}})

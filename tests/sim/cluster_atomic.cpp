@@ -29,7 +29,7 @@ void AtomicScenario::run(int rounds) {
 
 void AtomicScenario::set_up() {
     // The groups of voters are fixed.
-    world_.settings.allow_replica_migration = !world_.plan().has_voters && world_.one_in(2);
+    world_.settings.allow_replica_migration = !world_.plan().has_voters && (world_.has_defaults() || world_.one_in(2));
     constexpr unsigned kShare = kSlotCount / AtomicMember::kShards;
     for (unsigned first = 0; first < kSlotCount; first += kShare) {
         // A primary without keys would wait for a replica to take over when it restarts.
@@ -114,7 +114,9 @@ void AtomicScenario::step() {
     if (heals_us_ != 0 && world_.now_us() >= heals_us_) heal();
     for (const auto& host : hosts_) {
         if (!host || !host->member().runs()) continue;
+        const bool was_idle = host->migrations().is_idle();
         host->step();
+        if (was_idle && host->migrations().is_idle()) continue;
         for (const auto& job : host->migrations().jobs()) {
             const cluster::MigrationJob::Summary& summary = job->summary();
             if (summary.outcome == cluster::MigrationJob::Outcome::success && succeeded_.insert(summary.name).second)
@@ -122,6 +124,7 @@ void AtomicScenario::step() {
             check_epochs(host->member(), *job);
         }
     }
+    if (!world_.plan().has_voters) note_stranded_keys();
     clients_.step();
     if (clients_write_) clients_.increment(choose(slots_));
 }
@@ -129,9 +132,10 @@ void AtomicScenario::step() {
 // A fault at any later time could leave the source's last claim in some node's table, so the target must have outbid it.
 void AtomicScenario::check_epochs(const AtomicMember& one, const cluster::MigrationJob& job) {
     const cluster::MigrationJob::Summary& summary = job.summary();
+    if (summary.is_export != job.is_active()) return;
     const bool owns_slots = summary.slots.intersects(one.self().slots);
-    if (summary.is_export && job.is_active() && owns_slots) claim_epochs_[summary.name] = one.self().epoch;
-    if (summary.is_export || job.is_active()) return;
+    if (summary.is_export && owns_slots) claim_epochs_[summary.name] = one.self().epoch;
+    if (summary.is_export) return;
     const auto claim = claim_epochs_.extract(summary.name);
     const bool has_taken = owns_slots && summary.outcome == cluster::MigrationJob::Outcome::success;
     if (claim && has_taken && disturbed_.empty() && claim.mapped() >= one.self().epoch)
@@ -161,7 +165,16 @@ void AtomicScenario::inject_fault() {
         log_role(static_cast<char>('0' + one.number));
         world_.trace(fmt::format("fault: {} {}", one.number, what));
     };
-    switch (world_.random().below(12)) {
+    switch (world_.random().below(world_.plan().is_replay ? 12 : 15)) {
+        case 12:
+            trace(victim, "is partitioned in one direction");
+            world_.cut_one_way(victim);
+            heals_us_ = world_.now_us() + world_.up_to(5 * world_.node_timeout_us());
+            return;
+        case 13:
+        case 14:
+            if (world_.plan().single_faults) return kill(victim);
+            return kill_primaries();
         case 0:
             trace(victim, "cancels its migrations");
             // A cancel in doubt overrides a failed target, and the operator accepts the loss of its writes.
@@ -176,7 +189,7 @@ void AtomicScenario::inject_fault() {
         case 5: trace(any, "is partitioned on the bus"); return isolate(any, true);
         case 6:
         case 7: trace(any, "runs CLUSTER FAILOVER"); return fail_over(any);
-        default: trace(victim, "is killed"); return kill(victim);
+        default: return kill(victim);
     }
 }
 
@@ -195,15 +208,27 @@ void AtomicScenario::slow_replication() {
 }
 
 void AtomicScenario::kill(AtomicMember& victim) {
+    world_.trace(fmt::format("fault: {} is killed", victim.number));
     ++world_.figures_.crashes;
     can_be_replaced_ = !victim.self().is_voting_primary() || !victim.self().replicas.empty();
     hosts_[ClusterWorld::index(victim.number)].reset();
     victim.crash();
-    restarts_us_[victim.number] = world_.now_us() + world_.up_to(world_.one_in(2) ? kSecondUs / 2 : 20 * kSecondUs);
+    restarts_us_[victim.number] =
+        world_.now_us() +
+        world_.up_to(world_.one_in(2) ? kSecondUs / 2 : 16 * kSecondUs + 2 * world_.node_timeout_us());
     // Voters tolerate the loss of a minority's data.
     if (!world_.one_in(3) || std::ranges::any_of(victim.group(), &AtomicMember::is_recovering)) return;
     world_.trace(fmt::format("{} loses its data", victim.number));
     victim.lose_data();
+}
+
+// The successors must then be elected without a majority of the primaries.
+void AtomicScenario::kill_primaries() {
+    for (const int number : world_.primaries()) {
+        if (world_.one_in(4)) continue;
+        disturbed_.insert(number);
+        kill(member(number));
+    }
 }
 
 void AtomicScenario::restart(AtomicMember& victim) {
@@ -231,7 +256,7 @@ void AtomicScenario::heal() {
 // ---- Recovery
 
 void AtomicScenario::await_service() {
-    const std::int64_t until_us = world_.now_us() + 10 * world_.node_timeout_us();
+    const std::int64_t until_us = world_.now_us() + world_.recovery_us();
     restarts_us_.begin()->second = until_us + kSecondUs;
     while (world_.error().empty()) {
         const auto unserved =
@@ -251,18 +276,18 @@ void AtomicScenario::end_faults() {
 }
 
 // A replaced primary returns after its successor has migrated all slots away and left the shard. As cluster/key_retention.h
-// specifies, it keeps its outdated keys until the operator deletes them.
-void AtomicScenario::flush_stranded_primaries() {
+// specifies, it keeps its outdated keys until the operator deletes them, also if it imports other slots meanwhile.
+void AtomicScenario::note_stranded_keys() {
     for (const auto& host : hosts_) {
+        if (!host) continue;
         AtomicMember& one = host->member();
         const auto is_sibling = [&](const auto& other) {
-            return other.get() != &one && other->self().shard == one.self().shard;
+            return other.get() != &one && (!other->is_alive() || other->self().shard == one.self().shard);
         };
         if (!disturbed_.contains(one.number) || one.self().is_replica || one.self().slot_count > 0 ||
             !one.ledger().records().empty() || std::ranges::any_of(world_.members(), is_sibling))
             continue;
-        while (!one.counters().empty())
-            host->write({.kind = DataChange::Kind::erase, .slot = one.counters().begin()->first});
+        for (const auto& [slot, counter] : one.counters()) one.lost_records.set(slot);
     }
 }
 
@@ -288,14 +313,14 @@ void AtomicScenario::settle() {
         clients_write_ = clients_write_ && world_.now_us() - begun_us < kSecondUs / 2;
         for (int i = 0; i < kStepsBetweenChecks && world_.error().empty(); ++i) step();
         if (!world_.plan().has_voters && world_.now_us() - begun_us > 20 * kSecondUs) {
-            flush_stranded_primaries();
             flush_unrecorded_copies();
         }
         std::string reason = clients_.find_unsettled();
         if (reason.empty()) reason = world_.disagreement();
         if (!reason.empty()) unsettled_us = world_.now_us();
         if (reason.empty() && world_.now_us() - unsettled_us >= kSecondUs / 2) return clients_.acknowledge_all();
-        if (unsettled_us - begun_us > 60 * kSecondUs) world_.fail("the cluster does not settle: " + reason);
+        if (unsettled_us - begun_us > 30 * kSecondUs + world_.timing.repl_timeout_us + world_.recovery_us())
+            world_.fail("the cluster does not settle: " + reason);
     }
 }
 

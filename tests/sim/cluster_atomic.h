@@ -5,7 +5,8 @@
 //
 //     1. Operators start migrations on sources and targets, several at once and back again, while clients write.
 //     2. Faults hit the shards involved, mostly within a few steps of a ledger record: cancels, broken channels, partitions
-//        (also of the bus alone), stalls, lagging replicas, manual failovers, and kills with and without persistence.
+//        (also one-way, or of the bus alone), stalls, lagging replicas, manual failovers, and kills with and without
+//        persistence, also of most primaries at once.
 //        With --single 1 a round has one fault. If that is a kill, all slots must be served again while the node is down.
 //     3. The faults end, and the cluster must settle without an operator.
 //
@@ -42,12 +43,13 @@ class AtomicScenario {
     void fail_over(AtomicMember& replica);
     void slow_replication();
     void kill(AtomicMember& victim);
+    void kill_primaries();
     void isolate(AtomicMember& victim, bool is_bus_only);
     void restart(AtomicMember& victim);
     void heal();
     void await_service();
     void end_faults();
-    void flush_stranded_primaries();
+    void note_stranded_keys();
     void flush_unrecorded_copies();
     void settle();
 

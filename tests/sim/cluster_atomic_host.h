@@ -79,7 +79,7 @@ class AtomicHost final : public cluster::MigrationHost {
     // The argument for is_synced() is the time at which the fsync ends.
     std::uint64_t request_fsync() override;
     [[nodiscard]] bool is_synced(std::uint64_t offset) const override;
-    [[nodiscard]] std::int64_t idle_timeout_us() const override { return AtomicMember::kReplTimeoutUs; }
+    [[nodiscard]] std::int64_t idle_timeout_us() const override { return world_.timing.repl_timeout_us; }
 
   private:
     struct Channel {

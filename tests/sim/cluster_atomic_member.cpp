@@ -35,6 +35,11 @@ bool AtomicMember::reaches(const AtomicMember& other) const {
     return has_bus_fault || other.has_bus_fault || world_.reaches(number, other.number);
 }
 
+bool AtomicMember::is_connected_to(const ClusterMember& other) const {
+    const auto& peer = static_cast<const AtomicMember&>(other);
+    return reaches(peer) && peer.reaches(*this);
+}
+
 // ---- Data
 
 void AtomicMember::append(const DataChange& change) {
@@ -81,6 +86,7 @@ cluster::DataState AtomicMember::data() const {
     state.offset = offset();
     state.is_empty = counters_.empty();
     state.is_migrating_slots = !ledger_.records().empty();
+    state.is_primary_listed = state.is_voter;  // the groups are fixed
     return state;
 }
 
@@ -94,7 +100,7 @@ bool AtomicMember::is_replicated(std::uint64_t offset) const {
     return std::ranges::all_of(acks_, [&](const auto& entry) {
         const auto& [replica, ack] = entry;
         const bool is_online = replica->is_alive() && replica->life() == ack.life && replica->primary_id_ == id() &&
-                               world_.now_us() - ack.received_us < kReplTimeoutUs;
+                               world_.now_us() - ack.received_us < world_.timing.repl_timeout_us;
         return !is_online || ack.offset >= offset;
     });
 }
@@ -116,7 +122,7 @@ void AtomicMember::note_lost_records(const Log& log) {
 
 // True: it is complete. A voter keeps its log until then.
 bool AtomicMember::poll_full_sync(const AtomicMember& primary) {
-    constexpr std::int64_t kMaxUs = 600'000;
+    if (!(is_link_up_ && log_.empty()) && awaits_snapshot()) return false;
     is_link_up_ = false;
     if (full_copy_us_ == 0) {
         is_loading_ = true;
@@ -124,7 +130,7 @@ bool AtomicMember::poll_full_sync(const AtomicMember& primary) {
             note_lost_records(primary.log_);
             load({});
         }
-        full_copy_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(kMaxUs));
+        full_copy_us_ = world_.now_us() + world_.up_to(world_.timing.max_sync_us);
     }
     if (world_.now_us() < full_copy_us_) return false;
     world_.trace(fmt::format("{} has loaded a snapshot of {} at offset {}", number, primary.number, primary.offset()));
@@ -140,7 +146,7 @@ void AtomicMember::copy_data() {
     if (primary != nullptr && primary->is_paused()) return;
     if (primary == nullptr || !can_sync_with(*primary)) {
         is_link_up_ = false;
-        full_copy_us_ = 0;
+        full_copy_us_ = snapshot_us_ = 0;
         return;
     }
     if (world_.now_us() < delayed_until_us_) return;

@@ -34,7 +34,6 @@ struct DataChange {
 class AtomicMember final : public ClusterMember {
   public:
     static constexpr int kShards = 4;
-    static constexpr std::int64_t kReplTimeoutUs = 10 * kSecondUs;
     using Counters = std::map<unsigned, Counter>;
 
     using ClusterMember::ClusterMember;
@@ -63,7 +62,8 @@ class AtomicMember final : public ClusterMember {
     [[nodiscard]] bool is_superseded() const;
     [[nodiscard]] bool is_recovering() const { return is_recovering_; }
 
-    // Slots of records that this node has discarded in a full sync, because its new primary did not have them.
+    // Slots of records that this node has discarded in a full sync, because its new primary did not have them,
+    // and of keys that it kept as a replaced primary. The operator deletes the copies.
     cluster::SlotSet lost_records;
 
     // ---- cluster::Host
@@ -82,6 +82,10 @@ class AtomicMember final : public ClusterMember {
         std::int64_t received_us = 0;
     };
 
+    [[nodiscard]] bool shares_voters_with(const ClusterMember& other) const override {
+        return other.number % kShards == number % kShards;
+    }
+    [[nodiscard]] bool is_connected_to(const ClusterMember& other) const override;
     void copy_data() override;
     void finish_promotion() override;
     [[nodiscard]] bool can_sync_with(AtomicMember& primary);

@@ -11,11 +11,22 @@
 namespace keel::sim {
 
 void ClusterWorld::note_trouble() {
+    // knows() changes only with the life or the ids of some node, or with an address in a table, which is then saved.
+    std::uint64_t stamp = 0;
+    for (const auto& one : members_)
+        stamp = (stamp + (one->is_alive() ? one->life() + one->node().nodes().id_digest() : 0)) * 1'000'003;
+    for (const auto& one : members_) {
+        KnownNodes& known = known_[index(one->number)];
+        if (known.stamp == stamp + one->requested_saves()) continue;
+        known = {stamp + one->requested_saves(), {}};
+        for (const auto& other : members_) known.by_number.push_back(knows(one->number, *other) ? 1 : 0);
+    }
     for (const auto& one : members_) {
         const bool is_away = !one->runs() || one->node().is_silent();
         for (std::size_t other = 0; other < members_.size(); ++other) {
             const int number = static_cast<int>(other);
-            if (is_away || !reaches(one->number, number) || !reaches(number, one->number) || !knows(number, *one))
+            if (is_away || !reaches(one->number, number) || !reaches(number, one->number) ||
+                known_[other].by_number[index(one->number)] == 0)
                 trouble_us_[other][index(one->number)] = now_us_;
         }
     }
@@ -80,6 +91,7 @@ void ClusterWorld::check_served(ClusterMember& member) {
 
 void ClusterWorld::check_suspects(ClusterMember& member) {
     std::set<std::string>& known = suspected_[index(member.number)];
+    if (member.node().nodes().pfail().empty()) return known.clear();
     for (const auto& [id, node] : member.node().nodes().all()) {
         if (!node->is_pfail) {
             if (!known.empty()) known.erase(id);
@@ -120,6 +132,10 @@ std::string ClusterWorld::disagreement() {
         if (self.is_voting_primary() && !epochs.emplace(self.epoch, one->number).second)
             return fmt::format("{} and {} both have epoch {}", one->number, epochs[self.epoch], self.epoch);
     }
+    for (const auto& one : members_) {  // the most frequent reason, and the cheapest to find
+        if (one->self().is_replica && !one->data().is_link_up)
+            return fmt::format("{} has no link to its primary", one->number);
+    }
     const cluster::Nodes& first = members_[0]->node().nodes();
     for (const auto& one : members_) {
         const cluster::Nodes& nodes = one->node().nodes();
@@ -145,7 +161,7 @@ std::string ClusterWorld::disagreement() {
         if (one->self().is_replica == one->is_primary()) return fmt::format("{} has not changed its role", number);
         if (!one->self().is_replica) continue;
         const ClusterMember& primary = *find(one->self().primary->id);
-        if (!one->data().is_link_up || one->data().offset + 100 < primary.data().offset)
+        if (one->data().offset + 100 < primary.data().offset)
             return fmt::format("{} does not copy the data of {}", number, primary.number);
     }
     return {};

@@ -63,12 +63,12 @@ void ClusterWorld::form() {
                                 [](const auto& node) { return node.second->in_handshake; });
         });
     };
-    if (!run_until(all_known, 10 * node_timeout_us())) return fail("the nodes do not find each other");
+    if (!run_until(all_known, recovery_us())) return fail("the nodes do not find each other");
     for (int i = leaders; i < count; ++i) {
         if (const auto done = member(i).node().replicate(member(i % leaders).self().id); !done)
             return fail(fmt::format("{} can't follow: {}", i, done.error().text()));
     }
-    if (!run_until([&] { return disagreement().empty(); }, 10 * node_timeout_us()))
+    if (!run_until([&] { return disagreement().empty(); }, recovery_us()))
         fail("the cluster does not form: " + disagreement());
 }
 
@@ -81,6 +81,14 @@ void ClusterWorld::disturb() {
         member(number).crash();
         member(number).start();
     }
+    while (!planned_crashes_.empty() && planned_crashes_.begin()->first <= now_us_) {
+        ClusterMember& one = member(planned_crashes_.extract(planned_crashes_.begin()).mapped());
+        trace(fmt::format("{} dies during an action of the operator", one.number));
+        ++figures_.crashes;
+        one.crash();
+    }
+    if (one_in(12000)) lose_power();
+    if (one_in(4000)) cut_one_way(member(pick()));
     disturb_network();
     disturb_process(member(pick()));
     if (has_names_ && one_in(8000)) change_addresses();
@@ -89,6 +97,22 @@ void ClusterWorld::disturb() {
         for (const int number : primaries()) {
             if (one_in(2)) member(number).crash();
         }
+    }
+}
+
+void ClusterWorld::lose_power() {
+    trace("all nodes lose power");
+    for (const auto& one : members_) one->crash();
+}
+
+void ClusterWorld::crash_soon(int number) { planned_crashes_.emplace(now_us_ + up_to(kSecondUs / 4), number); }
+
+void ClusterWorld::cut_one_way(const ClusterMember& one) {
+    const bool is_outbound = one_in(2);
+    trace(fmt::format("{} cannot {}", one.number, is_outbound ? "send" : "receive"));
+    const std::size_t own = index(one.number);
+    for (std::size_t other = 0; other < members_.size(); ++other) {
+        if (other != own) (is_outbound ? blocked_[own][other] : blocked_[other][own]) = 1;
     }
 }
 
@@ -120,6 +144,7 @@ void ClusterWorld::disturb_process(ClusterMember& one) {
     }
     if (one_in(1000)) one.delay_replication(up_to(2 * node_timeout_us()));
     if (one.is_disk_full ? one_in(100) : one_in(2000)) one.is_disk_full = !one.is_disk_full;
+    if (one.is_disk_hung ? one_in(100) : one_in(4000)) one.is_disk_hung = !one.is_disk_hung;
     if (!one.is_alive()) {
         if (one_in(30)) restart(one);
     } else if (one_in(1000)) {
@@ -170,13 +195,19 @@ void ClusterWorld::change_addresses() {
 
 void ClusterWorld::operate() {
     for (SlotMove& move : moves_) {
-        if (move.next_us != 0 && now_us_ >= move.next_us) go_on(move);
+        if (move.next_us == 0 || now_us_ < move.next_us) continue;
+        go_on(move);
+        if (one_in(20)) crash_soon(one_in(2) ? move.from : move.to);
     }
     if (!one_in(400)) return;
     ClusterMember& one = member(pick());
     ClusterMember& other = member(pick());
     if (!one.runs() || &one == &other) return;
     ++figures_.orders;
+    if (one_in(6)) {
+        const ClusterMember* const primary = find(one.node().nodes().leader().id);
+        crash_soon(one_in(2) ? one.number : primary != nullptr && one_in(2) ? primary->number : other.number);
+    }
     log_role(static_cast<char>('0' + one.number));
     switch (random_.below(11)) {
         case 8:
@@ -255,9 +286,7 @@ void ClusterWorld::go_on(SlotMove& move) {
 }
 
 void ClusterWorld::move_keys(ClusterMember& from, ClusterMember& to, unsigned slot) {
-    const auto found = from.data_.keys.find(slot);
-    if (found == from.data_.keys.end()) return;
-    for (const std::uint64_t key : std::set<std::uint64_t>{found->second}) {
+    for (const std::uint64_t key : from.data_.keys_in(slot)) {
         to.change({new_write(), slot, 0});
         from.change({new_write(), slot, key});
     }
@@ -269,7 +298,7 @@ void ClusterWorld::end_faults() {
     trace("all faults end");
     for (auto& row : blocked_) std::fill(row.begin(), row.end(), false);
     for (const auto& one : members_) {
-        one->is_disk_full = false;
+        one->is_disk_full = one->is_disk_hung = false;
         one->pause(0);
         one->delay_replication(0);
         if (!one->is_alive()) one->start();
@@ -278,14 +307,15 @@ void ClusterWorld::end_faults() {
 
 void ClusterWorld::settle() {
     end_faults();
-    constexpr std::int64_t kMaxUs = 40 * kSecondUs;
     const std::int64_t begun_us = now_us_;
-    run_until([&] { return disagreement().empty(); }, 10 * kSecondUs);
+    run_until([&] { return disagreement().empty(); }, 4 * kSecondUs + 3 * node_timeout_us());
     repair_addresses();
     repair_members();
     repair_moves();
     const std::int64_t repaired_us = now_us_;
-    if (!run_until([&] { return disagreement().empty(); }, kMaxUs) && error_.empty())
+    if (!run_until([&] { return disagreement().empty(); },
+                   15 * kSecondUs + static_cast<std::int64_t>(settings.blacklist_ttl_s) * kSecondUs + recovery_us()) &&
+        error_.empty())
         fail("the nodes do not agree: " + disagreement());
     figures_.slowest_settling_us = std::max(figures_.slowest_settling_us, now_us_ - std::max(begun_us, repaired_us));
 }

@@ -13,12 +13,25 @@ namespace keel::sim {
 
 void ShardData::add(const Write& write) {
     log.push_back(write);
+    newest.resize(kSlotCount);
+    std::uint32_t* link = &newest[write.slot];
+    older.push_back(*link);
     if (write.removes == 0) {
-        keys[write.slot].insert(write.id);
-    } else if (const auto found = keys.find(write.slot); found != keys.end()) {
-        found->second.erase(write.removes);
-        if (found->second.empty()) keys.erase(found);
+        *link = static_cast<std::uint32_t>(log.size());
+        ++key_count;
+        return;
     }
+    while (*link != 0 && log[*link - 1].id != write.removes) link = &older[*link - 1];
+    if (*link == 0) return;
+    *link = older[*link - 1];
+    --key_count;
+}
+
+std::vector<std::uint64_t> ShardData::keys_in(unsigned slot) const {
+    std::vector<std::uint64_t> ids;
+    for (std::uint32_t link = first_link(slot); link != 0; link = older[link - 1]) ids.push_back(log[link - 1].id);
+    std::ranges::reverse(ids);
+    return ids;
 }
 
 // ---- Clocks
@@ -48,7 +61,8 @@ void ClusterMember::start() {
     primary_id_.clear();
     leads_us_ = paused_until_us_ = 0;
     is_promoting_ = is_held_ = has_synced_ = is_link_up_ = is_loading_ = false;
-    full_copy_us_ = 0;
+    full_copy_us_ = snapshot_us_ = nominated_until_us_ = 0;
+    had_primary_us_ = world_.now_us();
     writing_.reset();
     failed_save_ = done_save_ = wanted_save_;
     if (!file.empty()) {
@@ -83,6 +97,7 @@ void ClusterMember::step() {
     write_file();
     copy_data();
     finish_promotion();
+    if (world_.plan().has_voters && needs_new_primary()) nominated_until_us_ = world_.now_us() + 2 * kSecondUs;
     if (is_primary() && self().is_voting_primary() && !node_->is_silent()) data_shard_ = self().shard;
     if (clock_.steady_us() >= next_tick_us_) tick();
 }
@@ -104,7 +119,7 @@ void ClusterMember::tick() {
 
 void ClusterMember::write_file() {
     const std::int64_t now = world_.now_us();
-    if (writing_ && now >= writing_->done_us) {
+    if (writing_ && !is_disk_hung && now >= writing_->done_us) {
         if (is_disk_full) {
             failed_save_ = writing_->save;
         } else {
@@ -122,7 +137,7 @@ void ClusterMember::write_file() {
 }
 
 void ClusterMember::save_now() {
-    if (is_disk_full) return;
+    if (has_disk_fault()) return;
     writing_.reset();
     done_save_ = wanted_save_;
     file = node_->file_text();
@@ -146,6 +161,11 @@ cluster::Saved ClusterMember::saved(std::uint64_t save) const {
     return save <= failed_save_ ? cluster::Saved::no : cluster::Saved::not_yet;
 }
 
+cluster::Safeguards ClusterMember::safeguards() const {
+    return {.tracks_shard_of_copy = !world_.plan().lacks(Rule::shard_of_copy),
+            .waits_before_handover = !world_.plan().lacks(Rule::handover_wait)};
+}
+
 // ---- Connections
 
 cluster::LinkId ClusterMember::connect(const cluster::Node& node) {
@@ -167,12 +187,15 @@ bool ClusterMember::write(unsigned slot) {
 cluster::DataState ClusterMember::data() const {
     const bool pretends = world_.plan().lacks(Rule::whole_data) && !primary_id_.empty();
     return {.offset = data_.log.size(),
-            .is_empty = data_.keys.empty(),
+            .is_empty = data_.key_count == 0,
             .is_complete = !is_loading_ || pretends,
             .has_synced = has_synced_ || pretends,
             .is_link_up = is_link_up_ || pretends,
             .link_down_us = copied_us_,
-            .is_voter = world_.plan().has_voters};
+            .is_voter = world_.plan().has_voters,
+            .voter_majority = world_.plan().voter_majority(),
+            .is_nominated = world_.now_us() < nominated_until_us_ && !world_.plan().lacks(Rule::nomination),
+            .is_unfit_voter = world_.plan().has_voters && has_disk_fault()};
 }
 
 void ClusterMember::replicate_from(const cluster::Node& primary) {
@@ -180,7 +203,7 @@ void ClusterMember::replicate_from(const cluster::Node& primary) {
     is_promoting_ = has_synced_ = is_link_up_ = false;
     primary_id_ = primary.id;
     primary_ip_ = primary.at.ip;
-    full_copy_us_ = 0;
+    full_copy_us_ = snapshot_us_ = 0;
 }
 
 void ClusterMember::allow_any_data(std::int64_t us) { any_data_until_us_ = world_.now_us() + us; }
@@ -196,6 +219,35 @@ void ClusterMember::promote() {
     is_promoting_ = true;
     const auto limit_us = static_cast<std::uint64_t>(world_.promotion_limit_us());
     leads_us_ = world_.now_us() + static_cast<std::int64_t>(world_.random().below(limit_us));
+}
+
+bool ClusterMember::shares_voters_with(const ClusterMember& other) const {
+    return !data_shard_.empty() && other.data_shard_ == data_shard_;
+}
+
+bool ClusterMember::is_connected_to(const ClusterMember& other) const {
+    return world_.reaches(number, other.number) && world_.reaches(other.number, number);
+}
+
+bool ClusterMember::needs_new_primary() {
+    const std::int64_t now = world_.now_us();
+    if (!has_disk_fault()) disk_worked_us_ = now;
+    if (is_primary() || is_promoting_) had_primary_us_ = now;
+    if (primary_id_.empty()) return false;
+    const ClusterMember* const primary = world_.at_address(primary_ip_);
+    if (primary != nullptr && primary->runs() && (is_link_up_ || full_copy_us_ != 0 || snapshot_us_ != 0)) {
+        had_primary_us_ = now;
+        return is_link_up_ && !has_disk_fault() && primary->has_disk_fault() &&
+               now - primary->disk_worked_us_ > kSecondUs;
+    }
+    if (has_disk_fault() || now - had_primary_us_ < world_.node_timeout_us()) return false;
+    std::size_t votes = 0;
+    for (const auto& other : world_.members()) {
+        if (!other->runs() || !shares_voters_with(*other) || !is_connected_to(*other)) continue;
+        if (now - other->had_primary_us_ < kSecondUs / 2) return false;
+        ++votes;
+    }
+    return votes >= world_.plan().voter_majority();
 }
 
 void ClusterMember::finish_promotion() {
@@ -221,7 +273,16 @@ bool ClusterMember::is_primary() const { return primary_id_.empty() && !is_promo
 
 void ClusterMember::delay_replication(std::int64_t us) { delayed_until_us_ = world_.now_us() + us; }
 
-bool ClusterMember::has_keys(unsigned slot) const { return data_.keys.contains(slot); }
+bool ClusterMember::has_keys(unsigned slot) const { return data_.first_link(slot) != 0; }
+
+bool ClusterMember::awaits_snapshot() {
+    if (full_copy_us_ != 0) return false;
+    is_link_up_ = false;
+    if (snapshot_us_ == 0) snapshot_us_ = world_.now_us() + world_.timing.sync_delay_us;
+    if (world_.now_us() < snapshot_us_) return true;
+    snapshot_us_ = 0;
+    return false;
+}
 
 void ClusterMember::copy_data() {
     if (primary_id_.empty()) return;
@@ -235,17 +296,17 @@ void ClusterMember::copy_data() {
         is_there && from->self().id == primary_id_ && (from->primary_id_.empty() || from->is_link_up_);
     if (!is_served) {
         is_link_up_ = false;
-        full_copy_us_ = 0;
+        full_copy_us_ = snapshot_us_ = 0;
         return;
     }
     if (now < delayed_until_us_) return;
     if (is_loading_ || !data_.is_beginning_of(from->data_)) {
+        if (!(is_link_up_ && data_.log.empty()) && awaits_snapshot()) return;
         is_link_up_ = false;
         if (full_copy_us_ == 0) {
-            constexpr std::uint64_t kMaxUs = 600'000;
             is_loading_ = true;
             forget_data();
-            full_copy_us_ = now + 1 + static_cast<std::int64_t>(world_.random().below(kMaxUs));
+            full_copy_us_ = now + 1 + world_.up_to(world_.timing.max_sync_us);
         }
         if (now < full_copy_us_ && !from->data_.log.empty()) return;
         data_ = from->data_;

@@ -4,13 +4,12 @@
 // disk and clocks. The disk outlives the process.
 //
 // Voters are a model too; keel_sim runs the real ones. A promotion takes up to seconds, waits for a majority of the shard,
-// and fetches the longest log of that majority.
+// and fetches the longest log of that majority. A replica is nominated when a majority has had no primary for the node
+// timeout, or when the disk of its primary has failed.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -31,8 +30,14 @@ struct ShardData {
         std::uint64_t removes;  // the id of another write; 0: it adds one
     };
     std::vector<Write> log;
-    std::map<unsigned, std::set<std::uint64_t>> keys;
+    // The keys of a slot are a linked list through the log, newest first, so that a copy is cheap. A link is an index + 1.
+    std::vector<std::uint32_t> newest;  // by slot; empty like the log
+    std::vector<std::uint32_t> older;   // by log index
+    std::size_t key_count = 0;
 
+    [[nodiscard]] std::uint32_t first_link(unsigned slot) const { return newest.empty() ? 0 : newest[slot]; }
+    // Their ids, oldest first.
+    [[nodiscard]] std::vector<std::uint64_t> keys_in(unsigned slot) const;
     void add(const Write& write);
     // What `whole` has beyond this is enough to catch up.
     [[nodiscard]] bool is_beginning_of(const ShardData& whole) const {
@@ -79,12 +84,14 @@ class ClusterMember : public cluster::Host {
     std::string file;
     std::vector<Volume> older_volumes;
     bool is_disk_full = false;
+    bool is_disk_hung = false;
     ShardData data_;
     std::int64_t wall_skew_us = 0;
     double speed = 1;  // of its steady clock
 
     // ---- Data
 
+    [[nodiscard]] bool has_disk_fault() const { return is_disk_full || is_disk_hung; }
     // A client writes. False: not here.
     bool write(unsigned slot);
     void change(const ShardData::Write& write) { data_.add(write); }
@@ -96,9 +103,11 @@ class ClusterMember : public cluster::Host {
     // It took over without all data of its primary, and no operator forced it.
     [[nodiscard]] bool led_without_data() const { return led_without_data_; }
     [[nodiscard]] std::uint64_t life() const { return life_; }
+    [[nodiscard]] std::uint64_t requested_saves() const { return wanted_save_; }
 
     // ---- cluster::Host
 
+    [[nodiscard]] cluster::Safeguards safeguards() const override;
     cluster::LinkId connect(const cluster::Node& node) override;
     void close(cluster::LinkId link) override;
     void send(cluster::LinkId link, const cluster::Packet& packet) override;
@@ -128,6 +137,12 @@ class ClusterMember : public cluster::Host {
     };
     void tick();
     void write_file();
+    // A full resync is needed, and the primary has yet to start its snapshot. The old data stays meanwhile.
+    [[nodiscard]] bool awaits_snapshot();
+    [[nodiscard]] virtual bool shares_voters_with(const ClusterMember& other) const;
+    // By the client port, in both directions.
+    [[nodiscard]] virtual bool is_connected_to(const ClusterMember& other) const;
+    [[nodiscard]] bool needs_new_primary();
     virtual void copy_data();
     virtual void finish_promotion();
 
@@ -161,8 +176,12 @@ class ClusterMember : public cluster::Host {
     bool is_held_ = false;
     bool led_without_data_ = false;
     std::int64_t leads_us_ = 0;
-    std::int64_t copied_us_ = 0;     // when it last heard from the primary
-    std::int64_t full_copy_us_ = 0;  // when it has all; 0: none is under way
+    std::int64_t copied_us_ = 0;       // when it last heard from the primary
+    std::int64_t full_copy_us_ = 0;    // when it has all; 0: none is under way
+    std::int64_t snapshot_us_ = 0;     // when the primary starts it; 0: none is requested
+    std::int64_t had_primary_us_ = 0;  // when it last had a primary, or was one
+    std::int64_t disk_worked_us_ = 0;
+    std::int64_t nominated_until_us_ = 0;
     std::int64_t any_data_until_us_ = 0;
 };
 

@@ -192,11 +192,10 @@ void MigrationScenario::inject_fault() {
 
 // The nodes must agree for a whole second, so that no election or pause is still under way.
 bool MigrationScenario::settle(bool may_assign) {
-    constexpr std::int64_t kMaxUs = 60'000'000;
     constexpr std::int64_t kStableUs = 1'000'000;
     constexpr int kStepsBetweenChecks = 10;
-    const std::int64_t until_us = world_.now_us() + kMaxUs;
-    const std::int64_t assign_us = world_.now_us() + 10 * world_.node_timeout_us();
+    const std::int64_t until_us = world_.now_us() + 40 * kSecondUs + world_.recovery_us();
+    const std::int64_t assign_us = world_.now_us() + world_.recovery_us();
     std::int64_t agreed_us = world_.now_us();
     while (world_.error().empty()) {
         for (int i = 0; i < kStepsBetweenChecks && world_.error().empty(); ++i) step();

@@ -16,22 +16,19 @@ MigrationKeys::MigrationKeys(ClusterWorld& world, std::vector<ClusterMember*> me
 
 // The world's own writes are keys that no client here updates.
 MigrationKeys::Version MigrationKeys::version_of(std::uint64_t id) const {
-    const auto found = versions_.find(id);
-    return found == versions_.end() ? Version{.key = id, .number = 0} : found->second;
+    return id < versions_.size() && versions_[id].key != 0 ? versions_[id] : Version{.key = id, .number = 0};
 }
 
 std::vector<MigrationKeys::Key> MigrationKeys::keys_in(const ClusterMember& member, unsigned slot) const {
     std::vector<Key> keys;
-    const auto found = member.data_.keys.find(slot);
-    if (found == member.data_.keys.end()) return keys;
-    for (const std::uint64_t id : found->second) keys.push_back(version_of(id).key);
+    for (const std::uint64_t id : member.data_.keys_in(slot)) keys.push_back(version_of(id).key);
     return keys;
 }
 
 std::optional<std::uint64_t> MigrationKeys::find(const ClusterMember& member, unsigned slot, Key key) const {
-    const auto found = member.data_.keys.find(slot);
-    if (found == member.data_.keys.end()) return std::nullopt;
-    for (const std::uint64_t id : found->second) {
+    const ShardData& data = member.data_;
+    for (std::uint32_t link = data.first_link(slot); link != 0; link = data.older[link - 1]) {
+        const std::uint64_t id = data.log[link - 1].id;
         if (version_of(id).key == key) return id;
     }
     return std::nullopt;
@@ -50,6 +47,7 @@ MigrationKeys::LogEntry MigrationKeys::append_marker(ClusterMember& member) {
 MigrationKeys::LogEntry MigrationKeys::put(ClusterMember& member, unsigned slot, const Version& version) {
     if (const auto old = find(member, slot, version.key)) append(member, slot, *old);
     const LogEntry entry = append(member, slot, 0);
+    versions_.resize(entry.id + 1);
     versions_[entry.id] = version;
     return entry;
 }
@@ -162,17 +160,19 @@ bool MigrationKeys::is_deposed(const ClusterMember& member) const {
 
 void MigrationKeys::check(Key key, const Tracked& tracked) {
     std::uint64_t newest = 0;
-    std::set<std::string> holders;
+    const ClusterMember* holder = nullptr;
+    bool is_in_two_shards = false;
     for (const ClusterMember* const one : members_) {
         const auto id = find(*one, tracked.slot, key);
         if (!id) continue;
         newest = std::max(newest, version_of(*id).number);
-        holders.insert(shard_of(*one));
+        is_in_two_shards = is_in_two_shards || (holder != nullptr && shard_of(*holder) != shard_of(*one));
+        holder = one;
     }
     if (newest < tracked.committed)
         return world_.fail(
             fmt::format("lost key: no node has version {} of key {} in slot {}", tracked.committed, key, tracked.slot));
-    if (holders.size() < 2) return;
+    if (!is_in_two_shards) return;
     std::set<std::string> servers;
     for (ClusterMember* const one : members_) {
         const ClusterMember* const server = one->runs() ? route(*one, tracked.slot, key) : nullptr;

@@ -102,8 +102,8 @@ class MigrationKeys {
     std::vector<ClusterMember*> members_;
     std::vector<Role> last_seen_;
     std::map<Key, Tracked> tracked_;
-    std::map<std::uint64_t, Version> versions_;  // by the id of the write
-    std::vector<LogEntry> uncommitted_;          // writes of clients, oldest first
+    std::vector<Version> versions_;      // by the id of the write; key 0: none
+    std::vector<LogEntry> uncommitted_;  // writes of clients, oldest first
     std::set<std::pair<std::string, Key>> locks_;
     std::uint64_t committed_writes_ = 0;
 };

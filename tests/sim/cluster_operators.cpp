@@ -76,7 +76,7 @@ void ClusterWorld::change_membership(ClusterMember& one, ClusterMember& other) {
 // ---- Procedures
 
 bool ClusterWorld::await_agreement(const char* what) {
-    if (run_until([&] { return disagreement().empty(); }, 10 * node_timeout_us())) return true;
+    if (run_until([&] { return disagreement().empty(); }, recovery_us())) return true;
     if (error_.empty()) fail(fmt::format("no agreement after {}: {}", what, disagreement()));
     return false;
 }
@@ -143,6 +143,7 @@ void ClusterWorld::repoint(ClusterMember& replica, ClusterMember& primary) {
     target.start();
     if (!await_agreement("repointing")) return;
     if (replica.self().is_replica) static_cast<void>(replica.node().replicate(primary.self().id));
+    if (settings.allow_replica_migration) wait(6 * kSecondUs);  // the next fault must not overlap with a migration
 }
 
 // The new primary dies before the other replica has resynced with it.
@@ -158,7 +159,8 @@ void ClusterWorld::lose_two_primaries(ClusterMember& primary) {
         const cluster::Node* const node = one->node().nodes().find(second.self().id);
         return node->primary != nullptr && node->primary->id == first.self().id;
     };
-    if (!run_until([&] { return std::all_of(members_.begin(), members_.end(), is_known); }, 2 * kSecondUs))
+    if (!run_until([&] { return std::all_of(members_.begin(), members_.end(), is_known); },
+                   kSecondUs + node_timeout_us() / 2))
         return fail("the other replica does not change to the new primary");
     trace(fmt::format("{} and {} die", primary.number, first.number));
     primary.crash();

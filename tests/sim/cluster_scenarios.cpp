@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "tests/sim/cluster_availability.h"
 #include "tests/sim/cluster_world.h"
 
 namespace keel::sim {
@@ -21,7 +22,7 @@ void ClusterWorld::run_single_faults(int rounds) {
         ClusterMember& primary = member(leaders[random_.below(leaders.size())]);
         if (primary.self().replicas.empty()) continue;
         ClusterMember& replica = *find(primary.self().replicas[0]->id);
-        switch (random_.below(14)) {
+        switch (random_.below(19)) {
             case 0: lose_all_addresses(); break;
             case 1: forget_and_meet(replica); break;
             case 2: hand_over(primary, replica); break;
@@ -33,11 +34,16 @@ void ClusterWorld::run_single_faults(int rounds) {
             case 8: lose_two_primaries(primary); break;
             case 9: restart_shard(primary); break;
             case 10: shut_down(primary, replica); break;
-            default: lose_primary(primary); break;
+            case 11:
+            case 12:
+            case 13: lose_primary(primary); break;
+            default: AvailabilityScenario{*this}.run_fault(primary); break;
         }
         if (!await_agreement("a single fault")) return;
         wait(up_to(5 * kSecondUs));
+        if (settings.allow_replica_migration && !await_agreement("a replica migration")) return;
     }
+    if (!plan_.mass_failure && error_.empty() && one_in(2)) AvailabilityScenario{*this}.drain_shard();
 }
 
 void ClusterWorld::wait(std::int64_t us) {
@@ -77,7 +83,8 @@ void ClusterWorld::lose_primary(ClusterMember& primary) {
         primary.start();
     }
     const std::int64_t timeout_us = node_timeout_us() + (plan_.has_voters ? promotion_limit_us() : 0);
-    ClusterMember* const taker = successor(slots, begun_us + timeout_us + 3 * kSecondUs / 2 - now_us_);
+    const std::int64_t margin_us = kSecondUs + std::max(kSecondUs / 2, kind == 0 ? node_timeout_us() / 4 : 0);
+    ClusterMember* const taker = successor(slots, begun_us + timeout_us + margin_us - now_us_);
     if (taker == nullptr) return fail("no replica takes over in time");
     figures_.slowest_failover_us = std::max(figures_.slowest_failover_us, now_us_ - begun_us);
     constexpr std::size_t kOnTheWay = 40;
@@ -120,7 +127,9 @@ void ClusterWorld::lose_many_primaries() {
 void ClusterWorld::lose_all_addresses() {
     if (!has_names_) return;
     change_addresses();
-    if (!run_until([&] { return disagreement().empty(); }, 5 * settings.node_timeout_ms * 1000) && error_.empty())
+    if (!run_until([&] { return disagreement().empty(); },
+                   std::max(10 * kSecondUs, 5 * node_timeout_us()) + resync_us()) &&
+        error_.empty())
         fail("the nodes do not find each other by name: " + disagreement());
 }
 
@@ -188,7 +197,7 @@ void ClusterWorld::move_and_die(ClusterMember& from) {
         if (moves_.back().step < kTargetOwns) wait(kSecondUs / 10);
     }
     moves_.clear();
-    if (!run_until([&] { return to.node().is_backed_up(); }, kSecondUs))
+    if (!run_until([&] { return to.node().is_backed_up(); }, kSecondUs / 2 + node_timeout_us() / 4))
         return fail("no replica received the slot assignment");
     const cluster::SlotSet slots = to.self().slots;
     to.crash();

@@ -4,7 +4,8 @@
 // seed. --seed runs a single one and prints what happens in it; the letter in a log line is the number of the node.
 //   --nodes N        so many nodes
 //   --replicas N     replicas per primary
-//   --timeout MS     `cluster-node-timeout`
+//   --timeout MS     `cluster-node-timeout`; by default the seed chooses it
+//   --replay 1       with --atomic: the fixed settings and the faults that the regression seeds were recorded with
 //   --voters 1       shards with `consistency-voters`
 //   --busy 1         a busy machine
 //   --mass 1         a third of the primaries die at once; --steps counts the rounds
@@ -33,7 +34,7 @@ struct NamedRule {
     Rule rule;
     const char* failure;  // that its lack leads to; empty: any
 };
-constexpr std::array<NamedRule, 10> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
+constexpr std::array<NamedRule, 13> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
                                             {"whole-data", Rule::whole_data, "without the data"},
                                             {"pauses-forgiven", Rule::pauses_forgiven, "which had no trouble"},
                                             {"target-commit", Rule::target_commit, "lost key"},
@@ -41,6 +42,9 @@ constexpr std::array<NamedRule, 10> kRules{{{"votes-on-disk", Rule::votes_on_dis
                                             {"handover-acks", Rule::handover_acks, "acknowledged"},
                                             {"replicated-ledger", Rule::replicated_ledger, "shows a key"},
                                             {"slot-fence", Rule::slot_fence, "two shards"},
+                                            {"shard-of-copy", Rule::shard_of_copy, "without the data"},
+                                            {"handover-wait", Rule::handover_wait, " committed "},
+                                            {"nomination", Rule::nomination, "disk"},
                                             {"steady-clock", Rule::steady_clock, ""},
                                             {"greater-epoch", Rule::greater_epoch, ""}}};
 
@@ -63,6 +67,7 @@ int main(int argc, char** argv) {
         if (name == "--replicas") plan.replicas = static_cast<int>(value);
         if (name == "--timeout") plan.node_timeout_ms = static_cast<std::int64_t>(value);
         if (name == "--voters") plan.has_voters = value != 0;
+        if (name == "--replay") plan.is_replay = value != 0;
         if (name == "--busy") plan.is_busy = value != 0;
         if (name == "--mass") plan.single_faults = plan.mass_failure = value != 0;
         if (name == "--migration") plan.migration = value != 0;

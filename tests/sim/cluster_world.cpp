@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cluster/message.h"
+#include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "tests/sim/cluster_atomic_member.h"
 
@@ -30,14 +31,16 @@ cluster::Packet with_greatest_epoch(std::string packet) {
 ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tracing)
     : seed_(seed), plan_(plan), random_(seed), has_names_(random_.below(2) == 0), tracing_(tracing) {
     settings.enabled = true;
-    settings.node_timeout_ms = plan.node_timeout_ms;
-    if (one_in(4)) settings.replica_validity_factor = 0;
-    settings.blacklist_ttl_s = 5;
-    settings.require_full_coverage = one_in(2);
-    settings.allow_replica_migration = !plan.single_faults && one_in(2);
+    choose_settings();
+    if (plan.node_timeout_ms != 0) settings.node_timeout_ms = plan.node_timeout_ms;
+    trace(fmt::format(
+        "node timeout {} ms, manual failover timeout {} ms, validity factor {}, sync delay {} ms, sync up to {} ms",
+        settings.node_timeout_ms, settings.manual_failover_timeout_ms, settings.replica_validity_factor,
+        timing.sync_delay_us / 1000, timing.max_sync_us / 1000));
     const auto count = static_cast<std::size_t>(plan.nodes);
-    blocked_.assign(count, std::vector<bool>(count));
+    blocked_.assign(count, std::vector<char>(count));
     trouble_us_.assign(count, std::vector<std::int64_t>(count));
+    known_.resize(count);
     suspected_.resize(count);
     for (int i = 0; i < plan.nodes; ++i) {
         members_.push_back(plan.atomic ? std::make_unique<AtomicMember>(*this, i)
@@ -50,6 +53,31 @@ ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tra
 }
 
 ClusterWorld::~ClusterWorld() = default;
+
+void ClusterWorld::choose_settings() {
+    if (has_defaults()) {
+        const Replication defaults;
+        timing.sync_delay_us = defaults.diskless_sync_delay_s * kSecondUs;
+        timing.repl_timeout_us = defaults.timeout_s * kSecondUs;
+        return;
+    }
+    settings.node_timeout_ms = 2000;
+    if (one_in(4)) settings.replica_validity_factor = 0;
+    settings.blacklist_ttl_s = 5;
+    settings.require_full_coverage = one_in(2);
+    settings.allow_replica_migration = !plan_.single_faults && one_in(2);
+    if (plan_.is_replay) return;
+    const auto one_of = [this](std::initializer_list<std::int32_t> values) {
+        return values.begin()[random_.below(values.size())];
+    };
+    settings.node_timeout_ms = one_of({1000, 2000, 2000, 3000, 5000});
+    settings.manual_failover_timeout_ms = one_of({3000, 5000, 10000});
+    settings.blacklist_ttl_s = static_cast<std::uint64_t>(one_of({5, 10, 20}));
+    if (settings.replica_validity_factor != 0) settings.replica_validity_factor = one_of({2, 10, 100});
+    timing.sync_delay_us = one_of({0, 0, 1, 5}) * kSecondUs;
+    timing.max_sync_us = one_of({50'000, 600'000, 4'000'000});
+    timing.repl_timeout_us = one_of({10, 20, 60}) * kSecondUs;
+}
 
 void ClusterWorld::fail(const std::string& what) {
     trace(what);
@@ -64,9 +92,13 @@ void ClusterWorld::trace(const std::string& what) const {
 }
 
 void ClusterWorld::run(int steps) {
-    is_wild_ = true;
-    for (int i = 0; i < steps && error_.empty(); ++i) step();
-    is_wild_ = false;
+    for (int i = 0; i < steps && error_.empty(); ++i) {
+        is_wild_ = true;
+        step();
+        is_wild_ = false;
+        // Most faults end within seconds, and would never outlast a long node timeout.
+        if (one_in(3000)) wait(node_timeout_us() * 3 / 2);
+    }
 }
 
 bool ClusterWorld::run_until(const std::function<bool()>& is_so, std::int64_t most_us) {
@@ -212,8 +244,8 @@ void ClusterWorld::deliver() {
             }
         }
         if (!holds(wire.server)) wire.is_broken = true;
-        pass(wire, wire.server, wire.client);
-        pass(wire, wire.client, wire.server);
+        if (!wire.server.inbox.empty()) pass(wire, wire.server, wire.client);
+        if (!wire.client.inbox.empty()) pass(wire, wire.client, wire.server);
         if (!wire.is_broken) continue;
         // What was sent before the end may still arrive.
         constexpr int kSteps = 4;

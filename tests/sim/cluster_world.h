@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // A whole cluster in one process. The nodes run the server's state machine (cluster::ThisNode) with simulated links, disks,
-// clocks and data. A run is determined by its seed.
+// clocks and data. A run is determined by its seed. Every third seed has the default settings of the server. The
+// others choose each timing setting independently.
 //
 // Faults: slow and broken links; partitions in one or both directions; crashes, also of many primaries at once; stalls;
-// restarts with an empty or stale volume, on a new, swapped or reused address; full disks; jumps of the wall clock.
+// restarts with an empty or stale volume, on a new, swapped or reused address; full and hung disks; jumps of the wall clock;
+// a power loss of all nodes; a crash during any action of an operator.
 // Operators add, remove, reset and repoint nodes, move slots and start failovers at any time, and leave some of it unfinished.
 //
 // After each step:
@@ -17,8 +19,9 @@
 //   d. All nodes agree on the owner of each slot, primaries have different config epochs, replicas are in sync, and the
 //      state is ok.
 // With single faults (ClusterPlan::single_faults), where T is the node timeout:
-//   g. Exactly one replica takes over within T + 1.5 s after its primary has died, and has its data.
-//   h. After all addresses have changed, the nodes find each other by host name within 5 T.
+//   g. Exactly one replica takes over within T + 1.5 s after its primary has died, and has its data. If the
+//      primary stalls, the limit is 1.25 T + 1 s, because the next PING is up to T/4 away.
+//   h. After all addresses have changed, the nodes find each other by host name within 10 s or 5 T, plus a resync.
 //   i. A node that one node forgets is forgotten by all, permanently, and joins again after CLUSTER MEET.
 //   j. A manual failover loses no write, also if the replica lags and bus links break. Otherwise it takes under a second.
 //   k. A slot stays in its new shard if the new owner dies once a replica knows of the move.
@@ -30,6 +33,7 @@
 //   q. After up to a third of the primaries have died at once, all slots are served within T + 4 s; on a busy machine
 //      within T + 8 s.
 //   r. After SHUTDOWN FAILOVER the replica takes over within a second, but only if the primary does exit.
+//   s. A healthy, connected majority serves writes while a fault lasts (cluster_availability.h).
 #pragma once
 
 #include <cstdint>
@@ -62,21 +66,28 @@ enum class Rule : std::uint8_t {
     source_commit,
     handover_acks,
     replicated_ledger,
-    slot_fence
+    slot_fence,
+    shard_of_copy,
+    handover_wait,
+    nomination
 };
 
 struct ClusterPlan {
     int nodes = 6;
-    bool single_faults = false;  // one at a time, and the cluster recovers in between
-    int replicas = 1;            // per primary
-    std::int64_t node_timeout_ms = 2000;
-    bool has_voters = false;    // `consistency-voters`, as cluster_member.h models it
-    bool is_busy = false;       // processes stall often, and disks are slow
-    bool mass_failure = false;  // the only single fault is (q)
-    bool migration = false;     // cluster_migration.h
-    bool atomic = false;        // cluster_atomic.h
+    bool single_faults = false;        // one at a time, and the cluster recovers in between
+    int replicas = 1;                  // per primary
+    std::int64_t node_timeout_ms = 0;  // 0: the seed chooses it
+    bool is_replay = false;            // the settings and faults that the regression seeds were recorded with
+    bool has_voters = false;           // `consistency-voters`, as cluster_member.h models it
+    bool is_busy = false;              // processes stall often, and disks are slow
+    bool mass_failure = false;         // the only single fault is (q)
+    bool migration = false;            // cluster_migration.h
+    bool atomic = false;               // cluster_atomic.h
     Rule without = Rule::none;
     [[nodiscard]] bool lacks(Rule rule) const { return without == rule; }
+    [[nodiscard]] std::size_t voter_majority() const {
+        return has_voters ? static_cast<std::size_t>(replicas + 1) / 2 + 1 : 0;
+    }
 };
 
 class ClusterWorld {
@@ -111,6 +122,10 @@ class ClusterWorld {
 
     [[nodiscard]] std::int64_t now_us() const { return now_us_; }
     [[nodiscard]] Random& random() { return random_; }
+    [[nodiscard]] std::int64_t up_to(std::int64_t us) {
+        return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(us)));
+    }
+    [[nodiscard]] std::int64_t node_timeout_us() const { return settings.node_timeout_ms * 1000; }
     [[nodiscard]] const ClusterPlan& plan() const { return plan_; }
     [[nodiscard]] bool has_names() const { return has_names_; }
     [[nodiscard]] static std::string name_of(int number) { return "node" + std::to_string(number); }
@@ -127,9 +142,15 @@ class ClusterWorld {
     void send(int from, cluster::LinkId link, const cluster::Packet& packet);
 
     keel::Cluster settings;
+    struct Timing {
+        std::int64_t sync_delay_us = 0;      // `repl-diskless-sync-delay`
+        std::int64_t max_sync_us = 600'000;  // to transfer and load a snapshot
+        std::int64_t repl_timeout_us = 10 * kSecondUs;
+    } timing;
 
   private:
     friend class AtomicScenario;
+    friend class AvailabilityScenario;
     friend class MigrationScenario;
 
     struct Chunk {
@@ -164,10 +185,11 @@ class ClusterWorld {
     [[nodiscard]] ClusterMember& member(int number) { return *members_[index(number)]; }
     [[nodiscard]] bool one_in(std::uint64_t many) { return random_.below(many) == 0; }
     [[nodiscard]] int pick() { return static_cast<int>(random_.below(members_.size())); }
-    [[nodiscard]] std::int64_t up_to(std::int64_t us) {
-        return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(us)));
-    }
-    [[nodiscard]] std::int64_t node_timeout_us() const { return settings.node_timeout_ms * 1000; }
+    [[nodiscard]] bool has_defaults() const { return seed_ % 3 == 0 && !plan_.is_replay; }
+    [[nodiscard]] std::int64_t resync_us() const { return timing.sync_delay_us + timing.max_sync_us; }
+    // The time for all nodes to agree and be in sync after a fault has ended.
+    [[nodiscard]] std::int64_t recovery_us() const { return 10 * kSecondUs + 5 * node_timeout_us() + 2 * resync_us(); }
+    void choose_settings();
     [[nodiscard]] std::string new_address() { return "10.0.0." + std::to_string(++next_ip_); }
     [[nodiscard]] ClusterMember* find(const std::string& id);
     [[nodiscard]] std::vector<int> primaries();
@@ -188,6 +210,9 @@ class ClusterWorld {
     void disturb();
     void disturb_network();
     void disturb_process(ClusterMember& member);
+    void cut_one_way(const ClusterMember& member);
+    void lose_power();
+    void crash_soon(int number);
     void restart(ClusterMember& member);
     void change_addresses();
     void operate();
@@ -245,7 +270,7 @@ class ClusterWorld {
     std::string error_;
     Figures figures_;
     std::vector<std::unique_ptr<ClusterMember>> members_;
-    std::vector<std::vector<bool>> blocked_;  // [from][to]
+    std::vector<std::vector<char>> blocked_;  // [from][to]
     std::vector<std::unique_ptr<BusWire>> wires_;
     std::unordered_map<cluster::LinkId, BusWire*> wire_of_;
     cluster::LinkId last_link_ = 0;
@@ -253,7 +278,7 @@ class ClusterWorld {
     std::uint64_t last_write_ = 0;
     int next_ip_ = 0;
     std::vector<SlotMove> moves_;
-    std::int64_t until_order_us_ = 0;
+    std::multimap<std::int64_t, int> planned_crashes_;  // by time
 
     // What the checks know.
     struct Reign {
@@ -267,6 +292,11 @@ class ClusterWorld {
     std::set<std::uint64_t> own_epochs_;                                    // that nodes took without votes
     std::vector<std::vector<std::int64_t>> trouble_us_;                     // [of][with]
     std::vector<std::set<std::string>> suspected_;
+    struct KnownNodes {  // caches knows()
+        std::uint64_t stamp = 0;
+        std::vector<char> by_number;
+    };
+    std::vector<KnownNodes> known_;
     bool has_lost_votes_ = false;  // an old nodes.conf was restored
 };
 
