@@ -15,9 +15,9 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kResendUs = 400'000;
-constexpr std::int64_t kMaxBackoffUs = 300'000;
+constexpr std::int64_t kFirstBackoffUs = 300'000;
 constexpr std::int64_t kFetchTimeoutUs = 5'000'000;
-constexpr int kMaxFetchDoublings = 4;
+constexpr int kMaxTimeoutDoublings = 4;
 // A candidate yields after it has fetched for so long: soon if it chose itself, later if it was chosen.
 constexpr std::int64_t kEarlyYieldUs = 300'000;
 constexpr std::int64_t kLateYieldUs = 5'000'000;
@@ -45,7 +45,7 @@ void Election::begin(Reason reason) {
     state_ = reason == Reason::no_primary ? State::pre_vote : State::candidate;
     reason_ = reason;
     nominated_until_us_ = 0;
-    failed_fetches_ = 0;
+    failed_fetches_ = rejections_ = 0;
     deadline_us_ = reason == Reason::handover ? clock_.steady_us() + kHandoverTimeoutUs : 0;
     log_notice("Starting {} among {} voters", is_candidate() ? "an election" : "a pre-vote",
                owner_.voters().all.size());
@@ -62,7 +62,8 @@ void Election::begin_round() {
     synced_ = owner_.synced_offsets();
     votes_.clear();
     retry_us_ = yielded_us_ = 0;
-    is_yield_refused_ = false;
+    ineligible_.clear();
+    older_releases_.clear();
     voted_us_ = heartbeat_us_ = clock_.steady_us();
     epoch_ = std::max(highest_epoch_, owner_.voted_epoch()) + 1;
     if (state_ != State::pre_vote) {
@@ -133,7 +134,8 @@ void Election::on_answer(const std::string& voter, Bytes line) {
         if (read_epoch(line, epoch)) handle_rejection(epoch);
         return;
     }
-    if (word == "-INELIGIBLE" || word == "-ERR") is_yield_refused_ = yielded_us_ != 0;
+    if (yielded_us_ != 0 && (word == "-INELIGIBLE" || word == "-ERR")) ineligible_.insert(voter);
+    if (yielded_us_ != 0 && word == "-ERR") older_releases_.insert(voter);
     if (state_ != State::pre_vote) return;
     if (word == "-LEADS") return handle_known_primary(voter, line);
     if (word != "+WOULD") return;
@@ -169,7 +171,11 @@ void Election::handle_vote(const std::string& voter, Bytes words) {
     vote.is_recovering = flags != "0" && flags != "2";
     vote.is_modified = flags == "2" || flags == "3";
     auto voters = VoterList::parse(words);
-    if (!is_valid || !voters || state_ != State::candidate || epoch != epoch_) return;
+    if (!is_valid || !voters || !is_candidate() || epoch != epoch_) return;
+    if (state_ == State::catching_up) {  // too late to choose the source, but this voter may take over
+        votes_.try_emplace(voter, vote);
+        return;
+    }
     learn(*voters);
     // This server has won the epoch before, and was restored from a disk that does not show it.
     if (vote.end.epoch >= epoch_) return handle_rejection(vote.end.epoch);
@@ -181,7 +187,9 @@ void Election::handle_vote(const std::string& voter, Bytes words) {
 void Election::handle_rejection(std::uint64_t voted_epoch) {
     observe_epoch(voted_epoch);
     if (voted_epoch < epoch_ || state_ == State::catching_up) return;
-    retry_us_ = clock_.steady_us() + 1 + static_cast<std::int64_t>(random_.below(kMaxBackoffUs));
+    retry_us_ = clock_.steady_us() + 1 +
+                static_cast<std::int64_t>(random_.below(std::uint64_t{kFirstBackoffUs} << rejections_));
+    rejections_ = std::min(rejections_ + 1, kMaxTimeoutDoublings);
 }
 
 void Election::evaluate() {
@@ -259,7 +267,7 @@ void Election::count_votes() {
     if (has_newest) return win();
     source_ = {source->id, owner_.address_of(*source)};
     log_notice("Voter {}:{} has the newest data: synchronizing with it", source_.address.host, source_.address.port);
-    fetched_us_ = fetch_began_us_ = clock_.steady_us();
+    fetched_us_ = fetch_began_us_ = waiting_since_us_ = clock_.steady_us();
     owner_.fetch(source_, votes_.at(source_.id));
     state_ = State::catching_up;
 }
@@ -268,14 +276,24 @@ void Election::count_votes() {
 // takes over. If the unmodified data is older, its voter must lead, since only a candidate fetches the rest of the stream.
 bool Election::defers_to_unmodified(const Voter* source) {
     if (!votes_.at(owner_.own_id()).is_modified || source == nullptr) return false;
+    constexpr Bytes kWhy = "this server's data was modified locally. If no voter takes over, promote that one";
     const bool has_waited = clock_.steady_us() - voted_us_ >= kVoteWaitUs;
-    if (!votes_.at(source->id).is_modified && (is_yield_refused_ || has_waited)) return false;
-    if (const Voter* const intact = find_newest([this](const std::string& id) { return !votes_.at(id).is_modified; })) {
-        yield_to(*intact, "this server's data was modified locally. If that voter does not take over, promote it");
+    const Voter* const substitute = find_substitute({});
+    if (!votes_.at(source->id).is_modified) {
+        if (substitute == nullptr || has_waited) return false;
+        yield_to(*substitute, kWhy);
         return true;
     }
-    if (vote_count() < voters_.all.size() && !has_waited) return true;
-    log_warning("No voter with unmodified data has voted: local writes and evictions become part of the group's data");
+    const Voter* const intact = find_newest([this](const std::string& id) { return !votes_.at(id).is_modified; });
+    // A candidate yields to modified data only after it has failed to catch up.
+    if (intact != nullptr && reason_ != Reason::successor &&
+        votes_.at(intact->id).end.offset >= owner_.link_status().backlog_start) {
+        yield_to(substitute != nullptr ? *substitute : *intact, kWhy);
+        return true;
+    }
+    if (vote_count() < voters_.all.size() && (intact != nullptr || !has_waited)) return true;
+    log_warning(
+        "No voter with unmodified data can catch up: local writes and evictions become part of the group's data");
     return false;
 }
 
@@ -284,11 +302,20 @@ bool Election::defers_to_majority() {
     const Vote& own = votes_.at(owner_.own_id());
     if (reason_ != Reason::no_primary || !own.is_recovering || count_complete(own.end) + 1 >= voters_.majority())
         return false;
-    if (is_yield_refused_ || clock_.steady_us() - voted_us_ >= kTakeoverUs) return false;
-    const Voter* const successor =
-        find_newest([this](const std::string& id) { return is_complete(id) && !votes_.at(id).is_modified; });
+    if (clock_.steady_us() - voted_us_ >= kTakeoverUs) return false;
+    const Voter* const successor = find_newest([this](const std::string& id) {
+        return is_complete(id) && !votes_.at(id).is_modified && !ineligible_.contains(id);
+    });
     if (successor != nullptr) yield_to(*successor, "the other voters would need a full resync from this server");
     return successor != nullptr;
+}
+
+// The other voter with the newest unmodified data beyond `least`, among those that have not refused to take over.
+const Voter* Election::find_substitute(const LogEnd& least) const {
+    return find_newest([&](const std::string& id) {
+        const Vote& vote = votes_.at(id);
+        return id != owner_.own_id() && !vote.is_modified && vote.end > least && !ineligible_.contains(id);
+    });
 }
 
 void Election::yield_to(const Voter& voter, Bytes why) {
@@ -297,7 +324,8 @@ void Election::yield_to(const Voter& voter, Bytes why) {
     if (yielded_us_ != 0 && now_us - yielded_us_ < kResendUs) return;
     if (std::exchange(yielded_us_, now_us) == 0)
         log_warning("Asking voter {}:{} to become primary instead: {}", voter.address.host, voter.address.port, why);
-    owner_.send(VoterRequest::Kind::yield, epoch_, voter);
+    owner_.send(older_releases_.contains(voter.id) ? VoterRequest::Kind::transfer : VoterRequest::Kind::yield, epoch_,
+                voter);
 }
 
 // Voters start no election of their own while they get these. A candidate that is stuck stops sending them.
@@ -308,8 +336,8 @@ void Election::send_heartbeats() {
     if (is_stuck || now_us - heartbeat_us_ < kResendUs) return;
     heartbeat_us_ = now_us;
     for (const Voter& voter : voters_.all) {
-        const bool has_voted = state_ == State::catching_up || votes_.contains(voter.id);  // late votes are not kept
-        if (has_voted && voter.id != owner_.own_id()) owner_.send(VoterRequest::Kind::pre_vote, epoch_, voter);
+        if (votes_.contains(voter.id) && voter.id != owner_.own_id())
+            owner_.send(VoterRequest::Kind::pre_vote, epoch_, voter);
     }
 }
 
@@ -327,16 +355,22 @@ void Election::check_catch_up() {
     const bool accepts_modified = votes_.at(owner_.own_id()).is_modified && votes_.at(source_.id).is_modified;
     if (link.is_up && own.is_modified && !accepts_modified) return begin_round();  // it was modified during the fetch
     if (link.is_up && !is_newer(votes_.at(source_.id).end, own.end)) return win();
-    if (link.is_waiting || link.has_progress) fetched_us_ = now_us;
+    // A PSYNC that the source refuses also waits for a moment.
+    if (!link.is_waiting) waiting_since_us_ = now_us;
+    if (now_us - waiting_since_us_ >= kResendUs || link.has_progress) fetched_us_ = now_us;
     // Another candidate would wait for the missing votes again.
     const bool has_waited = count_complete({}) < voters_.majority() && vote_count() < voters_.all.size();
     const std::int64_t limit_us = has_waited                      ? kVoteWaitUs
                                   : reason_ == Reason::no_primary ? kEarlyYieldUs
                                                                   : kLateYieldUs;
-    if (!link.is_up && now_us - fetch_began_us_ >= limit_us && rules_.yields)
-        yield_to(source_, "it has the newest data, and this server needs a full resync");
+    if (!link.is_up && now_us - fetch_began_us_ >= limit_us && rules_.yields) {
+        const Voter* substitute = find_substitute(own.end);
+        const bool is_refused = votes_.at(source_.id).is_modified && now_us - fetched_us_ >= kFetchTimeoutUs / 2;
+        if (substitute == nullptr && is_refused) substitute = &source_;
+        if (substitute != nullptr) yield_to(*substitute, "it has newer data, and this server needs a full resync");
+    }
     if (now_us - fetched_us_ < (kFetchTimeoutUs << failed_fetches_)) return;
-    failed_fetches_ = std::min(failed_fetches_ + 1, kMaxFetchDoublings);
+    failed_fetches_ = std::min(failed_fetches_ + 1, kMaxTimeoutDoublings);
     log_warning("Lost the voter with the newest data: restarting the election");
     begin_round();
 }
@@ -368,7 +402,8 @@ void Election::tick() {
     if (now_us - requested_us_ >= kResendUs) {
         if (state_ == State::pre_vote) return begin_round();  // answers to a pre-vote are valid only briefly
         if (votes_.contains(owner_.own_id())) request_votes();
-        if (now_us - warned_us_ >= kVoteWaitUs && now_us - voted_us_ >= kResendUs && !has_quorum())
+        if (now_us - warned_us_ >= kVoteWaitUs && now_us - voted_us_ >= kResendUs &&
+            (!has_quorum() || (yielded_us_ == 0 && vote_count() < voters_.all.size())))
             warn_of_missing_votes();
     }
     evaluate();

@@ -19,7 +19,8 @@
 //      all voters have voted, or no further vote has arrived for kVoteWaitUs.
 //   4. A voter with less data than it is known to have fsynced was restored from an old disk. Its vote counts only when all
 //      voters have voted.
-//   5. Data that was modified outside the stream does not win while a voter with unmodified data takes part.
+//   5. Data that was modified outside the stream does not win while a voter with unmodified data could catch up, or a
+//      missing voter could bring that one up to date.
 //
 // Not here: what a vote means for the voter that casts it (voter_group.h).
 #pragma once
@@ -27,6 +28,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "protocol/base/clock.h"
@@ -73,12 +75,13 @@ struct Vote {
     bool is_modified = false;  // by eviction or by a client of a writable replica; its backlog is still exact
 };
 
-// The replication link, as far as it matters to elections.
+// The state of replication, as far as it matters to elections.
 struct LinkStatus {
     bool is_up = false;
-    bool is_waiting = false;    // for a snapshot, from a server that sends keepalives
-    bool is_resyncing = false;  // a snapshot is being received or loaded
-    bool has_progress = false;  // data has arrived recently, or is being loaded
+    bool is_waiting = false;          // for a snapshot, from a server that sends keepalives
+    bool is_resyncing = false;        // a snapshot is being received or loaded
+    bool has_progress = false;        // data has arrived recently, or is being loaded
+    std::uint64_t backlog_start = 0;  // a voter below this offset would need a full resync from this server
 };
 
 // Whether a server may become a candidate automatically.
@@ -171,6 +174,7 @@ class Election {
     void count_votes();
     [[nodiscard]] bool defers_to_unmodified(const Voter* source);
     [[nodiscard]] bool defers_to_majority();
+    [[nodiscard]] const Voter* find_substitute(const LogEnd& least) const;
     void yield_to(const Voter& voter, Bytes why);
     void send_heartbeats();
     void check_catch_up();
@@ -198,13 +202,16 @@ class Election {
     std::int64_t deadline_us_ = 0;  // of a handover; 0: none
     std::int64_t voted_us_ = 0;     // when the last vote arrived
     std::int64_t heartbeat_us_ = 0;
-    std::int64_t yielded_us_ = 0;  // 0: not in this round
-    bool is_yield_refused_ = false;
+    std::int64_t yielded_us_ = 0;           // 0: not in this round
+    std::set<std::string> ineligible_;      // voters that have refused a yield in this round,
+    std::set<std::string> older_releases_;  // ... because they do not know the request
+    int rejections_ = 0;  // each doubles the backoff, which must outgrow the time that a vote takes on a slow disk
     std::int64_t nominated_until_us_ = 0;
 
     // While catching up.
     Voter source_;
     std::int64_t fetch_began_us_ = 0;
+    std::int64_t waiting_since_us_ = 0;
     std::int64_t fetched_us_ = 0;  // when the source last sent something
     int failed_fetches_ = 0;       // each doubles the timeout, so that a slow source is not abandoned forever
 };

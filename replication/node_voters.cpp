@@ -161,7 +161,8 @@ LinkStatus Node::link_status() const {
     return {.is_up = link_.up(),
             .is_waiting = state == State::asking && is_alive,
             .is_resyncing = state == State::receiving || is_loading(),
-            .has_progress = is_loading() || link_.has_stored() || (state >= State::receiving && is_alive)};
+            .has_progress = is_loading() || link_.has_stored() || (state >= State::receiving && is_alive),
+            .backlog_start = backlog_.first()};
 }
 
 void Node::lead_epoch(std::uint64_t epoch) {

@@ -774,6 +774,8 @@ void VoterGroup::tick() {
     aof_stall_.sample(host_.is_fsync_pending(), node_.on_disk().value_or(0), now_us);
     record_stall_.sample(saving_ != 0, saved_, now_us);
     if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
+    // A candidate sends heartbeats only once it has the vote, which a slow disk delays.
+    if (!waiting_.empty() && record_.candidate != record_.id) timer_.note_candidate();
     release_votes();
     const bool promises_leases = settings_.replication.lease_reads || lease_.is_binding(now_us);
     if (promises_leases != std::exchange(record_.promises_leases, promises_leases)) save();

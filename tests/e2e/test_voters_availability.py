@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A healthy majority of voters serves while a fault lasts. Settings have their defaults unless a test needs another value."""
+import contextlib
 import signal
 import subprocess
 
@@ -18,6 +19,7 @@ pytestmark = [keel_only, plain_only]
 VOTERS = {"consistency-voters": 3}
 AOF = {"appendonly": "yes"}
 AUTOMATIC = {"consistency-election-timeout": 1000}
+WRITABLE = {"replica-read-only": "no"}
 NEVER_CANDIDATE = {"replica-priority": 0}
 
 
@@ -82,7 +84,7 @@ def test_the_only_candidate_is_behind_the_backlog(start):
 
 
 def test_local_writes_do_not_make_a_restarted_voter_the_newest(start):
-    primary, writable, _ = servers = group(start, AOF, second={"replica-read-only": "no"})
+    primary, writable, _ = servers = group(start, AOF, second=WRITABLE)
     serving(servers, "STRONG", "k", "confirmed")
     wait_for(lambda: call(writable, "GET", "k"))
     assert call(writable, "SET", "k", "local" * 10_000) == "OK"
@@ -183,16 +185,22 @@ def test_a_primary_with_a_full_disk_stays_if_no_majority_could_replace_it(start)
     assert "handing over" not in primary.log()
 
 
-def test_a_primary_whose_fsync_fails_hands_over(start):
-    primary, *replicas = servers = group(start, AOF)
-    command = [needs_strace(), "-f", "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:error=EIO", "-o", "/dev/null"]
-    with subprocess.Popen(command + ["-p", str(primary.pid)], stderr=subprocess.DEVNULL) as tracer:
+@contextlib.contextmanager
+def faulty_fsync(server, fault):
+    command = [needs_strace(), "-f", "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:" + fault, "-o", "/dev/null"]
+    with subprocess.Popen(command + ["-p", str(server.pid)], stderr=subprocess.DEVNULL) as tracer:
         try:
-            wait_until_traced(primary)
-            serving(servers, "STRONG")
-            serving(replicas, "STRONG")
+            wait_until_traced(server)
+            yield
         finally:
             tracer.terminate()
+
+
+def test_a_primary_whose_fsync_fails_hands_over(start):
+    primary, *replicas = servers = group(start, AOF)
+    with faulty_fsync(primary, "error=EIO"):
+        serving(servers, "STRONG")
+        serving(replicas, "STRONG")
     ready(servers)
 
 
@@ -235,7 +243,7 @@ def test_a_voter_that_has_evicted_keys_does_not_spread_its_data(start, other):
 
 
 def test_a_voter_with_local_writes_degrades_the_group(start):
-    servers = group(start, second={"replica-read-only": "no"})
+    servers = group(start, second=WRITABLE)
     assert call(servers[1], "SET", "local", 1) == "OK"
     wait_for(lambda: problems(servers[0]) == ["data-differs"])
     ready(servers, expected="degraded")
@@ -254,3 +262,67 @@ def test_the_list_shrinks_only_when_the_voters_agree(start):
 
 def test_an_idle_group_forms_without_pings(start):
     assert serving(group(start, {"repl-ping-replica-period": 2_000_000_000}))
+
+
+def test_a_restarted_voter_with_local_writes_still_reports_what_it_acknowledged(start):
+    primary, writable, behind = servers = group(start, AOF, second=WRITABLE)
+    assert call(writable, "SET", "local", 1) == "OK"
+    stop(behind, signal.SIGTERM)
+    serving([primary], "STRONG", "confirmed")
+    stop(primary)
+    acknowledged = replication(writable)["master_repl_offset"]
+    stop(writable, signal.SIGTERM)
+    start_again(writable)
+    start_again(behind)
+    wait_for(lambda: replication(writable)["master_repl_offset"] == acknowledged)
+    assert call(writable, "REPLICAOF", "NO", "ONE") == "OK"
+    writable.wait_log("Cannot become primary", 30)
+    start_again(primary)
+    assert call(serving(servers), "GET", "confirmed") == b"1"
+
+
+def test_modified_data_wins_if_all_have_voted_and_no_other_can_catch_up(start):
+    primary, *replicas = servers = group(start, second=WRITABLE, third=WRITABLE)
+    assert call(primary, "SAVE") == "OK"
+    for key in range(4):
+        serving([primary], key=key, value="x" * 1_000_000)
+    for replica in replicas:
+        assert call(replica, "SET", "local", 1) == "OK"
+    stop(primary)
+    start_again(primary)
+    winner = serving(servers)
+    assert call(winner, "EXISTS", 0, 1, 2, 3) == 4
+    assert "local writes and evictions become part" in winner.log()
+
+
+@pytest.mark.parametrize("candidate", [0, 1])
+def test_a_candidate_yields_to_the_voter_that_may_lead(start, candidate):
+    primary, *replicas = servers = group(start)
+    serving(servers)
+    together(*servers)
+    for replica in replicas:
+        block_snapshots(replica)
+    configure([replicas[1 - candidate]], NEVER_CANDIDATE)
+    stop(primary)
+    start_again(primary)
+    assert serving(replicas) is replicas[candidate]
+
+
+def test_an_election_ends_on_disks_that_are_slower_than_its_timeout(start):
+    servers = group(start)
+    configure(servers, AUTOMATIC)
+    with contextlib.ExitStack() as faults:
+        for server in servers:
+            faults.enter_context(faulty_fsync(server, "delay_enter=700ms"))
+        assert call(servers[1], "REPLICAOF", "NO", "ONE") == "OK"
+        servers[0].wait_log("Stepping down", 30)
+        serving(servers)
+
+
+def test_a_loading_voter_lets_discovery_continue(start):
+    server = start({"consistency-voters": 1, "consistency-group-name": "shop"})
+    assert (call(server, "DEBUG", "POPULATE", 100_000), call(server, "SAVE")) == ("OK", "OK")
+    stop(server)
+    start_again(server, **{"key-load-delay": 1000, "loading-process-events-interval-bytes": 1024})
+    assert call(server, "SENTINEL", "MASTERS").code == "LOADING"
+    stop(server)
