@@ -209,6 +209,9 @@ void ThisNode::migrate_to_orphaned_primary(std::int64_t now) {
     const std::size_t own = count_up(*self.primary);
     const auto barrier = static_cast<std::size_t>(settings_.migration_barrier);
     if (orphan == nullptr || own < max_replicas || own < 2 || own <= barrier) return;
+    // The only replica with the data stays until another one has synced.
+    const auto has_data = [](const Node* one) { return !one->is_self && one->is_up() && one->offset > 0; };
+    if (copy_.offset() > 0 && std::ranges::none_of(self.primary->replicas, has_data)) return;
     for (const Node* const node : nodes_.others()) {
         if (node->is_replica || count_up(*node) < max_replicas) continue;
         for (const Node* const replica : node->replicas) {

@@ -132,6 +132,8 @@ void ClusterWorld::repoint(ClusterMember& replica, ClusterMember& primary) {
     ClusterMember& target = member(all[random_.below(all.size())]);
     if (&target == &primary) return;
     trace(fmt::format("{} is repointed to {}, which dies", replica.number, target.number));
+    const cluster::SlotSet slots = target.self().slots;
+    const bool can_fail_over = target.self().replicas.size() >= std::max<std::size_t>(1, plan_.voter_majority());
     target.crash();
     if (!replica.node().replicate(target.id())) return fail("CLUSTER REPLICATE is refused");
     if (one_in(2)) {
@@ -140,6 +142,8 @@ void ClusterWorld::repoint(ClusterMember& replica, ClusterMember& primary) {
         replica.start();
     }
     wait(3 * node_timeout_us());
+    if (can_fail_over && successor(slots, 3 * kSecondUs + promotion_limit_us()) == nullptr)
+        return fail("no replica with the data takes over after repointing");
     target.start();
     if (!await_agreement("repointing")) return;
     if (replica.self().is_replica) static_cast<void>(replica.node().replicate(primary.self().id));
