@@ -192,6 +192,9 @@ set(replaced_source ${atomic_sim} --single 1 --replay 1 --from 1440 --seeds 1)
 add_cpu_test(sim.cluster.atomic.replaced_source ${replaced_source})
 add_cpu_test(sim.cluster.without.handover-wait ${replaced_source} --without handover-wait)
 list(APPEND sim_tests sim.cluster.atomic.replaced_source sim.cluster.without.handover-wait)
+# A target can receive but not send, and its replica is promoted without the commit.
+add_cpu_test(sim.cluster.atomic.replaced_target ${atomic_sim} --single 1 --from 653 --seeds 1)
+list(APPEND sim_tests sim.cluster.atomic.replaced_target)
 set(from_handover-acks --from 9)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}

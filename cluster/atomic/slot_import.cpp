@@ -143,6 +143,9 @@ void SlotImport::poll_committed() {
     const bool owns_any = summary_.slots.intersects(cx_.self().slots);
     if (!available.empty()) {
         if (summary_.kind == PeerKind::other && time_in_state_us() > kValkeyPauseUs) may_take_ = false;
+        // A replica that takes over closes its link, which ends the wait for it. So an old grant needs a new question.
+        const bool is_grant_old = time_in_state_us() > cx_.handover.context().node_timeout_us() / 2;
+        if (summary_.kind == PeerKind::keel && is_grant_old && !is_asked_) may_take_ = false;
         const bool is_free = !cx_.handover.is_claimed(available);
         // Silent replicas can mean that this node is partitioned. A question from the source shows that it is not.
         const bool is_reachable = is_asked_ || is_free || summary_.kind == PeerKind::other;

@@ -124,7 +124,10 @@ bool AtomicHost::receive(ChannelId id) {
     Channel& channel = found->second;
     if (channel.end.peer != nullptr && !channel.end.peer->reaches(member_)) return false;
     // A new connection needs both directions.
-    if (channel.awaits_request && channel.end.peer != nullptr && !member_.reaches(*channel.end.peer)) return false;
+    if (channel.awaits_request && channel.end.peer != nullptr && !member_.reaches(*channel.end.peer)) {
+        if (channel.end.in->is_closed) close(id);
+        return false;
+    }
     std::deque<ChannelPipe::Item>& items = channel.end.in->items;
     if (items.empty() && channel.end.in->is_closed) {
         migrations_.on_lost(id, "Connection lost");
