@@ -194,7 +194,9 @@ add_cpu_test(sim.cluster.without.handover-wait ${replaced_source} --without hand
 list(APPEND sim_tests sim.cluster.atomic.replaced_source sim.cluster.without.handover-wait)
 # A target can receive but not send, and its replica is promoted without the commit.
 add_cpu_test(sim.cluster.atomic.replaced_target ${atomic_sim} --single 1 --from 653 --seeds 1)
-list(APPEND sim_tests sim.cluster.atomic.replaced_target)
+# A replaced target receives the grant after its successor has aborted the import and left the shard.
+add_cpu_test(sim.cluster.atomic.late_grant ${atomic_sim} --single 1 --from 1354 --seeds 1)
+list(APPEND sim_tests sim.cluster.atomic.replaced_target sim.cluster.atomic.late_grant)
 set(from_handover-acks --from 9)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}

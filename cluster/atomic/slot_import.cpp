@@ -244,6 +244,10 @@ void SlotImport::on_message(Bytes message) {
         cx_.host.send(channel_, {"REQUEST-FAILOVER"});
         enter(State::awaiting_grant);
     } else if (state_ == State::awaiting_grant && message == "FAILOVER-GRANTED") {
+        // This node may have been replaced meanwhile. A source that has the successor's answer never asks again.
+        const std::int64_t limit_us = std::max(cx_.handover_timeout_us(), cx_.handover.context().node_timeout_us());
+        if (summary_.kind == PeerKind::keel && time_in_state_us() > limit_us)
+            return discard(Outcome::failed, "Timed out before the source granted the handover");
         enter(State::granted);
     } else {
         static_cast<void>(abort(Outcome::failed, "Unexpected state machine transition"));
