@@ -12,6 +12,7 @@ VOTERS = ["--set=topology=voters", "--set=persistence=aof"]
     pytest.param([*VOTERS, "--set=persistence=none"], "restart_primary", Check.AVAILABILITY, "is loading", id="election_deadlock"),
     pytest.param(VOTERS, "full_primary_disk", Check.AVAILABILITY, "is a replica (ready)", id="full_disk"),
     pytest.param(VOTERS, "hung_primary_disk", Check.AVAILABILITY, "is a replica", id="hung_disk"),
+    pytest.param(VOTERS, "kill_primary_at_maxclients", Check.AVAILABILITY, "is a replica", id="maxclients"),
     pytest.param(["--set=topology=cluster"], "drain_shard_and_kill_target", Check.WRITES, "is lost", id="empty_replica"),
     pytest.param([*VOTERS, "--consistency"], "partition_primary", Check.REPLIES, "has not answered BLPOP", id="blocked_client"),
 ])

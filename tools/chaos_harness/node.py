@@ -54,6 +54,7 @@ class Node:
         self._settings = settings
         self._process: subprocess.Popen[bytes] | None = None
         self._connection = self._new_connection(PATIENCE / 2)
+        self._idle_connections: list[Any] = []
 
     def __str__(self) -> str:
         return self.name
@@ -143,13 +144,16 @@ class Node:
 
     @contextlib.contextmanager
     def idle_clients(self, count: int) -> Iterator[None]:
-        with contextlib.ExitStack() as stack:
-            for _ in range(count):
-                connection = self._new_connection(PATIENCE / 2)
-                stack.callback(connection.disconnect)
+        """At maxclients the operator cannot reconnect, so call() continues on one of these connections after an error."""
+        self._idle_connections = [self._new_connection(PATIENCE / 2) for _ in range(count)]
+        try:
+            for connection in self._idle_connections:
                 connection.send_command("PING")
                 connection.read_response()
             yield
+        finally:
+            while self._idle_connections:
+                self._idle_connections.pop().disconnect()
 
     def has_exited(self) -> bool:
         """Whether the process has ended without stop() or kill()."""
@@ -174,6 +178,8 @@ class Node:
             return [self._connection.read_response() for _ in commands]
         except (redis.RedisError, OSError) as error:
             self._connection.disconnect()
+            if self._idle_connections:
+                self._connection = self._idle_connections.pop()
             raise CommandFailed(f"{self}: {' '.join(map(str, commands[0]))[:80]}: {error}") from None
 
     def call_on_new_connection(self, timeout: float, *arguments: Argument) -> Any:

@@ -47,7 +47,7 @@ def kill_primary_at_maxclients(step: Step) -> None:
     with contextlib.ExitStack() as clients:
         for node in replicas:
             step.note(f"{node} is at maxclients")
-            clients.enter_context(node.idle_clients(MAX_CLIENTS))
+            clients.enter_context(node.idle_clients(2 * MAX_CLIENTS))
             node.call("CONFIG", "SET", "maxclients", MAX_CLIENTS)
         with outage(step, "kill", shard.primary):
             step.replace_primary(shard)
