@@ -5,6 +5,8 @@
 
 #include "datatypes/command/effects.h"
 #include "datatypes/encodings/hash.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "datatypes/timeseries/rules/linked_keys.h"
 
 namespace keel {
 
@@ -37,10 +39,17 @@ void RecentWrites::note(const Effects& effects, const Call* call, std::uint64_t 
     const char* const first_key = call != nullptr && has_keys ? call->words[call->first_key_at].data() : nullptr;
     for (const Change& change : effects.changes()) {
         if (change.key.data() != first_key) mark(hash_key(change.key));
+        if (call == nullptr || keyspace_.db(change.db).key_index() == nullptr) continue;
+        // The links and rule states of other series change without an event.
+        std::vector<Bytes> linked;
+        timeseries::add_linked_keys(*call->command, keyspace_.db(change.db), change.key, linked);
+        for (const Bytes key : linked) mark(hash_key(key));
     }
 }
 
 std::uint64_t RecentWrites::last_change(const Call* call) const {
+    // Whether a compaction rule is valid depends on its other key, which may be gone.
+    if (call != nullptr && call->command->spec().group == Group::timeseries) return last_;
     std::uint64_t position = floor_;
     const auto raise = [&](std::uint64_t hash) { position = std::max(position, cells_[cell_of(hash)]); };
     return call != nullptr && visit_key_hashes(*call, raise) ? position : last_;

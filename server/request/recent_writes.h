@@ -15,12 +15,13 @@
 namespace keel {
 
 class Effects;
+class Keyspace;
 
 class RecentWrites {
   public:
     // Any key may have changed before `position` (CommandStream::position).
-    explicit RecentWrites(std::uint64_t position)
-        : cells_(std::size_t{1} << kCellBits), floor_(position), last_(position) {}
+    RecentWrites(const Keyspace& keyspace, std::uint64_t position)
+        : keyspace_(keyspace), cells_(std::size_t{1} << kCellBits), floor_(position), last_(position) {}
 
     // `call` has had these effects, which end at `position`; null: expiry or eviction.
     void note(const Effects& effects, const Call* call, std::uint64_t position);
@@ -33,6 +34,7 @@ class RecentWrites {
         return (hash * 0x9e3779b97f4a7c15) >> (64 - kCellBits);
     }
 
+    const Keyspace& keyspace_;
     std::vector<std::uint64_t> cells_;
     std::uint64_t floor_;  // the last change that may concern any key
     std::uint64_t last_;   // the last change of all
