@@ -95,6 +95,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
     if (manual_.allows_election()) return {};
     const bool is_migrating = !cx_.nodes.arriving().empty() || cx_.host.data().is_migrating_slots;
     if (primary.slot_count == 0 && !is_migrating) return "its primary has no slots";
+    if (cx_.host.data().lacks_settings) return "its settings differ from those of its primary; see INFO settings";
     if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
     if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
     // Voters can need 10 s and a fetch to elect the winner. A nomination that lasts shows that it is stuck or has yielded.

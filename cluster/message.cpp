@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <array>
 
+#include "protocol/base/setting_profile.h"
+
 namespace keel::cluster {
 
 namespace {
@@ -18,7 +20,7 @@ constexpr std::size_t kRangeBytes = 4;
 constexpr std::size_t kIpChars = 46;
 constexpr std::size_t kReserved = 30;
 constexpr Bytes kKeelMark{"keel1"};
-constexpr std::size_t kUnusedReserved = kReserved - 8 - 1 - kKeelMark.size();
+constexpr std::size_t kUnusedReserved = kReserved - 8 - 8 - 1 - kKeelMark.size();
 constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
 constexpr std::uint8_t kSeveralDatabases = 1U << 1;
 constexpr std::uint8_t kReadsCompact = 1U << 2;
@@ -41,7 +43,8 @@ enum class Extension : std::uint16_t {
     client_port,
     client_tls_port,
     slot_query = 0x4B00,  // keel's own
-    slot_report
+    slot_report,
+    profile
 };
 
 constexpr ErrorText kForeign{"not a cluster bus message"};
@@ -143,11 +146,13 @@ std::string write_ranges(const SlotSet& slots) {
 
 void read_reserved(PacketReader& in, Message& message) {
     in.take(kUnusedReserved);
+    const auto echoed_digest = in.number<std::uint64_t>();
     const auto id_digest = in.number<std::uint64_t>();
     const auto flags = in.number<std::uint8_t>();
     message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
     if (!message.is_keel) return;
     message.id_digest = id_digest;
+    message.echoed_digest = echoed_digest;
     message.is_elected = (flags & kElected) != 0;
     message.has_several_databases = (flags & kSeveralDatabases) != 0;
     message.reads_compact = (flags & kReadsCompact) != 0;
@@ -156,6 +161,7 @@ void read_reserved(PacketReader& in, Message& message) {
 
 void write_reserved(PacketWriter& out, const Message& message) {
     out.text({}, kUnusedReserved);
+    out.number(message.echoed_digest);
     out.number(message.id_digest);
     out.number(static_cast<std::uint8_t>(
         (message.is_elected ? kElected : 0) | (message.has_several_databases ? kSeveralDatabases : 0) |
@@ -225,6 +231,9 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
             break;
         case Extension::slot_query: read_slot_query(in, out.slot_queries); break;
         case Extension::slot_report: read_slot_query(in, out.slot_reports); break;
+        case Extension::profile:
+            out.profile = in.text(profile::kMaxTextBytes + 1);  // profile::parse() validates it
+            break;
         default: break;  // of a newer version
     }
 }
@@ -301,6 +310,7 @@ std::string write_extensions(const Extensions& extensions, std::size_t& count) {
     };
     text(Extension::host_name, extensions.host_name);
     text(Extension::label, extensions.label);
+    text(Extension::profile, extensions.profile);
     for (const Forgotten& one : extensions.forgotten) {
         PacketWriter data;
         data.text(one.id, kIdChars);

@@ -12,8 +12,8 @@
 //     update                    | epoch u64 | id 40 | slots 2048 |
 //     others                    nothing
 //
-// keel ends the reserved bytes with | digest of the node ids u64 | flags u8 | "keel1" |. Redis and Valkey leave them zero
-// and ignore them.
+// keel ends the reserved bytes with | profile digest u64 | digest of the node ids u64 | flags u8 | "keel1" |. Redis and
+// Valkey leave them zero and ignore them.
 //
 // The compact encoding, version 0x4B01, replaces the header's bitmap of slots with | n u16 | n x (first u16, last u16) |.
 //
@@ -104,6 +104,7 @@ struct Extensions {
     std::vector<Forgotten> forgotten;
     std::vector<SlotQuery> slot_queries{};
     std::vector<SlotQuery> slot_reports{};
+    std::string profile{};  // keel only: profile_gossip.h
 };
 
 struct Message {
@@ -130,6 +131,7 @@ struct Message {
     bool reads_compact = false;          // keel only
     bool is_nominated = false;           // keel only: a vote request that replicas answer too (election.h)
     std::uint64_t id_digest = 0;         // keel only: Nodes::id_digest() of the sender; 0: unknown
+    std::uint64_t echoed_digest = 0;     // keel only: profile_gossip.h
 
     std::vector<GossipEntry> gossip;
     Extensions extensions;

@@ -59,6 +59,12 @@ struct Node {
     bool has_several_databases = false;  // known only of keel nodes
     std::uint64_t id_digest = 0;         // of its node table; 0: unknown
 
+    // profile_gossip.h
+    static constexpr std::uint64_t kUnknownProfile = 1;
+    std::string profile;
+    std::uint64_t profile_digest = kUnknownProfile;
+    std::uint64_t echoed_digest = 0;  // of the local node's profile, as this node knows it
+
     // By the steady clock; 0: never.
     std::int64_t created_us = 0;
     std::int64_t met_us = 0;        // by CLUSTER MEET on either node

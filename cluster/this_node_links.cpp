@@ -3,6 +3,7 @@
 // Links and heartbeats. Each node opens one link to every other node, sends its PINGs there and receives the PONGs on it.
 #include <algorithm>
 
+#include "cluster/profile_gossip.h"
 #include "cluster/this_node.h"
 #include "protocol/base/log.h"
 
@@ -159,7 +160,9 @@ void ThisNode::ping(Node& node) {
 void ThisNode::send_pings(std::int64_t now) {
     if (Node* const extra = heartbeats_.pick_extra(now)) ping(*extra);
     for (Node* const node : nodes_.others()) {
-        if (heartbeats_.is_due(*node, now) || manual_failover_.is_paused_for(*node)) ping(*node);
+        if (heartbeats_.is_due(*node, now) || manual_failover_.is_paused_for(*node) ||
+            is_profile_due(*node, nodes_.self(), now))
+            ping(*node);
     }
 }
 
@@ -262,6 +265,7 @@ void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
                 message.extensions.forgotten.push_back({id, seconds_left(ban)});
         }
     }
+    add_profile(nodes_.self(), to, message);
     send(link, message);
 }
 

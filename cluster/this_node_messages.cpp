@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "cluster/profile_gossip.h"
 #include "cluster/this_node.h"
 #include "protocol/base/log.h"
 
@@ -163,6 +164,7 @@ void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t 
     if (message.kind == Kind::ping) sender.ping_received_us = now;
     sender.is_keel = message.is_keel;
     sender.id_digest = message.id_digest;
+    handle_profile(sender, message);
     sender.has_several_databases = message.has_several_databases;
     if (message.is_keel) migration_.handle_extensions(sender, message.extensions);
     sender.reads_client_addresses = message.is_keel || (message.flags & wire::kReadsShortHeaders) != 0;

@@ -172,6 +172,10 @@ void add_consistency(Rows& rows) {
         "Name under which a voter answers the SENTINEL discovery commands of client libraries. Not for cluster "
         "mode.")
                        .checked(check_group_name));
+    rows.push_back(string(
+        "allow-mismatch", repl<&Replication::allowed_mismatches>, {},
+        "Settings that may differ between this node and its peers, as one string with spaces between the names. Such "
+        "a difference is not reported, and prevents no promotion or slot migration."));
 }
 
 }  // namespace

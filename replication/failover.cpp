@@ -67,9 +67,17 @@ Status Failover::begin(const Request& request) {
         if (target == nullptr) return kNotReplica;
         if (!target->is_online()) return kNotOnline;
         if (!is_eligible(*target)) return kNotVoter;
+        KEEL_TRY(host_.check_successor(*target));
         requested_voter_ = target->voter;
         log_notice("FAILOVER requested to {}:{}.", request.to->host, request.to->port);
     } else {
+        Status has_successor;
+        for (const auto& replica : node_.replicas().all()) {
+            if (!is_eligible(*replica)) continue;
+            has_successor = host_.check_successor(*replica);
+            if (has_successor) break;
+        }
+        KEEL_TRY(std::move(has_successor));
         log_notice("FAILOVER requested.");
     }
     state_ = State::waiting_for_sync;
@@ -132,7 +140,8 @@ void Failover::wait_for_sync() {
         const bool is_wanted = !request_.to || address == *request_.to;
         const bool has_caught_up =
             replica->is_online() && replica->acked > 0 && replica->acked >= offset_ + replica->queued_bytes;
-        if (is_wanted && has_caught_up && replica->port != 0 && is_eligible(*replica))
+        if (is_wanted && has_caught_up && replica->port != 0 && is_eligible(*replica) &&
+            host_.check_successor(*replica))
             return hand_over(address, replica->voter);
     }
     if (clock_.steady_us() < deadline_us_) return;

@@ -40,6 +40,8 @@ class Failover {
         // When writes are paused, all earlier ones are in the stream.
         virtual void pause_writes(bool paused) = 0;
         virtual void request_acks() = 0;
+        // Fails if the settings of the replica prevent its promotion.
+        [[nodiscard]] virtual Status check_successor(const Replica& /*replica*/) { return {}; }
         // Node::follow() with `takes_over`.
         virtual void demote(const Address& successor) = 0;
         // Node::lead()

@@ -122,6 +122,8 @@ void Node::on_record(Bytes text) {
     } else if (kind == "status") {
         voters_.on_status(text);
         consistency_.on_status(text);
+    } else if (kind == "settings") {
+        host_.on_primary_profile(text, true);
     } else if (kind == "verify") {
         host_.on_verify_query(text);
     } else if (kind == "failover") {

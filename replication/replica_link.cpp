@@ -268,7 +268,9 @@ void ReplicaLink::on_line(Bytes line) {
     if (reply == Reply::configure && line[0] == '-')
         log_verbose("(Non critical) Master does not understand a REPLCONF option: {}", line);
     if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) denial_ = line;
-    if (reply == Reply::configure && line.find("via:") != Bytes::npos) {
+    if (Bytes rest = line; take_first_word(rest) == "+SETTINGS") {
+        host_.on_primary_profile(rest, false);
+    } else if (reply == Reply::configure && line.find("via:") != Bytes::npos) {
         read_upstream_ids(line);
         read_beginning(line);
         greeting_ += line;
@@ -310,6 +312,8 @@ void ReplicaLink::introduce() {
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
+    if (const std::string text = host_.profile_for_handshake(); !text.empty())
+        configure({"REPLCONF", "capa", "settings:" + text});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
     configure(
         {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});

@@ -64,6 +64,9 @@ class ReplicaLink {
         virtual void disconnect_second() {}
         // Empty outside cluster mode.
         [[nodiscard]] virtual std::string cluster_node_id() const { return {}; }
+        // The settings to compare with the primary's (server/replication/settings_exchange.h). Empty: none.
+        [[nodiscard]] virtual std::string profile_for_handshake() { return {}; }
+        virtual void on_primary_profile(Bytes /*text*/, bool /*is_from_stream*/) {}
         // The snapshot as it comes. An error ends the synchronisation.
         virtual Status begin_storing() = 0;
         virtual Status store(Bytes bytes) = 0;

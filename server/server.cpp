@@ -11,6 +11,7 @@
 #include "conf/settings/notifications.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
+#include "conf/settings/replication.h"
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
@@ -19,6 +20,7 @@
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
+#include "server/compared_settings.h"
 #include "server/http/metrics_port.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
@@ -227,6 +229,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                        .replicator = replicator,
                        .confirmations = confirmations,
                        .verification = verification,
+                       .settings_exchange = settings_exchange,
                        .run_id = facts.run_id},
       replicator(replication_deps),
       storage_deps{.config = config,
@@ -261,6 +264,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       confirmations(waiters, replicator, append_log),
       failover(replication_deps),
       verification(replication_deps),
+      settings_comparison(settings.replication.allowed_mismatches),
+      settings_exchange(replication_deps, settings_comparison),
       discovery(replication_deps, pubsub),
       consistency(*this),
       write_gate(*this),
@@ -300,6 +305,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .append_log = append_log,
                    .quorum = voter_quorum,
                    .ledger = slot_ledger,
+                   .settings_comparison = settings_comparison,
+                   .settings_exchange = settings_exchange,
                    .cluster = cluster,
                    .stores = backed_slots},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
@@ -344,6 +351,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     stores = make_stores(*this);
     backed_slots = stores.get();
     loads_keys = stores != nullptr;
+    register_compared_settings(*this);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
     clients.oversized().set_baseline(facts.memory_at_start);

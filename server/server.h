@@ -35,6 +35,7 @@
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
+#include "server/core/settings_comparison.h"
 #include "server/core/waiters.h"
 #include "server/loop.h"
 #include "server/memory/compaction.h"
@@ -61,6 +62,7 @@
 #include "server/replication/discovery.h"
 #include "server/replication/failover.h"
 #include "server/replication/replicator.h"
+#include "server/replication/settings_exchange.h"
 #include "server/replication/verification.h"
 #include "server/replication/voter_quorum.h"
 #include "server/request/after_command.h"
@@ -181,6 +183,8 @@ struct Server {
     Confirmations confirmations;
     Failover failover;
     Verification verification;
+    mutable SettingsComparison settings_comparison;  // INFO refreshes it
+    SettingsExchange settings_exchange;
     Discovery discovery;
     ConsistencyGate consistency;
     WriteGate write_gate;

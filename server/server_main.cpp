@@ -124,6 +124,7 @@ Status check_config(Config& config, ProcessFacts facts) {
     const SystemClock clock;
     Server server{config, clock, std::move(facts)};
     KEEL_TRY(server.rename_commands());
+    KEEL_TRY(server.settings_comparison.check_allowed_names());
     KEEL_TRY(configure_access(server));
     if (!server.sentinel) warn_of_directory(server.settings);
     for (const std::string& note : config.notes()) log_warning("{}", note);
@@ -148,6 +149,8 @@ int serve(Config& config, ProcessFacts facts) {
     const CrashReportScope crash_report{config, [&server] { write_crash_state(server); }};
     if (const Status& started = server.background.started(); !started) return fail_logged(started.error().text());
     if (const Status renamed = server.rename_commands(); !renamed) return fail(renamed.error().text());
+    if (const Status known = server.settings_comparison.check_allowed_names(); !known)
+        return fail_logged(known.error().text());
     if (const Status ready = configure_access(server); !ready) return fail_logged(ready.error().text());
     config.own_lines("user", [&server] { return acl::user_lines(server.access); });
     auto listeners = Listeners::open(server.poller.context(), settings.network, settings.tls.port);

@@ -191,6 +191,7 @@ void follow_settings(Server& server) {
     apply_now_and_on_change(server, {"proc-title-template"}, update_title);
     server.config.on_change({"oom-score-adj", "oom-score-adj-values"},
                             [&server] { return apply_oom_score(server.settings.process, server.role.is_replica); });
+    server.config.on_change({"allow-mismatch"}, [&server] { return server.settings_comparison.check_allowed_names(); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
         KEEL_TRY(BackingStores::check_settings(server.settings));

@@ -192,6 +192,7 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] { server.replicator.cron(); });
     scheduler.add_periodic([&server] { server.failover.cron(); });
     scheduler.add_periodic([&server] { server.verification.cron(); });
+    scheduler.add_periodic([&server] { server.settings_exchange.cron(); });
     scheduler.add_periodic([&server] { server.discovery.cron(); });
     scheduler.add_periodic([stranded = StrandedClients{server.replication_deps,
                                                        server.clients.held_replies()}]() mutable { stranded.cron(); });

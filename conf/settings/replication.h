@@ -47,6 +47,7 @@ struct Replication {
     bool lease_reads = false;
     std::int32_t election_timeout_ms = 0;  // 0: 15 s, and a silent primary counts as present until `repl-timeout`
     std::string group_name;                // for the SENTINEL discovery commands; empty: they are off
+    std::string allowed_mismatches;        // names of settings, separated by spaces
     std::int32_t timeout_s = 60;
     std::int32_t ping_period_s = 10;
     std::int32_t verify_interval_s = 0;  // 0: off

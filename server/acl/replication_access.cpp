@@ -13,6 +13,7 @@ namespace {
 ReplicationAccess access_for_capability(Bytes value) {
     if (value.starts_with("voter:") || value.starts_with("promised:") || equal_nocase(value, "fetches"))
         return ReplicationAccess::voter;
+    if (value.starts_with("settings:")) return ReplicationAccess::replica;
     return equal_nocase(value, repl::verify::kCapability) ? ReplicationAccess::replica : ReplicationAccess::reader;
 }
 

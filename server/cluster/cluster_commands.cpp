@@ -18,6 +18,7 @@
 #include "server/cluster/dependencies.h"
 #include "server/metrics/info_text.h"
 #include "server/replication/replicator.h"
+#include "server/replication/settings_exchange.h"
 #include "server/session/session.h"
 
 namespace keel {
@@ -233,6 +234,7 @@ Status ClusterCommands::failover(Context& cx) {
     }
     KEEL_TRY(ClusterNode* const cluster, node());
     if (cx.args.more()) return errors::kSyntax;
+    KEEL_TRY(deps_.settings_exchange.check_promotion());
     KEEL_TRY(cluster->rules().fail_over(kind));
     log_notice("CLUSTER FAILOVER requested by {}", session_of(cx).peer_address);
     cluster->answer_when_saved(cx);

@@ -21,6 +21,7 @@
 #include "server/core/waiters.h"
 #include "server/observers/pubsub.h"
 #include "server/replication/replicator.h"
+#include "server/replication/settings_exchange.h"
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/command_stream.h"
@@ -118,7 +119,7 @@ void ClusterNode::look_at_settings() {
                                .tls_port = port(settings.announce_tls_port, tls.port),
                                .bus_port = port(settings.announce_bus_port, bus_port())};
     rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
-                          settings.replica_no_failover || data().bypasses_voters);
+                          settings.replica_no_failover || data().bypasses_voters || data().lacks_settings);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6);
 }
 
@@ -135,6 +136,7 @@ void ClusterNode::work() {
         look_at_settings();
         file_.tick();
         links_.tick(now);
+        transfers_.shard_settings().tick(now);
         rules_.tick();
         foreign_.tick(now);
     }
@@ -242,6 +244,7 @@ cluster::DataState ClusterNode::data() const {
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
             .is_voter = voters.active(),
+            .lacks_settings = !deps_.settings_exchange.may_be_promoted(),
             .is_migrating_keys = deps_.migrations.is_transferring(),
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),

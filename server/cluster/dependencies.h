@@ -32,6 +32,8 @@ class Random;
 class Registry;
 class Replicator;
 class Sessions;
+class SettingsComparison;
+class SettingsExchange;
 class Waiters;
 namespace cluster {
 class MigrationLedger;
@@ -67,6 +69,8 @@ struct ClusterDependencies {
     AppendLog& append_log;
     MigrationQuorum& quorum;
     cluster::MigrationLedger& ledger;
+    SettingsComparison& settings_comparison;
+    SettingsExchange& settings_exchange;
     const std::unique_ptr<ClusterNode>& cluster;
     BackedSlots* const& stores;  // null without backing stores
 };

@@ -109,6 +109,7 @@ Status MigrationCommands::migrateslots(Context& cx) {
         if (!cx.args.accept_with_value("NODE")) return errors::kSyntax;
         exports.emplace_back(slots, cx.args.next<Bytes>());
         KEEL_TRY(all->migrations().check_export(slots, exports.back().second));
+        KEEL_TRY(all->shard_settings().check_export(exports.back().second));
         named = named.with(slots);
     }
     for (const auto& [slots, target] : exports) all->migrations().start_export(slots, target);
@@ -235,11 +236,15 @@ Status MigrationCommands::syncslots(Context& cx) {
     if (message == "EXPORT") {
         KEEL_TRY(migrations.check_start());
         KEEL_TRY(migrations.check_export(request.slots, request.node));
+        KEEL_TRY(all->shard_settings().check_export(request.node));
         const auto has_name = [&](const auto& job) { return job->summary().name == request.name; };
         if (std::ranges::any_of(migrations.jobs(), has_name)) return Error{"ERR A migration with this name exists"};
         migrations.start_export(request.slots, request.node, request.name);
         cx.reply().ok();
         return {};
+    }
+    if (message == "ESTABLISH") {
+        KEEL_TRY(all->shard_settings().check_import(request.node));
     }
     const cluster::ChannelId channel = all->channels().next_id();
     KEEL_TRY(message == "ESTABLISH" ? migrations.establish(channel, request) : migrations.resolve(channel, request));

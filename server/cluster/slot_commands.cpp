@@ -267,6 +267,10 @@ Status ClusterCommands::setslot(Context& cx) {
         log_notice("Ignoring CLUSTER SETSLOT {} from the primary: {}", order.slot, valid.error().text());
         return {};
     }
+    if (!cx.caller->is_obeyed && (order.action == Action::importing || order.action == Action::migrating)) {
+        ShardSettings& shards = cluster->transfers().shard_settings();
+        KEEL_TRY(order.action == Action::importing ? shards.check_import(order.node) : shards.check_export(order.node));
+    }
     if (order.action == Action::importing && !cx.caller->is_obeyed && cluster->has_keys(order.slot) &&
         cluster::is_unowned(cluster->rules().nodes(), order.slot))
         log_warning(

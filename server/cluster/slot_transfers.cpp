@@ -30,7 +30,8 @@ SlotTransfers::SlotTransfers(const ClusterDependencies& deps, cluster::ThisNode&
     : deps_(deps),
       keyspace_(deps.keyspace),
       migrations_(*this, rules, deps.ledger, deps.clock, deps.random),
-      channels_(deps, migrations_) {}
+      channels_(deps, migrations_),
+      shard_settings_(deps, rules) {}
 
 void SlotTransfers::begin() {
     for (const auto& command : deps_.registry.all()) commands_.emplace(command->spec().name, command.get());
@@ -106,7 +107,8 @@ bool SlotTransfers::start_transfer(ChannelId channel, const SlotSet& slots, cons
         return std::ranges::none_of(jobs, [&](const auto& job) { return job->summary().name == named.first; });
     });
     const auto job = std::ranges::find_if(jobs, [channel](const auto& one) { return one->channel() == channel; });
-    transfers_[channel] = {std::make_unique<SlotSender>(deps_, slots, target.is_keel), (*job)->summary().name};
+    transfers_[channel] = {std::make_unique<SlotSender>(deps_, slots, target.is_keel), (*job)->summary().name,
+                           target.id};
     return true;
 }
 
@@ -130,6 +132,7 @@ void SlotTransfers::on_write(int db, std::span<const Bytes> words) {
 bool SlotTransfers::has_caught_up(ChannelId channel) const { return transfers_.at(channel).sender->has_caught_up(); }
 
 Result<bool> SlotTransfers::prepare_handover(ChannelId channel) {
+    KEEL_TRY(shard_settings_.check_export(transfers_.at(channel).target));  // they may have changed since the start
     if (deps_.stores == nullptr) return true;
     return deps_.stores->drain(channel, transfers_.at(channel).sender->slots().filter());
 }

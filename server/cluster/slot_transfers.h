@@ -16,6 +16,7 @@
 #include "cluster/atomic/migrations.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "server/cluster/migration_channels.h"
+#include "server/cluster/shard_settings.h"
 #include "server/core/scheduler.h"
 
 namespace keel {
@@ -42,6 +43,7 @@ class SlotTransfers final : public cluster::MigrationHost {
     [[nodiscard]] cluster::AtomicMigrations& migrations() { return migrations_; }
     [[nodiscard]] const cluster::AtomicMigrations& migrations() const { return migrations_; }
     [[nodiscard]] MigrationChannels& channels() { return channels_; }
+    [[nodiscard]] ShardSettings& shard_settings() { return shard_settings_; }
     [[nodiscard]] bool has_paused_slots() const { return has_paused_slots_; }
     // Of a running or recent export.
     [[nodiscard]] SlotSender::Progress progress(const std::string& name) const;
@@ -76,6 +78,7 @@ class SlotTransfers final : public cluster::MigrationHost {
     struct Transfer {
         std::unique_ptr<SlotSender> sender;
         std::string name;
+        std::string target;
         bool has_ended = false;
     };
 
@@ -89,6 +92,7 @@ class SlotTransfers final : public cluster::MigrationHost {
     const Keyspace& keyspace_;
     cluster::AtomicMigrations migrations_;
     MigrationChannels channels_;
+    ShardSettings shard_settings_;
     std::map<ChannelId, Transfer> transfers_;
     std::map<std::string, SlotSender::Progress> progress_;  // by the name of the migration
     std::unordered_map<std::string, Command*> commands_;    // by their names before rename-command

@@ -57,6 +57,7 @@ Status ReplicationCommands::replicaof(Context& cx) {
         if (server_.replicator.follows()) {
             const repl::Node& node = server_.replicator.node();
             if (node.voters().active() && node.link().keeps_data()) return kVotersLackData;
+            KEEL_TRY(server_.settings_exchange.check_promotion());
             log_notice("MASTER MODE enabled (user request from '{}')", session_of(cx).peer_address);
         }
         lead();
@@ -97,6 +98,7 @@ Status ReplicationCommands::take_over(Context& cx, const repl::Position& positio
     repl::Node& node = server_.replicator.node();
     KEEL_TRY(repl::check_takeover(node, node.replicas().find(session_of(cx).id), position));
     if (!server_.replicator.has_data()) return kNoData;
+    KEEL_TRY(server_.settings_exchange.check_promotion());
     lead();
     log_notice("MASTER MODE enabled (failover request from '{}')", session_of(cx).peer_address);
     return {};
@@ -153,9 +155,18 @@ Status ReplicationCommands::replconf(Context& cx) {
             server_.verification.on_answer(session.id, value);
             return {};
         }
+        if (equal_nocase(name, "keel-settings")) {
+            server_.settings_exchange.on_replica_profile(session.id, value);
+            return {};
+        }
         Status done = server_.replicator.configure(session, name, value);
         if (equal_nocase(name, "keel-stream")) return {};  // nor has this: a snapshot is on its way
         KEEL_TRY(std::move(done));
+        if (equal_nocase(name, "capa") && value.starts_with("settings:")) {
+            const Bytes text = value.substr(value.find(':') + 1);
+            cx.reply().simple("SETTINGS " + server_.settings_exchange.on_replica_handshake(session.id, text));
+            return {};
+        }
     }
     // A keel server gets to know whom it would follow, so that it sees a ring.
     const repl::Replica* const replica = server_.replicator.node().replicas().find(session.id);

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
@@ -11,6 +12,7 @@
 #include "conf/settings/tier.h"
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/number.h"
+#include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/info/info.h"
@@ -143,6 +145,23 @@ void check_stores(const stores::StoreList& all, Problems& out) {
                                                        : "Writes are not being saved."),
              "See the log for the cause. Check keel-store and the database."});
     }
+}
+
+void check_compared_settings(const Server& server, Problems& out) {
+    std::set<Bytes> names;
+    bool is_essential = false;
+    for (const auto& [relation, peers] : server.settings_comparison.peers_by_relation()) {
+        for (const auto& [address, peer] : peers) {
+            for (const profile::Difference& difference : peer.differences) {
+                names.insert(difference.setting);
+                is_essential = is_essential || difference.is_essential;
+            }
+        }
+    }
+    if (names.empty()) return;
+    out.push_back({"settings_mismatch", is_essential ? kCritical : kWarning,
+                   fmt::format("Another node differs in {}.", joined(names, ", ")),
+                   "INFO settings lists the differences. Make the settings equal, or list them in allow-mismatch."});
 }
 
 void check_persistence(const Server& server, Problems& out) {
@@ -285,6 +304,7 @@ std::vector<Problem> current_problems(const Server& server) {
         check_persistence(server, problems);
         if (reports_as_replica(server)) check_primary_link(node.link(), problems);
         check_replicas(server, problems);
+        check_compared_settings(server, problems);
         if (node.voters().active()) check_voters(node.voters(), problems);
         if (server.cluster) check_cluster(*server.cluster, problems);
     }

@@ -36,6 +36,7 @@ constexpr Section kSections[] = {
     {"stats", "Stats", Shown::usually, info::stats, true},
     {"replication", "Replication", Shown::usually, info::replication},
     {"consistency", "Consistency", Shown::if_all, info::consistency},
+    {"settings", "Settings", Shown::if_all, info::compared_settings},
     {"cpu", "CPU", Shown::usually, info::cpu, true},
     {"sentinel", "Sentinel", Shown::usually, info::sentinel, true},
     {"modules", "Modules", Shown::usually, info::modules},

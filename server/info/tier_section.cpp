@@ -30,6 +30,7 @@ void tiers(const Server& server, MetricSink& out) {
     out.field("tier_disk_dead_bytes", saturating_minus(figures.filled_bytes, usage.disk.bytes));
     out.field("tier_disk_file_bytes", figures.file_bytes);
     out.field("tier_disk_capacity_bytes", figures.capacity_bytes);
+    out.field("tier_spare_bytes", server.tier ? server.tier->spare_bytes() : 0);
     out.field("tier_disk_reads", counters.reads);
     out.field("tier_disk_read_usec", counters.read_us);
     out.field("tier_disk_written_bytes", counters.written_bytes);

@@ -34,6 +34,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"### On a replica", "", catalog::kOnAReplica},
     {"### With voters", "", catalog::kWithVoters},
     {"## consistency", "See [Consistency levels](../guides/consistency.md).", catalog::kConsistency},
+    {"## settings", "See [Settings that must match](../guides/matching-settings.md).", catalog::kComparedSettings},
     {"## cpu", "", catalog::kCpu},
     {"## sentinel", "", catalog::kSentinel},
     {"## modules", "", catalog::kModules},

@@ -31,6 +31,7 @@ struct ReplayDependencies;
 class Replicator;
 struct Role;
 class Sessions;
+class SettingsExchange;
 class Snapshots;
 struct Stats;
 class Tracking;
@@ -73,6 +74,7 @@ struct ReplicationDependencies {
     Replicator& replicator;
     Confirmations& confirmations;
     Verification& verification;
+    SettingsExchange& settings_exchange;
     const std::string& run_id;
 };
 

@@ -5,6 +5,7 @@
 #include "conf/settings/replication.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
+#include "server/replication/settings_exchange.h"
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/command_stream.h"
@@ -37,6 +38,10 @@ void Failover::pause_writes(bool paused) {
 }
 
 void Failover::request_acks() { deps_.replicator.ask_for_acks(); }
+
+Status Failover::check_successor(const repl::Replica& replica) {
+    return deps_.settings_exchange.check_successor(replica.session);
+}
 
 void Failover::demote(const repl::Address& successor) {
     Replication& settings = deps_.config.edit(deps_.settings.replication);

@@ -27,6 +27,7 @@ class Failover final : private repl::Failover::Host {
   private:
     void pause_writes(bool paused) override;
     void request_acks() override;
+    Status check_successor(const repl::Replica& replica) override;
     void demote(const repl::Address& successor) override;
     void promote() override;
 

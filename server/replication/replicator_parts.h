@@ -21,6 +21,7 @@
 #include "server/replication/primary_connection.h"
 #include "server/replication/replica_sessions.h"
 #include "server/replication/replicator.h"
+#include "server/replication/settings_exchange.h"
 #include "server/replication/snapshot_sender.h"
 #include "server/replication/stream_applier.h"
 #include "server/replication/verification.h"
@@ -69,6 +70,11 @@ struct Replicator::Parts final : repl::Node::Host {
     void on_shutdown_failover(Bytes primary_id, Bytes replica_id) override {
         if (shutdown_failover_handler) shutdown_failover_handler(primary_id, replica_id);
     }
+    [[nodiscard]] std::string profile_for_handshake() override { return deps.settings_exchange.begin_handshake(); }
+    void on_primary_profile(Bytes text, bool is_from_stream) override {
+        deps.settings_exchange.on_primary_profile(text, is_from_stream);
+    }
+    [[nodiscard]] bool may_lead() const override { return deps.settings_exchange.may_be_promoted(); }
     void on_verify_query(Bytes text) override { deps.verification.on_query(text); }
 
     // ---- ... and to replicas

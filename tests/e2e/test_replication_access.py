@@ -23,7 +23,7 @@ OLDER = os.environ.get("KEEL_OLDER_VOTER", "")  # a release with voters, but wit
 
 READER = ["REPLCONF capa eof capa psync2 capa keel-backup", "REPLCONF version 9.0.0", "REPLCONF rdb-only 1 rdb-filter-only functions"]
 REPLICA = ["REPLCONF listening-port 1", "REPLCONF capa eof IP-ADDRESS 127.0.0.1", "REPLCONF set-cluster-node-id " + OUTSIDER,
-           "REPLCONF capa keel-verify1", "REPLCONF main-ch-client-id 1", "REPLCONF set-rdb-client-id 1"]
+           "REPLCONF capa keel-verify1", "REPLCONF main-ch-client-id 1", "REPLCONF set-rdb-client-id 1", "REPLCONF capa settings:"]
 VOTER = ["REPLCONF keel-voter x", "REPLCONF capa ack KEEL-VOTER x", "REPLCONF capa voter:" + OUTSIDER, "REPLCONF capa promised:ff",
          "REPLCONF capa FETCHES", "PSYNC ? -1 FAILOVER"]
 

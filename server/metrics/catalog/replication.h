@@ -164,4 +164,17 @@ inline constexpr Metric kConsistency[] = {
     series(MetricKind::gauge, "keel_replica_lag_seconds", "slave_ip, slave_port", kMicro),
 };
 
+inline constexpr Metric kComparedSettings[] = {
+    describe("The compared settings of this node, as its peers and `keel-cluster` read them"),
+    info_only("settings_profile"),
+    describe("1 on a replica that cannot be promoted, because it lacks a backing store of its primary"),
+    gauge("settings_prevent_promotion", "keel_settings_prevent_promotion"),
+    describe("Differences from the primary, the replicas and, on a cluster's primary, the other primaries"),
+    info_only("settings_mismatches"),
+    series(MetricKind::gauge, "keel_settings_mismatches", "setting"),
+    describe("The first 32 of them: `peer`, `relation` (`primary`, `replica` or `shard`), `setting`, `member` (a user "
+             "or a store), and the values `local` and `remote`"),
+    info_only("settings_mismatch<n>"),
+};
+
 }  // namespace keel::catalog

@@ -33,6 +33,8 @@ inline constexpr Metric kTier[] = {
     gauge("tier_disk_dead_bytes", "keel_tier_disk_dead_bytes"),
     gauge("tier_disk_file_bytes", "keel_tier_disk_file_bytes"),
     gauge("tier_disk_capacity_bytes", "keel_tier_disk_capacity_bytes"),
+    describe("Estimate of the data that the tier can still take, in addition to free memory. It limits slot imports"),
+    gauge("tier_spare_bytes", "keel_tier_spare_bytes"),
     describe("Reads of single values, and the sum of their latencies. Snapshots and compaction are not included"),
     counter("tier_disk_reads", "keel_tier_disk_reads_total"),
     counter("tier_disk_read_usec", "keel_tier_disk_read_seconds_total", kMicro),

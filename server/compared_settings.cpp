@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Other releases compare these texts with their own, so the text of a value must never change.
+#include "server/compared_settings.h"
+
+#include <fmt/core.h>
+
+#include "conf/settings/aof.h"
+#include "conf/settings/memory.h"
+#include "conf/settings/replication.h"
+#include "conf/settings/snapshot.h"
+#include "conf/settings/stores.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+std::optional<profile::Setting> compared_fsync_policy(const Aof& aof) {
+    if (!aof.enabled) return std::nullopt;
+    if (aof.fsync == Aof::Fsync::always) return profile::Setting{.value = {"always", 2}};
+    if (aof.fsync == Aof::Fsync::everysec) return profile::Setting{.value = {"everysec", 1}};
+    return profile::Setting{.value = {"no", 0}};
+}
+
+// Only which keys can be evicted, not in which order.
+profile::Setting compared_eviction_scope(const Config& config) {
+    if (config.settings().memory.policy == EvictionPolicy::noeviction) return {.value = {"noeviction", 2}};
+    constexpr Bytes kName[] = {"maxmemory-policy"};
+    if (config.get(kName).front().second.starts_with("volatile")) return {.value = {"volatile", 1}};
+    return {.value = {"allkeys", 0}};
+}
+
+// EVENTUAL is the same as no line.
+profile::Setting compared_user_levels(const Server& server) {
+    profile::Members members;
+    for (const auto& [user, level] : server.settings.replication.user_levels) {
+        if (level == ConsistencyLevel::eventual) continue;
+        members[profile::escape(user)] =
+            server.users.find(user) != nullptr
+                ? profile::Value{std::string{level_name(level)}, static_cast<std::uint64_t>(level)}
+                : profile::Value{fmt::format("{}/no-such-user", level_name(level)), 0};
+    }
+    return profile::with_members(profile::Kind::protective, std::move(members));
+}
+
+// Lifetimes, timeouts and limits may differ.
+profile::Setting compared_stores(const BackingStoreSettings& settings) {
+    profile::Members members;
+    for (const StoreSettings& store : settings.all) {
+        members[store.name].text =
+            fmt::format("{}/{}/{}/db{}", profile::escape(store.prefix), store.mode_name(), store.type_name(), store.db);
+    }
+    return profile::with_members(profile::Kind::essential, std::move(members));
+}
+
+}  // namespace
+
+void register_compared_settings(Server& server) {
+    SettingsComparison& comparison = server.settings_comparison;
+    const SettingsView& settings = server.settings;
+    comparison.add("appendonly", [&settings] { return profile::yes_or_no(settings.aof.enabled); });
+    comparison.add("appendfsync", [&settings] { return compared_fsync_policy(settings.aof); });
+    comparison.add("save", [&settings] {
+        return settings.aof.enabled ? std::nullopt : std::optional{profile::yes_or_no(!settings.snapshot.save.empty())};
+    });
+    comparison.add("maxmemory-policy", [&server] { return compared_eviction_scope(server.config); });
+    comparison.add("consistency-voters", [&settings] {
+        return profile::count_of(static_cast<std::uint64_t>(settings.replication.consistency_voters));
+    });
+    comparison.add("consistency-user", [&server] { return compared_user_levels(server); });
+    comparison.add("backing-store", [&settings] { return compared_stores(settings.stores); });
+}
+
+}  // namespace keel

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Compares the settings that must be equal on the nodes of a deployment. A feature registers a setting once, in
+// server/compared_settings.cpp; everything else follows from its profile::Kind.
+//
+//     add() ─> own profile ─┬─ replication links (server/replication/settings_exchange.h) ─┬─> set_peers() ─> log, INFO
+//                           `─ the cluster bus (server/cluster/shard_settings.h) ──────────´
+//
+// Invariants:
+//   1. A peer without a valid profile has no mismatch, and nothing is refused because of it.
+//   2. A mismatch never stops replication or CONFIG SET, so that a setting can change node by node.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/base/result.h"
+#include "protocol/base/setting_profile.h"
+
+namespace keel {
+
+class SettingsComparison {
+  public:
+    // How often the transports read the settings again. Polling also covers state without a CONFIG SET hook.
+    static constexpr std::int64_t kPollUs = 500'000;
+
+    // Returns nothing while the setting has no effect. The result must not contain secrets.
+    using Reader = std::function<std::optional<profile::Setting>()>;
+    // Profiles as text, by the address of the peer.
+    using Texts = std::map<std::string, Bytes>;
+    struct Peer {
+        std::string text;
+        std::vector<profile::Difference> differences;  // from the peer to this node
+    };
+    using Peers = std::map<std::string, Peer>;
+
+    // `allowed` is the setting `allow-mismatch`, and may change.
+    explicit SettingsComparison(const std::string& allowed) : allowed_(allowed) {}
+
+    void add(std::string name, Reader read) { readers_.emplace(std::move(name), std::move(read)); }
+    [[nodiscard]] const std::map<std::string, Reader>& registered() const { return readers_; }
+    // Fails if `allow-mismatch` names a setting that is not registered.
+    [[nodiscard]] Status check_allowed_names() const;
+
+    // Reads the settings again, and returns this node's profile.
+    const std::string& refresh();
+    // Replaces all peers of one relation: "primary", "replica" or "shard".
+    void set_peers(const std::string& relation, const Texts& texts);
+    [[nodiscard]] const std::map<std::string, Peers>& peers_by_relation() const { return peers_; }
+
+  private:
+    void compare_with(Bytes relation, Bytes address, Peer& peer) const;
+
+    const std::string& allowed_;
+    std::map<std::string, Reader> readers_;
+    std::string text_;
+    std::map<std::string, Peers> peers_;
+};
+
+// Empty unless both texts are valid profiles.
+[[nodiscard]] std::vector<profile::Difference> compare_profile_texts(Bytes from, Bytes to);
+// The error for an operation that an essential difference prevents.
+[[nodiscard]] Error mismatch_error(const profile::Difference& difference, Bytes from_node, Bytes to_node);
+
+}  // namespace keel

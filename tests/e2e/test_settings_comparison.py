@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A primary and its replicas compare their settings. Clusters are in test_settings_cluster.py."""
+import pytest
+
+import metrics_port
+from clusters import binary, stop
+from group import call, linked, primary, replica_of, replication, syncs, together
+from keel import keel_only, plain_only, wait_for
+from resp import encode
+
+pytestmark = [keel_only, plain_only]
+
+STORE = {"backing-store": "users u: write-through type hash"}
+
+
+def mismatches(server):
+    lines = [dict(pair.split("=") for pair in value.split(",")) for value in server.info("settings").values() if "peer=" in value]
+    return {(line["relation"], line["setting"], line["local"], line["remote"]) for line in lines}
+
+
+def wait_for_mismatches(server, *expected):
+    wait_for(lambda: mismatches(server) == set(expected), what=str(expected))
+
+
+def configure(server, *pairs):
+    assert call(server, "CONFIG", "SET", *pairs) == "OK"
+
+
+def test_changes_on_either_side_are_reported_on_both(start):
+    first = primary(start, metrics_port.monitored({"user": "copier on >secret +psync +replconf +ping"}))
+    second = replica_of(start, first, {"masteruser": "copier", "masterauth": "secret", "appendonly": "yes"})
+    linked(second)
+    wait_for_mismatches(first, ("replica", "appendonly", "no", "yes"))
+    wait_for_mismatches(second, ("primary", "appendonly", "yes", "no"))
+    assert metrics_port.scrape(first)['keel_settings_mismatches{setting="appendonly"}'] == 1
+    assert "settings_mismatch" in metrics_port.problems(first)
+    assert replication(second)["slave_priority"] == "100"
+    configure(second, "allow-mismatch", "save appendonly")
+    wait_for_mismatches(first)
+
+    configure(first, "consistency-user", "copier quorum")
+    wait_for_mismatches(second, ("primary", "consistency-user", "none", "quorum"))
+    configure(second, "consistency-user", "copier quorum")
+    wait_for_mismatches(first, ("replica", "consistency-user", "quorum", "quorum/no-such-user"))
+    assert call(second, "ACL", "SETUSER", "copier") == "OK"
+    wait_for_mismatches(first)
+    assert "settings_mismatch" not in metrics_port.problems(first)
+    assert first.log().count("`appendonly` is yes on that node and no on this one") == 1
+    assert call(first, "ACL", "LOG") == [] and syncs(first)[:2] == (1, 0)
+    assert "do not compare" in str(call(first, "CONFIG", "SET", "allow-mismatch", "apendonly"))
+
+
+def test_a_replica_without_the_store_is_promoted_only_on_purpose(start):
+    first = primary(start, STORE)
+    second = replica_of(start, first)
+    linked(second)
+    third = replica_of(start, second)
+    linked(third)
+    for target in ([], ["TO", "127.0.0.1", second.port]):
+        assert "`backing-store users` is u:/write-through/hash/db0 on the primary" in str(call(first, "FAILOVER", *target))
+    second.wait_log("This replica cannot be promoted")
+    stop(first)
+    for replica in (third, second):
+        assert replication(replica)["slave_priority"] == "0"
+        assert "Settings mismatch" in str(call(replica, "REPLICAOF", "NO", "ONE"))
+    configure(second, "allow-mismatch", "backing-store")
+    assert call(second, "REPLICAOF", "NO", "ONE") == "OK"
+    wait_for(lambda: replication(third)["slave_priority"] == "100")
+
+
+def test_a_store_can_be_added_node_by_node(start):
+    first = primary(start)
+    second = replica_of(start, first, STORE)
+    call(first, "SET", "k", 1)
+    together(first, second)
+    assert call(first, "FAILOVER") == "OK"
+    wait_for_mismatches(first, ("primary", "backing-store", "none", "u:/write-through/hash/db0"))
+    first.restart(backing_store=STORE["backing-store"] + " fresh 7", replicaof="127.0.0.1 %d" % second.port)
+    linked(first)
+    wait_for_mismatches(second)
+    assert call(first, "REPLICAOF", "NO", "ONE") == "OK"
+
+
+def test_a_store_that_no_node_has_any_more_prevents_no_promotion(start):
+    first = primary(start, STORE)
+    second = replica_of(start, first, {"backing-store": "users u: read-through"})
+    linked(second)
+    assert replication(second)["slave_priority"] == "0"
+    first.restart(backing_store="users u: read-through", replicaof="127.0.0.1 %d" % second.port)
+    wait_for(lambda: [server.info("settings")["settings_prevent_promotion"] for server in (first, second)] == ["0", "0"])
+    assert call(second, "REPLICAOF", "NO", "ONE") == "OK"
+
+
+def test_voters_elect_the_replica_that_has_the_store(start):
+    """The other one is the only possible candidate for several election timeouts."""
+    config = {"consistency-voters": 3, "consistency-election-timeout": 500}
+    first = primary(start, {**config, **STORE})
+    lacking, complete = replica_of(start, first, config), replica_of(start, first, {**config, **STORE, "replica-priority": 0})
+    wait_for(lambda: all(replication(server)["consistency_voters"] == "3" for server in (first, lacking, complete)), 30)
+    wait_for(lambda: call(first, "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK", 30)
+    together(first, lacking, complete)
+    stop(first)
+    wait_for(lambda: replication(lacking)["role"] == "master" or int(replication(lacking).get("master_link_down_since_seconds", 0)) > 2)
+    assert replication(lacking)["role"] == "slave"
+    configure(complete, "replica-priority", 100)
+    wait_for(lambda: call(complete, "CONSISTENCY", "QUORUM", "GET", "k") == b"1", 30)
+
+
+@pytest.mark.parametrize("kind", ["redis", pytest.param("valkey", marks=pytest.mark.newest_peers)])
+def test_other_servers_have_no_mismatch_and_ignore_the_exchange(start, kind):
+    first = primary(start, STORE)
+    second, other = replica_of(start, first), replica_of(start, first, binary=binary(kind))
+    linked(second, other)
+    configure(first, "maxmemory-policy", "allkeys-lru")
+    wait_for(lambda: len(mismatches(second)) == 2)
+    call(first, "SET", "k", 1)
+    wait_for(lambda: call(other, "GET", "k") == b"1")
+    assert first.info("settings")["settings_mismatches"] == "2" and syncs(first)[:2] == (2, 0)
+
+    assert call(other, "REPLICAOF", "NO", "ONE") == call(second, "REPLICAOF", "127.0.0.1", other.port) == "OK"
+    wait_for_mismatches(second)
+    assert call(second, "REPLICAOF", "NO", "ONE") == "OK"
+
+
+def test_an_invalid_profile_counts_as_unknown(start):
+    server = start()
+    with server.client() as c:
+        for text in ("appendonly,p,x\r\nrole:slave,1", "appendonly,p,%s,1" % ("x" * 20000), "appendonly"):
+            assert c("REPLCONF", "capa", "settings:appendonly,z,maybe,7;later,e,1,1").startswith("SETTINGS ")
+            wait_for_mismatches(server, ("replica", "appendonly", "no", "maybe"))
+            c.send_raw(encode("REPLCONF", "keel-settings", text))
+            wait_for_mismatches(server)
