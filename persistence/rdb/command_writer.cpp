@@ -9,6 +9,7 @@
 
 #include "datatypes/encodings/listpack.h"
 #include "datatypes/encodings/lzf.h"
+#include "datatypes/extension/module_format.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/check.h"
 #include "protocol/base/number.h"
@@ -207,6 +208,13 @@ std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue
     return std::move(large.bytes);
 }
 
+// The payload begins with the tag and a 64-bit RDB length, which is a marker and a big-endian number.
+std::string module_type_of(Bytes payload) {
+    std::uint64_t id = 0;
+    for (const char byte : payload.substr(2, sizeof(id))) id = id << 8 | static_cast<unsigned char>(byte);
+    return module_name(id);
+}
+
 }  // namespace
 
 Status write_commands(SnapshotStream& stream, CommandSink& sink) {
@@ -228,6 +236,7 @@ Status write_commands(SnapshotStream& stream, CommandSink& sink) {
             save_value(saver);
         } else if (command.empty()) {
             const std::string payload = payload_of(header, save_value, out);
+            if (header.tag == RdbTag::module) sink.expect_module_type(module_type_of(payload));
             out.write({"RESTORE", own_name, integer_text(has_ttl ? header.deadline : 0), payload, "ABSTTL"});
         } else {
             out.begin(command, &own_name);

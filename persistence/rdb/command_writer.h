@@ -20,6 +20,8 @@ class CommandSink {
     virtual Status write(std::string chunk) = 0;
     // An argument of this size is about to be copied, several times.
     virtual void expect_argument(std::size_t bytes) = 0;
+    // A value of this type, which Valkey accepts only with a module, is about to be written.
+    virtual void expect_module_type(Bytes /*name*/) {}
 
   protected:
     ~CommandSink() = default;

@@ -180,7 +180,8 @@ void MigrationChannels::read(ChannelId id) {
                 return lose(id, "Unable to connect to target node: " + channel.link->error());
             return lose(
                 id,
-                "Connection lost to target. Check CLUSTER GETSLOTMIGRATIONS on the target node for more information.");
+                "Connection lost to target. Check CLUSTER GETSLOTMIGRATIONS on the target node for more information." +
+                    channel.failure_hint);
         }
         const std::string message = message_of(channel.reader.take());
         if (!std::exchange(channel.awaits_auth, false))

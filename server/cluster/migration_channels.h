@@ -34,6 +34,8 @@ class MigrationChannels {
     void send(ChannelId id, const std::vector<std::string>& arguments);
     void reply(ChannelId id, Bytes text);
     void close(ChannelId id);
+    // Appended to the message if the other node closes this outbound channel.
+    void set_failure_hint(ChannelId id, std::string hint) { outbound_.at(id).failure_hint = std::move(hint); }
     void start_import(ChannelId id, const cluster::SlotSet& slots);
     // CLUSTER SYNCSLOTS from a session that imports. `message` is in upper case.
     void on_message(Session& session, Bytes message);
@@ -49,6 +51,7 @@ class MigrationChannels {
         std::unique_ptr<OutgoingLink> link;
         ReplyReader reader{ReplyLimits{.max_bytes = std::size_t{1} << 20}};
         bool awaits_auth = false;
+        std::string failure_hint;
     };
     struct Inbound {
         std::uint64_t session;

@@ -15,6 +15,7 @@
 #include "persistence/configured_source.h"
 #include "persistence/rdb/command_writer.h"
 #include "protocol/base/number.h"
+#include "protocol/base/words.h"
 #include "protocol/resp/request_writer.h"
 #include "server/cluster/dependencies.h"
 #include "server/cluster/slot_keys.h"
@@ -57,6 +58,14 @@ class SlotSender::ChunkQueue {
         has_room_.notify_one();
     }
     [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
+    void add_module_type(Bytes name) {
+        const std::scoped_lock lock{mutex_};
+        module_types_.emplace(name);
+    }
+    std::set<std::string> take_module_types() {
+        const std::scoped_lock lock{mutex_};
+        return std::exchange(module_types_, {});
+    }
     std::string error() {
         const std::scoped_lock lock{mutex_};
         return error_;
@@ -69,10 +78,11 @@ class SlotSender::ChunkQueue {
     std::atomic<std::uint64_t> memory_bytes_ = 0;
     bool is_closed_ = false;
     std::string error_;
+    std::set<std::string> module_types_;
 };
 
 SlotSender::SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& slots, bool to_keel)
-    : deps_(deps), slots_(slots), queue_(std::make_shared<ChunkQueue>()) {
+    : deps_(deps), slots_(slots), to_keel_(to_keel), queue_(std::make_shared<ChunkQueue>()) {
     slots.each([this](unsigned slot) { progress_.keys_total += count_keys(deps_.keyspace, slot); });
     SnapshotTask task = snapshot_task(deps.settings.process, ChildWork::snapshot);
     task.sink = [queue = queue_, largest = largest_bytes_](int, rdb::SnapshotStream& stream) {
@@ -84,6 +94,7 @@ SlotSender::SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& 
                 return stream.note_progress();
             }
             void expect_argument(std::size_t bytes) override { largest = std::max(largest.load(), bytes); }
+            void expect_module_type(Bytes name) override { queue.add_module_type(name); }
             ChunkQueue& queue;
             rdb::SnapshotStream& stream;
             std::atomic<std::size_t>& largest;
@@ -144,6 +155,13 @@ void SlotSender::measure_write_delay() {
     writer_seen_us_ = task_ != 0 && deps_.keyspace.views.has_waiting_writer ? now_us : 0;
 }
 
+std::string SlotSender::failure_hint() const {
+    if (to_keel_ || module_uses_.empty()) return {};
+    return fmt::format(
+        " The slots use {}, which the target accepts only with a compatible module. Move them to a keel node.",
+        joined(module_uses_, ", "));
+}
+
 Status SlotSender::work(OutgoingLink& link) {
     measure_write_delay();
     if (!status_) return status_;
@@ -185,6 +203,7 @@ Status SlotSender::send_snapshot(OutgoingLink& link) {
             if (task_ == 0) queue_.reset();
             break;
         }
+        module_uses_.merge(queue_->take_module_types());
         sent += chunk.size();
         progress_.bytes_sent += chunk.size();
         link.send(std::move(chunk));

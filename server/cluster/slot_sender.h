@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 
@@ -41,6 +42,10 @@ class SlotSender {
     SlotSender& operator=(const SlotSender&) = delete;
 
     void add_write(unsigned slot, int db, std::span<const Bytes> words);
+    // A type or a command that other servers have only with a module.
+    void note_module_use(Bytes name) { module_uses_.emplace(name); }
+    // Why the target may have closed the connection: Valkey sends no error. Empty if no cause is known.
+    [[nodiscard]] std::string failure_hint() const;
     // An error ends the migration.
     [[nodiscard]] Status work(OutgoingLink& link);
     // Only after the snapshot.
@@ -59,6 +64,8 @@ class SlotSender {
 
     const ClusterDependencies& deps_;
     const cluster::SlotSet slots_;
+    const bool to_keel_;
+    std::set<std::string> module_uses_;
     std::shared_ptr<ChunkQueue> queue_;  // null after the snapshot
     int task_ = 0;                       // 0: it has ended
     // Of an argument in the snapshot, whose thread sets it.

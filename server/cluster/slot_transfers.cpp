@@ -67,6 +67,8 @@ void SlotTransfers::run_senders() {
         if (link == nullptr || transfer.has_ended) continue;
         if (const Status sent = transfer.sender->work(*link); !sent)
             migrations_.on_lost(channel, std::string{sent.error().text()});
+        else
+            channels_.set_failure_hint(channel, transfer.sender->failure_hint());
     }
 }
 
@@ -126,6 +128,8 @@ void SlotTransfers::on_write(int db, std::span<const Bytes> words) {
     }
     for (auto& [id, transfer] : transfers_) {
         if (!transfer.has_ended) transfer.sender->add_write(slot, db, words);
+        const bool is_extension = call.command->spec().group >= Group::json;
+        if (is_extension && transfer.sender->slots().test(slot)) transfer.sender->note_module_use(call.command->name());
     }
 }
 
