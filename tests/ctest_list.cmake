@@ -219,7 +219,7 @@ set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_mem
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_settings_comparison
+set(e2e_plain test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
@@ -229,7 +229,7 @@ set(e2e_plain test_settings_comparison
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
               test_voters_membership test_consistency_clients test_store_faults)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
-set(e2e_newest test_settings_comparison
+set(e2e_newest test_settings_cluster test_settings_comparison
                test_backup_cluster test_backup_moments test_backup_sources test_verify
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures

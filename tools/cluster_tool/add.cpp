@@ -13,6 +13,7 @@
 #include "tools/cluster_tool/migrator.h"
 #include "tools/cluster_tool/preflight.h"
 #include "tools/cluster_tool/proposal.h"
+#include "tools/cluster_tool/protection.h"
 
 namespace keel::cluster_tool {
 
@@ -66,6 +67,7 @@ Status check_new_primary(Cluster& cluster, const std::vector<Candidate>& nodes, 
     for (const Move& move : proposal.plan.moves) {
         KEEL_TRY(const Member* const source, cluster.reachable(move.source));
         KEEL_TRY(check_migration_support(*source->peer));
+        KEEL_TRY(check_target_settings(*source->peer, *primary.peer, options.allow_weaker));
         bytes += proposal.load.sum(Metric::memory, move.slots);
     }
     return check_free_memory(*primary.peer, bytes);
@@ -129,7 +131,7 @@ Result<Report> run_add(const client::Connector& connector, const Options& option
     MoveList done;
     if (moves_slots) {
         KEEL_TRY(const Proposal proposal, propose(cluster, options, Scope{primary, {}}));
-        KEEL_TRY(migrate(cluster, proposal.plan.moves, proposal.load, options.max_latency_rise_ms));
+        KEEL_TRY(migrate(cluster, proposal.plan.moves, proposal.load, options));
         done.add(cluster, proposal.plan.moves, proposal.load);
     }
     Report report;
@@ -148,6 +150,7 @@ Result<Report> run_add(const client::Connector& connector, const Options& option
             "No move would even out the load. keel-cluster plan names the slots that prevent it.");
     report.json.texts("nodes", ids).text("primary", primary);
     report.add_messages("warnings", "Warning: ", find_warnings(cluster));
+    report.add_messages("problems", "Problem: ", find_mismatches(cluster, Severity::problem));
     return report;
 }
 

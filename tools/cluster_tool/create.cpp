@@ -9,6 +9,7 @@
 #include "tools/cluster_tool/health.h"
 #include "tools/cluster_tool/join.h"
 #include "tools/cluster_tool/layout.h"
+#include "tools/cluster_tool/protection.h"
 
 namespace keel::cluster_tool {
 
@@ -55,6 +56,13 @@ Status check_role(const Candidate& node, const PlannedRole& role) {
                                                 : "keys")};
 }
 
+Status check_shard_size(Peer& node, std::size_t replicas) {
+    KEEL_TRY(const std::size_t voters, configured_voters(node));
+    if (replicas + 1 >= voters) return {};
+    return Error{fmt::format("node {} has consistency-voters {}, so its shard cannot form a group: use --replicas {}",
+                             node.name(), voters, voters - 1)};
+}
+
 // Distinct epochs spare the nodes from resolving collisions. An epoch that is already set stays.
 Status set_epochs(const std::vector<Candidate>& nodes) {
     for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -71,6 +79,7 @@ Status form(Cluster& cluster, const std::vector<Candidate>& nodes, std::size_t r
     Attachments attachments;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         KEEL_TRY(check_role(nodes[i], roles[i]));
+        KEEL_TRY(check_shard_size(*nodes[i].peer, replicas));
         peers.push_back(nodes[i].peer);
         if (!roles[i].primary.empty()) attachments[nodes[i].id()] = roles[i].primary;
     }
@@ -116,6 +125,7 @@ Report describe_layout(const Cluster& cluster, bool was_formed) {
     report.add_table(rows);
     report.json.boolean("changed", !was_formed).objects("nodes", objects);
     report.add_messages("warnings", "Warning: ", find_warnings(cluster));
+    report.add_messages("problems", "Problem: ", find_mismatches(cluster, Severity::problem));
     report.lines.emplace_back(was_formed ? "The cluster already exists." : "The cluster is ready.");
     return report;
 }

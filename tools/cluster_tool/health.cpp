@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "tools/cluster_tool/protection.h"
 #include "tools/cluster_tool/report.h"
 
 namespace keel::cluster_tool {
@@ -45,6 +46,7 @@ std::vector<std::string> find_problems(const Cluster& cluster) {
     for (const Member& member : cluster.members()) {
         if (const Status read = add_node_problems(member, problems); !read) problems.emplace_back(read.error().text());
     }
+    for (std::string& mismatch : find_mismatches(cluster, Severity::problem)) problems.push_back(std::move(mismatch));
     return problems;
 }
 
@@ -90,6 +92,7 @@ std::vector<std::string> find_warnings(const Cluster& cluster) {
         else if (hosts.size() > 1 && found->second == std::set{member.address.host})
             warnings.push_back(fmt::format("primary {} and all its replicas are on one host", member.name()));
     }
+    for (std::string& mismatch : find_mismatches(cluster, Severity::warning)) warnings.push_back(std::move(mismatch));
     return warnings;
 }
 

@@ -11,13 +11,13 @@
 namespace keel::cluster_tool {
 
 // Unreachable and failed nodes, slots without an owner or in a key-by-key migration, disagreements, broken replication
-// links, and voters that could not elect a primary.
+// links, voters that could not elect a primary, and essential settings that differ.
 [[nodiscard]] std::vector<std::string> find_problems(const Cluster& cluster);
 
 // Nodes with keys that clients cannot access. That is normal while a source deletes the keys that it has migrated.
 [[nodiscard]] std::vector<std::string> find_unowned_keys(const Cluster& cluster);
 
-// Layouts that work now, but would not survive the failure of one node or host.
+// Layouts that work now, but would not survive the failure of one node or host, and other settings that differ.
 [[nodiscard]] std::vector<std::string> find_warnings(const Cluster& cluster);
 
 }  // namespace keel::cluster_tool

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/setting_profile.h"
+
 namespace keel::cluster_tool {
 
 namespace {
@@ -105,7 +107,14 @@ Status check_not_elsewhere(const Candidate& candidate, const std::vector<Candida
 Result<std::size_t> awaited_voters(Peer& primary) {
     KEEL_TRY(const client::InfoFields info, primary.info());
     if (info.text("consistency_state") != "forming") return std::size_t{0};
-    KEEL_TRY(const ReplyValue setting, primary.send({"CONFIG", "GET", "consistency-voters"}));
+    return configured_voters(primary);
+}
+
+Result<std::size_t> configured_voters(Peer& peer) {
+    KEEL_TRY(const client::InfoFields settings, peer.info("settings"));
+    if (auto reported = profile::parse(settings.text("settings_profile")))
+        return std::size_t{(*reported)["consistency-voters"].value.rank};
+    KEEL_TRY(const ReplyValue setting, peer.send({"CONFIG", "GET", "consistency-voters"}));
     return std::size_t{parse_unsigned(client::field(setting, "consistency-voters").text).value_or(0)};
 }
 

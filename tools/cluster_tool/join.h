@@ -26,7 +26,10 @@ struct Candidate {
 [[nodiscard]] Status check_not_elsewhere(const Candidate& candidate, const std::vector<Candidate>& all,
                                          const Cluster& cluster);
 
-// The size of the voter group that a primary is still forming; 0 if there is none, or if it refuses CONFIG GET.
+// `consistency-voters`; 0 if the node has no profile and refuses CONFIG GET.
+[[nodiscard]] Result<std::size_t> configured_voters(Peer& peer);
+
+// The size of the voter group that a primary is still forming; 0 if there is none, or if the size is unknown.
 [[nodiscard]] Result<std::size_t> awaited_voters(Peer& primary);
 
 // Sends CLUSTER MEET until each pair of these nodes has a bus link in both directions.

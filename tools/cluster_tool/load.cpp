@@ -23,6 +23,7 @@ struct Reading {
     double info_time_s = 0;
     double slots_time_s = 0;
     client::InfoFields info{""};
+    double disk_tier_bytes = 0;
     std::map<unsigned, SlotCounters> slots;
     bool has_bytes = true;
     bool has_cpu = true;
@@ -56,6 +57,8 @@ Status read_slot_stats(Peer& peer, SlotRange range, Reading& reading) {
 // Estimating the sizes of all slots in one command would stall the node's clients.
 void read_all_slot_stats(const Member& member, Reading& reading, std::vector<std::string>& errors) {
     constexpr unsigned kSlotsPerCall = 512;
+    if (const Result<client::InfoFields> tier = member.peer->info("tier"))
+        reading.disk_tier_bytes = tier->number("tier_disk_bytes");
     reading.slots_time_s = now_s();
     unsigned next = 0;
     for (const unsigned slot : slots_in(member.slots)) {
@@ -106,8 +109,8 @@ NodeLoad node_load(const Reading& first, const Reading& last) {
 
 void add_slot_loads(const Reading& first, const Reading& last, bool has_bytes, std::vector<SlotLoad>& slots) {
     const double seconds = last.slots_time_s - first.slots_time_s;
-    const double key_bytes =
-        std::max(last.info.number("used_memory_dataset") / std::max(count_keys(last.info), 1.0), 1.0);
+    const double key_bytes = std::max(
+        (last.info.number("used_memory_dataset") + last.disk_tier_bytes) / std::max(count_keys(last.info), 1.0), 1.0);
     for (const auto& [slot, now] : last.slots) {
         const auto earlier = first.slots.find(slot);
         const SlotCounters& then = earlier == first.slots.end() ? now : earlier->second;

@@ -9,6 +9,7 @@
 
 #include "tools/cluster_tool/migration_job.h"
 #include "tools/cluster_tool/preflight.h"
+#include "tools/cluster_tool/protection.h"
 #include "tools/cluster_tool/report.h"
 #include "tools/cluster_tool/throttle.h"
 
@@ -124,8 +125,12 @@ class Batch {
 
 class Migrator {
   public:
-    Migrator(Cluster& cluster, const Load& load, double max_latency_rise_ms, std::size_t total_slots)
-        : cluster_(cluster), load_(load), throttle_(max_latency_rise_ms), total_slots_(total_slots) {}
+    Migrator(Cluster& cluster, const Load& load, const Options& options, std::size_t total_slots)
+        : cluster_(cluster),
+          load_(load),
+          allows_weaker_(options.allow_weaker),
+          throttle_(options.max_latency_rise_ms),
+          total_slots_(total_slots) {}
 
     Status run(const Move& move) {
         KEEL_TRY(const Member* const source_member, cluster_.reachable(move.source));
@@ -140,6 +145,7 @@ class Migrator {
             KEEL_TRY(pause());
             const Move part{move.source, move.target, next_batch(left)};
             KEEL_TRY(check_free_memory(target, load_.sum(Metric::memory, part.slots)));
+            KEEL_TRY(check_protection(cluster_, part, allows_weaker_));
             Batch batch{source, target, part, cluster_.timeout_s()};
             KEEL_TRY(const MigrationJob job, batch.run());
             left &= ~part.slots;
@@ -196,6 +202,7 @@ class Migrator {
 
     Cluster& cluster_;
     const Load& load_;
+    bool allows_weaker_;
     Throttle throttle_;
     double rise_ms_ = 0;
     std::size_t total_slots_;
@@ -204,13 +211,14 @@ class Migrator {
 
 }  // namespace
 
-Status migrate(Cluster& cluster, const std::vector<Move>& moves, const Load& load, double max_latency_rise_ms) {
+Status migrate(Cluster& cluster, const std::vector<Move>& moves, const Load& load, const Options& options) {
     if (moves.empty()) return {};
     KEEL_TRY(wait_until_settled(cluster));
-    KEEL_TRY(check_moves(cluster, moves, load));
+    KEEL_TRY(check_moves(cluster, moves, load, options.allow_weaker));
+    warn_of_unreplicated_targets(cluster, moves);
     std::size_t total_slots = 0;
     for (const Move& move : moves) total_slots += move.slots.count();
-    Migrator migrator{cluster, load, max_latency_rise_ms, total_slots};
+    Migrator migrator{cluster, load, options, total_slots};
     for (const Move& move : moves) {
         if (const Status moved = migrator.run(move); !moved)
             return Error{fmt::format("after moving {} of {}: {}", migrator.moved_slots(), counted(total_slots, "slot"),

@@ -16,11 +16,12 @@
 
 #include "tools/cluster_tool/cluster.h"
 #include "tools/cluster_tool/load.h"
+#include "tools/cluster_tool/options.h"
 
 namespace keel::cluster_tool {
 
 // `load` gives the sizes of the slots.
 [[nodiscard]] Status migrate(Cluster& cluster, const std::vector<Move>& moves, const Load& load,
-                             double max_latency_rise_ms);
+                             const Options& options);
 
 }  // namespace keel::cluster_tool

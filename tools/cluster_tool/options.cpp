@@ -34,6 +34,7 @@ Options:
   --no-rebalance           add: move no slots
   --accept-data-loss       remove: give up the keys of a dead shard, and assign its slots to other primaries
   --force                  remove: also a voter that its shard needs, or an unreachable node not marked as failing
+  --allow-weaker           plan, apply, add, remove: also move slots to a shard that protects them less
   --by METRIC              plan, apply, add, remove: slots, keys, memory, cpu or network
   --tolerance PERCENT      plan, apply: how far a node may be from its share (10)
   --weight NODE=WEIGHT     plan, apply: the relative share of a primary (1); 0 empties it
@@ -128,6 +129,7 @@ constexpr OptionDefinition kOptionDefinitions[] = {
     {"--no-rebalance", "add", nullptr, &Options::no_rebalance},
     {"--accept-data-loss", "remove", nullptr, &Options::accept_data_loss},
     {"--force", "remove", nullptr, &Options::force},
+    {"--allow-weaker", "add remove plan apply", nullptr, &Options::allow_weaker},
     {"--by", "add remove plan apply", read_metric},
     {"--tolerance", "plan apply", read_tolerance},
     {"--weight", "plan apply", read_weight},
@@ -146,8 +148,8 @@ constexpr OptionDefinition kOptionDefinitions[] = {
 // The first option makes each of the others meaningless.
 constexpr std::pair<Bytes, Bytes> kConflicts[] = {
     {"--plan", "--by --tolerance --weight --sample --watch"},
-    {"--replica-of", "--no-rebalance --by --sample --max-latency-rise"},
-    {"--no-rebalance", "--by --sample --max-latency-rise"},
+    {"--replica-of", "--no-rebalance --by --sample --max-latency-rise --allow-weaker"},
+    {"--no-rebalance", "--by --sample --max-latency-rise --allow-weaker"},
 };
 
 const OptionDefinition* find_definition(Bytes name) {

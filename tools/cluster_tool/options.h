@@ -33,6 +33,7 @@ struct Options {
     std::string save_file;
     std::string plan_file;
     bool watch = false;
+    bool allow_weaker = false;
 
     // Membership
     std::size_t replicas = 0;

@@ -34,8 +34,8 @@ Result<ReplyValue> Peer::call(const client::Command& command) {
     return Error{fmt::format("node {} refused {}: {}{}", name(), title, reply.text, hint)};
 }
 
-Result<client::InfoFields> Peer::info() {
-    KEEL_TRY(const ReplyValue reply, call({"INFO"}));
+Result<client::InfoFields> Peer::info(Bytes section) {
+    KEEL_TRY(const ReplyValue reply, call({"INFO", std::string{section}}));
     return client::InfoFields{reply.text};
 }
 

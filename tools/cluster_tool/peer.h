@@ -24,7 +24,7 @@ class Peer {
     [[nodiscard]] Result<ReplyValue> send(const client::Command& command);
     // An error reply is an Error.
     [[nodiscard]] Result<ReplyValue> call(const client::Command& command);
-    [[nodiscard]] Result<client::InfoFields> info();
+    [[nodiscard]] Result<client::InfoFields> info(Bytes section = "default");
     [[nodiscard]] Result<client::InfoFields> cluster_info();
     // The node's own line always has a host: if the node does not know its IP address yet, the one that reached it.
     [[nodiscard]] Result<View> view();

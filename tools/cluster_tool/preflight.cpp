@@ -3,9 +3,11 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <map>
 
 #include "tools/cluster_tool/migration_job.h"
+#include "tools/cluster_tool/protection.h"
 #include "tools/cluster_tool/report.h"
 
 namespace keel::cluster_tool {
@@ -91,11 +93,17 @@ Status check_free_memory(Peer& peer, double incoming_bytes) {
     if (limit == 0 || needed == 0 || needed <= free) return {};
     KEEL_TRY(const bool evicts, evicts_for_imports(peer, info));
     if (evicts) return {};
-    return Error{fmt::format("node {} does not have enough memory: it needs {}, and has {} free below its {} of {}",
-                             peer.name(), bytes_text(needed), bytes_text(free), limit_name, bytes_text(limit))};
+    KEEL_TRY(const client::InfoFields tier, peer.info("tier"));
+    const bool has_tier = !tier.text("tier_mode").empty() && tier.text("tier_mode") != "off";
+    const double spare = tier.number("tier_spare_bytes");
+    // Earlier releases lack the field, but check each batch themselves.
+    if (has_tier && (tier.text("tier_spare_bytes").empty() || needed <= std::max(free, 0.0) + spare)) return {};
+    return Error{fmt::format("node {} does not have enough memory: it needs {}, and has {} free below its {} of {}{}",
+                             peer.name(), bytes_text(needed), bytes_text(free), limit_name, bytes_text(limit),
+                             has_tier ? fmt::format(", and {} in its tier", bytes_text(spare)) : "")};
 }
 
-Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load& load) {
+Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load& load, bool allows_weaker) {
     std::map<std::string, double> incoming_bytes;
     for (const Move& move : moves) {
         KEEL_TRY(const Member* const source, cluster.reachable(move.source));
@@ -114,6 +122,7 @@ Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load&
         KEEL_TRY(check_free_memory(*target->peer, bytes));
         KEEL_TRY(wait_for("the target", cluster.timeout_s(), [target] { return reason_not_ready(*target->peer); }));
     }
+    for (const Move& move : moves) KEEL_TRY(check_protection(cluster, move, allows_weaker));
     return {};
 }
 

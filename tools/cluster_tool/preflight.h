@@ -19,10 +19,11 @@ namespace keel::cluster_tool {
 
 [[nodiscard]] Status check_migration_support(Peer& peer);
 
-// Whether the node can take this much more data without eviction or OOM errors.
+// Whether the node can take this much more data in memory or in its tier, without eviction or OOM errors.
 [[nodiscard]] Status check_free_memory(Peer& peer, double incoming_bytes);
 
 // Checks all sources and targets, and waits until the targets can serve slots.
-[[nodiscard]] Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load& load);
+[[nodiscard]] Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load& load,
+                                 bool allows_weaker);
 
 }  // namespace keel::cluster_tool

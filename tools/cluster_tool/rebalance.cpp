@@ -44,7 +44,7 @@ Result<Report> apply_saved_plan(Cluster& cluster, const Options& options) {
     KEEL_TRY(wait_until_settled(cluster));
     KEEL_TRY(const std::vector<Move> moves, remaining_moves(plan, cluster.slot_map()));
     KEEL_TRY(const Load load, measure_slots(cluster, 0));
-    KEEL_TRY(migrate(cluster, moves, load, options.max_latency_rise_ms));
+    KEEL_TRY(migrate(cluster, moves, load, options));
     MoveList done;
     done.add(cluster, moves, load);
     Report report;
@@ -103,7 +103,7 @@ class Watcher {
 
   private:
     Status rebalance(const std::vector<Move>& moves, const Proposal& proposal) {
-        KEEL_TRY(migrate(cluster_, moves, proposal.load, options_.max_latency_rise_ms));
+        KEEL_TRY(migrate(cluster_, moves, proposal.load, options_));
         MoveList done;
         done.add(cluster_, moves, proposal.load);
         Report report = begin_report("moved");
@@ -149,7 +149,7 @@ Result<Report> run_plan(const client::Connector& connector, const Options& optio
     planned.write("The plan moves", report);
     report_verdict(cluster, proposal, options, report);
     std::vector<std::string> problems;
-    if (const Status checked = check_moves(cluster, moves, proposal.load); !checked) {
+    if (const Status checked = check_moves(cluster, moves, proposal.load, options.allow_weaker); !checked) {
         KEEL_TRY(sleep_for(0));
         problems.emplace_back(checked.error().text());
         report.status = ExitStatus::needs_attention;
@@ -166,7 +166,7 @@ Result<Report> run_apply(const client::Connector& connector, const Options& opti
     fixed.metric = proposal.metric;
     MoveList done;
     for (int round = 0; round < kMaxRounds && !proposal.plan.moves.empty(); ++round) {
-        KEEL_TRY(migrate(cluster, proposal.plan.moves, proposal.load, options.max_latency_rise_ms));
+        KEEL_TRY(migrate(cluster, proposal.plan.moves, proposal.load, options));
         done.add(cluster, proposal.plan.moves, proposal.load);
         KEEL_TRY(wait_for_deletions(cluster));
         Result<Proposal> next = propose(cluster, fixed);

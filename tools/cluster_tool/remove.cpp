@@ -233,7 +233,7 @@ class Removal {
         const auto has_slots = [this](const Member& member) { return live_.contains(member.id) && member.slots.any(); };
         if (std::none_of(cluster_.members().begin(), cluster_.members().end(), has_slots)) return {};
         KEEL_TRY(const Proposal proposal, propose(cluster_, options_, Scope{"", live_}));
-        KEEL_TRY(migrate(cluster_, proposal.plan.moves, proposal.load, options_.max_latency_rise_ms));
+        KEEL_TRY(migrate(cluster_, proposal.plan.moves, proposal.load, options_));
         moves_.add(cluster_, proposal.plan.moves, proposal.load);
         return {};
     }
