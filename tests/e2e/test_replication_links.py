@@ -56,7 +56,7 @@ class FakePrimary:
                 connection.sendall(b"+PONG\r\n")
             if b"version" in received and pongs == 1 and received.endswith(b"\r\n"):
                 pongs = 2
-                connection.sendall(b"+OK\r\n" * 3)
+                connection.sendall(b"+OK\r\n" * received.count(b"REPLCONF"))
             if b"PSYNC" in received and received.count(b"\r\n") > received[:received.index(b"PSYNC")].count(b"\r\n") + 4:
                 words = received[received.index(b"PSYNC"):].split(b"\r\n")
                 self.asked.append((words[2].decode(), int(words[4])))
