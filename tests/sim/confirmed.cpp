@@ -8,12 +8,12 @@
 namespace keel::sim {
 
 std::string Confirmed::compare(const Write& write, std::uint64_t epoch, const Leader& leader) {
-    if (leader.data.find(fmt::format(" {} ", write.key)) != std::string::npos) return {};
+    if (leader.data.get(0, write.key) != 0) return {};
     return fmt::format("{} was confirmed in epoch {}, and server {} leads epoch {} without it", write.key, write.epoch,
                        leader.server, epoch);
 }
 
-std::string Confirmed::note_leader(std::uint64_t epoch, int server, const std::string& data) {
+std::string Confirmed::note_leader(std::uint64_t epoch, int server, const ModelKeys& data) {
     const auto [at, fresh] = leaders_.emplace(epoch, Leader{server, data});
     if (!fresh) return fmt::format("servers {} and {} both lead epoch {}", at->second.server, server, epoch);
     for (const Write& write : writes_) {

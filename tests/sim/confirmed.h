@@ -10,13 +10,17 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/model_data.h"
+
 namespace keel::sim {
 
 class Confirmed {
   public:
     // Both return what is wrong; empty: nothing.
-    [[nodiscard]] std::string note_leader(std::uint64_t epoch, int server, const std::string& data);
+    [[nodiscard]] std::string note_leader(std::uint64_t epoch, int server, const ModelKeys& data);
     [[nodiscard]] std::string note_write(std::uint64_t epoch, const std::string& key);
+    // After a fault that confirmed writes need not survive.
+    void forget_writes() { writes_.clear(); }
 
     [[nodiscard]] std::size_t writes() const { return writes_.size(); }
     [[nodiscard]] std::size_t leaders() const { return leaders_.size(); }
@@ -24,7 +28,7 @@ class Confirmed {
   private:
     struct Leader {
         int server;
-        std::string data;  // when it began to lead
+        ModelKeys data;  // when it began to lead
     };
     struct Write {
         std::uint64_t epoch;

@@ -9,19 +9,18 @@
 #include "protocol/base/number.h"
 #include "tests/sim/sentinel_set.h"
 #include "tests/sim/sim_server.h"
+#include "tests/sim/timing.h"
 
 namespace keel::sim {
 
-Group::Group(std::uint64_t seed, const Plan& plan) : seed_(seed), plan_(plan), random_(seed) {
+Group::Group(std::uint64_t seed, const Plan& plan, bool is_traced)
+    : seed_(seed), plan_(plan), tracing_(is_traced), random_(seed) {
     settings.replication.consistency_voters = plan.voters;
-    settings.replication.voter_replace_s = 20;
-    settings.replication.diskless_sync_delay_s = 0;
-    settings.replication.timeout_s = 10;
-    settings.replication.ping_period_s = 2;
-    settings.replication.backlog_ttl_s = plan.voters > 0 ? 5 : 60;
+    choose_timing(seed, random_, settings, sentinel_settings);
     settings.replication.backlog_bytes = random_.below(2) == 0 ? 2000 : 100'000;
     settings.replication.full_sync_buffer_limit_bytes = random_.below(2) == 0 ? 3000 : 0;
     settings.clients.replica_output = {random_.below(3) == 0 ? 20'000U : 0U, 0, 0};
+    trace(describe_timing(settings, sentinel_settings));
     const bool has_newcomer = !plan.rules.changes_one_voter || !plan.rules.changes_on_disk || random_.below(2) == 0;
     const std::size_t count = plan.voters > 0
                                   ? static_cast<std::size_t>(plan.voters) + (has_newcomer ? 1 + random_.below(2) : 0)
@@ -67,7 +66,10 @@ void Group::trace(const std::string& what) {
 std::string Group::new_id() { return fmt::format("{:040x}", next_id_++); }
 
 void Group::run(int steps) {
-    for (int i = 0; i < steps && error_.empty(); ++i) step();
+    for (int i = 0; i < steps && error_.empty(); ++i) {
+        step();
+        if (chance(1000)) prolong_faults();
+    }
 }
 
 void Group::step() {
@@ -99,9 +101,11 @@ std::int64_t Group::random_delay_us(std::uint64_t max_us) {
 
 repl::Address Group::address_of(int number) const { return servers_[static_cast<std::size_t>(number)]->address(); }
 
+// All servers have the same host.
 int Group::number_at(const repl::Address& address) const {
     for (int number = 0; number < std::ssize(servers_); ++number) {
-        if (!removed_.contains(number) && address_of(number) == address) return number;
+        const repl::Address& own = servers_[static_cast<std::size_t>(number)]->address();
+        if (own.port == address.port && !removed_.contains(number)) return number;
     }
     return -1;
 }
@@ -134,11 +138,15 @@ void Group::deliver() {
             continue;
         }
         SimServer& server = *servers_[static_cast<std::size_t>(wire->server)];
-        const bool apart = cut(wire->client, wire->server);
+        bool reaches_server = delivers(wire->client, wire->server, true);
+        bool reaches_client = delivers(wire->client, wire->server, false);
+        // TCP soon stops sending without acknowledgements.
+        if (reaches_server && reaches_client) wire->two_way_us = now;
+        if (now - wire->two_way_us > 1'000'000) reaches_server = reaches_client = false;
         if (!wire->established && wire->open) {
-            if (now < wire->established_us || apart) continue;
+            if (now < wire->established_us || !reaches_server || !reaches_client) continue;
             wire->established = true;
-            if (!client.alive() || !server.alive()) {
+            if (!client.alive() || !server.alive() || link_faults_.refuses(wire->client, wire->server)) {
                 wire->open = false;
             } else {
                 server.on_wire_open(wire);
@@ -146,7 +154,7 @@ void Group::deliver() {
             }
         }
         const auto pass = [&](std::deque<Wire::Chunk>& queue, SimServer& to, bool as_server) {
-            while (!queue.empty() && queue.front().arrives_us <= now && !apart) {
+            while (!queue.empty() && queue.front().arrives_us <= now) {
                 std::string bytes = std::move(queue.front().bytes);
                 queue.pop_front();
                 // Levels cause a message in every step, and one at a time would not keep up.
@@ -163,15 +171,22 @@ void Group::deliver() {
                 }
             }
         };
-        pass(wire->to_server, server, true);
-        pass(wire->to_client, client, false);
+        if (reaches_server) pass(wire->to_server, server, true);
+        if (reaches_client) pass(wire->to_client, client, false);
+        if (!reaches_client && hides_closing() && client.is_linked_by(*wire)) continue;
         // What was sent before the end still arrives, mostly.
-        if (!wire->open && (wire->to_client.empty() || apart || random_.below(4) == 0)) {
+        if (!wire->open && (wire->to_client.empty() || !reaches_client || random_.below(4) == 0)) {
             client.on_wire_closed(wire);
             wire->client = -1;
         }
     }
     std::erase_if(wires_, [](const auto& wire) { return wire->client < 0; });
+}
+
+void Group::close_wires(int number) {
+    for (const auto& wire : wires_) {
+        if (wire->client == number || wire->server == number) wire->open = false;
+    }
 }
 
 void Group::post(int from, int to, bool is_answer, std::string text) {
@@ -188,41 +203,13 @@ void Group::deliver_letters() {
     });
     for (const Letter& letter : due) {
         SimServer& to = *servers_[static_cast<std::size_t>(letter.to)];
-        if (to.alive() && !cut(letter.from, letter.to)) to.on_letter(letter.from, letter.is_answer, letter.text);
+        const bool arrives =
+            letter.is_answer ? delivers(letter.to, letter.from, false) : delivers(letter.from, letter.to, true);
+        if (to.alive() && arrives) to.on_letter(letter.from, letter.is_answer, letter.text);
     }
 }
 
-// ---- Faults
-
-// With voters, what is confirmed in memory outlasts the crash of a minority.
-bool Group::may_crash() const {
-    if (plan_.voters == 0 || plan_.disks) return true;
-    const auto away = std::count_if(servers_.begin(), servers_.end(), [](const auto& server) {
-        return !server->alive() || server->node().voters().is_recovering();
-    });
-    return away - std::ssize(removed_) + count_lost_voters() < (plan_.voters - 1) / 2;
-}
-
-void Group::disturb() {
-    if (!wires_.empty() && random_.below(150) == 0) wires_[random_.below(wires_.size())]->open = false;
-    if (random_.below(300) == 0) {
-        for (int& side : cut_) side = static_cast<int>(random_.below(2));
-    }
-    if (random_.below(100) == 0) std::fill(cut_.begin(), cut_.end(), 0);
-    const int number = pick();
-    if (removed_.contains(number)) return;
-    SimServer& server = *servers_[static_cast<std::size_t>(number)];
-    if (!server.alive()) {
-        if (random_.below(30) == 0) server.start();
-    } else if (random_.below(plan_.voters > 0 ? 200 : 400) == 0 && may_crash()) {
-        ++figures_.crashes;
-        figures_.full += server.node().replicas().figures().full;
-        figures_.partial += server.node().replicas().figures().partial;
-        server.crash();
-    } else if (random_.below(200) == 0) {
-        server.pause(static_cast<int>(random_.below(200)));
-    }
-}
+// ---- Operators
 
 // Somebody fails over, moves replicas, or makes a mistake.
 void Group::operate() {
@@ -230,6 +217,7 @@ void Group::operate() {
     // Operator actions and levels need a group that is ready some of the time.
     if (random_.below(plan_.voters > 0 && !plan_.operators && !plan_.levels ? 80 : 400) != 0) return;
     const int chosen = pick();
+    maybe_crash_soon(chosen);
     if (random_.below(4) == 0) return static_cast<void>(server(chosen).fail_over(address_of(pick())));
     if (random_.below(4) == 0) {
         const int other = pick();
@@ -246,7 +234,7 @@ void Group::operate() {
 
 // ---- Checks
 
-void Group::note_leader(std::uint64_t epoch, int server, const std::string& data) {
+void Group::note_leader(std::uint64_t epoch, int server, const ModelKeys& data) {
     trace(fmt::format("{} leads epoch {}", server, epoch));
     ++figures_.epochs;
     if (const std::string wrong = confirmed_.note_leader(epoch, server, data); !wrong.empty()) fail(wrong);
@@ -268,15 +256,15 @@ void Group::note_confirmed(std::uint64_t epoch, const std::string& key) {
 
 void Group::note_state(int number) {
     SimServer& server = *servers_[static_cast<std::size_t>(number)];
-    if (!server.alive()) return;
+    if (!server.alive() || !server.take_change()) return;
     const auto place = server.place();
     if (!place) return;
     const repl::History& history = place->history;
-    const std::string data = server.data();
-    if (const auto* before = history.previous()) parents_.emplace(history.id(), before->id);
+    const std::uint64_t data = server.data().digest();
+    if (const auto* before = history.previous()) parents_.try_emplace(history.id(), before->id);
     if (server.leads()) {
         auto& known = states_[history.id()];
-        const auto [at, fresh] = known.emplace(history.offset(), data);
+        const auto [at, fresh] = known.try_emplace(history.offset(), data);
         if (!fresh && at->second != data)
             fail(fmt::format("primary {} has other data at {}:{} than was there before", number, history.id(),
                              history.offset()));
@@ -310,36 +298,46 @@ bool Group::has_converged(int expected_primary) {
     });
 }
 
-void Group::settle() {
+void Group::end_faults() {
     mode_ = Mode::calm;
     speedup_ = 1;
     if (levels_) levels_->workload().one_in = 0;
-    const int primary = pick();
+    end_transient_faults();
     for (const int number : std::set{removed_}) add_server(number, number == 0 ? 1 : 0);
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (!servers_[i]->alive()) servers_[i]->start();
-        servers_[i]->pause(0);
+        servers_[i]->begin_bgsave(0);
         static_cast<void>(servers_[i]->failover().abort());
     }
     if (sentinels_) sentinels_->end_faults();
+}
+
+void Group::await_convergence(int expected_primary) {
+    // Sentinel waits for `failover-timeout` before some repairs. A step takes 15 ms on average.
+    const std::int64_t sentinel_steps =
+        3600 + (sentinel_settings.down_after_ms + sentinel_settings.failover_timeout_ms) / 15;
+    const std::int64_t max_steps = sentinels_ ? 4 * sentinel_steps : 20'000;
+    for (std::int64_t i = 1; i <= max_steps && error_.empty(); ++i) {
+        if (has_converged(expected_primary)) return;
+        if (sentinels_ && i % sentinel_steps == 0) sentinels_->assist();
+        if ((plan_.operators || !lost_voters_.empty() || !released_addresses_.empty()) && i % 2000 == 0)
+            repoint_lost_servers();
+        step();
+    }
+    fail("the group does not come together after the last fault");
+    for (const auto& server : servers_) trace(server->state());
+}
+
+void Group::settle() {
+    end_faults();
+    const int primary = pick();
     // Voters and Sentinels find a primary by themselves.
     const bool is_told = !sentinels_ && (plan_.voters == 0 || random_.below(2) == 0);
     if (is_told) servers_[static_cast<std::size_t>(primary)]->lead();
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (is_told && static_cast<int>(i) != primary) servers_[i]->follow(primary);
     }
-    const auto together = [&] { return has_converged(is_told && plan_.voters == 0 ? primary : -1); };
-    constexpr int kMaxSteps = 20'000;  // some 5 minutes
-    for (int i = 0; i < kMaxSteps && error_.empty(); ++i) {
-        if (together()) break;
-        if (sentinels_ && i % 5000 == 4999) sentinels_->assist();
-        if ((plan_.operators || !lost_voters_.empty()) && i % 2000 == 1999) repoint_lost_servers();
-        step();
-    }
-    if (error_.empty() && !together()) {
-        fail("the group does not come together after the last fault");
-        for (const auto& server : servers_) trace(server->state());
-    }
+    await_convergence(is_told && plan_.voters == 0 ? primary : -1);
     if (levels_) levels_->check_liveness();
     if (sentinels_ && plan_.operators) run_sentinel_routines(*this, *sentinels_, 3);
     for (const auto& server : servers_) {

@@ -13,6 +13,7 @@
 // With voters (`Plan`) clients wait for confirmations, and confirmed.h says what is checked.
 // With consistency levels, level_ledger.h and level_clients.h list further checks.
 // Checked at the end, when nothing fails any more: all replicas reach the primary's state.
+// Availability during a fault is checked after that (held_faults.h).
 #pragma once
 
 #include <cstdint>
@@ -30,9 +31,10 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "replication/election.h"
-#include "sentinel/instance.h"
+#include "sentinel/group.h"
 #include "tests/sim/confirmed.h"
 #include "tests/sim/level_scenarios.h"
+#include "tests/sim/link_faults.h"
 
 namespace keel::sim {
 
@@ -51,6 +53,7 @@ struct Wire {
     bool open = true;
     bool established = false;
     std::int64_t established_us;
+    std::int64_t two_way_us = 0;  // when packets last passed in both directions
     std::deque<Chunk> to_server;
     std::deque<Chunk> to_client;
 };
@@ -72,7 +75,7 @@ struct Plan {
 
 class Group {
   public:
-    explicit Group(std::uint64_t seed, const Plan& plan = {});
+    explicit Group(std::uint64_t seed, const Plan& plan = {}, bool is_traced = false);
     ~Group();
     Group(const Group&) = delete;
     Group& operator=(const Group&) = delete;
@@ -85,7 +88,6 @@ class Group {
     [[nodiscard]] const std::string& error() const { return error_; }
     void fail(const std::string& what);
     void trace(const std::string& what);
-    void set_tracing(bool on) { tracing_ = on; }
 
     struct Figures {
         std::uint64_t full = 0;
@@ -98,6 +100,7 @@ class Group {
         std::uint64_t failovers = 0;
         std::uint64_t operator_actions = 0;
         std::uint64_t takeovers = 0;  // by FAILOVER without voters
+        std::uint64_t held_faults = 0;
         std::uint64_t longest_outage_ms = 0;
     };
     [[nodiscard]] const Figures& figures() const { return figures_; }
@@ -110,44 +113,57 @@ class Group {
     [[nodiscard]] repl::Address address_of(int number) const;
     // The server that has this address; -1: none.
     [[nodiscard]] int number_at(const repl::Address& address) const;
-    [[nodiscard]] bool cut(int a, int b) const {
-        return mode_ != Mode::calm && cut_[static_cast<std::size_t>(a)] != cut_[static_cast<std::size_t>(b)];
+    // Whether an open connection delivers in this direction.
+    [[nodiscard]] bool delivers(int client, int server, bool to_server) const {
+        if (cut_[static_cast<std::size_t>(client)] != cut_[static_cast<std::size_t>(server)]) return false;
+        if (link_faults_.empty()) return true;
+        return !link_faults_.stalls(client, server) &&
+               !link_faults_.drops(to_server ? client : server, to_server ? server : client);
     }
+    [[nodiscard]] bool can_connect(int client, int server) const {
+        return delivers(client, server, true) && delivers(client, server, false) &&
+               !link_faults_.refuses(client, server);
+    }
+    // Whether a partition also hides that the peer has closed a connection.
+    [[nodiscard]] bool hides_closing() const { return mode_ == Mode::held; }
     std::shared_ptr<Wire> connect(int client, int server);
     void send(Wire& wire, bool to_server, std::string bytes);
     // The data of a history at an offset. Compared with what was noted before.
     void note_state(int server);
     // A question to a voter, or its answer. It may arrive late, in another order, or never.
     void post(int from, int to, bool is_answer, std::string text);
-    void note_leader(std::uint64_t epoch, int server, const std::string& data);
+    void note_leader(std::uint64_t epoch, int server, const ModelKeys& data);
     void note_takeover(int server, int old_primary);
     void note_confirmed(std::uint64_t epoch, const std::string& key);
     void note_failover() { ++figures_.failovers; }
 
     [[nodiscard]] const Plan& plan() const { return plan_; }
     [[nodiscard]] std::string new_key() { return "w" + std::to_string(++next_key_); }
+    [[nodiscard]] std::uint64_t key_count() const { return next_key_; }
     [[nodiscard]] std::string new_id();
     [[nodiscard]] bool chance(std::uint64_t one_in) { return mode_ == Mode::wild && random_.below(one_in) == 0; }
 
     Random& random() { return random_; }
     const Clock& clock() const { return clock_; }
     Settings settings;  // what each server begins with
+    sentinel::GroupSettings sentinel_settings{.quorum = 2};
 
   private:
+    friend class Availability;
+    friend class HeldFault;
     friend class LevelScenarios;
     friend class SentinelSet;
     friend class SentinelRoutines;
 
     void step();
     void deliver();
-    void disturb();
+    void close_wires(int number);
     void operate();
     void form();
     void deliver_letters();
-    [[nodiscard]] bool may_crash() const;
     [[nodiscard]] SimServer& server(int number) { return *servers_[static_cast<std::size_t>(number)]; }
     // Goes on until this is so; false: it was not in time.
-    bool run_until(const std::function<bool()>& is_so, int most_steps = 5000);
+    bool run_until(const std::function<bool()>& is_so, int most_steps = 10'000);
     void run_for_ms(std::int64_t ms);
     // Steps and network delays take a tenth of their time, which is still long for one data center.
     void use_fast_network() { speedup_ = 10; }
@@ -170,6 +186,23 @@ class Group {
     bool reach(const char* stage, const std::function<bool()>& is_reached);
     bool write_and_confirm(int primary);
     [[nodiscard]] bool has_converged(int expected_primary);
+    void end_faults();
+    void await_convergence(int expected_primary);
+
+    // ---- Random faults (random_faults.cpp)
+
+    void disturb();
+    void disturb_network();
+    void disturb_server(int number);
+    void prolong_faults();
+    [[nodiscard]] bool may_crash() const;
+    void limit_double_faults();
+    // Partitions, pauses and disk faults.
+    void end_transient_faults();
+    void crash_server(int number);
+    void crash_all_servers();
+    // An operator action on this server begins. It or the primary may crash before the action is complete.
+    void maybe_crash_soon(int target);
 
     // ---- Operator actions (operator_actions.cpp)
 
@@ -206,15 +239,23 @@ class Group {
 
     std::uint64_t seed_;
     const Plan plan_;
+    const bool tracing_;
     Random random_;
     ManualClock clock_;
     std::uint64_t speedup_ = 1;
     std::unique_ptr<LevelScenarios> levels_;
     std::vector<std::unique_ptr<SimServer>> servers_;
     std::vector<std::shared_ptr<Wire>> wires_;
-    std::vector<int> cut_;                                                // the side of a partition that a server is on
-    std::map<std::string, std::map<std::uint64_t, std::string>> states_;  // by id, by offset
-    std::map<std::string, std::string> parents_;                          // of ids
+    std::vector<int> cut_;  // the side of a partition that a server is on
+    std::map<std::string, std::map<std::uint64_t, std::uint64_t>> states_;  // digests by id, by offset
+    std::map<std::string, std::string> parents_;                            // of ids
+    LinkFaults link_faults_;
+    struct PlannedCrash {
+        int server = 0;
+        std::uint64_t steps = 0;  // until it happens; 0: none is planned
+    } planned_crash_;
+    std::int64_t vote_wait_since_us_ = 0;
+    int departures_ = 0;  // voters that were reset during a held fault
     std::uint64_t next_session_ = 1;
     std::uint64_t next_id_ = 1;
     std::uint64_t next_key_ = 0;
@@ -227,9 +268,8 @@ class Group {
     std::set<std::string> lost_voters_;
     std::vector<repl::Address> released_addresses_;
     std::int32_t next_port_ = 100;
-    // wild: everything fails by chance. scripted: only what a scenario cuts. calm: nothing.
-    enum class Mode : std::uint8_t { wild, scripted, calm } mode_ = Mode::wild;
-    bool tracing_ = false;
+    // wild: everything fails by chance. scripted: only what a scenario cuts. held: see held_faults.h. calm: nothing.
+    enum class Mode : std::uint8_t { wild, scripted, held, calm } mode_ = Mode::wild;
     std::string error_;
     Figures figures_;
 };

@@ -12,8 +12,6 @@ namespace keel::sim {
 
 namespace {
 
-constexpr std::int64_t kRequestTimeoutUs = 1'000'000;
-
 std::string register_name(std::size_t key) { return {'r', static_cast<char>('0' + key)}; }
 
 // Of the first part: "<id>,<first>,<epoch>;...".
@@ -41,21 +39,35 @@ void LevelCounts::add(const LevelCounts& other) {
 Version LevelClients::value_of(std::size_t key) const { return server_.value_of(register_name(key)); }
 
 Version LevelClients::head() const {
+    if (std::exchange(head_digest_, server_.data().digest()) == server_.data().digest()) return head_;
     Version newest = 0;
     for (std::size_t key = 0; key < kRegisters; ++key) newest = std::max(newest, value_of(key));
-    return newest;
+    return head_ = newest;
 }
 
 void LevelClients::report_copies() {
-    std::vector<Version> disk_heads;
-    for (const SimServer::Saved& saved : server_.volume().states) disk_heads.push_back(saved.head);
-    ledger_.note_voter(server_.node().voters().record().id, head(), disk_heads);
+    disk_heads_.clear();
+    for (const auto& saved : server_.volume().states) disk_heads_.push_back(saved->head);
+    ledger_.note_voter(server_.node().voters().record().id, head(), disk_heads_);
 }
 
 void LevelClients::disconnect() {
     held_.clear();
     deferred_.clear();
     last_changes_ = {};
+}
+
+std::int64_t LevelClients::timeout_us() const {
+    return std::int64_t{1000} * server_.settings().replication.consistency_timeout_ms;
+}
+
+bool LevelClients::is_admitted(ConsistencyLevel level) {
+    return level == ConsistencyLevel::eventual ||
+           server_.node().consistency().watermarks().obstacle(level) == repl::Watermarks::Obstacle::none;
+}
+
+void LevelClients::try_write(ConsistencyLevel level) {
+    if (is_admitted(level)) write(level, group_.random().below(kRegisters));
 }
 
 void LevelClients::submit() {
@@ -65,10 +77,6 @@ void LevelClients::submit() {
     if (is_due()) begin_session_read();
     if (const auto token = is_due() ? take_token() : std::nullopt) workload_.tokens.push_back(*token);
     if (!server_.accepts_writes() || server_.node().consistency().group().empty()) return;
-    const auto is_admitted = [this](ConsistencyLevel level) {
-        return level == ConsistencyLevel::eventual ||
-               server_.node().consistency().watermarks().obstacle(level) == repl::Watermarks::Obstacle::none;
-    };
     if (const auto level = static_cast<ConsistencyLevel>(random.below(3));
         !is_read_only_ && is_due() && is_admitted(level))
         write(level, random.below(kRegisters));
@@ -79,7 +87,10 @@ void LevelClients::submit() {
 void LevelClients::settle() {
     if (server_.is_loading()) return disconnect();
     repl::Node& node = server_.node();
-    if (!node.consistency().group().empty() && node.log_end().epoch != 0) ledger_.note_position(node.log_end(), head());
+    const std::pair position{node.log_end(), head()};
+    if (!node.consistency().group().empty() && position.first.epoch != 0 &&
+        std::exchange(noted_position_, position) != position)
+        ledger_.note_position(position.first, position.second);
     if (server_.leads()) {
         report_copies();
         ledger_.note_list(node.voters().record().voters, head());
@@ -99,7 +110,7 @@ void LevelClients::write(ConsistencyLevel level, std::size_t key) {
     if (level == ConsistencyLevel::eventual) return;
     const repl::Watermark needed = server_.node().consistency().watermarks().need_for_write(level, end.offset);
     const LevelLedger::Reply reply{level, end.epoch, key, version, ledger_.newest_confirmed(key)};
-    hold({reply, needed, server_.clock().steady_us() + kRequestTimeoutUs, take_token()});
+    hold({reply, needed, server_.clock().steady_us() + timeout_us(), take_token()});
 }
 
 void LevelClients::read(ConsistencyLevel level, std::size_t key) {
@@ -108,7 +119,7 @@ void LevelClients::read(ConsistencyLevel level, std::size_t key) {
     const repl::Watermark needed = server_.node().consistency().watermarks().need_for_read(level, end.offset, changed);
     if (needed.memory != 0 && needed.memory <= end.offset) ++counts_.lease_reads;
     const LevelLedger::Reply reply{level, end.epoch, key, value_of(key), ledger_.newest_confirmed(key)};
-    hold({reply, needed, server_.clock().steady_us() + kRequestTimeoutUs, std::nullopt});
+    hold({reply, needed, server_.clock().steady_us() + timeout_us(), std::nullopt});
 }
 
 void LevelClients::hold(const HeldReply& held) {
@@ -175,7 +186,7 @@ repl::Reach LevelClients::locate(const LevelLedger::Token& token) {
 
 bool LevelClients::try_serve(const SessionRead& read) {
     repl::Consistency& consistency = server_.node().consistency();
-    const bool has_timed_out = server_.clock().steady_us() - read.arrived_us >= kRequestTimeoutUs;
+    const bool has_timed_out = server_.clock().steady_us() - read.arrived_us >= timeout_us();
     if (consistency.group().empty()) return has_timed_out;
     const repl::Reach found = read.token ? locate(*read.token) : repl::Reach::reached;
     if (found == repl::Reach::lost) ++counts_.sessions_lost;

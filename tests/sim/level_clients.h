@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "replication/session_token.h"
@@ -51,6 +52,8 @@ class LevelClients {
 
     // Sends random requests.
     void submit();
+    // Sends a write, which the server may refuse.
+    void try_write(ConsistencyLevel level);
     // At the end of an event-loop iteration: releases replies and retries waiting requests.
     void settle();
     // Tells the ledger what the server has in memory and on disk.
@@ -77,6 +80,8 @@ class LevelClients {
         std::int64_t true_arrived_us;  // by the group's
     };
 
+    [[nodiscard]] bool is_admitted(ConsistencyLevel level);
+    [[nodiscard]] std::int64_t timeout_us() const;
     void write(ConsistencyLevel level, std::size_t key);
     void read(ConsistencyLevel level, std::size_t key);
     void hold(const HeldReply& held);
@@ -95,6 +100,11 @@ class LevelClients {
     std::vector<HeldReply> held_;
     std::vector<SessionRead> deferred_;
     std::array<repl::LogEnd, kRegisters> last_changes_{};  // by this process, as in RecentWrites
+    // Most steps change nothing that the ledger does not know.
+    mutable std::uint64_t head_digest_ = 0;  // of the data that has `head_`
+    mutable Version head_ = 0;
+    std::pair<repl::LogEnd, Version> noted_position_;
+    std::vector<Version> disk_heads_;
     bool is_read_only_ = false;
     LevelCounts counts_;
 };

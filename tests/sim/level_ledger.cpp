@@ -32,6 +32,7 @@ void LevelLedger::note_voter(const std::string& id, Version head, const std::vec
     Copies& copies = voters_[id];
     insert(copies.memory, head);
     Version common = disk_heads.empty() ? 0 : disk_heads.front();
+    if (has_version(copies.disk, common)) return;
     for (const Version other : disk_heads) {
         while (!includes(other, common)) common = parents_[common];
     }
@@ -39,10 +40,13 @@ void LevelLedger::note_voter(const std::string& id, Version head, const std::vec
 }
 
 void LevelLedger::mark_majority(const repl::VoterList& list, Version head, VersionSet Copies::*medium) {
+    if (has_version(majority_.*medium, head)) return;
+    std::vector<const VersionSet*> sets;
+    sets.reserve(list.all.size());
+    for (const repl::Voter& voter : list.all) sets.push_back(&(voters_[voter.id].*medium));
     for (; !has_version(majority_.*medium, head); head = parents_[head]) {
-        const auto holders = std::count_if(list.all.begin(), list.all.end(), [&](const repl::Voter& voter) {
-            return has_version(voters_[voter.id].*medium, head);
-        });
+        const auto holders =
+            std::ranges::count_if(sets, [head](const VersionSet* set) { return has_version(*set, head); });
         if (static_cast<std::size_t>(holders) >= list.majority()) return insert(majority_.*medium, head);
     }
 }

@@ -29,13 +29,11 @@ void LevelScenarios::configure() {
     Random& random = group_.random();
     set_leases(static_cast<Leases>(random.below(3)));
     request_odds_ = std::uint64_t{2} << (2 * random.below(3));
-    const std::int32_t timeout_ms = random.below(2) == 0 ? 0 : kShortElectionTimeoutMs;
     for (const auto& server : group_.servers_) {
-        server->settings().replication.election_timeout_ms = timeout_ms;
         if (leases_ != Leases::off) server->clock().set_rate(90 + 5 * static_cast<std::int64_t>(random.below(3)));
         if (random.below(2) == 0) server->fsync_only_on_request();
     }
-    group_.trace(fmt::format("lease mode {}, election timeout {} ms", static_cast<int>(leases_), timeout_ms));
+    group_.trace(fmt::format("lease mode {}", static_cast<int>(leases_)));
 }
 
 void LevelScenarios::disturb() {
@@ -122,11 +120,12 @@ void LevelScenarios::play_deposed_primary(bool restarts_voters) {
     group_.run_for_ms(500);
 }
 
-// With an election timeout of 1000 ms, QUORUM writes resume within 2.5 s after the primary has crashed or paused.
+// With an election timeout of 1000 ms and at least the default `hz`, QUORUM writes resume within 2.5 s after the primary has crashed or paused.
 void LevelScenarios::play_failover_time() {
     constexpr std::int64_t kLimitUs = 2'500'000;
     for (const auto& server : group_.servers_) {
         server->settings().replication.election_timeout_ms = kShortElectionTimeoutMs;
+        server->settings().process.hz = std::max(server->settings().process.hz, Process{}.hz);
         server->clock().set_rate(100);
     }
     group_.use_fast_network();

@@ -1,17 +1,48 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The data of a simulated server: numbers under names in two databases, changed by the commands SELECT, SET, INCR, DEL,
-// MULTI and EXEC. Small enough to compare whole after every step.
+// The data of a simulated server: numbers under short names in two databases, changed by the commands SELECT, SET,
+// INCR, DEL, MULTI and EXEC. It is compared and saved after every step, so it has a digest and is cheap to copy.
 #pragma once
 
-#include <map>
+#include <cstdint>
+#include <span>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "replication/stream_reader.h"
 
 namespace keel::sim {
+
+class ModelKeys {
+  public:
+    // 0 if there is no such key.
+    [[nodiscard]] std::uint64_t get(int db, Bytes name) const;
+    void set(int db, Bytes name, std::uint64_t value) { put({pack(db, name), value}); }
+    void erase(int db, Bytes name);
+    [[nodiscard]] bool empty() const { return entries_.empty(); }
+    [[nodiscard]] std::uint64_t digest() const { return digest_; }
+
+    // For snapshots.
+    [[nodiscard]] std::string text() const;
+    [[nodiscard]] static ModelKeys parse(Bytes text);
+
+    bool operator==(const ModelKeys&) const = default;
+
+  private:
+    struct Entry {
+        std::uint64_t key;  // the bytes of the name, then one for the database
+        std::uint64_t value;
+
+        [[nodiscard]] std::uint64_t hash() const;
+        bool operator==(const Entry&) const = default;
+    };
+
+    [[nodiscard]] static std::uint64_t pack(int db, Bytes name);
+    void put(const Entry& entry);
+
+    std::uint64_t digest_ = 0;    // the sum of the entries' hashes
+    std::vector<Entry> entries_;  // sorted by key
+};
 
 class ModelData final : public repl::StreamTarget {
   public:
@@ -20,21 +51,11 @@ class ModelData final : public repl::StreamTarget {
     [[nodiscard]] Outcome apply(ArgumentList& words, std::span<const Request> batch) override;
 
     // One command, of a client or of the stream. False: there is no such command.
-    bool run(const std::vector<std::string>& words);
+    bool run(std::span<const Bytes> words);
 
-    // 0 if there is no such key.
-    [[nodiscard]] unsigned long value_of(int db, const std::string& name) const {
-        const auto found = numbers_.find({db, name});
-        return found == numbers_.end() ? 0 : found->second;
-    }
-
-    // All of it as text, and back.
-    [[nodiscard]] std::string text() const;
-    void load(Bytes text);
+    ModelKeys keys;
 
   private:
-    std::map<std::pair<int, std::string>, unsigned long> numbers_;
-    mutable std::string text_;  // cached; empty: not known
     int db_ = 0;
     bool queueing_ = false;
     std::vector<std::vector<std::string>> queue_;

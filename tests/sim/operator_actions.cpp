@@ -156,8 +156,9 @@ void Group::run_operator_action() {
     const int other = pick();
     const int primary = current_primary();
     if (removed_.contains(number)) {
-        if (primary >= 0) add_server(number, primary);
-        return;
+        if (primary < 0) return;
+        maybe_crash_soon(number);
+        return add_server(number, primary);
     }
     if (random_.below(4) == 0) return repoint_lost_servers();
     if (random_.below(4) == 0) return back_up(number);
@@ -167,6 +168,7 @@ void Group::run_operator_action() {
                                });
     if (!is_ready() || !all_have_list || !removed_.empty() || number == other) return;
     ++figures_.operator_actions;
+    maybe_crash_soon(number);
     switch (random_.below(7)) {
         case 0: return restart_at_new_address(number);
         case 1: return swap_addresses(number, other);

@@ -25,6 +25,8 @@ bool Group::play(const std::string& rule) {
     const auto found = scenarios.find(rule);
     if (found == scenarios.end()) return false;
     mode_ = Mode::scripted;
+    // The script decides which server is a candidate, and when.
+    for (const auto& one : servers_) one->settings().replication.election_timeout_ms = 0;
     (this->*found->second)();
     return true;
 }

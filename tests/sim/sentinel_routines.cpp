@@ -44,9 +44,9 @@ class SentinelRoutines {
         ++group_.figures_.operator_actions;
         (this->*routine.run)();
         if (!converge()) return;
-        const std::string data = server(group_.current_primary()).data();
+        const ModelKeys& data = server(group_.current_primary()).data();
         for (const std::string& key : keys_) {
-            if (data.find(fmt::format(" {} ", key)) == std::string::npos) group_.fail(name_ + ": " + key + " is lost");
+            if (data.get(0, key) == 0) group_.fail(name_ + ": " + key + " is lost");
         }
     }
 
@@ -56,8 +56,10 @@ class SentinelRoutines {
     [[nodiscard]] int servers() const { return set_.first_number_; }
 
     bool await(const char* what, const std::function<bool()>& holds) {
-        constexpr int kMaxSteps = 8000;  // two minutes
-        if (group_.run_until(holds, kMaxSteps)) return true;
+        // 100 s, and Sentinel's timeouts.
+        const sentinel::GroupSettings& settings = group_.sentinel_settings;
+        const auto max_steps = static_cast<int>((100'000 + settings.down_after_ms + settings.failover_timeout_ms) / 15);
+        if (group_.run_until(holds, max_steps)) return true;
         group_.fail(fmt::format("{}: timed out waiting for {}", name_, what));
         for (int number = 0; number < servers(); ++number) group_.trace(server(number).state());
         return false;
@@ -83,23 +85,7 @@ class SentinelRoutines {
 
     // Waits until every Sentinel knows every member and the current history, and all servers have a new key.
     bool prepare() {
-        wait_ms(12'000);
-        set_.forget_unused_addresses();
-        const auto knows_all = [this](const auto& sentinel) {
-            const sentinel::Group& monitored = sentinel->monitored();
-            return std::ssize(monitored.replicas()) == servers() - 1 &&
-                   monitored.usable_sentinels() == set_.all_.size();
-        };
-        if (!converge() ||
-            !await("discovery", [&] { return std::all_of(set_.all_.begin(), set_.all_.end(), knows_all); })) {
-            for (const auto& one : set_.all_) {
-                const sentinel::Group& monitored = one->monitored();
-                one->log(fmt::format("knows {} replicas and {} Sentinels, of which {} are usable",
-                                     monitored.replicas().size(), monitored.sentinels().size() + 1,
-                                     monitored.usable_sentinels()));
-            }
-            return false;
-        }
+        if (!set_.await_discovery()) return false;
         primary_ = group_.current_primary();
         replica_ = (primary_ + 1 + static_cast<int>(random(static_cast<std::uint64_t>(servers() - 1)))) % servers();
         group_.back_up(replica_);

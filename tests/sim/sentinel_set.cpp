@@ -43,20 +43,29 @@ std::optional<Endpoint> SentinelSet::server_endpoint(int number) const {
 std::optional<Endpoint> SentinelSet::listener_at(const repl::Address& address) const {
     if (foreign_ && foreign_->address == address) return Endpoint{};
     for (const auto& sentinel : all_) {
-        if (sentinel->alive() && sentinel->address() == address) return sentinel->endpoint();
+        if (sentinel->address().port == address.port && sentinel->alive()) return sentinel->endpoint();
     }
     return server_endpoint(group_.number_at(address));
 }
 
-bool SentinelSet::reaches(int from, const Endpoint& to) const {
-    return to.number == Endpoint::kForeign || !group_.cut(from, to.number);
+bool SentinelSet::can_connect(int from, const Endpoint& to) const {
+    return to.number == Endpoint::kForeign || group_.can_connect(from, to.number);
+}
+
+bool SentinelSet::reaches(int from, const Endpoint& to, bool is_request) const {
+    return to.number == Endpoint::kForeign || group_.delivers(from, to.number, is_request);
 }
 
 std::optional<sentinel::Answer> SentinelSet::execute(const SimSentinel& sender, const Endpoint& to,
                                                      const std::vector<std::string>& request, bool& in_transaction) {
     if (to.number == Endpoint::kForeign) return execute_on_foreign(request);
-    if (to.number >= first_number_) return all_[static_cast<std::size_t>(to.number - first_number_)]->execute(request);
-    const std::string& name = request[0];
+    // The process may have ended, which a one-way partition hides from the sender.
+    if (to.number >= first_number_) {
+        SimSentinel& other = *all_[static_cast<std::size_t>(to.number - first_number_)];
+        return other.alive() && other.endpoint() == to ? other.execute(request) : std::nullopt;
+    }
+    if (server_endpoint(to.number) != to) return std::nullopt;
+    const Bytes name = request[0];
     SimServer& server = group_.server(to.number);
     if (name == "PUBLISH" && (client_paused_.contains(to.number) || server.failover().active())) return std::nullopt;
     sentinel::Answer answer;
@@ -78,7 +87,7 @@ void SentinelSet::publish(int server, const std::string& text, std::size_t depth
     if (depth == 0 && !group_.server(server).leads()) return;
     for (int number = 0; number < first_number_ && std::cmp_less(depth, first_number_); ++number) {
         SimServer& replica = group_.server(number);
-        const bool is_linked = replica.alive() && replica.node().link().up() && !group_.cut(server, number);
+        const bool is_linked = replica.alive() && replica.node().link().up() && group_.delivers(number, server, false);
         if (is_linked && replica.node().link().primary() == group_.address_of(server)) publish(number, text, depth + 1);
     }
 }
@@ -129,6 +138,7 @@ void SentinelSet::disturb() {
     } else if (random.below(group_.plan().operators ? 500 : 2000) == 0) {
         sentinel.log("SENTINEL FAILOVER");
         static_cast<void>(sentinel.monitored().fail_over());
+        group_.maybe_crash_soon(group_.pick());
     } else if (group_.plan().operators && random.below(300) == 0) {
         run_operator_action();
     } else if (group_.plan().operators && random.below(1000) == 0) {
@@ -147,6 +157,7 @@ void SentinelSet::run_operator_action() {
     SimSentinel& sentinel = pick();
     SimSentinel& other = pick();
     ++group_.figures_.operator_actions;
+    if (group_.mode_ == Group::Mode::wild) group_.maybe_crash_soon(group_.pick());
     const std::uint64_t action = random.below(6);
     if (action == 0) {
         if (sentinel.alive()) sentinel.monitored().reset();
@@ -223,7 +234,34 @@ void SentinelSet::repoint_unmanaged_servers(int primary) {
     }
 }
 
+bool SentinelSet::await_discovery() {
+    group_.run_for_ms(12'000);
+    forget_unused_addresses();
+    const auto knows_all = [this](const auto& sentinel) {
+        const sentinel::Group& monitored = sentinel->monitored();
+        return std::ssize(monitored.replicas()) == first_number_ - 1 && monitored.usable_sentinels() == all_.size();
+    };
+    if (group_.reach("the Sentinels know all members",
+                     [&] { return group_.has_converged(-1) && std::ranges::all_of(all_, knows_all); }))
+        return true;
+    for (const auto& one : all_) {
+        const sentinel::Group& monitored = one->monitored();
+        one->log(fmt::format("knows {} replicas and {} Sentinels, of which {} are usable", monitored.replicas().size(),
+                             monitored.sentinels().size() + 1, monitored.usable_sentinels()));
+    }
+    return false;
+}
+
 // ---- Checks
+
+bool SentinelSet::majority_names(int server) const {
+    const auto count = std::ranges::count_if(all_, [&](const auto& sentinel) {
+        const int number = sentinel->endpoint().number;
+        return sentinel->alive() && sentinel->monitored().current() == group_.server(server).address() &&
+               group_.delivers(number, server, true) && group_.delivers(number, server, false);
+    });
+    return 2 * count > std::ssize(all_);
+}
 
 void SentinelSet::check_leader(int number, std::uint64_t epoch) {
     const auto [at, is_new] = leaders_.emplace(epoch, number);

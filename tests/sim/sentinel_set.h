@@ -35,12 +35,19 @@ class SentinelSet {
     void end_faults();
     // What only an operator can repair, for example a Sentinel whose addresses are all out of date.
     void assist();
+    void repoint_unmanaged_servers(int primary);
     [[nodiscard]] bool agree_on(const repl::Address& primary) const;
+    // Whether most Sentinels reach this server, and send clients to it.
+    [[nodiscard]] bool majority_names(int server) const;
+    // Runs a healthy group until every Sentinel knows every member and the current history. False: the run has failed.
+    bool await_discovery();
+    [[nodiscard]] SimSentinel& pick();
 
     // ---- For SimSentinel
 
     [[nodiscard]] std::optional<Endpoint> listener_at(const repl::Address& address) const;
-    [[nodiscard]] bool reaches(int from, const Endpoint& to) const;
+    [[nodiscard]] bool can_connect(int from, const Endpoint& to) const;
+    [[nodiscard]] bool reaches(int from, const Endpoint& to, bool is_request) const;
     // Returns nothing while the request has to wait.
     std::optional<sentinel::Answer> execute(const SimSentinel& sender, const Endpoint& to,
                                             const std::vector<std::string>& request, bool& in_transaction);
@@ -56,7 +63,6 @@ class SentinelSet {
         std::int64_t published_us = 0;
     };
 
-    [[nodiscard]] SimSentinel& pick();
     [[nodiscard]] std::optional<Endpoint> server_endpoint(int number) const;
     void publish(int server, const std::string& text, std::size_t depth = 0);
     sentinel::Answer execute_on_foreign(const std::vector<std::string>& request);
@@ -64,7 +70,6 @@ class SentinelSet {
     // Moves, swaps, replaces, resets or reconfigures a Sentinel.
     void run_operator_action();
     void forget_unused_addresses();
-    void repoint_unmanaged_servers(int primary);
     void check_one_primary();
 
     Group& group_;

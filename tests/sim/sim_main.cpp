@@ -7,8 +7,10 @@
 //   --disks 1      what is confirmed is on disks, and any number of servers may crash
 //   --operators 1  servers are also moved, emptied, restored, reset, removed and added
 //   --levels 1     with voters: clients also use QUORUM, STRONG, tokens and MAXAGE
+//   --fault NAME   with voters or Sentinels: the fault that is held after the random ones (held_faults.cpp)
 //   --rule RULE    plays what makes this rule necessary, if chance rarely does (scenarios.cpp)
-//   --without RULE the same with groups that lack it: it ends well as soon as one of them breaks the guarantee
+//   --without RULE the same with groups that lack it: it ends well as soon as one of them breaks the guarantee.
+//                  Only the fault that --fault names is held then
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -20,11 +22,14 @@
 
 #include "protocol/base/log.h"
 #include "tests/sim/group.h"
+#include "tests/sim/held_faults.h"
 
 namespace {
 
 using keel::repl::VoterRules;
 using keel::sim::Plan;
+
+constexpr int kHeldFaults = 2;  // per seed
 
 // A run without one rule, and part of the error that it must end with.
 struct Control {
@@ -56,6 +61,10 @@ constexpr Control kControls[] = {
     {"clock-rate", nullptr, &Plan::clocks_diverge, "stale read"},
     {"confirmed-echo", &VoterRules::confirms_echo, nullptr, "a read with MAXAGE lacks"},
     {"token-history", &VoterRules::checks_token_history, nullptr, "is satisfied by"},
+    {"modified-data", &VoterRules::reports_modified},
+    {"yield", &VoterRules::yields, nullptr, "unavailable after"},
+    {"handover", &VoterRules::hands_over, nullptr, "unavailable after"},
+    {"lone-primary", &VoterRules::ignores_lone_primary, nullptr, "unavailable after"},
 };
 
 // Null: there is no rule of that name.
@@ -86,6 +95,7 @@ int main(int argc, char** argv) {
     std::string without;
     const Control* control = nullptr;
     std::string rule;
+    std::string fault;
     std::uint64_t first = 1;
     std::uint64_t count = 300;
     int steps = 3000;
@@ -106,6 +116,11 @@ int main(int argc, char** argv) {
             std::printf("there is no rule %s\n", argv[i + 1]);
             return 2;
         }
+        if (name == "--fault") fault = argv[i + 1];
+        if (name == "--fault" && !keel::sim::is_held_fault(fault)) {
+            std::printf("there is no fault %s\n", argv[i + 1]);
+            return 2;
+        }
         if (name == "--steps") steps = static_cast<int>(value);
         if (name == "--seed") {
             first = value;
@@ -121,10 +136,15 @@ int main(int argc, char** argv) {
     keel::sim::LevelCounts counts;
     int failed = 0;
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
-        keel::sim::Group group{seed, plan};
-        group.set_tracing(traced);
-        if (!group.play(rule)) group.run(steps);
-        if (group.error().empty() && without.empty()) group.settle();
+        keel::sim::Group group{seed, plan, traced};
+        const bool is_scripted = group.play(rule);
+        if (!is_scripted) group.run(steps);
+        if (group.error().empty() && (without.empty() || !fault.empty())) {
+            group.settle();
+            const bool holds_faults = !is_scripted && (plan.voters > 0 || plan.sentinels > 0);
+            for (int i = 0; holds_faults && i < kHeldFaults && group.error().empty(); ++i)
+                keel::sim::run_held_fault(group, fault);
+        }
         const auto& figures = group.figures();
         sum.full += figures.full;
         sum.partial += figures.partial;
@@ -135,6 +155,7 @@ int main(int argc, char** argv) {
         sum.epochs += figures.epochs;
         sum.failovers += figures.failovers;
         sum.operator_actions += figures.operator_actions;
+        sum.held_faults += figures.held_faults;
         sum.takeovers += figures.takeovers;
         sum.longest_outage_ms = std::max(sum.longest_outage_ms, figures.longest_outage_ms);
         if (plan.levels) counts.add(group.levels()->counts());
@@ -158,6 +179,7 @@ int main(int argc, char** argv) {
     if (plan.voters > 0)
         std::printf("%llu confirmed writes, %llu epochs\n", static_cast<unsigned long long>(sum.confirmed),
                     static_cast<unsigned long long>(sum.epochs));
+    if (sum.held_faults > 0) fmt::print("{} faults were held\n", sum.held_faults);
     if (plan.levels) print_counts(counts);
     if (sum.longest_outage_ms > 0) fmt::print("QUORUM writes resumed within {} ms\n", sum.longest_outage_ms);
     if (plan.operators)

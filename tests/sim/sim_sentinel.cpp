@@ -29,7 +29,7 @@ void SimSentinel::start() {
     ++run_;
     config_epoch_ = file_.group.config_epoch;
     sentinel_ = std::make_unique<sentinel::Sentinel>(file_.id, *this, group_.clock(), group_.random());
-    sentinel_->monitor("group", file_.group, {.quorum = 2, .down_after_ms = 1000, .failover_timeout_ms = 20'000});
+    sentinel_->monitor("group", file_.group, group_.sentinel_settings);
     sentinel_->restore_epoch(file_.epoch);
 }
 
@@ -50,12 +50,16 @@ void SimSentinel::step() {
         saved_us_ = 0;
         saved_count_ = save_count_;
     }
-    std::vector<std::uint64_t> numbers;  // a reply can add and remove links
-    numbers.reserve(links_.size());
-    for (const auto& [number, link] : links_) numbers.push_back(number);
-    for (const std::uint64_t number : numbers) {
-        if (links_.contains(number)) update_connection(number);
+    for (auto at = links_.begin(); at != links_.end();) {
+        const std::uint64_t number = at->first;
+        const Link& link = at->second;
+        if (!update_connection(number, at->second) && link.requests.empty() && link.replies.empty() &&
+            link.hellos.empty()) {
+            ++at;
+            continue;
+        }
         transfer(number);
+        at = links_.upper_bound(number);  // a reply can add and remove links
     }
     if (now_us - ticked_us_ >= sentinel_->tick_interval_us()) {
         ticked_us_ = now_us;
@@ -71,21 +75,22 @@ void SimSentinel::watch(const std::string&, const sentinel::Instance& instance) 
     links_[instance.number].address = instance.address;
 }
 
-void SimSentinel::update_connection(std::uint64_t number) {
-    Link& link = links_[number];
+bool SimSentinel::update_connection(std::uint64_t number, Link& link) {
     const std::optional<Endpoint> listener = set_.listener_at(link.address);
     if (!link.peer) {
         link.is_broken = false;
-        if (!listener || !set_.reaches(number_, *listener)) return;
+        if (!listener || !set_.can_connect(number_, *listener)) return false;
         link.peer = listener;
-        return sentinel_->on_connected("group", number);
+        sentinel_->on_connected("group", number);
+        return true;
     }
-    if (!link.is_broken && (listener == link.peer || !set_.reaches(number_, *link.peer)) && !group_.chance(3000))
-        return;
+    if (!link.is_broken && (listener == link.peer || !set_.reaches(number_, *link.peer, false)) && !group_.chance(3000))
+        return false;
     Link closed;
     closed.address = link.address;
     link = std::move(closed);
     sentinel_->on_lost("group", number);
+    return true;
 }
 
 std::int64_t SimSentinel::arrival_us() {
@@ -105,7 +110,8 @@ void SimSentinel::transfer(std::uint64_t number) {
         Link& link = found->second;
         const bool has_arrived =
             !(link.*queue).empty() && (link.*queue).front().arrives_us <= group_.clock().steady_us();
-        return has_arrived && !link.is_broken && set_.reaches(number_, *link.peer) ? &link : nullptr;
+        return has_arrived && !link.is_broken && set_.reaches(number_, *link.peer, queue == &Link::requests) ? &link
+                                                                                                             : nullptr;
     };
     const auto take = [](std::deque<Message>& queue) {
         Message first = std::move(queue.front());

@@ -85,7 +85,8 @@ class SimSentinel final : public sentinel::Host {
         sentinel::SavedGroup group;
     };
 
-    void update_connection(std::uint64_t number);
+    // Returns true if it has opened or closed.
+    bool update_connection(std::uint64_t number, Link& link);
     void transfer(std::uint64_t number);
     [[nodiscard]] std::int64_t arrival_us();
 

@@ -35,9 +35,10 @@ class SimServer::Output final : public repl::ReplicaOutput {
     [[nodiscard]] std::uint64_t received() const override { return received_; }
 
     void flush() {
+        if (waiting_.empty()) return;
         std::size_t on_way = 0;
         for (const auto& chunk : wire_->to_client) on_way += chunk.bytes.size();
-        if (on_way >= kSocketBytes || waiting_.empty()) return;
+        if (on_way >= kSocketBytes) return;
         const std::size_t some = std::min(waiting_.size(), kSocketBytes - on_way);
         group_.send(*wire_, false, waiting_.substr(0, some));
         waiting_.erase(0, some);
@@ -90,12 +91,15 @@ SimServer::~SimServer() = default;
 // ---- Life
 
 void SimServer::start() {
-    const Saved saved = volume_.states.empty() ? Saved{} : volume_.states[group_.random().below(volume_.states.size())];
+    const Saved saved =
+        volume_.states.empty() ? Saved{} : *volume_.states[group_.random().below(volume_.states.size())];
     volume_.states.clear();
     data_.reset();
-    data_.load(saved.data);
+    data_.keys = saved.data;
     stream_ = {};
-    stream_needed_ = are_writes_paused_ = is_disk_stalled_ = false;
+    stream_needed_ = has_evicted_ = is_disk_stalled_ = false;
+    writes_paused_us_ = bgsave_until_us_ = 0;
+    disk_ = Disk::healthy;
     ++run_;
     is_history_due_ = true;
     const repl::Identity identity{fmt::format("node{}.{}", number_, run_), address_.port, "7.4.0"};
@@ -133,10 +137,12 @@ void SimServer::crash() {
     loaded_us_ = 0;
     recorded_us_ = 0;
     waits_.clear();
+    answered_us_.clear();
     if (clients_) clients_->disconnect();
 }
 
 void SimServer::shut_down() {
+    disk_ = Disk::healthy;
     is_disk_stalled_ = false;
     if (loaded_us_ == 0) volume_.states.clear();
     save();
@@ -154,8 +160,24 @@ void SimServer::set_volume(Volume volume) {
     volume_ = std::move(volume);
 }
 
+void SimServer::set_disk(Disk disk) {
+    if (std::exchange(disk_, disk) == disk) return;
+    group_.trace(fmt::format("the disk of {} is {}", number_,
+                             disk == Disk::healthy ? "healthy"
+                             : disk == Disk::full  ? "full"
+                                                   : "hung"));
+}
+
+void SimServer::evict_keys() {
+    group_.trace(fmt::format("{} evicts keys", number_));
+    for (std::uint64_t key = 1; key <= group_.key_count(); ++key) data_.keys.erase(0, fmt::format("w{}", key));
+    has_evicted_ = true;
+    node_->note_own_write();
+}
+
 void SimServer::reset() {
     if (!alive() || !node_->follows() || loaded_us_ != 0 || failover_->active()) return;
+    disk_ = Disk::healthy;
     if (node_->voters().active()) {
         repl::VoterRecord record;
         record.id = group_.new_id();
@@ -164,7 +186,7 @@ void SimServer::reset() {
     }
     node_->link().stop();
     lead();
-    data_.load("");
+    data_.keys = {};
     node_->break_history();
     is_history_due_ = true;
     volume_.states.clear();
@@ -195,7 +217,8 @@ std::string SimServer::info() const {
                            node_->link().primary().port, node_->link().up() ? "up" : "down", history.offset());
     const repl::VoterGroup& voters = node_->voters();
     if (node_->follows()) out += fmt::format("slave_priority:{}\r\n", voters.is_failover_candidate() ? 100 : 0);
-    if (voters.active()) out += fmt::format("consistency_state:{}\r\n", voters.state());
+    if (voters.active())
+        out += fmt::format("consistency_state:{}\r\nconsistency_epoch:{}\r\n", voters.state(), voters.record().epoch);
     if (voters.active() && voters.record().voters.find(voters.record().id) != nullptr)
         out += "consistency_voter0:id=,self=1\r\n";
     if (loaded_us_ != 0) out += "loading:1\r\n";
@@ -221,6 +244,7 @@ bool SimServer::answer_sentinel(const std::vector<std::string>& words, sentinel:
         return true;
     };
     if (words[0] == "PING" && loaded_us_ != 0) return fail("LOADING");
+    if (words[0] == "PING" && !is_disk_writable()) return fail("MISCONF");
     if (words[0] == "FAILOVER") {
         group_.trace(fmt::format("{} receives FAILOVER TO port {}", number_, words[3]));
         const repl::Address to{"sim", static_cast<std::int32_t>(*parse_integer(words[3]))};
@@ -257,12 +281,18 @@ void SimServer::save_voter_record(const std::string& text) {
 }
 
 void SimServer::send_to_voter(const repl::Voter& voter, const std::string& question) {
-    if (const int to = group_.number_at(voter.address); to >= 0) group_.post(number_, to, false, question);
+    // VoterLinks replaces a connection after a few requests without a reply.
+    constexpr std::int64_t kReconnectUs = 4'000'000;
+    const int to = group_.number_at(voter.address);
+    if (to < 0) return;
+    const bool is_open = answered_us_.contains(to) && group_.clock().steady_us() - answered_us_[to] < kReconnectUs;
+    if (is_open || group_.can_connect(number_, to)) group_.post(number_, to, false, question);
 }
 
 void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
     if (paused_ > 0) return;
     if (is_answer) {
+        answered_us_[from] = group_.clock().steady_us();
         const std::size_t space = text.find(' ');
         for (Bytes lines = Bytes{text}.substr(space + 1); !lines.empty();) {
             Bytes line = repl::take_word(lines, '\n');
@@ -299,39 +329,83 @@ void SimServer::demote(const repl::Address& successor) {
 std::optional<std::uint64_t> SimServer::on_disk() const {
     if (!aof_) return std::nullopt;
     std::uint64_t least = node_->history().offset();
-    for (const Saved& saved : volume_.states) {
-        const bool is_ours = saved.place && node_->history().contains(saved.place->history.position());
-        least = std::min(least, is_ours ? saved.place->history.offset() : 0);
+    const Saved* previous = nullptr;
+    for (const auto& saved : volume_.states) {
+        if (std::exchange(previous, saved.get()) == saved.get()) continue;
+        const bool is_ours = node_->history().contains(saved->position);
+        least = std::min(least, is_ours ? saved->position.offset : 0);
     }
     return least;
 }
 
+std::int64_t SimServer::longest_wait_us(bool includes_wait) const {
+    const std::int64_t now_us = group_.clock().steady_us();
+    const std::int64_t paused_us = writes_paused_us_ == 0 ? 0 : now_us - writes_paused_us_;
+    return std::max(paused_us, includes_wait && !waits_.empty() ? now_us - waits_.front().since_us : 0);
+}
+
 void SimServer::look_at_waits() {
     if (!leads()) return waits_.clear();
+    if (group_.plan().voters == 0) {  // WAIT 1
+        confirmed_writes_ +=
+            std::erase_if(waits_, [this](const Wait& wait) { return node_->count_acked(wait.offset, false) > 0; });
+        return;
+    }
     const bool disks = group_.plan().disks;
     const auto& voters = node_->voters().record().voters;
     if (!voters.formed) return;
     if (voters.majority() == 1 && !node_->voters().is_voter()) return;  // WAIT cannot count the only voter
-    std::erase_if(waits_, [&](const Wait& wait) {
-        if (disks && on_disk().value_or(0) < wait.offset) return false;
-        const std::int64_t others = node_->count_acked(wait.offset, disks);
-        if (others + 1 < static_cast<std::int64_t>(voters.majority())) return false;
-        group_.note_confirmed(node_->history().epoch(), wait.key);
-        return true;
+    const auto pending = std::find_if(waits_.begin(), waits_.end(), [&](const Wait& wait) {
+        if (disks && on_disk().value_or(0) < wait.offset) return true;
+        return node_->count_acked(wait.offset, disks) + 1 < static_cast<std::int64_t>(voters.majority());
     });
+    for (auto wait = waits_.begin(); wait != pending; ++wait, ++confirmed_writes_)
+        group_.note_confirmed(node_->history().epoch(), wait->key);
+    waits_.erase(waits_.begin(), pending);
+}
+
+bool SimServer::update_stamp(Stamp& stamp) const {
+    const repl::History& history = node_->history();
+    const repl::LogEnd end = node_->log_end();
+    const std::uint64_t flags = (leads() ? 1U : 0U) | (node_->backlog().active() ? 2U : 0U) | (has_evicted_ ? 4U : 0U);
+    const std::array<std::uint64_t, 8> numbers{data_.keys.digest(),
+                                               history.offset(),
+                                               end.epoch,
+                                               end.offset,
+                                               flags,
+                                               static_cast<std::uint64_t>(run_),
+                                               static_cast<std::uint64_t>(node_->link().state()),
+                                               static_cast<std::uint64_t>(stream_.selected())};
+    if (stamp.numbers == numbers && stamp.id == history.id()) return false;
+    stamp.numbers = numbers;
+    stamp.id = history.id();
+    return true;
+}
+
+std::shared_ptr<const SimServer::Saved> SimServer::current_state() {
+    if (!update_stamp(saved_) && !is_history_due_ && !volume_.states.empty()) return volume_.states.back();
+    auto here = place();
+    if (aof_ && here) {
+        const std::uint64_t offset = here->history.offset();
+        if (std::exchange(is_history_due_, false))
+            said_history_ = repl::History::parse(here->history.text(), here->history.first());
+        if (said_history_ && said_history_->offset() <= offset) {
+            here->history = *said_history_;
+            here->history.advance(offset - here->history.offset());
+        } else {
+            group_.fail(fmt::format("the AOF of {} knows a history that goes beyond its data", number_));
+        }
+    }
+    repl::Position position = here ? here->history.position() : repl::Position{};
+    if (has_evicted_) position = node_->history().position();
+    return std::make_shared<Saved>(
+        Saved{data_.keys, std::move(here), clients_ ? clients_->head() : 0, std::move(position)});
 }
 
 // Snapshots are saved now and then, an AOF all the time.
 void SimServer::save() {
-    if (loaded_us_ != 0 || is_disk_stalled_) return;
-    auto here = place();
-    if (aof_ && here) {
-        if (std::exchange(is_history_due_, false)) said_history_ = here->history.text();
-        const auto said = repl::History::parse(said_history_, here->history.offset());
-        if (!said) group_.fail(fmt::format("the AOF of {} knows a history that goes beyond its data", number_));
-        if (said) here->history = *said;
-    }
-    volume_.states.push_back({data_.text(), std::move(here), clients_ ? clients_->head() : 0});
+    if (loaded_us_ != 0 || is_disk_stalled_ || disk_ != Disk::healthy) return;
+    volume_.states.push_back(current_state());
     if (volume_.states.size() <= kDiskStates) return;
     // The oldest state is the fsynced one.
     const bool fsyncs = !fsyncs_on_request_ || saves_until_fsynced_ > 0;
@@ -370,8 +444,8 @@ void SimServer::write() {
             default: words = {"DEL", key_name(random)}; break;
         }
         data_.select(db);
-        data_.run(words);
         const std::vector<Bytes> views{words.begin(), words.end()};
+        data_.run(views);
         if (on) stream_.command(db, views);
     }
     if (on) stream_.end();
@@ -383,8 +457,9 @@ void SimServer::set(const std::string& key, std::uint64_t value) {
     const std::string text = std::to_string(value);
     stream_.begin();
     data_.select(0);
-    data_.run({"SET", key, text});
-    stream_.command(0, std::vector<Bytes>{"SET", key, text});
+    const std::array<Bytes, 3> command{"SET", key, text};
+    data_.run(command);
+    stream_.command(0, command);
     stream_.end();
     hand_over();
 }
@@ -392,7 +467,7 @@ void SimServer::set(const std::string& key, std::uint64_t value) {
 void SimServer::write_and_wait() {
     const std::string key = group_.new_key();
     set(key, 1);
-    waits_.push_back({key, node_->history().offset()});
+    waits_.push_back({key, node_->history().offset(), group_.clock().steady_us()});
 }
 
 void SimServer::hand_over() {
@@ -418,7 +493,7 @@ void SimServer::on_became_primary() {
     primary_.reset();
     stream_.reselect();
     if (!node_->voters().has_list()) return;
-    group_.note_leader(node_->history().epoch(), number_, data_.text());
+    group_.note_leader(node_->history().epoch(), number_, data_.keys);
     if (clients_) group_.levels()->workload().ledger.note_leader(node_->history().epoch(), clients_->head());
 }
 
@@ -426,10 +501,13 @@ void SimServer::on_applied(const repl::AppliedPart&) {}
 
 // ---- A step
 
-void SimServer::step() {
-    if (!alive() || paused_-- > 0) return;
-    paused_ = 0;
+void SimServer::write_voter_file() {
     const std::int64_t now_us = group_.clock().steady_us();
+    if (disk_ == Disk::full && !is_told_ && now_us >= recorded_us_) {
+        recorded_us_ = 0;
+        return node_->voters().on_saved(Error{"No space left on device"});
+    }
+    if (disk_ != Disk::healthy) return;
     if (recorded_us_ != 0 && !is_told_ && (group_.plan().forgets_promises || now_us >= recorded_us_)) {
         is_told_ = true;
         if (!group_.plan().forgets_promises) {
@@ -442,23 +520,32 @@ void SimServer::step() {
         volume_.voter_file = next_record_;
         recorded_us_ = 0;
     }
-    if (loaded_us_ != 0 && group_.clock().steady_us() >= loaded_us_) {
-        loaded_us_ = 0;
-        std::istringstream in{received_};
-        int db = 0;
-        std::string history;
-        in >> db >> history;
-        data_.load(Bytes{received_}.substr(received_.find('\n') + 1));
-        received_.clear();
-        is_history_due_ = true;
-        request_fsync();  // the AOF is rewritten
-        node_->on_loaded({}, db, repl::History::parse(history, node_->link().snapshot_position().offset));
-        // The snapshot replaces the files before it is acknowledged. Older states of the same history stay, as an extra fault.
-        const auto is_foreign = [this](const Saved& saved) {
-            return saved.place && saved.place->history.common_offset(node_->history()) == 0;
-        };
-        if (std::erase_if(volume_.states, is_foreign) > 0) save();
-    }
+}
+
+void SimServer::finish_loading() {
+    has_evicted_ = false;
+    loaded_us_ = 0;
+    std::istringstream in{received_};
+    int db = 0;
+    std::string history;
+    in >> db >> history;
+    data_.keys = ModelKeys::parse(Bytes{received_}.substr(received_.find('\n') + 1));
+    received_.clear();
+    is_history_due_ = true;
+    request_fsync();  // the AOF is rewritten
+    node_->on_loaded({}, db, repl::History::parse(history, node_->link().snapshot_position().offset));
+    // The snapshot replaces the files before it is acknowledged. Older states of the same history stay, as an extra fault.
+    const auto is_foreign = [this](const auto& saved) {
+        return saved->place && saved->place->history.common_offset(node_->history()) == 0;
+    };
+    if (std::erase_if(volume_.states, is_foreign) > 0) save();
+}
+
+void SimServer::step() {
+    if (!alive() || paused_-- > 0) return;
+    paused_ = 0;
+    if (recorded_us_ != 0) write_voter_file();
+    if (loaded_us_ != 0 && group_.clock().steady_us() >= loaded_us_ && disk_ == Disk::healthy) finish_loading();
     if (clients_) clients_->submit();  // before the input, which may show that this server is outdated
     const std::size_t budget = 1 + group_.random().below(3000);
     node_->link().take_stored(budget);
@@ -474,7 +561,7 @@ void SimServer::step() {
         Peer& peer = *at->second;
         peer.output.flush();
         // A primary that sees a connection close gives up its lease, but a partition hides that.
-        const bool is_hidden = clients_ && group_.cut(peer.client, number_);
+        const bool is_hidden = (clients_ || group_.hides_closing()) && !group_.delivers(peer.client, number_, true);
         const bool ends = peer.output.closing() || (!peer.wire->open && !is_hidden);
         if (!ends) {
             ++at;
@@ -484,16 +571,17 @@ void SimServer::step() {
         node_->replicas().remove(at->first);
         at = peers_.erase(at);
     }
-    const auto fsynced = clients_ ? on_disk() : std::nullopt;
+    const auto oldest = [this] { return volume_.states.empty() ? nullptr : volume_.states.front().get(); };
+    const Saved* const fsynced = oldest();
     if (aof_ || group_.random().below(50) == 0) save();
-    if (fsynced && on_disk() != fsynced) node_->link().note_durable();
+    if (clients_ && aof_ && oldest() != fsynced) node_->link().note_durable();
 }
 
-// Timing matters for leases and for the election timeout, so with levels this has the server's default `hz`.
 void SimServer::tick() {
     if (clock_.steady_us() < next_tick_us_) return;
-    if (clients_) next_tick_us_ = clock_.steady_us() + 1'000'000 / settings_.process.hz;
+    next_tick_us_ = clock_.steady_us() + 1'000'000 / settings_.process.hz;
     node_->tick();
+    failover_->begin_if_needed();
 }
 
 // ---- As a primary
@@ -503,6 +591,7 @@ void SimServer::on_wire_open(const std::shared_ptr<Wire>& wire) {
 }
 
 void SimServer::serve(Peer& peer) {
+    if (peer.input.empty()) return;
     ArgumentList words;
     std::size_t taken = 0;
     for (;;) {
@@ -547,19 +636,20 @@ void SimServer::psync(Peer& peer, repl::Replica& replica, std::span<const Bytes>
 }
 
 bool SimServer::begin_snapshot(const repl::SnapshotRequest&) {
-    if (sending_ || loaded_us_ != 0 || group_.chance(10)) return false;
+    if (sending_ || loaded_us_ != 0 || runs_bgsave() || group_.chance(10)) return false;
     hand_over();
     stream_.reselect();
     const auto here = place();
-    snapshot_ =
-        fmt::format("{} {}\n{}", here ? std::max(here->db, 0) : 0, here ? here->history.text() : "none", data_.text());
+    snapshot_ = fmt::format("{} {}\n{}", here ? std::max(here->db, 0) : 0, here ? here->history.text() : "none",
+                            data_.keys.text());
     snapshot_at_ = 0;
     return sending_ = true;
 }
 
 void SimServer::send_snapshot() {
     while (sending_ && node_->replicas().wants_snapshot()) {
-        const std::size_t some = std::min(snapshot_.size() - snapshot_at_, 1 + group_.random().below(60));
+        const std::size_t some = std::min(snapshot_.size() - snapshot_at_,
+                                          1 + group_.random().below(std::max<std::size_t>(80, snapshot_.size() / 30)));
         const BlockPtr block{Block::copy_of(Bytes{snapshot_}.substr(snapshot_at_, some), some)};
         node_->replicas().snapshot_piece(*block, some);
         snapshot_at_ += some;
@@ -588,18 +678,18 @@ void SimServer::disconnect() {
 
 Status SimServer::begin_storing() {
     received_.clear();
-    if (group_.chance(50)) return Error{"No space left on device"};
+    if (disk_ == Disk::full || group_.chance(50)) return Error{"No space left on device"};
     return {};
 }
 
 Status SimServer::store(Bytes bytes) {
     received_ += bytes;
-    if (group_.chance(2000)) return Error{"No space left on device"};
+    if (disk_ == Disk::full || group_.chance(2000)) return Error{"No space left on device"};
     return {};
 }
 
 void SimServer::load(const repl::Position&) {
-    data_.load("");
+    data_.keys = {};
     loaded_us_ = group_.clock().steady_us() + 1 + static_cast<std::int64_t>(group_.random().below(2'000'000));
 }
 

@@ -3,11 +3,12 @@
 // One simulated server: repl::Node with ModelData, and what server/replication does around it.
 #pragma once
 
-#include <deque>
+#include <array>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "persistence/effect_stream.h"
 #include "protocol/resp/request_parser.h"
@@ -23,14 +24,21 @@ namespace keel::sim {
 class SimServer final : public repl::Node::Host, private repl::Failover::Host {
   public:
     struct Saved {
-        std::string data;
+        ModelKeys data;
         std::optional<repl::Place> place;
         Version head = 0;
+        repl::Position position{};  // up to which the AOF has the stream
     };
     // The data directory.
     struct Volume {
-        std::deque<Saved> states;  // the newest last; a crash finds one of them
+        std::vector<std::shared_ptr<const Saved>> states;  // the newest last; a crash finds one of them
         std::string voter_file;
+    };
+
+    enum class Disk : std::uint8_t {
+        healthy,
+        full,  // writes fail
+        hung,  // writes do not return
     };
 
     SimServer(Group& group, int number, bool aof);
@@ -46,10 +54,15 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void write();
     // A write whose client waits until a majority has it.
     void write_and_wait();
+    [[nodiscard]] std::uint64_t confirmed_writes() const { return confirmed_writes_; }
+    // The age of the oldest request without a reply: a write that FAILOVER has paused, or optionally a WAIT.
+    [[nodiscard]] std::int64_t longest_wait_us(bool includes_wait) const;
     // SET and GET in database 0.
     void set(const std::string& key, std::uint64_t value);
-    [[nodiscard]] std::uint64_t value_of(const std::string& key) const { return data_.value_of(0, key); }
-    [[nodiscard]] bool accepts_writes() const { return leads() && !is_loading() && !are_writes_paused_; }
+    [[nodiscard]] std::uint64_t value_of(const std::string& key) const { return data_.keys.get(0, key); }
+    [[nodiscard]] bool accepts_writes() const {
+        return leads() && !is_loading() && writes_paused_us_ == 0 && is_disk_writable();
+    }
     [[nodiscard]] bool is_loading() const { return loaded_us_ != 0; }
     // REPLICAOF, also in the configuration of a server that is down.
     void follow(int server) { follow(group_.address_of(server)); }
@@ -58,6 +71,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     [[nodiscard]] bool leads() const { return alive() && !node_->follows(); }
     void step();
     void pause(int steps) { paused_ = steps; }
+    [[nodiscard]] bool is_paused() const { return paused_ > 0; }
     // FAILOVER TO
     Status fail_over(const repl::Address& to);
     [[nodiscard]] repl::Failover& failover() { return *failover_; }
@@ -65,6 +79,14 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void reset();
     // No fsync completes until the next start.
     void stall_disk() { is_disk_stalled_ = true; }
+    // Affects the voter file too. A fault ends with the process.
+    void set_disk(Disk disk);
+    // No snapshot for a replica can begin for this long.
+    void begin_bgsave(std::int64_t ms) { bgsave_until_us_ = group_.clock().steady_us() + ms * 1000; }
+    [[nodiscard]] bool runs_bgsave() const { return group_.clock().steady_us() < bgsave_until_us_; }
+    // A replica with `replica-ignore-maxmemory no` deletes the keys of write_and_wait().
+    void evict_keys();
+    [[nodiscard]] bool has_evicted() const { return has_evicted_; }
     // `appendfsync no`
     void fsync_only_on_request() { fsyncs_on_request_ = aof_; }
 
@@ -84,11 +106,14 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     [[nodiscard]] int run() const { return run_; }
     [[nodiscard]] repl::Node& node() { return *node_; }
     [[nodiscard]] std::optional<repl::Place> place() const { return node_->place(stream_.selected()); }
-    [[nodiscard]] std::string data() const { return data_.text(); }
+    [[nodiscard]] const ModelKeys& data() const { return data_.keys; }
+    // Whether the data, its position or the role has changed since the previous call.
+    [[nodiscard]] bool take_change() { return update_stamp(checked_); }
     [[nodiscard]] std::string state() const;  // for people
 
     // ---- The network
 
+    [[nodiscard]] bool is_linked_by(const Wire& wire) const { return up_.get() == &wire; }
     void on_wire_open(const std::shared_ptr<Wire>& wire);
     void on_bytes(const std::shared_ptr<Wire>& wire, bool as_server, const std::string& bytes);
     void on_wire_closed(const std::shared_ptr<Wire>& wire);
@@ -99,9 +124,14 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
   private:
     class Output;
     struct Peer;
+    // Changes whenever data() or place() does. Most steps change neither, and need no new check or copy.
+    struct Stamp {
+        std::string id;
+        std::array<std::uint64_t, 8> numbers{};
+    };
 
     // repl::Failover::Host
-    void pause_writes(bool paused) override { are_writes_paused_ = paused; }
+    void pause_writes(bool paused) override { writes_paused_us_ = paused ? group_.clock().steady_us() : 0; }
     void request_acks() override;
     void demote(const repl::Address& successor) override;
     void promote() override { lead(); }
@@ -124,7 +154,9 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void on_applied(const repl::AppliedPart& part) override;
     [[nodiscard]] std::string new_id() override { return group_.new_id(); }
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override;
-    [[nodiscard]] bool has_data() const override { return !data_.text().empty(); }
+    [[nodiscard]] bool has_data() const override { return !data_.keys.empty(); }
+    [[nodiscard]] bool is_disk_writable() const override { return disk_ != Disk::full; }
+    [[nodiscard]] bool is_fsync_pending() const override { return aof_ && disk_ == Disk::hung; }
     void save_voter_record(const std::string& text) override;
     void send_to_voter(const repl::Voter& voter, const std::string& question) override;
     void switch_primary(const repl::Address& primary) override { follow(primary); }
@@ -138,6 +170,10 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     void hand_over();
     void send_snapshot();
     void save();
+    [[nodiscard]] std::shared_ptr<const Saved> current_state();
+    bool update_stamp(Stamp& stamp) const;
+    void write_voter_file();
+    void finish_loading();
     [[nodiscard]] std::string info() const;
     void join_voters(const Saved& saved);
     void look_at_waits();
@@ -154,7 +190,12 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     std::unique_ptr<repl::Node> node_;
     std::unique_ptr<repl::Failover> failover_;
     bool stream_needed_ = false;
-    bool are_writes_paused_ = false;
+    std::int64_t writes_paused_us_ = 0;  // since when; 0: they are not paused
+    Disk disk_ = Disk::healthy;
+    std::int64_t bgsave_until_us_ = 0;
+    bool has_evicted_ = false;
+    Stamp checked_;
+    Stamp saved_;
     bool is_disk_stalled_ = false;
     bool fsyncs_on_request_ = false;
     std::size_t saves_until_fsynced_ = 0;
@@ -173,7 +214,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     std::string snapshot_;
     std::size_t snapshot_at_ = 0;
     Volume volume_;
-    std::string said_history_;  // what the AOF knows: it is written when it changes, and not each time
+    std::optional<repl::History> said_history_;  // what the AOF knows: it is written when it changes, and not each time
     bool is_history_due_ = true;
 
     // As a voter.
@@ -185,8 +226,11 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     struct Wait {
         std::string key;
         std::uint64_t offset;
+        std::int64_t since_us;
     };
     std::vector<Wait> waits_;  // clients that wait for confirmations
+    std::uint64_t confirmed_writes_ = 0;
+    std::map<int, std::int64_t> answered_us_;  // by server: its last reply on the connection for votes
 };
 
 }  // namespace keel::sim
