@@ -46,6 +46,10 @@ std::int64_t Group::info_period_us(const Instance& server) const {
     if (server.kind == Instance::Kind::replica) {
         is_urgent =
             is_urgent || is_odown_ || state_ != State::none || !server.report.link_up || is_misconfigured(server);
+        // Voters may be electing a successor.
+        const bool is_primary_in_doubt =
+            !primary_->report.has_majority || primary_->silence_us(clock_.steady_us()) > kSecondUs;
+        is_urgent = is_urgent || (server.report.has_voters && is_primary_in_doubt);
     } else {
         // Replicas tend to join together, and without one there is no failover.
         const bool is_growing =
@@ -54,7 +58,7 @@ std::int64_t Group::info_period_us(const Instance& server) const {
             const bool has_new_id = replica->report.link_up && !lineage_.includes(replica->report);
             return is_misconfigured(*replica) || (has_new_id && replica->is_connected && !is_foreign(*replica));
         });
-        is_urgent = is_urgent || is_growing || is_outdated || !server.report.is_primary;
+        is_urgent = is_urgent || is_growing || is_outdated || !server.report.is_primary || server.report.has_voters;
     }
     return is_urgent ? std::min(kSecondUs, usual_us) : usual_us;
 }
@@ -265,6 +269,12 @@ bool Group::is_primary_unusable() const {
                            [&](const auto& replica) { return replica->has_current_report() && holds(*replica); });
     };
     if (primary_data_ == PrimaryData::lost) return true;
+    // If a Sentinel has promoted the successor, its hello message arrives within that second.
+    const auto is_elected = [&](const Instance& one) {
+        return !one.is_sdown && now_us - one.role_us > kSecondUs &&
+               lineage_.is_elected_successor(one.report, primary.report);
+    };
+    if (any_replica(is_elected)) return true;
     if (primary.info_us != 0 && !primary.report.is_primary) {
         // After FAILOVER, or an election of voters, it replicates from its successor.
         const bool has_successor =

@@ -32,6 +32,7 @@ const char* Group::disqualification(const Instance& replica, std::int64_t since_
     // It has taken over already, by FAILOVER or an election of voters.
     if (report.is_primary && primary.report.link_up && !is_foreign(primary) && replicates_from(primary, replica))
         return nullptr;
+    if (lineage_.is_elected_successor(report, primary.report)) return nullptr;
     if (report.priority == 0) return "has priority 0";
     if (!report.is_voter && !replica.was_promoted && has_voters()) return "is not a voter";
     // A planned failover must not replace a working primary with older data.
@@ -62,6 +63,7 @@ Instance* Group::best_replica(std::int64_t since_us, bool is_forced) const {
         const bool can_catch_up =
             is_forced && !primary_->is_sdown && report.link_up && replicates_from(replica, *primary_);
         return std::tuple{lineage_.includes(report),
+                          lineage_.is_elected_successor(report, primary_->report) ? report.voter_epoch : 0,
                           can_catch_up,
                           has_taken_over,
                           settings_.priority_first || can_catch_up ? -report.priority : 0,

@@ -32,6 +32,12 @@ std::int64_t Lineage::generation(const ServerReport& report) const {
     return -1;
 }
 
+bool Lineage::is_elected_successor(const ServerReport& report, const ServerReport& primary) const {
+    if (!report.has_majority || !primary.has_voters || generation(report) != latest_generation()) return false;
+    return report.voter_epoch > primary.voter_epoch ||
+           (report.voter_epoch == primary.voter_epoch && !primary.is_primary);
+}
+
 std::uint64_t Lineage::shared_offset(const ServerReport& report) const {
     if (!report.is_primary || index_of(report.replid) >= 0) return report.offset;
     // INFO has the offset of the latest change of id only.

@@ -29,6 +29,8 @@ class Lineage {
     [[nodiscard]] std::int64_t latest_generation() const { return static_cast<std::int64_t>(ids_.size()) - 1; }
     // The server's offset, without the writes that it accepted as a primary outside the group.
     [[nodiscard]] std::uint64_t shared_offset(const ServerReport& report) const;
+    // Whether the voters have elected this server in place of `primary`, whose report may be old.
+    [[nodiscard]] bool is_elected_successor(const ServerReport& report, const ServerReport& primary) const;
     [[nodiscard]] const std::deque<std::string>& ids() const { return ids_; }
 
   private:

@@ -88,8 +88,11 @@ ServerReport ServerReport::read(Bytes info) {
         if (name == "rdb_last_load_keys_loaded") loaded_no_keys = value == "0";
         if (name.starts_with("db") && value.starts_with("keys=") && !value.starts_with("keys=0")) out.has_keys = true;
         if (name == "consistency_state") out.has_voters = value != "forming";
+        if (name == "consistency_state") out.has_majority = value == "ready" || value == "degraded";
+        if (name == "consistency_epoch") out.voter_epoch = parse_integer(value).value_or(0);
         if (name.starts_with("consistency_voter") && value.find(",self=1") != Bytes::npos) out.is_voter = true;
     }
+    if (!out.is_primary || out.is_loading) out.has_majority = false;
     if (out.replids.empty()) out.replids = {out.replid, out.replid2};
     // Redis does not count the keys that it loads from the commands of an AOF.
     if (!out.has_keys || (out.is_primary && loaded_no_keys && !has_aof)) out.began_empty = true;

@@ -34,6 +34,8 @@ struct ServerReport {
     bool began_empty = false;  // it has no keys, or only keys written since it started without any
     bool has_voters = false;   // `consistency-voters` is in effect
     bool is_voter = false;
+    bool has_majority = false;  // it is a primary, and a majority of its voters responds
+    std::int64_t voter_epoch = 0;
 
     // Ignores unknown and malformed lines.
     [[nodiscard]] static ServerReport read(Bytes info);
