@@ -20,7 +20,7 @@ def list_simulations(build: Path, pattern: str) -> dict[str, list[str]]:
     listing = subprocess.check_output(["ctest", "--test-dir", str(build), "--show-only=json-v1", "-L", "^sim$"])
     found = {}
     for test in json.loads(listing)["tests"]:
-        command = test["command"]
+        command = test.get("command", [])
         if re.search(pattern, test["name"]) and "--seeds" in command and not {"--without", "--from"} & set(command):
             at = command.index("--seeds")
             found[test["name"]] = command[:at] + command[at + 2:]
