@@ -53,8 +53,10 @@ std::optional<Voter> Membership::next_voter() const {
         return own_entry();
     for (const Replica* const replica : acks.synced_replicas(end_offset)) {
         if (replica->voter == self.id || list.find(replica->voter) != nullptr) continue;
-        if (is_short || (oldest != nullptr && succeeds(*replica, *oldest)))
-            return Voter{replica->voter, {replica->host, replica->port}};
+        Voter spare{replica->voter, {replica->host, replica->port}};
+        // A voter that cannot record the list would raise the majority without contributing to it.
+        if (acks.find_responsive(spare) == nullptr || probes.health(spare) == VoterHealth::disk_error) continue;
+        if (is_short || (oldest != nullptr && succeeds(*replica, *oldest))) return spare;
     }
     return std::nullopt;
 }

@@ -730,8 +730,12 @@ void VoterGroup::maybe_publish_status() {
 
 void VoterGroup::contact_voters() {
     if (!leads_current_epoch()) return;
-    probes_.retain(record_.voters);
-    for (const Voter& voter : record_.voters.all) {
+    VoterList probed = record_.voters;
+    for (const Replica* const spare : acks_.synced_replicas(node_.log_end().offset)) {
+        if (probed.find(spare->voter) == nullptr) probed.all.push_back({spare->voter, {spare->host, spare->port}});
+    }
+    probes_.retain(probed);
+    for (const Voter& voter : probed.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
         if (replica != nullptr && probes_.begin_probe(voter, replica->session))
             host_.send_to_voter(voter, request_text(Kind::health, acks_.epoch(), voter,

@@ -3,6 +3,7 @@
 import contextlib
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -12,7 +13,7 @@ from levels import call, stalled_fsync
 from resp import Closed
 from surroundings import SmallDisk
 from test_voters import ready, state
-from test_voters_membership import address, full_disk, problems, start_again, stop
+from test_voters_membership import address, full_disk, listed_ports, problems, start_again, stop
 from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
@@ -326,3 +327,18 @@ def test_a_loading_voter_lets_discovery_continue(start):
     start_again(server, **{"key-load-delay": 1000, "loading-process-events-interval-bytes": 1024})
     assert call(server, "SENTINEL", "MASTERS").code == "LOADING"
     stop(server)
+
+
+def test_a_spare_with_a_full_disk_replaces_no_voter(start):
+    primary, _, absent = group(start, AOF)
+    spare = start({**VOTERS, **AOF, "replicaof": address(primary)}, surroundings=[SmallDisk(1)])
+    together(primary, spare)
+    with full_disk(spare):
+        serving([primary], value="x" * 100_000)
+        wait_for(lambda: spare.info("persistence")["aof_last_write_status"] == "err")
+        configure([primary], {"consistency-replace-time": 4})
+        stop(absent)
+        time.sleep(5)
+        assert spare.port not in listed_ports(primary)
+        serving([primary], "STRONG")
+    wait_for(lambda: spare.port in listed_ports(primary), 20)
