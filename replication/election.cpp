@@ -15,9 +15,9 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kResendUs = 400'000;
-constexpr std::int64_t kFirstBackoffUs = 300'000;
+constexpr std::int64_t kFirstBackoffUs = 150'000;
 constexpr std::int64_t kFetchTimeoutUs = 5'000'000;
-constexpr int kMaxTimeoutDoublings = 4;
+constexpr int kMaxTimeoutDoublings = 5;
 // A candidate yields after it has fetched for so long: soon if it chose itself, later if it was chosen.
 constexpr std::int64_t kEarlyYieldUs = 300'000;
 constexpr std::int64_t kLateYieldUs = 5'000'000;
@@ -132,6 +132,8 @@ void Election::on_answer(const std::string& voter, Bytes line) {
     if (word == "-PROMISED") {
         std::uint64_t epoch = 0;
         if (read_epoch(line, epoch)) handle_rejection(epoch);
+        // Of two candidates that reject each other, the one with the lower id retries first.
+        if (retry_us_ != 0 && voter < owner_.own_id()) retry_us_ += kFirstBackoffUs << rejections_;
         return;
     }
     if (yielded_us_ != 0 && (word == "-INELIGIBLE" || word == "-ERR")) ineligible_.insert(voter);
