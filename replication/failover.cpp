@@ -123,7 +123,8 @@ void Failover::tick() {
 void Failover::wait_for_sync() {
     // Replies that are still held would become UNCERTAIN.
     const std::int64_t now_us = clock_.steady_us();
-    const std::int64_t patience_us = std::int64_t{1000} * settings_.replication.consistency_timeout_ms;
+    std::int64_t patience_us = std::int64_t{1000} * settings_.replication.consistency_timeout_ms;
+    if (request_.is_automatic) patience_us = std::min(patience_us, kFailoverRetryUs);  // they may need the failed disk
     if (now_us < std::min(began_us_ + patience_us, deadline_us_) && !node_.consistency().watermarks().is_settled())
         return;
     if (request_.is_automatic) {

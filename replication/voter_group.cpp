@@ -21,6 +21,9 @@ constexpr std::int64_t kOneSecondUs = 1'000'000;
 constexpr std::int64_t kDiskStallUs = 3 * kOneSecondUs;
 constexpr std::int64_t kMinHandoverStallUs = 5 * kOneSecondUs;
 
+// In a status record and a handshake reply. A group of five is `ready` without one voter, but needs a spare to replace it.
+constexpr Bytes kAbsentMark = "voter-absent";
+
 // The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
     const std::size_t at = text.find(name);
@@ -212,7 +215,9 @@ void VoterGroup::on_status(Bytes text) {
     }
     const Bytes state = take_word(text, ' ');
     group_state_ = state == "1" ? GroupState::ready : state == "2" ? GroupState::no_majority : GroupState::degraded;
-    synced_.merge(SyncedOffsets::parse(take_word(text, ' ')));
+    const Bytes offsets = take_word(text, ' ');
+    status_.has_absent_voter = offsets.ends_with(kAbsentMark);
+    synced_.merge(SyncedOffsets::parse(offsets));
     synced_.retain(record_.voters);
 }
 
@@ -276,6 +281,10 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
         case Kind::elected:
             if (node_.leads() || request->epoch != record_.epoch) break;
             if (election_.active()) follow(sender);  // a candidate has left its primary
+            // A handshake that is under way may have been refused already, and the next one would be a second late.
+            if (const LinkStatus link = link_status();
+                !link.is_up && !link.is_resyncing && node_.replicates_from(sender))
+                host_.switch_primary(sender);
             election_.cancel();
             timer_.note_candidate();
             node_.reconnect(0);
@@ -397,6 +406,14 @@ void VoterGroup::on_answer(const std::string& voter, Bytes line) {
     }
     if (successor != nullptr && line.starts_with("-MISCONF")) transfer_.refusal = line;
     probes_.on_answer(voter, line);
+    // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
+    Bytes words = line;
+    if (take_word(words, ' ') == "-LEADS" && take_word(words, ' ') != voter && rules_.ignores_lone_primary) {
+        std::uint64_t epoch = 0;
+        const bool is_current = read_epoch(take_word(words, ' '), epoch) && epoch == record_.epoch;
+        const auto address = read_address(take_word(words, ' '));
+        if (is_current && address && node_.replicates_from(*address)) return;
+    }
     election_.on_answer(voter, line);
 }
 
@@ -451,7 +468,8 @@ std::string VoterGroup::greeting() const {
     if (!active_) return primary_has_voters_ && !node_.leads() ? "status:0 " : "";
     const std::uint64_t epoch = node_.leads() ? acks_.epoch() : record_.epoch;
     // Voters replicate from the primary itself.
-    const std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
+    std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
+    if (node_.has_primary_link() && status_.has_absent_voter) leader += fmt::format("{} ", kAbsentMark);
     // A primary sends a status record to each replica that comes online.
     const Bytes status = !has_list()                                                     ? ""
                          : node_.has_primary_link() && group_state_ == GroupState::ready ? "status:1 "
@@ -476,7 +494,7 @@ bool VoterGroup::switch_to_named_primary(Bytes greeting) {
     const bool is_listed = is_voter() || list.find(record_.id) != nullptr;
     // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. It is
     // needed at the primary if the group lacks a voter.
-    const bool is_needed = find_word(greeting, "status:") == "0";
+    const bool is_needed = find_word(greeting, "status:") == "0" || find_word(greeting, kAbsentMark);
     const bool has_newer_data = has_list() && log_end_in(greeting) < node_.log_end();
     if (!is_listed && !is_needed && !has_newer_data) return false;
     const Bytes id = find_word(greeting, "leader:").value_or(Bytes{});
@@ -720,10 +738,18 @@ void VoterGroup::maybe_publish_status() {
     }
     if (may_lack_list && audience != status_.audience) node_.write_record("voters " + record_.voters.text());
     const GroupState state = state_as_primary();
-    if (state == group_state_ && audience == status_.audience && synced_ == before) return;
+    const bool has_absent_voter =
+        state == GroupState::ready && std::ranges::any_of(record_.voters.all, [this](const Voter& voter) {
+            return voter.id != record_.id && acks_.is_absent(voter);
+        });
+    const bool had_absent_voter = std::exchange(status_.has_absent_voter, has_absent_voter);
+    if (state == group_state_ && has_absent_voter == had_absent_voter && audience == status_.audience &&
+        synced_ == before)
+        return;
     group_state_ = state;
     status_.audience = audience;
-    node_.write_record(fmt::format("status {} {}; {}", static_cast<char>(state), synced_.text(),
+    node_.write_record(fmt::format("status {} {};{} {}", static_cast<char>(state), synced_.text(),
+                                   has_absent_voter ? kAbsentMark : Bytes{},
                                    record_.voters.formed ? Bytes{record_.voters.group} : Bytes{}));
     status_.offset = node_.log_end().offset;
 }

@@ -312,6 +312,7 @@ class VoterGroup final : private Election::Owner {
         std::uint64_t audience = 0;  // changes when a replica comes online
         SyncedOffsets sample;        // to be published next
         std::int64_t sampled_us = 0;
+        bool has_absent_voter = false;  // also on a replica
     } status_;
 };
 

@@ -131,7 +131,7 @@ void Group::remove_server(int number) {
 void Group::add_server(int number, int primary) { restart_empty(number, unused_address(), primary); }
 
 void Group::reset_server(int number) {
-    if (server(number).leads()) return;
+    if (!server(number).can_reset()) return;
     trace(fmt::format("{} is reset", number));
     forget_voter(number);
     server(number).reset();

@@ -176,7 +176,7 @@ void SimServer::evict_keys() {
 }
 
 void SimServer::reset() {
-    if (!alive() || !node_->follows() || loaded_us_ != 0 || failover_->active()) return;
+    if (!can_reset()) return;
     disk_ = Disk::healthy;
     if (node_->voters().active()) {
         repl::VoterRecord record;

@@ -77,6 +77,9 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     [[nodiscard]] repl::Failover& failover() { return *failover_; }
     // CLUSTER RESET of a replica: leaves its group, deletes its data, and is a primary.
     void reset();
+    [[nodiscard]] bool can_reset() const {
+        return alive() && node_->follows() && loaded_us_ == 0 && !failover_->active();
+    }
     // No fsync completes until the next start.
     void stall_disk() { is_disk_stalled_ = true; }
     // Affects the voter file too. A fault ends with the process.
