@@ -271,10 +271,13 @@ bool Group::is_primary_unusable() const {
     if (primary_data_ == PrimaryData::lost) return true;
     // If a Sentinel has promoted the successor, its hello message arrives within that second.
     const auto is_elected = [&](const Instance& one) {
-        return !one.is_sdown && now_us - one.role_us > kSecondUs &&
+        // Both have a majority if former voters return after a recovery. Their epochs are then not comparable.
+        const bool still_leads = primary.report.has_majority && primary.info_us > one.role_us;
+        return !still_leads && !one.is_sdown && now_us - one.role_us > kSecondUs &&
                lineage_.is_elected_successor(one.report, primary.report);
     };
-    if (any_replica(is_elected)) return true;
+    const bool is_planned = is_forced_ && state_ != State::none;
+    if (!is_planned && any_replica(is_elected)) return true;
     if (primary.info_us != 0 && !primary.report.is_primary) {
         // After FAILOVER, or an election of voters, it replicates from its successor.
         const bool has_successor =
