@@ -272,8 +272,12 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             if (request->epoch == record_.epoch && request->sender.id == record_.candidate) timer_.note_candidate();
             return reply(pre_vote_answer(request->sender.id));
         case Kind::rejoin:
-            if (node_.is_loading() || node_.leads() || node_.has_primary_link() || record_.epoch > request->epoch)
-                return reply(pre_vote_answer(request->sender.id));
+            if (node_.is_loading() || node_.leads() || node_.has_primary_link() || record_.epoch > request->epoch) {
+                // Two primaries that no voter can connect to would depose each other forever.
+                const bool will_campaign =
+                    !node_.leads() && !node_.has_primary_link() && candidacy() == Candidacy::automatic;
+                return reply(will_campaign ? "-NO" : pre_vote_answer(request->sender.id));
+            }
             timer_.forget_candidate();
             if (!node_.replicates_from(sender) || !rules_.ignores_lone_primary) follow(sender);
             node_.reconnect(0);
@@ -645,6 +649,7 @@ void VoterGroup::check_quorum() {
 void VoterGroup::publish(VoterList list) {
     KEEL_CHECK(node_.leads());
     record_.voters = std::move(list);
+    std::erase_if(seen_at_, [this](const auto& seen) { return record_.voters.find(seen.first) == nullptr; });
     node_.write_record("voters " + record_.voters.text());
     host_.request_fsync();  // invariant 4
     list_offset_ = node_.log_end().offset;
