@@ -42,14 +42,14 @@ class Replica final : public repl::Node::Host {
             more = taken > 0;
             if (!loads_) continue;
             loads_ = false;
-            data_.load(snapshot_);
+            data_.keys = sim::ModelKeys::parse(snapshot_);
             node_.on_loaded({}, 0);
             more = true;
         }
         return linked_;
     }
     [[nodiscard]] std::string outcome() const {
-        return data_.text() + node_.history().id() + std::to_string(node_.history().offset());
+        return data_.keys.text() + node_.history().id() + std::to_string(node_.history().offset());
     }
 
     void connect(const repl::Address&) override { linked_ = true; }

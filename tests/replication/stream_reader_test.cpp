@@ -47,8 +47,8 @@ TEST_CASE("stream reader: however the stream is cut, the same data and the same 
             for (std::uint64_t n = 1 + random.below(3); n > 0; --n) {
                 const std::string key = fmt::format("k{}", random.below(5));
                 primary.select(db);
-                primary.run({"INCR", key});
                 const std::vector<Bytes> words{"INCR", key};
+                primary.run(words);
                 stream.command(db, words);
             }
             stream.end();
@@ -71,7 +71,7 @@ TEST_CASE("stream reader: however the stream is cut, the same data and the same 
         CHECK(taken.bytes == input.size());
         CHECK(heard.all == bytes);
         CHECK(heard.data == bytes);
-        CHECK(replica.text() == primary.text());
+        CHECK(replica.keys.text() == primary.keys.text());
         CHECK(reader.database() == stream.selected());
     }
 }
@@ -89,7 +89,9 @@ TEST_CASE("stream reader: pings and messages are passed on as nothing that the A
     CHECK(heard.data == set + set);
     CHECK(heard.records == "epoch 3 x");
     CHECK(heard.acks == 1);
-    CHECK(data.text() == "1 a 1\n");
+    sim::ModelKeys expected;
+    expected.set(1, "a", 1);
+    CHECK(data.keys.text() == expected.text());
 }
 
 TEST_CASE("stream reader: half a transaction is neither applied nor passed on") {
@@ -105,7 +107,9 @@ TEST_CASE("stream reader: half a transaction is neither applied nor passed on") 
     const std::string again = begun + command({"EXEC"});
     CHECK(reader.take(again, again.size()).bytes == again.size());
     CHECK(heard.all == again);
-    CHECK(data.text() == "2 a 1\n");
+    sim::ModelKeys expected;
+    expected.set(2, "a", 1);
+    CHECK(data.keys.text() == expected.text());
     CHECK(reader.database() == 2);
 }
 

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/base/random.h"
 #include "replication/history.h"
@@ -64,9 +63,9 @@ bool ModelData::run(std::span<const Bytes> words) {
 std::uint64_t ModelKeys::Entry::hash() const { return Random{Random{key}.next() + value}.next(); }
 
 std::uint64_t ModelKeys::pack(int db, Bytes name) {
-    KEEL_CHECK(name.size() < sizeof(std::uint64_t));
     std::uint64_t key = 0;
     for (const char c : name) key = key << 8U | static_cast<unsigned char>(c);
+    if (name.size() >= sizeof(key)) key = std::hash<Bytes>{}(name);  // only the fuzz targets use such names
     return key << 8U | static_cast<unsigned char>(db);
 }
 
