@@ -37,6 +37,12 @@ bool can_elect_successor(const Nodes& nodes) {
 
 std::optional<std::uint64_t> Election::poll(std::int64_t now) {
     KEEL_CHECK(state_ == State::idle || cx_.nodes.self().is_replica);
+    // The votes of the cluster must not serve for a later election among the voters.
+    if (state_ == State::promoting && cx_.host.data().has_elected_primary) {
+        log_warning("Abandoning the failover of epoch {}: the shard's voters have elected another node", won_epoch_);
+        on_new_primary(now);
+        if (const Node* const primary = cx_.nodes.self().primary) cx_.host.replicate_from(*primary);
+    }
     if (state_ != State::promoting) {
         if (!check_candidacy(now)) {
             cancel();

@@ -31,6 +31,7 @@ struct DataState {
     bool is_primary_listed = false;  // the list has the address of this replica's primary
     bool is_nominated = false;       // a majority has no primary, or the primary cannot serve and asks for a successor
     bool is_unfit_voter = false;     // its promotion would not finish: its disk fails, or its data was modified locally
+    bool has_elected_primary = false;  // it replicates from the primary of its voters
 };
 
 enum class Saved : std::uint8_t { not_yet, yes, no };

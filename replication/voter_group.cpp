@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/settings/cluster.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
@@ -322,8 +323,9 @@ VoterHealth VoterGroup::own_health() const {
     if (own_vote().is_modified) return VoterHealth::modified;
     if (!host_.may_lead()) return VoterHealth::mismatch;
     // The cluster's elections ignore the priority.
-    return settings_.replication.priority > 0 || host_.assigned_primary() ? VoterHealth::ok
-                                                                          : VoterHealth::priority_zero;
+    const bool is_willing =
+        host_.assigned_primary() ? !settings_.cluster.replica_no_failover : settings_.replication.priority > 0;
+    return is_willing ? VoterHealth::ok : VoterHealth::priority_zero;
 }
 
 // Returns false if this server will not take over.
@@ -332,7 +334,7 @@ bool VoterGroup::handle_yield(const VoterRequest& request) {
     if (node_.leads() || request.epoch != record_.epoch || has_won) return false;
     switch (candidacy()) {
         case Candidacy::none: return false;
-        case Candidacy::by_cluster: election_.nominate(); break;
+        case Candidacy::by_cluster: election_.nominate(); return !settings_.cluster.replica_no_failover;
         case Candidacy::automatic: node_.campaign_soon(Election::Reason::successor); break;
     }
     return true;

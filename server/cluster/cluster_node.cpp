@@ -251,7 +251,8 @@ cluster::DataState ClusterNode::data() const {
             .voter_majority = is_listed ? list.majority() : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
-            .is_unfit_voter = is_listed && voters.own_health() != repl::VoterHealth::ok};
+            .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,
+            .has_elected_primary = voters.has_list() && link.up() && !voters.election().is_candidate()};
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {

@@ -8,6 +8,7 @@ from clusters import (Router, agreed, cluster, form, id_of, join, key_in, order,
                       start_node, stop, view)
 from group import replication
 from keel import keel_only, plain_only, wait_for
+from levels import call
 from network import Network
 
 pytestmark = [keel_only, plain_only]
@@ -55,8 +56,12 @@ def assert_replaced(replicas, slots, count=2):
     return successor
 
 
-def test_a_primary_with_a_full_disk_is_replaced(start):
+@pytest.mark.parametrize("no_failover", [None, 0])
+def test_a_primary_with_a_full_disk_is_replaced(start, no_failover):
     primary, _, _, *replicas = nodes = one_shard_with_voters(start)
+    if no_failover is not None:
+        assert call(replicas[no_failover], "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"
+        wait_for(lambda: "problem=priority-0" in str(replication(primary)))
     slots = ranges(3)[0]
     increment(nodes, slots)
     resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
@@ -124,3 +129,20 @@ def test_voters_are_not_ready_and_do_not_elect_while_the_cluster_lacks_votes(sta
     assert primary_of(replicas, 0) is None
     start_again(other)
     assert_replaced(replicas, ranges(3)[0], 1)
+
+
+def test_a_winner_that_the_voters_do_not_elect_becomes_an_ordinary_replica_again(start):
+    primary, _, _, winner, other = nodes = one_shard_with_voters(start)
+    assert call(other, "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"
+    for node in (primary, other):  # the winner can neither replicate nor fetch
+        assert call(node, "ACL", "SETUSER", "default", "-psync") == "OK"
+    assert call(winner, "CLIENT", "KILL", "TYPE", "master") == 1
+    increment(nodes, ranges(3)[0])
+    order(winner, "FAILOVER", "FORCE")
+    winner.wait_log("has the newest data", 30)
+    wait_for(lambda: replication(primary)["role"] == "master", 40)
+    for node in (primary, other):
+        assert call(node, "ACL", "SETUSER", "default", "+psync") == "OK"
+    wait_state([primary, winner, other], "ready")
+    wait_for(lambda: b"it has won" not in call(winner, "CLUSTER", "INFO"))
+    agreed(nodes)
