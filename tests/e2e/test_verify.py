@@ -232,13 +232,13 @@ def test_repair_falls_back_to_a_full_resync(start, change, reason, listed):
 
 def test_voters_are_resynchronized_one_at_a_time(start):
     servers = server, first, second = voter_group(start, FAST)
-    run(server, "SETRANGE huge 9000000 x", "CONFIG SET repl-diskless-sync-delay 1000")
+    run(server, "SETRANGE huge 9000000 x", "CONFIG SET rdb-key-save-delay 1000000000", "BGSAVE")  # delays a resync
     for replica in (first, second):
         plant(server, replica, "DEL huge")
     assert sorted(verdicts(check(server, "REPAIR"))) == ["different", "resyncing"]
     wait_for(lambda: "wait_bgsave" in str(replication(server)))
     assert sorted(verdicts(check(server, "REPAIR"))) == ["busy", "different"]
-    run(server, "CONFIG SET repl-diskless-sync-delay 0")
+    run(server, "CONFIG SET rdb-key-save-delay 0", "BGSAVE CANCEL")
     wait_for(lambda: verdicts(check(server, "REPAIR")) == ["equal", "equal"], 60, 0.1)
     together(*servers)
 
