@@ -70,9 +70,23 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
         const repl::Replica* const replica = deps.replicator.node().replicas().find(session);
         return replica != nullptr && replica->is_online();
     }
+    // All voters are in sync, and their only problem is one that a full resync ends.
+    [[nodiscard]] bool is_degraded_by_local_writes() const {
+        const repl::VoterGroup& voters = deps.replicator.node().voters();
+        const repl::VoterList& list = voters.record().voters;
+        bool has_modified = false;
+        for (const repl::Voter& voter : list.all) {
+            if (voter.id == voters.record().id) continue;
+            const repl::VoterHealth health = voters.health(voter);
+            if (voters.acks().find_responsive(voter) == nullptr || health < repl::VoterHealth::modified) return false;
+            has_modified = has_modified || health == repl::VoterHealth::modified;
+        }
+        return has_modified && list.all.size() > list.majority();
+    }
     [[nodiscard]] bool can_spare_replica() const override {
         repl::Node& node = deps.replicator.node();
-        if (node.voters().has_list() && node.voters().state() != "ready") return false;
+        if (node.voters().has_list() && node.voters().state() != "ready" && !is_degraded_by_local_writes())
+            return false;
         return std::ranges::all_of(node.replicas().all(), [](const repl::Replica* replica) {
             return replica->is_online() || replica->wants_only_snapshot ||
                    replica->state == repl::Replica::State::greeting;

@@ -268,7 +268,7 @@ class Group {
     std::set<std::string> lost_voters_;
     std::vector<repl::Address> released_addresses_;
     std::int32_t next_port_ = 100;
-    // wild: everything fails by chance. scripted: only what a scenario cuts. held: see held_faults.h. calm: nothing.
+    // wild: everything fails at random. scripted: only what a scenario cuts. held: see held_faults.h. calm: nothing.
     enum class Mode : std::uint8_t { wild, scripted, held, calm } mode_ = Mode::wild;
     std::string error_;
     Figures figures_;
