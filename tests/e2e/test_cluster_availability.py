@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A shard whose voters have a healthy majority accepts writes while the fault lasts."""
+import pathlib
+import re
 import resource
 
 import pytest
@@ -7,7 +9,7 @@ import pytest
 from clusters import (Router, agreed, cluster, form, id_of, join, key_in, order, primary_of, ranges, start_again,
                       start_node, stop, view)
 from group import replication
-from keel import keel_only, plain_only, wait_for
+from keel import keel_only, plain_only, stopped, wait_for
 from levels import call
 from network import Network
 
@@ -146,3 +148,18 @@ def test_a_winner_that_the_voters_do_not_elect_becomes_an_ordinary_replica_again
     wait_state([primary, winner, other], "ready")
     wait_for(lambda: b"it has won" not in call(winner, "CLUSTER", "INFO"))
     agreed(nodes)
+
+
+def test_a_primary_is_elected_again_while_a_manual_failover_pauses_it(start):
+    """The successor crashes after it has recorded its own vote, so the primary needs a higher epoch."""
+    primary, second, third, successor, other = nodes = one_shard_with_voters(start)
+    with stopped(second), stopped(third):
+        order(successor, "FAILOVER")
+        primary.wait_log("pausing writes")
+        stop(successor)
+    voter_file = pathlib.Path(successor.file("dump.rdb.voter"))
+    voter_file.write_text(re.sub(r"promised .*", "promised 20 ", voter_file.read_text()))
+    start_again(successor)
+    wait_for(lambda: int(replication(primary)["consistency_epoch"]) > 0x20, 30)
+    wait_state([primary, successor, other], "ready")
+    assert increment(nodes, ranges(3)[0]) >= 1
