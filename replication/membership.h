@@ -10,7 +10,7 @@
 //
 // The list grows with the primary's `consistency-voters`, but shrinks only if the connected voters have a lower value too.
 //
-// Not here: when a change may be made (VoterGroup::maybe_change_list).
+// Not here: when a change may be made (VoterPublisher::maybe_change_list).
 #pragma once
 
 #include <cstdint>

@@ -22,9 +22,6 @@ constexpr std::int64_t kOneSecondUs = 1'000'000;
 constexpr std::int64_t kDiskStallUs = 3 * kOneSecondUs;
 constexpr std::int64_t kMinHandoverStallUs = 5 * kOneSecondUs;
 
-// In a status record and a handshake reply. A group of five is `ready` without one voter, but needs a spare to replace it.
-constexpr Bytes kAbsentMark = "voter-absent";
-
 // The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
     const std::size_t at = text.find(name);
@@ -56,11 +53,6 @@ std::int64_t election_timeout_ms(const Replication& settings, std::int64_t clust
     return cluster_timeout_ms > 0 ? std::max<std::int64_t>(cluster_timeout_ms, 1000) : settings.election_timeout_ms;
 }
 
-const VoterRules& VoterGroup::Host::voter_rules() const {
-    static const VoterRules all;
-    return all;
-}
-
 VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const SettingsView& settings,
                        const Clock& clock, Random& random)
     : node_(node),
@@ -72,7 +64,9 @@ VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const
       election_(*this, clock, random, rules_),
       acks_(replicas, clock),
       probes_(clock),
-      timer_(clock, random) {}
+      timer_(clock, random),
+      file_(record_, host, clock),
+      publisher_({node, host, replicas, settings, clock, rules_, acks_, probes_, record_, synced_, file_}) {}
 
 // ---- Life cycle
 
@@ -85,28 +79,21 @@ void VoterGroup::begin(VoterRecord record, bool has_all) {
     is_recovering_ = record_.voters.any() && !has_all;
     record_.clean_end.reset();  // before it acknowledges anything
     if (record_.promises_leases && rules_.remembers_lease) lease_.assume(clock_.steady_us());
-    save();
+    file_.save();
 }
 
 void VoterGroup::stop() {
     if (!active_) return;
-    if (node_.leads() && record_.voters.any()) {
-        VoterList none = record_.voters;
-        none.all.clear();
-        none.formed = false;
-        ++none.place.offset;
-        publish(std::move(none));
-    }
+    publisher_.stop();
     election_.cancel();
     acks_.begin_epoch(0);
-    active_ = lacks_majority_ = false;
+    active_ = has_absent_voter_ = lacks_majority_ = false;
     primary_epoch_ = 0;
     greeted_.reset();
     record_ = {};
     synced_ = {};
-    status_ = {};
     seen_at_.clear();
-    waiting_.clear();
+    file_.discard_votes();
     probe_reply_ = {};
 }
 
@@ -147,51 +134,30 @@ void VoterGroup::set_vote(std::uint64_t epoch, const std::string& candidate) {
     record_.candidate = candidate;
 }
 
-// `then` casts a vote when the record is on disk.
-void VoterGroup::save(std::function<void()> then) {
-    KEEL_CHECK(active_);
-    ++changes_;
-    if (then) waiting_.push_back({changes_, std::move(then)});
-    if (saving_ == 0) begin_saving();
-}
-
-void VoterGroup::begin_saving() {
-    KEEL_CHECK(saving_ == 0 && saved_ <= changes_);
-    saving_ = changes_;
-    save_again_us_ = 0;
-    host_.save_voter_record(record_.text());
-}
-
 void VoterGroup::on_saved(const Status& saved) {
-    const std::uint64_t change = std::exchange(saving_, 0);
+    file_.on_written(static_cast<bool>(saved));
     if (!active_) return;
     if (const Reply reply = std::exchange(probe_reply_, {}))
         reply(saved ? "+READY" : "-MISCONF the replica cannot write its voter file");
     if (!saved) {
         log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
-        save_again_us_ = clock_.steady_us() + kOneSecondUs;
         return election_.on_save_failed();
     }
-    saved_ = std::max(saved_, change);
     release_votes();
-    if (!is_saved() && saving_ == 0) begin_saving();
+    if (!file_.is_saved()) file_.write();
 }
 
 // Invariant 6.
 void VoterGroup::release_votes() {
     if (rules_.keeps_lease_promise && lease_.is_binding(clock_.steady_us())) return;
-    while (!waiting_.empty() && waiting_.front().change <= saved_) {
-        const std::function<void()> then = std::move(waiting_.front().then);
-        waiting_.pop_front();
-        then();
-    }
+    file_.release_votes();
 }
 
 void VoterGroup::adopt(const VoterList& voters) {
     host_.request_fsync();  // invariant 4
     if (voters.place <= record_.voters.place) return;
     record_.voters = voters;
-    save();
+    file_.save();
 }
 
 void VoterGroup::on_list(Bytes text) {
@@ -206,7 +172,7 @@ void VoterGroup::on_list(Bytes text) {
     if (list->place.epoch <= record_.epoch) return;
     primary_epoch_ = list->place.epoch;
     set_vote(primary_epoch_, {});
-    save();
+    file_.save();
 }
 
 void VoterGroup::on_status(Bytes text) {
@@ -217,7 +183,7 @@ void VoterGroup::on_status(Bytes text) {
     const Bytes state = take_word(text, ' ');
     group_state_ = state == "1" ? GroupState::ready : state == "2" ? GroupState::no_majority : GroupState::degraded;
     const Bytes offsets = take_word(text, ' ');
-    status_.has_absent_voter = offsets.ends_with(kAbsentMark);
+    has_absent_voter_ = offsets.ends_with(kAbsentMark);
     synced_.merge(SyncedOffsets::parse(offsets));
     synced_.retain(record_.voters);
 }
@@ -245,7 +211,7 @@ Address VoterGroup::address_of(const Voter& voter) const {
 // ---- Requests between voters
 
 void VoterGroup::send(Kind kind, std::uint64_t epoch, const Voter& voter) {
-    if (kind == Kind::pre_vote && node_.leads() && leads_current_epoch())
+    if (kind == Kind::pre_vote && node_.leads() && publisher_.leads_current_epoch())
         return send(Kind::rejoin, acks_.epoch(), voter);
     host_.send_to_voter({voter.id, address_of(voter)},
                         request_text(kind, epoch, voter, {record_.id, host_.own_address()}, record_.voters));
@@ -318,8 +284,8 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
 }
 
 VoterHealth VoterGroup::own_health() const {
-    const bool is_stalled = std::max(aof_stall_.stalled_us(), record_stall_.stalled_us()) >= kDiskStallUs;
-    if (!host_.is_disk_writable() || save_again_us_ != 0 || is_stalled) return VoterHealth::disk_error;
+    const bool is_stalled = std::max(aof_stall_.stalled_us(), file_.stalled_us()) >= kDiskStallUs;
+    if (!host_.is_disk_writable() || file_.has_failed() || is_stalled) return VoterHealth::disk_error;
     if (own_vote().is_modified) return VoterHealth::modified;
     if (!host_.may_lead()) return VoterHealth::mismatch;
     // The cluster's elections ignore the priority.
@@ -344,14 +310,14 @@ bool VoterGroup::handle_yield(const VoterRequest& request) {
 void VoterGroup::handle_transfer_probe(const Reply& reply) {
     if (!host_.is_disk_writable()) return reply("-MISCONF the replica cannot write to its disk");
     probe_reply_ = reply;
-    if (saving_ == 0) begin_saving();
+    file_.write();
 }
 
 void VoterGroup::handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply) {
     if (node_.is_loading()) return reply("-LOADING this voter is loading a snapshot");
     const bool is_repeated = request.epoch == record_.epoch && request.sender.id == record_.candidate;
     if (request.epoch <= record_.epoch && !is_repeated) return reply(fmt::format("-PROMISED {:x}", record_.epoch));
-    if (is_repeated && (node_.has_primary_link() || !is_saved())) return;  // it has won, or is answered soon
+    if (is_repeated && (node_.has_primary_link() || !file_.is_saved())) return;  // it has won, or is answered soon
     if (node_.leads()) {
         log_warning("Stepping down: {}:{} is a candidate for epoch {}", candidate.host, candidate.port, request.epoch);
     }
@@ -373,7 +339,7 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
         host_.send_to_voter(
             seen, request_text(Kind::vote, request.epoch, seen, {request.sender.id, candidate}, request.voters));
     }
-    save([this, reply, epoch = request.epoch, vote = own_vote()] {
+    file_.save([this, reply, epoch = request.epoch, vote = own_vote()] {
         // A line of its own, which older releases ignore.
         const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
         reply(fmt::format("{}+PROMISE {:x} {:x} {:x} {} {}", synced, epoch, vote.end.epoch, vote.end.offset,
@@ -427,7 +393,7 @@ void VoterGroup::on_answer(const std::string& voter, Bytes line) {
 
 // A voter with modified data is a candidate too: it fetches unmodified data, or yields.
 Candidacy VoterGroup::candidacy() const {
-    if (!is_voter() || !is_saved() || own_health() == VoterHealth::disk_error || !host_.may_lead())
+    if (!is_voter() || !file_.is_saved() || own_health() == VoterHealth::disk_error || !host_.may_lead())
         return Candidacy::none;
     if (host_.assigned_primary()) return Candidacy::by_cluster;
     return settings_.replication.priority > 0 ? Candidacy::automatic : Candidacy::none;
@@ -442,21 +408,15 @@ Vote VoterGroup::own_vote() const {
 void VoterGroup::vote_for_self(std::uint64_t epoch) {
     set_vote(epoch, record_.id);
     timer_.forget_candidate();
-    save([this, epoch] {
+    file_.save([this, epoch] {
         if (record_.epoch == epoch) election_.on_own_vote_saved();
     });
 }
 
 void VoterGroup::become_leader(std::uint64_t epoch, const VoterList& voters) {
     KEEL_CHECK(record_.epoch == epoch && record_.candidate == record_.id && epoch > acks_.epoch());
-    is_recovering_ = lacks_majority_ = false;
-    status_ = {};
-    acks_.begin_epoch(epoch);
-    node_.lead_epoch(epoch);
-    epoch_begins_ = rules_.needs_own_record ? node_.log_end().offset : 0;
-    VoterList list = voters;
-    list.place = {epoch, 0};
-    publish(std::move(list));
+    is_recovering_ = has_absent_voter_ = lacks_majority_ = false;
+    publisher_.begin_epoch(epoch, voters);
     for (const Voter& voter : record_.voters.all) {
         if (voter.id != record_.id) send(Kind::elected, epoch, voter);
     }
@@ -475,7 +435,7 @@ std::string VoterGroup::greeting() const {
     const std::uint64_t epoch = node_.leads() ? acks_.epoch() : record_.epoch;
     // Voters replicate from the primary itself.
     std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
-    if (node_.has_primary_link() && status_.has_absent_voter) leader += fmt::format("{} ", kAbsentMark);
+    if (node_.has_primary_link() && has_absent_voter_) leader += fmt::format("{} ", kAbsentMark);
     // A primary sends a status record to each replica that comes online.
     const Bytes status = !has_list()                                                     ? ""
                          : node_.has_primary_link() && group_state_ == GroupState::ready ? "status:1 "
@@ -547,7 +507,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     adopt_greeted_list();
     if (epoch <= record_.epoch) return std::nullopt;
     set_vote(epoch, {});
-    save();
+    file_.save();
     return std::nullopt;
 }
 
@@ -561,7 +521,7 @@ void VoterGroup::adopt_greeted_list() {
 std::optional<std::uint64_t> VoterGroup::ack_epoch() const {
     if (!rules_.cuts_old_primary && has_list() && primary_epoch_ != 0) return primary_epoch_;
     const bool has_record = !greeted_ || !rules_.needs_own_record;  // of the primary's epoch, too
-    const bool counts = has_list() && is_saved() && has_record && primary_epoch_ == record_.epoch;
+    const bool counts = has_list() && file_.is_saved() && has_record && primary_epoch_ == record_.epoch;
     return counts ? std::optional{record_.epoch} : std::nullopt;
 }
 
@@ -587,51 +547,31 @@ void VoterGroup::transfer_leadership(const std::string& voter) {
 }
 
 std::int64_t VoterGroup::count_acked(std::uint64_t offset, bool on_disk) const {
-    if (!record_.voters.formed || !leads_current_epoch()) return 0;
+    if (!record_.voters.formed || !publisher_.leads_current_epoch()) return 0;
     const auto medium = on_disk ? VoterAcks::Medium::disk : VoterAcks::Medium::memory;
-    const std::size_t others = acks_.count(record_.voters, record_.id, std::max(offset, epoch_begins_), medium);
+    const std::size_t others = acks_.count(record_.voters, record_.id, std::max(offset, epoch_begins()), medium);
     // The client counts the primary as one voter.
     return static_cast<std::int64_t>(is_voter() || others == 0 ? others : others - 1);
 }
 
-bool VoterGroup::majority_has_list(VoterAcks::Medium medium) const {
-    if (!is_saved() || !leads_current_epoch()) return false;
-    const bool has_own = medium == VoterAcks::Medium::memory || node_.on_disk().value_or(list_offset_) >= list_offset_;
-    const std::size_t own = is_voter() && has_own ? 1 : 0;
-    // A voter that has left can never vote against the list.
-    const auto& all = record_.voters.all;
-    const auto departed =
-        std::count_if(all.begin(), all.end(), [this](const Voter& one) { return acks_.has_left(one); });
-    const std::size_t others = acks_.count(record_.voters, record_.id, list_offset_, medium);
-    return own + others + static_cast<std::size_t>(departed) >= record_.voters.majority();
-}
-
-VoterGroup::GroupState VoterGroup::state_as_primary() const {
+GroupState VoterGroup::state_as_primary() const {
     if (lacks_majority_) return GroupState::no_majority;
-    const bool is_ready = record_.voters.formed && leads_current_epoch() && own_health() != VoterHealth::disk_error &&
-                          host_.cluster_failover().is_possible && membership().survives_loss_of_primary();
+    const bool is_ready = record_.voters.formed && publisher_.leads_current_epoch() &&
+                          own_health() != VoterHealth::disk_error && host_.cluster_failover().is_possible &&
+                          publisher_.membership().survives_loss_of_primary();
     return is_ready ? GroupState::ready : GroupState::degraded;
 }
 
 const Voter* VoterGroup::needed_successor() const {
     if (leading_epoch() == 0 || !rules_.hands_over) return nullptr;
     const bool is_hung = aof_stall_.stalled_us() >= std::max(timer_.timeout_us(), kMinHandoverStallUs);
-    return is_hung || !host_.is_disk_writable() ? membership().find_successor(VoterHealth::modified) : nullptr;
-}
-
-Membership VoterGroup::membership() const {
-    return {.list = record_.voters,
-            .acks = acks_,
-            .probes = probes_,
-            .settings = settings_.replication,
-            .self = {record_.id, host_.own_address()},
-            .list_offset = list_offset_,
-            .end_offset = node_.log_end().offset,
-            .now_us = clock_.steady_us()};
+    return is_hung || !host_.is_disk_writable() ? publisher_.membership().find_successor(VoterHealth::modified)
+                                                : nullptr;
 }
 
 void VoterGroup::check_quorum() {
-    const bool has_quorum = acks_.check_quorum(record_.voters, record_.id, leads_current_epoch(), settings_.process.hz);
+    const bool has_quorum =
+        acks_.check_quorum(record_.voters, record_.id, publisher_.leads_current_epoch(), settings_.process.hz);
     const bool lacks = record_.voters.formed && !has_quorum;
     if (lacks != std::exchange(lacks_majority_, lacks)) {
         if (lacks) {
@@ -648,121 +588,8 @@ void VoterGroup::check_quorum() {
         election_.cancel();
 }
 
-void VoterGroup::publish(VoterList list) {
-    KEEL_CHECK(node_.leads());
-    record_.voters = std::move(list);
-    std::erase_if(seen_at_, [this](const auto& seen) { return record_.voters.find(seen.first) == nullptr; });
-    node_.write_record("voters " + record_.voters.text());
-    host_.request_fsync();  // invariant 4
-    list_offset_ = node_.log_end().offset;
-    listed_us_ = clock_.steady_us();
-    save();
-}
-
-// The first list takes effect when all of its voters have it. From then on no server is promoted without an election.
-void VoterGroup::maybe_form() {
-    constexpr std::int64_t kFormingTimeoutUs = 5 * kOneSecondUs;
-    VoterList list = record_.voters;
-    const std::size_t holders = acks_.count(list, record_.id, list_offset_, VoterAcks::Medium::memory);
-    if (list.any() && is_saved() && leads_current_epoch() && holders + (is_voter() ? 1 : 0) == list.all.size()) {
-        list.formed = true;
-        ++list.place.offset;
-        log_notice("The voter group is formed, with {} voters", list.all.size());
-        publish(std::move(list));
-        epoch_begins_ = list_offset_;  // writes count once a majority knows that the group is formed
-        return;
-    }
-    if (list.any() && clock_.steady_us() - listed_us_ < kFormingTimeoutUs) return;
-    // A replica counts as synchronized once it has acknowledged a byte, and the first PING may be a long way off.
-    if (node_.log_end().offset == 0 && replicas_.count() > 0) node_.write_record("forming");
-    std::vector<const Replica*> others = acks_.synced_replicas(node_.log_end().offset);
-    std::erase_if(others, [this](const Replica* replica) { return replica->voter == record_.id; });
-    const auto wanted = static_cast<std::size_t>(settings_.replication.consistency_voters);
-    if (others.size() + 1 < wanted) {
-        if (!std::exchange(logged_forming_, true))
-            log_notice("A group of {} voters needs {} more synchronized replicas with `consistency-voters`", wanted,
-                       wanted - 1 - others.size());
-        return;
-    }
-    others.resize(wanted - 1);
-    if (!list.any() || !leads_current_epoch()) {
-        std::uint64_t epoch = std::max(record_.epoch, node_.log_end().epoch);
-        for (const auto& replica : replicas_.all()) epoch = std::max(epoch, replica->promised);
-        set_vote(++epoch, record_.id);
-        acks_.begin_epoch(epoch);
-        node_.raise_epoch(epoch);
-        epoch_begins_ = node_.log_end().offset;
-    }
-    if (list.group.empty()) list.group = host_.new_id();
-    list.place = {acks_.epoch(), list.place.offset + 1};
-    list.all = {membership().own_entry()};
-    for (const Replica* const replica : others) list.all.push_back({replica->voter, {replica->host, replica->port}});
-    publish(std::move(list));
-}
-
-// Invariant 4.
-void VoterGroup::maybe_change_list() {
-    if (rules_.changes_one_voter && !majority_has_list(VoterAcks::Medium::memory)) return;
-    // A replica gets the list in the handshake and its changes in the stream. It would miss one before its snapshot.
-    const bool awaits_snapshot = std::any_of(replicas_.all().begin(), replicas_.all().end(), [](const auto& replica) {
-        return !replica->voter.empty() && replica->state <= Replica::State::waiting;
-    });
-    if (awaits_snapshot) return;
-    auto voters = membership().update_addresses();
-    const bool waits_for_disks = rules_.changes_one_voter && rules_.changes_on_disk;
-    if (voters)
-        log_notice("Updating the addresses in the voter list");
-    else if (!waits_for_disks || majority_has_list(VoterAcks::Medium::disk_if_any))
-        voters = membership().add_or_remove_voter();
-    if (!voters) return;
-    VoterList list = record_.voters;
-    KEEL_CHECK(!voters->empty() && voters->size() + 1 >= list.all.size() && voters->size() <= list.all.size() + 1);
-    list.all = *std::move(voters);
-    ++list.place.offset;
-    publish(std::move(list));
-}
-
-void VoterGroup::maybe_publish_status() {
-    if (!record_.voters.any() || !leads_current_epoch() || replicas_.count() == 0) return;
-    if (node_.log_end().offset != status_.offset) status_.data_end = node_.log_end().offset;
-    const SyncedOffsets before = synced_;
-    // A sample is published a second late: the AOF records the offsets of PINGs and control records with its next fsync.
-    if (clock_.steady_us() - status_.sampled_us >= kOneSecondUs) {
-        status_.sampled_us = clock_.steady_us();
-        // Status records are left out of the offsets, or each would cause the next.
-        const VoterAcks::Range range{epoch_begins_, status_.data_end};
-        SyncedOffsets sample = acks_.synced_offsets(record_.voters, record_.id, node_.on_disk().value_or(0), range);
-        synced_.merge(std::exchange(status_.sample, std::move(sample)));
-        synced_.retain(record_.voters);
-    }
-    std::uint64_t audience = 0;
-    bool may_lack_list = false;  // the group can form between a replica's handshake and its snapshot
-    for (const auto& replica : replicas_.all()) {
-        if (!replica->is_online()) continue;
-        audience += replica->session;
-        const bool is_spare = !replica->voter.empty() && record_.voters.find(replica->voter) == nullptr;
-        may_lack_list = may_lack_list || (is_spare && replica->connected_us <= listed_us_);
-    }
-    if (may_lack_list && audience != status_.audience) node_.write_record("voters " + record_.voters.text());
-    const GroupState state = state_as_primary();
-    const bool has_absent_voter =
-        state == GroupState::ready && std::ranges::any_of(record_.voters.all, [this](const Voter& voter) {
-            return voter.id != record_.id && acks_.is_absent(voter);
-        });
-    const bool had_absent_voter = std::exchange(status_.has_absent_voter, has_absent_voter);
-    if (state == group_state_ && has_absent_voter == had_absent_voter && audience == status_.audience &&
-        synced_ == before)
-        return;
-    group_state_ = state;
-    status_.audience = audience;
-    node_.write_record(fmt::format("status {} {};{} {}", static_cast<char>(state), synced_.text(),
-                                   has_absent_voter ? kAbsentMark : Bytes{},
-                                   record_.voters.formed ? Bytes{record_.voters.group} : Bytes{}));
-    status_.offset = node_.log_end().offset;
-}
-
 void VoterGroup::contact_voters() {
-    if (!leads_current_epoch()) return;
+    if (!publisher_.leads_current_epoch()) return;
     VoterList probed = record_.voters;
     for (const Replica* const spare : acks_.synced_replicas(node_.log_end().offset)) {
         if (probed.find(spare->voter) == nullptr) probed.all.push_back({spare->voter, {spare->host, spare->port}});
@@ -794,11 +621,12 @@ void VoterGroup::tick_as_primary() {
     if (record_.voters.any()) check_quorum();
     if (!node_.leads() || election_.is_candidate() || host_.is_stream_frozen()) return;
     if (record_.voters.formed)
-        maybe_change_list();
+        publisher_.maybe_change_list();
     else
-        maybe_form();
+        publisher_.maybe_form();
+    std::erase_if(seen_at_, [this](const auto& seen) { return record_.voters.find(seen.first) == nullptr; });
     contact_voters();
-    maybe_publish_status();
+    publisher_.maybe_publish_status(state_as_primary());
 }
 
 void VoterGroup::tick() {
@@ -809,13 +637,12 @@ void VoterGroup::tick() {
     const std::int64_t now_us = clock_.steady_us();
     timer_.set_timeout(election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms));
     aof_stall_.sample(host_.is_fsync_pending(), node_.on_disk().value_or(0), now_us);
-    record_stall_.sample(saving_ != 0, saved_, now_us);
-    if (save_again_us_ != 0 && now_us >= save_again_us_ && saving_ == 0) begin_saving();
+    file_.tick();
     // A candidate sends heartbeats only once it has the vote, which a slow disk delays.
-    if (!waiting_.empty() && record_.candidate != record_.id) timer_.note_candidate();
+    if (file_.holds_votes() && record_.candidate != record_.id) timer_.note_candidate();
     release_votes();
     const bool promises_leases = settings_.replication.lease_reads || lease_.is_binding(now_us);
-    if (promises_leases != std::exchange(record_.promises_leases, promises_leases)) save();
+    if (promises_leases != std::exchange(record_.promises_leases, promises_leases)) file_.save();
     if (node_.leads()) {
         tick_as_primary();
     } else if (is_recovering_ && node_.has_primary_link() && primary_epoch_ == record_.epoch &&

@@ -7,12 +7,6 @@
 //         ^                                            reports where its data ends
 //         `── election.h ── becomes primary; its stream begins with that epoch ──> voters replicate, and acknowledge in epoch 8
 //
-// The primary writes two kinds of control records to the stream. Older releases ignore the second.
-//
-//     voters <list>                        the voter list; the first one is made when enough replicas are in sync
-//     status <state> <offsets>; <group>    a GroupState; what each voter has fsynced; the group's id, for a replica whose
-//                                          snapshot has skipped the list
-//
 // Invariants:
 //   1. A voter acknowledges nothing to the primary of an epoch below its vote, and that epoch never decreases.
 //   2. It acknowledges nothing while a change of its record is not on disk.
@@ -23,11 +17,10 @@
 //   6. No vote, not even its own, is reported or counted while a lease promise lasts.
 //
 // Not here: counting acknowledgements (voter_acks.h), probing voters (voter_probes.h), choosing the next voter
-// (membership.h), timeouts (election_timer.h).
+// (membership.h), timeouts (election_timer.h), the primary's control records (voter_publisher.h).
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -38,11 +31,11 @@
 #include "replication/election.h"
 #include "replication/election_timer.h"
 #include "replication/lease_promise.h"
-#include "replication/membership.h"
 #include "replication/replicas.h"
 #include "replication/stall_detector.h"
 #include "replication/voter_acks.h"
 #include "replication/voter_probes.h"
+#include "replication/voter_publisher.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -55,67 +48,9 @@ namespace keel::repl {
 
 class VoterGroup final : private Election::Owner {
   public:
-    // The server's role and data.
-    class Member {
-      public:
-        virtual ~Member() = default;
-        [[nodiscard]] virtual LogEnd log_end() const = 0;
-        // How much of the stream is fsynced; none: there is no AOF.
-        [[nodiscard]] virtual std::optional<std::uint64_t> on_disk() const = 0;
-        [[nodiscard]] virtual bool leads() const = 0;
-        [[nodiscard]] virtual bool has_primary_link() const = 0;
-        // Its data is being replaced.
-        [[nodiscard]] virtual bool is_loading() const = 0;
-        [[nodiscard]] virtual bool leave_primary() = 0;
-        virtual void fetch_from(const Address& voter, const Vote& vote) = 0;
-        [[nodiscard]] virtual LinkStatus link_status() const = 0;
-        // See Vote::is_modified.
-        [[nodiscard]] virtual bool is_modified() const = 0;
-        virtual void lead_epoch(std::uint64_t epoch) = 0;
-        // Renumbers the epoch that this primary leads.
-        virtual void raise_epoch(std::uint64_t epoch) = 0;
-        virtual void write_record(const std::string& text) = 0;
-        // Connects to the primary after this delay.
-        virtual void reconnect(std::int64_t in_us) = 0;
-        [[nodiscard]] virtual const Address& primary() const = 0;
-        // Whether it is connected to this primary, or keeps trying.
-        [[nodiscard]] virtual bool replicates_from(const Address& primary) const = 0;
-        // The primary or a candidate hands its role over to this server.
-        virtual void campaign_soon(Election::Reason reason) = 0;
-    };
-
-    struct ClusterFailover {
-        std::int64_t timeout_ms = 0;  // takes the place of `consistency-election-timeout`
-        bool is_possible = true;      // the cluster could replace this shard's primary
-    };
-
-    // What it needs of the process, or of the simulator.
-    class Host {
-      public:
-        virtual ~Host() = default;
-        // Replaces the voter file durably. on_saved() follows.
-        virtual void save_voter_record(const std::string& /*text*/) {}
-        // on_answer() may follow, once for each line of the reply.
-        virtual void send_to_voter(const Voter& /*voter*/, const std::string& /*request*/) {}
-        // Like REPLICAOF.
-        virtual void switch_primary(const Address& /*primary*/) {}
-        [[nodiscard]] virtual bool is_disk_writable() const { return true; }
-        // An fsync of the AOF has begun and not returned.
-        [[nodiscard]] virtual bool is_fsync_pending() const { return false; }
-        // False if this server's settings would corrupt the data. It then starts no election automatically.
-        [[nodiscard]] virtual bool may_lead() const { return true; }
-        [[nodiscard]] virtual ClusterFailover cluster_failover() const { return {}; }
-        // Fsyncs the AOF soon, whatever `appendfsync` says.
-        virtual void request_fsync() {}
-        // True while nothing may be added to the stream.
-        [[nodiscard]] virtual bool is_stream_frozen() const { return false; }
-        // Where other servers reach this one. The host is empty if it is not known.
-        [[nodiscard]] virtual Address own_address() const { return {}; }
-        // Cluster mode: the primary that the cluster has assigned to this replica.
-        [[nodiscard]] virtual std::optional<Address> assigned_primary() const { return std::nullopt; }
-        [[nodiscard]] virtual std::string new_id() = 0;
-        [[nodiscard]] virtual const VoterRules& voter_rules() const;
-    };
+    using Member = VoterMember;
+    using Host = VoterHost;
+    using ClusterFailover = repl::ClusterFailover;
 
     // Takes one line, or two that are separated by CRLF.
     using Reply = std::function<void(const std::string& text)>;
@@ -193,10 +128,10 @@ class VoterGroup final : private Election::Owner {
 
     // The epoch in which acknowledgements count; 0: this server leads none, or the group has not formed.
     [[nodiscard]] std::uint64_t leading_epoch() const {
-        return record_.voters.formed && leads_current_epoch() && node_.leads() ? record_.epoch : 0;
+        return record_.voters.formed && publisher_.leads_current_epoch() && node_.leads() ? record_.epoch : 0;
     }
     // The offset from which they count (invariant 3).
-    [[nodiscard]] std::uint64_t epoch_begins() const { return epoch_begins_; }
+    [[nodiscard]] std::uint64_t epoch_begins() const { return publisher_.epoch_begins(); }
     // Other voters that have the stream up to `offset`. `voters / 2` of them survive the loss of any minority.
     [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Asks the voter to start an election, once it has shown that it runs and can write its voter file.
@@ -215,8 +150,6 @@ class VoterGroup final : private Election::Owner {
 
   private:
     using Kind = VoterRequest::Kind;
-    // The values are those of the status record. Older releases read the last as degraded.
-    enum class GroupState : char { degraded = '0', ready = '1', no_majority = '2' };
 
     // Election::Owner
     [[nodiscard]] const std::string& own_id() const override { return record_.id; }
@@ -238,25 +171,15 @@ class VoterGroup final : private Election::Owner {
     void set_vote(std::uint64_t epoch, const std::string& candidate);
     void adopt(const VoterList& voters);
     void adopt_greeted_list();
-    void save(std::function<void()> then = {});
-    void begin_saving();
     void release_votes();
-    [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
     void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);
     [[nodiscard]] bool handle_yield(const VoterRequest& request);
     void handle_transfer_probe(const Reply& reply);
 
-    [[nodiscard]] bool leads_current_epoch() const { return acks_.epoch() != 0 && acks_.epoch() == record_.epoch; }
-    [[nodiscard]] bool majority_has_list(VoterAcks::Medium medium) const;
     [[nodiscard]] GroupState state_as_primary() const;
-    [[nodiscard]] Membership membership() const;
     void check_quorum();
-    void publish(VoterList list);
-    void maybe_form();
-    void maybe_change_list();
-    void maybe_publish_status();
     void contact_voters();
     void tick_as_primary();
 
@@ -272,7 +195,6 @@ class VoterGroup final : private Election::Owner {
     LeasePromise lease_;
     ElectionTimer timer_;
     StallDetector aof_stall_;
-    StallDetector record_stall_;
 
     bool active_ = false;
     VoterRecord record_;
@@ -281,39 +203,20 @@ class VoterGroup final : private Election::Owner {
     bool is_recovering_ = false;
     bool primary_has_voters_ = false;
     GroupState group_state_ = GroupState::degraded;  // according to the last status record
+    bool has_absent_voter_ = false;                  // likewise
     LogEnd catch_up_;                                // where the primary's data ended at the handshake
     std::uint64_t primary_epoch_ = 0;                // of the primary that this server replicates from
     std::string followed_;                           // its voter id
     std::optional<VoterList> greeted_;               // its list, until this server has the data that precedes it
 
-    // Writing the record to disk.
-    struct Waiting {
-        std::uint64_t change;
-        std::function<void()> then;
-    };
-    std::uint64_t changes_ = 0;
-    std::uint64_t saving_ = 0;  // the change that is being written; 0: none
-    std::uint64_t saved_ = 0;
-    std::int64_t save_again_us_ = 0;
-    std::deque<Waiting> waiting_;
+    VoterFileWriter file_;
     Reply probe_reply_;  // to the primary's FAILOVER, after the next save
 
     // As the primary.
-    std::uint64_t epoch_begins_ = 0;  // the offset after the record of its epoch
-    std::uint64_t list_offset_ = 0;   // the offset after the record of the list
-    std::int64_t listed_us_ = 0;
     std::int64_t contacted_us_ = 0;
     bool lacks_majority_ = false;
-    bool logged_forming_ = false;
     Transfer transfer_;
-    struct LastStatus {
-        std::uint64_t offset = 0;    // after the record
-        std::uint64_t data_end = 0;  // after the last part of the stream that is not a status record
-        std::uint64_t audience = 0;  // changes when a replica comes online
-        SyncedOffsets sample;        // to be published next
-        std::int64_t sampled_us = 0;
-        bool has_absent_voter = false;  // also on a replica
-    } status_;
+    VoterPublisher publisher_;
 };
 
 }  // namespace keel::repl
