@@ -54,7 +54,7 @@ void Freshness::answer_confirmed() {
         else if (committed.epoch != 0 && committed.epoch == first.needed.epoch)
             break;
     }
-    if (!answered.empty()) deps_.node.write_record("echo " + answered);
+    if (!answered.empty() && !deps_.host.is_stream_frozen()) deps_.node.write_record("echo " + answered);
 }
 
 std::string Freshness::take_requests() { return std::exchange(requests_, {}); }

@@ -101,7 +101,7 @@ void Node::write_record(const std::string& text) {
     KEEL_CHECK(!is_replica_);
     std::string record;
     append_request(record, {"PING", fmt::format("{}{}", StreamReader::kRecord, text)});
-    host_.tell_replicas(record);
+    host_.append_record(record);
 }
 
 void Node::on_record(Bytes text) {

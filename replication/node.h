@@ -36,6 +36,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
       public:
         // Whether commands of this server have to be given to append(), though no AOF may want them.
         virtual void need_stream(bool needed) = 0;
+        // Like tell_replicas(), but also while the stream is frozen: the records of an election are written only once.
+        virtual void append_record(Bytes record) { tell_replicas(record); }
         // This server is primary from now on: the stream goes on with its own commands, of which the first selects its
         // database.
         virtual void on_became_primary() = 0;

@@ -82,13 +82,9 @@ struct Replicator::Parts final : repl::Node::Host {
     bool begin_snapshot(const repl::SnapshotRequest& wish) override;
     void stop_snapshot() override { sender.stop(); }
     void tell_replicas(Bytes command) override {
-        const auto is_record = [command](Bytes kind) {
-            return command.find(std::string{repl::StreamReader::kRecord}.append(kind)) != Bytes::npos;
-        };
-        // The records of an election are written only once, and voters acknowledge nothing without them.
-        if (!owner.is_offset_frozen() || is_record("epoch ") || is_record("voters "))
-            deps.stream.tell_replicas(command);
+        if (!owner.is_offset_frozen()) deps.stream.tell_replicas(command);
     }
+    void append_record(Bytes record) override { deps.stream.tell_replicas(record); }
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
     [[nodiscard]] std::uint64_t field_ttl_changes() const override { return deps.keyspace.member_deadline_changes; }
     [[nodiscard]] std::optional<std::string> key_with_field_ttls() const override;
