@@ -51,6 +51,13 @@ class ElectionTimer {
                clock_.steady_us() - *candidate_us_ < std::clamp(timeout_us_, kMinWaitUs, kDefaultTimeoutUs);
     }
 
+    // This server takes part in a full resync.
+    void note_resync() { resync_us_ = clock_.steady_us(); }
+    [[nodiscard]] bool is_resync_recent() const {
+        constexpr std::int64_t kGraceUs = 3'000'000;  // for the first acknowledgement and the status record after it
+        return resync_us_ && clock_.steady_us() - *resync_us_ < kGraceUs;
+    }
+
   private:
     std::int64_t random_below(std::int64_t limit) {
         return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(limit)));
@@ -61,6 +68,7 @@ class ElectionTimer {
     std::int64_t timeout_us_ = kDefaultTimeoutUs;
     std::int64_t started_us_ = 0;
     std::optional<std::int64_t> candidate_us_;
+    std::optional<std::int64_t> resync_us_;
 };
 
 }  // namespace keel::repl

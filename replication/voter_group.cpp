@@ -39,14 +39,6 @@ std::string request_text(VoterRequest::Kind kind, std::uint64_t epoch, const Vot
     return VoterRequest{kind, epoch, to.id, from, list}.text();
 }
 
-// A voter is receiving or loading a snapshot of this server.
-bool is_resyncing_voter(const Replicas& replicas, const VoterList& list, std::int64_t now_us) {
-    return std::any_of(replicas.all().begin(), replicas.all().end(), [&](const Replica* replica) {
-        return replica->state >= Replica::State::receiving && replica->acked == 0 &&
-               now_us - replica->progress_us < 2 * kOneSecondUs && list.find(replica->voter) != nullptr;
-    });
-}
-
 }  // namespace
 
 std::int64_t election_timeout_ms(const Replication& settings, std::int64_t cluster_timeout_ms) {
@@ -357,12 +349,23 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
         return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
                            leads ? acks_.epoch() : primary_epoch_, at.port, at.host, record_.voters.text());
     }
-    // An election would restart a full resync, which might then never end.
-    const LinkStatus link = link_status();
-    const bool is_resyncing =
-        (link.is_resyncing && link.has_progress) || is_resyncing_voter(replicas_, record_.voters, clock_.steady_us());
-    if (has_primary || is_resyncing || election_.is_candidate() || waits_for_other(candidate)) return "-NO";
+    // An election would restart a full resync, which might then never end. When it has ended, the primary needs a moment
+    // to count that voter.
+    const bool has_resynced =
+        timer_.is_resync_recent() && (node_.leads() || node_.has_primary_link()) && rules_.waits_after_resync;
+    if (has_primary || is_resyncing() || has_resynced || election_.is_candidate() || waits_for_other(candidate))
+        return "-NO";
     return "+WOULD " + record_.voters.text();
+}
+
+// This server receives or loads a snapshot, or a voter does so with one of this server.
+bool VoterGroup::is_resyncing() const {
+    if (const LinkStatus link = link_status(); link.is_resyncing && link.has_progress) return true;
+    return std::ranges::any_of(replicas_.all(), [this](const Replica* replica) {
+        return replica->state >= Replica::State::receiving && replica->acked == 0 &&
+               clock_.steady_us() - replica->progress_us < 2 * kOneSecondUs &&
+               record_.voters.find(replica->voter) != nullptr;
+    });
 }
 
 // The candidate that has this server's vote needs time to win.
@@ -653,6 +656,7 @@ void VoterGroup::tick() {
     adopt_greeted_list();
     const LinkStatus link = link_status();
     if (node_.leads() || node_.has_primary_link() || link.has_progress) timer_.restart();
+    if (is_resyncing()) timer_.note_resync();
     if (node_.has_primary_link()) {
         seen_at_.clear();                                                // the primary keeps the list up to date
         if (primary_epoch_ == record_.epoch) timer_.forget_candidate();  // that election is over

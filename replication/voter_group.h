@@ -173,6 +173,7 @@ class VoterGroup final : private Election::Owner {
     void adopt_greeted_list();
     void release_votes();
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
+    [[nodiscard]] bool is_resyncing() const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
     void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);
     [[nodiscard]] bool handle_yield(const VoterRequest& request);

@@ -145,8 +145,9 @@ def test_a_full_resync_that_outlasts_the_default_election_timeout(start):
     epoch = replication(primary)["consistency_epoch"]
     for replica in replicas:
         stop(replica)
-    for replica in replicas:
-        start_again(replica)
+    start_again(replicas[0])
+    wait_for(lambda: replication(replicas[0])["master_sync_in_progress"] == "1", 60)
+    start_again(replicas[1])  # it waits for the next snapshot, and starts a pre-vote
     assert serving(servers) is primary
     assert replication(primary)["consistency_epoch"] == epoch
 

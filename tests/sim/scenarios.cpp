@@ -11,15 +11,11 @@ namespace keel::sim {
 
 bool Group::play(const std::string& rule) {
     static const std::map<std::string, void (Group::*)()> scenarios{
-        {"own-record", &Group::play_own_record},
-        {"old-primary-cut", &Group::play_old_primary_cut},
-        {"one-change", &Group::play_one_change},
-        {"list-on-disk", &Group::play_list_on_disk},
-        {"stale-disk", &Group::play_stale_disk},
-        {"rolling-restart", &Group::play_rolling_restart},
-        {"forwarded-address", &Group::play_forwarded_address},
-        {"relayed-request", &Group::play_relayed_request},
-        {"departure", &Group::play_departure},
+        {"own-record", &Group::play_own_record},           {"old-primary-cut", &Group::play_old_primary_cut},
+        {"one-change", &Group::play_one_change},           {"list-on-disk", &Group::play_list_on_disk},
+        {"stale-disk", &Group::play_stale_disk},           {"rolling-restart", &Group::play_rolling_restart},
+        {"resync-grace", &Group::play_resync_grace},       {"forwarded-address", &Group::play_forwarded_address},
+        {"relayed-request", &Group::play_relayed_request}, {"departure", &Group::play_departure},
         {"departure-epoch", &Group::play_departure_epoch}};
     if (levels_ && levels_->play(rule)) return true;
     const auto found = scenarios.find(rule);
@@ -194,6 +190,30 @@ void Group::play_rolling_restart() {
     if (!ready() || !write_and_confirm(current_primary())) return;
     server(current_primary()).crash();
     reach("a new primary is elected", [this] { return current_primary() >= 0; });
+}
+
+// Both replicas need a full resync. The first takes longer than the election timeout, so the voter that waits for the second
+// is in a pre-vote when it ends.
+void Group::play_resync_grace() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    const std::uint64_t epochs = figures_.epochs;
+    stop_spares();
+    for (const int number : voters) {
+        server(number).crash();
+        server(number).set_volume({{}, server(number).volume().voter_file});
+    }
+    for (int i = 0; i < 100; ++i) server(0).write();
+    server(0).throttle_snapshots(25'000);
+    for (const int number : voters) {
+        server(number).start();
+        run_for_ms(2000);
+    }
+    if (!reach("the second voter starts a pre-vote",
+               [&] { return server(voters[1]).node().voters().election().active(); }))
+        return;
+    reach("the group is ready again", [this] { return is_ready(); });
+    if (figures_.epochs != epochs) fail("a voter that waited for its snapshot deposed the primary");
 }
 
 }  // namespace keel::sim

@@ -65,6 +65,7 @@ constexpr Control kControls[] = {
     {"yield", &VoterRules::yields, nullptr, "unavailable after"},
     {"handover", &VoterRules::hands_over, nullptr, "unavailable after"},
     {"lone-primary", &VoterRules::ignores_lone_primary, nullptr, "unavailable after"},
+    {"resync-grace", &VoterRules::waits_after_resync, nullptr, "deposed the primary"},
 };
 
 // Null: there is no rule of that name.

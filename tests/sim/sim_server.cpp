@@ -616,6 +616,7 @@ void SimServer::answer(Peer& peer, std::span<const Bytes> words) {
         for (std::size_t i = 1; i + 1 < words.size(); i += 2) {
             if (!replicas.configure(replica, words[i], words[i + 1])) return peer.output.write("-ERR\r\n");
         }
+        if (words[1] == "keel-stream") return;  // a reply would corrupt the snapshot
         return peer.output.write(fmt::format("+OK {}\r\n", node_->greeting(replica)));
     }
     if (words[0] != "PSYNC") return group_.fail("a replica sent something else than its handshake");
@@ -647,9 +648,12 @@ bool SimServer::begin_snapshot(const repl::SnapshotRequest&) {
 }
 
 void SimServer::send_snapshot() {
-    while (sending_ && node_->replicas().wants_snapshot()) {
-        const std::size_t some = std::min(snapshot_.size() - snapshot_at_,
-                                          1 + group_.random().below(std::max<std::size_t>(80, snapshot_.size() / 30)));
+    const std::int64_t now_us = group_.clock().steady_us();
+    while (sending_ && now_us >= next_piece_us_ && node_->replicas().wants_snapshot()) {
+        const bool is_throttled = now_us < throttled_until_us_;
+        if (is_throttled) next_piece_us_ = now_us + 500'000;
+        const std::size_t limit = is_throttled ? 1 : std::max<std::size_t>(80, snapshot_.size() / 30);
+        const std::size_t some = std::min(snapshot_.size() - snapshot_at_, 1 + group_.random().below(limit));
         const BlockPtr block{Block::copy_of(Bytes{snapshot_}.substr(snapshot_at_, some), some)};
         node_->replicas().snapshot_piece(*block, some);
         snapshot_at_ += some;
