@@ -98,19 +98,26 @@ bool Membership::should_shrink() const {
     return agreeing >= list.majority();
 }
 
+// The list is full, and the voter that this one replaces had its address.
+bool Membership::takes_address(const Voter& successor) const {
+    if (list.all.size() < 3 || std::ssize(list.all) != settings.consistency_voters) return false;
+    const Voter* const replaced = least_recently_seen();
+    return replaced != nullptr && replaced->address == successor.address && acks.is_absent(*replaced);
+}
+
 std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
     std::vector<Voter> voters = list.all;
     const auto left =
         std::find_if(list.all.begin(), list.all.end(), [this](const Voter& one) { return acks.has_left(one); });
     const bool has_departure = left != list.all.end() && voters.size() > 1;
-    if (has_departure || should_shrink()) {
+    const std::optional<Voter> added = next_voter();
+    if (has_departure || should_shrink() || (added && takes_address(*added))) {
         const Voter* const removed = has_departure ? &*left : least_recently_seen();
         if (removed == nullptr) return std::nullopt;
         log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);
         std::erase(voters, *removed);
         return voters;
     }
-    const std::optional<Voter> added = next_voter();
     if (!added) return std::nullopt;
     log_notice("Adding {}:{} to the voter list", added->address.host, added->address.port);
     voters.push_back(*added);

@@ -8,6 +8,9 @@
 //   - immediately, if it connected after the voter's last acknowledgement: the voter returned with an empty volume;
 //   - otherwise after `consistency-replace-time`.
 //
+// If the successor has the voter's address, the removal comes first. Otherwise one server would be listed twice, and its
+// crash would leave two of four voters.
+//
 // The list grows with the primary's `consistency-voters`, but shrinks only if the connected voters have a lower value too.
 //
 // Not here: when a change may be made (VoterPublisher::maybe_change_list).
@@ -53,6 +56,7 @@ struct Membership {
     [[nodiscard]] const Voter* least_recently_seen() const;
     [[nodiscard]] bool succeeds(const Replica& replica, const Voter& voter) const;
     [[nodiscard]] std::optional<Voter> next_voter() const;
+    [[nodiscard]] bool takes_address(const Voter& successor) const;
 };
 
 }  // namespace keel::repl

@@ -182,6 +182,7 @@ class Group {
     void play_swapped_addresses(bool is_silent);
     void play_departure();
     void play_departure_epoch();
+    void play_crashed_replacement();
     void stop_spares();
     // As run_until(), and fails the run if the stage is not reached.
     bool reach(const char* stage, const std::function<bool()>& is_reached);
@@ -256,7 +257,7 @@ class Group {
         std::uint64_t steps = 0;  // until it happens; 0: none is planned
     } planned_crash_;
     std::int64_t vote_wait_since_us_ = 0;
-    int departures_ = 0;  // voters that were reset during a held fault
+    int departures_ = 0;  // voters that were reset or emptied during a held fault
     std::uint64_t next_session_ = 1;
     std::uint64_t next_id_ = 1;
     std::uint64_t next_key_ = 0;

@@ -260,29 +260,17 @@ class HeldFault {
         const int other = victim == primary_ ? pick_replica() : primary_;
         group_.back_up(victim);
         clients_.run_clients_for_ms(below(3000));
-        const std::int64_t action = below(4);
-        switch (action) {
+        switch (below(4)) {
             case 0: group_.restart_at_new_address(victim); break;
-            case 1: group_.restart_empty(victim, group_.address_of(victim), other); break;
+            case 1:
+                group_.restart_empty(victim, group_.address_of(victim), other);
+                group_.departures_ = 1;
+                break;
             case 2: group_.restart_from_backup(victim); break;
             default: group_.reset_server(victim); group_.departures_ = 1;
         }
         clients_.run_clients_for_ms(below(one_in(2) ? 500 : 8000));
-        const std::int64_t reaction_ms = crash(victim) + OutageLimits::kLostCandidateMs;
-        if (action == 1 && is_listed_twice(victim)) {
-            faulty_.erase(victim);
-            server(victim).start();
-        }
-        return reaction_ms;
-    }
-
-    // The new id of a replaced voter is added before the old one is removed. A crash in between is that of two voters.
-    bool is_listed_twice(int victim) {
-        clients_.run_clients_for_ms(1000);
-        return std::ranges::any_of(group_.servers_, [&](const auto& one) {
-            return one->alive() && std::ranges::count(one->node().voters().record().voters.all,
-                                                      group_.address_of(victim), &repl::Voter::address) > 1;
-        });
+        return crash(victim) + OutageLimits::kLostCandidateMs;
     }
 
     // A replica evicts confirmed keys, and the primary crashes. Confirmed checks that the successor has them.

@@ -89,4 +89,17 @@ void Group::play_departure_epoch() {
     run_for_ms(3000);
 }
 
+// A voter returns with an empty volume, and crashes as soon as the primary changes the list for it.
+void Group::play_crashed_replacement() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int replaced = other_voters()[0];
+    const repl::VoterList& list = server(0).node().voters().record().voters;
+    stop_spares();
+    restart_empty(replaced, address_of(replaced), 0);
+    if (!reach("the list changes", [&] { return std::ssize(list.all) != plan_.voters; })) return;
+    server(replaced).crash();
+    run_for_ms(3000);
+    write_and_confirm(0);
+}
+
 }  // namespace keel::sim
