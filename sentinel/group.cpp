@@ -163,7 +163,9 @@ bool Group::is_own_primary(const repl::Address& named) const {
         const bool is_verified =
             server.has_current_report() && (lineage_.includes(report) || server.served_as_primary());
         if (server.address == named && (is_verified || !server.is_connected)) is_own = true;
-        if (is_verified && report.link_up && host_.known_as(report.primary) == named) is_own = true;
+        // A demoted primary loses the known ids in a full resync, so its link need not be up yet.
+        const bool is_replicating = report.link_up || (&server == primary_.get() && !report.is_primary);
+        if (is_verified && is_replicating && host_.known_as(report.primary) == named) is_own = true;
     });
     return is_own;
 }

@@ -177,6 +177,20 @@ def test_an_empty_primary_is_replaced_by_a_voter_without_keys(start):
     wait_demoted(servers[0], replaced(servers, [sentinel], servers[0]))
 
 
+def test_a_sentinel_without_peers_learns_of_a_failover_before_the_old_primary_has_resynchronized(start):
+    old, _ = servers = filled_group(start)
+    sentinel = monitor(start, servers)
+    new = start({"repl-diskless-sync-delay": 1000})
+    assert call(old, "REPLICAOF", "127.0.0.1", new.port) == "OK"
+    hello = "127.0.0.1,%d,%s,1,group,127.0.0.1,%d,1" % (free_port(), "a" * 40, new.port)
+
+    def has_switched():
+        call(old, "PUBLISH", "__sentinel__:hello", hello)
+        return named_by(sentinel) == address_of(new)
+    shorten_periods(sentinel)
+    wait_for(has_switched, 30, 0.2)
+
+
 # --- Reused addresses ---
 @pytest.mark.parametrize("dead", [2, 0], ids=["replica", "primary"])
 def test_a_replica_of_another_group_with_the_same_name_gets_a_members_address(start, dead):
