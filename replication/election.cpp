@@ -155,6 +155,11 @@ void Election::handle_known_primary(const std::string& voter, Bytes words) {
     const Voter* const sender = voters_.find(voter);
     if (address && address->host.empty() && sender != nullptr) address->host = owner_.address_of(*sender).host;
     if (const auto voters = VoterList::parse(words)) learn(*voters);
+    // This primary has voted for itself in a later epoch and given up. Only another election restores its majority.
+    if (id == owner_.own_id() && epoch < owner_.voted_epoch() && rules_.resumes_own_election) {
+        votes_.try_emplace(voter);
+        return evaluate();
+    }
     if (!address || address->host.empty() || !is_id(id) || id == owner_.own_id()) return;
     if (epoch < owner_.voted_epoch()) return owner_.report_higher_epoch({id, *address});
     log_notice("{}:{} is the primary of epoch {}: replicating from it", address->host, address->port, epoch);

@@ -59,6 +59,7 @@ struct VoterRules {
     bool hands_over = true;            // a primary whose disk fails hands its role over
     bool ignores_lone_primary = true;  // a primary without a majority does not prevent an election
     bool waits_after_resync = true;    // ... unless a full resync that restores its majority has just ended
+    bool resumes_own_election = true;  // a primary that has given up an election starts another
     // Consistency levels and session reads.
     bool confirms_reads = true;         // a read waits for a majority, or needs a lease
     bool reads_wait_for_writes = true;  // a read waits until the writes that it saw are confirmed at its level

@@ -591,8 +591,7 @@ void VoterGroup::check_quorum() {
         election_.cancel();
 }
 
-void VoterGroup::contact_voters() {
-    if (!publisher_.leads_current_epoch()) return;
+void VoterGroup::probe_voters() {
     VoterList probed = record_.voters;
     for (const Replica* const spare : acks_.synced_replicas(node_.log_end().offset)) {
         if (probed.find(spare->voter) == nullptr) probed.all.push_back({spare->voter, {spare->host, spare->port}});
@@ -604,6 +603,23 @@ void VoterGroup::contact_voters() {
             host_.send_to_voter(voter, request_text(Kind::health, acks_.epoch(), voter,
                                                     {record_.id, host_.own_address()}, record_.voters));
     }
+}
+
+// This primary has voted for itself in a later epoch, and cannot finish that election. Its voters are still connected, so
+// none of them times out.
+void VoterGroup::resign_if_stuck() {
+    if (!lacks_majority_ || publisher_.leads_current_epoch() || candidacy() != Candidacy::none) return;
+    if (election_.is_candidate() && own_health() != VoterHealth::disk_error) return;
+    probe_voters();
+    const Voter* const successor = publisher_.membership().find_successor(VoterHealth::modified);
+    if (successor == nullptr || clock_.steady_us() - contacted_us_ < kOneSecondUs) return;
+    contacted_us_ = clock_.steady_us();
+    send(Kind::resign, acks_.epoch(), *successor);
+}
+
+void VoterGroup::contact_voters() {
+    if (!publisher_.leads_current_epoch()) return;
+    probe_voters();
     // Outside a cluster, Failover hands the role over.
     if (const Voter* const successor = settings_.cluster_enabled ? needed_successor() : nullptr)
         send(Kind::resign, acks_.epoch(), *successor);
@@ -622,6 +638,7 @@ void VoterGroup::contact_voters() {
 
 void VoterGroup::tick_as_primary() {
     if (record_.voters.any()) check_quorum();
+    if (node_.leads() && rules_.hands_over) resign_if_stuck();
     if (!node_.leads() || election_.is_candidate() || host_.is_stream_frozen()) return;
     if (record_.voters.formed)
         publisher_.maybe_change_list();

@@ -181,6 +181,8 @@ class VoterGroup final : private Election::Owner {
 
     [[nodiscard]] GroupState state_as_primary() const;
     void check_quorum();
+    void probe_voters();
+    void resign_if_stuck();
     void contact_voters();
     void tick_as_primary();
 

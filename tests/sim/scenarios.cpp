@@ -4,6 +4,7 @@
 // groups. What happens in between, and how fast, still follows from the seed.
 #include <algorithm>
 
+#include "tests/sim/availability.h"
 #include "tests/sim/group.h"
 #include "tests/sim/sim_server.h"
 
@@ -18,6 +19,7 @@ bool Group::play(const std::string& rule) {
         {"stale-disk", &Group::play_stale_disk},
         {"rolling-restart", &Group::play_rolling_restart},
         {"resync-grace", &Group::play_resync_grace},
+        {"abandoned-election", &Group::play_abandoned_election},
         {"forwarded-address", &Group::play_forwarded_address},
         {"relayed-request", &Group::play_relayed_request},
         {"crashed-replacement", &Group::play_crashed_replacement},
@@ -220,6 +222,20 @@ void Group::play_resync_grace() {
         return;
     reach("the group is ready again", [this] { return is_ready(); });
     if (figures_.epochs != epochs) fail("a voter that waited for its snapshot deposed the primary");
+}
+
+// The primary starts an election, as when a voter reports a higher epoch, but cannot record its vote. The voters stay
+// connected to it.
+void Group::play_abandoned_election() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    repl::Election& election = server(0).node().voters().election();
+    const bool hangs = random_.below(4) == 0;
+    server(0).set_disk(hangs ? SimServer::Disk::hung : SimServer::Disk::full);
+    election.begin(repl::Election::Reason::requested);
+    if (!reach("the primary gives up", [&] { return hangs || !election.is_candidate(); })) return;
+    if (random_.below(2) == 0) server(0).set_disk(SimServer::Disk::healthy);
+    const std::set<int> faulty{0};
+    Availability{*this, faulty}.expect_service("an abandoned election", OutageLimits{*this}.recovery_ms);
 }
 
 }  // namespace keel::sim

@@ -65,6 +65,7 @@ constexpr Control kControls[] = {
     {"yield", &VoterRules::yields, nullptr, "unavailable after"},
     {"handover", &VoterRules::hands_over, nullptr, "unavailable after"},
     {"lone-primary", &VoterRules::ignores_lone_primary, nullptr, "unavailable after"},
+    {"abandoned-election", &VoterRules::resumes_own_election, nullptr, "unavailable after"},
     {"resync-grace", &VoterRules::waits_after_resync, nullptr, "deposed the primary"},
 };
 
@@ -139,6 +140,7 @@ int main(int argc, char** argv) {
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
         keel::sim::Group group{seed, plan, traced};
         const bool is_scripted = group.play(rule);
+        if (!is_scripted && rule != without) group.fail("there is no scenario " + rule);
         if (!is_scripted) group.run(steps);
         if (group.error().empty() && (without.empty() || !fault.empty())) {
             group.settle();
