@@ -139,8 +139,9 @@ void Failover::wait_for_sync() {
     for (const auto& replica : node_.replicas().all()) {
         const Address address{replica->host, replica->port};
         const bool is_wanted = !request_.to || address == *request_.to;
-        const bool has_caught_up =
-            replica->is_online() && replica->acked > 0 && replica->acked >= offset_ + replica->queued_bytes;
+        // An election applies the queued commands at once. That stalls the successor, which is better than no writes.
+        const std::uint64_t needed = offset_ + (request_.is_automatic ? 0 : replica->queued_bytes);
+        const bool has_caught_up = replica->is_online() && replica->acked > 0 && replica->acked >= needed;
         if (is_wanted && has_caught_up && replica->port != 0 && is_eligible(*replica) &&
             host_.check_successor(*replica))
             return hand_over(address, replica->voter);

@@ -11,7 +11,9 @@ from group import replication, together
 from keel import free_port, keel_only, plain_only, stopped, wait_for
 from levels import call, stalled_fsync
 from resp import Closed
+from slicing import fill
 from surroundings import SmallDisk
+from test_apply_queue import CONFIG as QUEUE_CONFIG, pinned
 from test_voters import ready, state
 from test_voters_membership import address, full_disk, listed_ports, problems, start_again, stop
 from tracing import needs_strace, wait_until_traced
@@ -164,6 +166,17 @@ def test_a_primary_that_can_only_connect_outwards_is_replaced(start, count):
     for replica in replicas[:3]:
         call(replica, "CLIENT", "KILL", "TYPE", "master")
     serving(replicas)
+
+
+def test_a_handover_does_not_wait_for_the_apply_queue(start):
+    primary, *replicas = servers = group(start, QUEUE_CONFIG, surroundings=[SmallDisk(2)])
+    with primary.client() as c:
+        fill(c, "large", "zset")
+    together(*servers)
+    with pinned(*servers), full_disk(primary):
+        with contextlib.suppress(Closed):
+            call(primary, "SET", "filler", "x" * 100_000)
+        assert call(serving(replicas, "STRONG"), "GET", "n") == b"1"
 
 
 def test_a_primary_with_a_full_disk_hands_over(start):
