@@ -128,6 +128,7 @@ struct Replica {
     bool is_only_snapshot = false;  // nobody, or another connection, reads the stream behind it
 
     // Has the data, and follows.
+    [[nodiscard]] std::uint64_t applied() const { return acked > queued_bytes ? acked - queued_bytes : 0; }
     [[nodiscard]] bool is_online() const { return state == State::online && !stores_stream; }
     [[nodiscard]] std::string name() const;   // "host:port", for the log
     [[nodiscard]] std::string label() const;  // "replica host:port" or "backup host"

@@ -12,6 +12,7 @@
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/net/socket_options.h"
+#include "server/replication/stream_applier.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
 
@@ -108,7 +109,8 @@ Status ReplicationCommands::take_over(Context& cx, const repl::Position& positio
 Status ReplicationCommands::role(Context& cx) {
     const repl::Node& node = server_.replicator.node();
     Reply& reply = cx.reply();
-    const auto offset = static_cast<std::int64_t>(node.history().offset());
+    const auto offset =
+        static_cast<std::int64_t>(node.history().offset() - server_.replicator.applier().queued_bytes());
     if (server_.replicator.follows() && !server_.replicator.asks_again()) {
         reply.array(5);
         reply.bulk("slave");
@@ -129,7 +131,7 @@ Status ReplicationCommands::role(Context& cx) {
         reply.array(3);
         reply.bulk(replica->host);
         reply.bulk(integer_text(replica->port));
-        reply.bulk(integer_text(static_cast<std::int64_t>(replica->acked)));
+        reply.bulk(integer_text(static_cast<std::int64_t>(replica->applied())));
     }
     replicas.end(count);
     return {};

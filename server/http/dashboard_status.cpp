@@ -149,7 +149,7 @@ void write_replica_rows(const repl::Node& node, JsonWriter& json) {
         json.object([&] {
             json.member("address", host_and_port(replica->host, replica->port));
             json.member("state", Bytes{replica->is_online() ? "online" : "full resync"});
-            json.member("lag_bytes", offset - std::min(offset, replica->acked));
+            json.member("lag_bytes", offset - std::min(offset, replica->applied()));
             json.member("lag_ms", replica->is_online() ? node.replicas().lag_us(*replica) / 1000 : 0);
         });
     }

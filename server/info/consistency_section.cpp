@@ -57,7 +57,7 @@ void consistency(const Server& server, MetricSink& out) {
                  port, lag_us / 1000);
         const Labels labels{{"slave_ip", replica->host}, {"slave_port", port}};
         out.sample("keel_replica_lag_seconds", labels, lag_us);
-        out.sample("keel_replica_lag_bytes", labels, offset - std::min(offset, replica->acked));
+        out.sample("keel_replica_lag_bytes", labels, offset - std::min(offset, replica->applied()));
     }
 }
 

@@ -187,9 +187,9 @@ void write_replicas(const Server& server, MetricSink& out) {
         const std::int64_t lag_s = online ? seconds_since(server, replica->acked_us) : 0;
         out.line(is_hidden ? fmt::format("nonvoting_slave{}", hidden++) : fmt::format("slave{}", number++),
                  "ip={},port={},state={},offset={},lag={}", one_line(replica->host), port, state_name(*replica),
-                 replica->acked, lag_s);
+                 replica->applied(), lag_s);
         const Labels labels{{"slave_ip", replica->host}, {"slave_port", port}, {"slave_state", state_name(*replica)}};
-        out.sample("redis_connected_slave_offset_bytes", labels, replica->acked);
+        out.sample("redis_connected_slave_offset_bytes", labels, replica->applied());
         out.sample("redis_connected_slave_lag_seconds", labels, lag_s);
     }
 }

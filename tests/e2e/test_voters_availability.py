@@ -168,6 +168,19 @@ def test_a_primary_that_can_only_connect_outwards_is_replaced(start, count):
     serving(replicas)
 
 
+def test_reported_offsets_exclude_the_apply_queue(start):
+    primary, replica, _ = servers = group(start, QUEUE_CONFIG)
+    with primary.client() as c:
+        fill(c, "large", "zset")
+    together(*servers)
+    with pinned(*servers):
+        end = call(primary, "ROLE")[1]
+        wait_for(lambda: int(replication(replica)["slave_read_repl_offset"]) >= end, 30)
+        applied = int(replication(replica)["slave_repl_offset"])
+        assert call(replica, "ROLE")[4] == applied
+        assert max(int(offset) for _, _, offset in call(primary, "ROLE")[2]) <= applied
+
+
 def test_a_handover_does_not_wait_for_the_apply_queue(start):
     primary, *replicas = servers = group(start, QUEUE_CONFIG, surroundings=[SmallDisk(2)])
     with primary.client() as c:
