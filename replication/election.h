@@ -49,6 +49,7 @@ struct VoterRules {
     bool changes_one_voter = true;       // a change of the list waits for the previous one
     bool changes_on_disk = true;         // ... to be fsynced by a majority
     bool detects_stale_disk = true;      // invariant 4
+    bool detects_foreign_disk = true;    // data from before a voter joined the group has no position in it
     bool forwards_addresses = true;      // a voter sends its candidate the address of a voter that contacts it
     bool relays_vote_request = true;     // ... and relays the request to voters whose address the candidate lacks
     bool removes_departed = true;        // a voter that has discarded its id is removed from the list,

@@ -254,7 +254,9 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
             break;
         case Kind::higher_epoch:
             election_.observe_epoch(request->epoch);
-            if (node_.leads() && request->epoch > acks_.epoch()) election_.begin(Election::Reason::requested);
+            // Without a list it would win alone, and its empty list would dissolve the sender's group.
+            if (has_list() && node_.leads() && request->epoch > acks_.epoch())
+                election_.begin(Election::Reason::requested);
             break;
         case Kind::transfer_probe: return handle_transfer_probe(reply);
         case Kind::transfer:
@@ -331,7 +333,9 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
         host_.send_to_voter(
             seen, request_text(Kind::vote, request.epoch, seen, {request.sender.id, candidate}, request.voters));
     }
-    file_.save([this, reply, epoch = request.epoch, vote = own_vote()] {
+    const bool is_restored =
+        !has_list() && request.voters.formed && rules_.detects_foreign_disk;  // see accept_primary()
+    file_.save([this, reply, epoch = request.epoch, vote = is_restored ? Vote{{}, true} : own_vote()] {
         // A line of its own, which older releases ignore.
         const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
         reply(fmt::format("{}+PROMISE {:x} {:x} {:x} {} {}", synced, epoch, vote.end.epoch, vote.end.offset,
@@ -506,7 +510,9 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     primary_epoch_ = epoch;
     catch_up_ = log_end_in(greeting);
     greeted_ = *list;
-    if (!has_list()) adopt(*list);  // a new server, which is in no list yet
+    // A new server is in no list yet. One that is was restored from before it joined, and its data may be unrelated.
+    const bool is_restored = list->formed && list->find(record_.id) != nullptr && rules_.detects_foreign_disk;
+    if (!has_list() && !is_restored) adopt(*list);
     adopt_greeted_list();
     if (epoch <= record_.epoch) return std::nullopt;
     set_vote(epoch, {});
@@ -516,7 +522,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
 
 // A voter that has a list has all writes from before it. Otherwise two voters could elect a primary that lacks one.
 void VoterGroup::adopt_greeted_list() {
-    if (!greeted_ || node_.log_end() < catch_up_) return;
+    if (!greeted_ || node_.log_end() < catch_up_ || (!has_list() && !link_status().is_up)) return;
     adopt(*greeted_);
     greeted_.reset();
 }

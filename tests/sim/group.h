@@ -184,6 +184,7 @@ class Group {
     void play_departure();
     void play_departure_epoch();
     void play_crashed_replacement();
+    void play_foreign_disk();
     void stop_spares();
     // As run_until(), and fails the run if the stage is not reached.
     bool reach(const char* stage, const std::function<bool()>& is_reached);
@@ -267,6 +268,7 @@ class Group {
     Confirmed confirmed_;
     struct Backup;
     std::map<int, std::shared_ptr<Backup>> backups_;  // by server
+    std::map<int, std::uint64_t> restored_;           // by server: the offset that its disk had before the restore
     std::set<int> removed_;
     std::set<std::string> lost_voters_;
     std::vector<repl::Address> released_addresses_;

@@ -102,4 +102,26 @@ void Group::play_crashed_replacement() {
     write_and_confirm(0);
 }
 
+// A voter is restored from the time when it was an independent primary, with a higher epoch. Then the primary crashes.
+void Group::play_foreign_disk() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int restored = other_voters()[0];
+    stop_spares();
+    reset_server(restored);
+    for (int i = 0; i < 100; ++i) server(restored).write();
+    run_for_ms(1000);
+    server(restored).shut_down();
+    back_up(restored);
+    server(restored).follow(0);
+    server(restored).start();
+    if (!reach("the group is ready again", [this] { return is_ready(); }) || !write_and_confirm(current_primary()))
+        return;
+    run_for_ms(1000);
+    server(0).begin_bgsave(60'000);
+    restart_from_backup(restored);
+    run_for_ms(static_cast<std::int64_t>(random_.below(2)) * 1500);
+    server(0).crash();
+    run_until([this] { return current_primary() >= 0; }, 3000);  // with an AOF, the election waits for all voters
+}
+
 }  // namespace keel::sim

@@ -115,6 +115,7 @@ void Group::back_up(int number) { backups_[number] = std::make_shared<Backup>(Ba
 void Group::restart_from_backup(int number) {
     if (!backups_.contains(number)) return;
     trace(fmt::format("{} restarts from a backup", number));
+    if (server(number).alive()) restored_[number] = server(number).node().history().offset();
     stop_server(number);
     server(number).set_volume(backups_[number]->volume);
     server(number).start();

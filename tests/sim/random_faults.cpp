@@ -20,9 +20,14 @@ bool Group::may_crash() const {
     return away - std::ssize(removed_) + count_lost_voters() < (plan_.voters - 1) / 2;
 }
 
-// ... unless an election includes a crashed voter, and gives up waiting for an unreachable one.
+// ... unless an election includes a crashed voter, and gives up waiting for an unreachable one. With disks, only a
+// restore destroys a copy. The voters cannot detect that if none of them has kept the offset that was fsynced.
 void Group::limit_double_faults() {
-    if (plan_.voters == 0 || plan_.disks) return;
+    std::erase_if(restored_, [this](const auto& entry) {
+        const repl::Node::Host& host = server(entry.first);
+        return server(entry.first).alive() && is_ready() && host.on_disk().value_or(entry.second) >= entry.second;
+    });
+    if (plan_.voters == 0 || (plan_.disks && restored_.empty())) return;
     bool has_candidate = false;
     bool has_recovering = false;
     for (const auto& one : servers_) {
@@ -31,7 +36,11 @@ void Group::limit_double_faults() {
         has_recovering = has_recovering || one->node().voters().is_recovering();
     }
     if (!has_candidate || !has_recovering) vote_wait_since_us_ = clock_.steady_us();
-    if (clock_.steady_us() - vote_wait_since_us_ > OutageLimits::kMissingVoteMs * 1000 / 2) end_transient_faults();
+    if (clock_.steady_us() - vote_wait_since_us_ <= OutageLimits::kMissingVoteMs * 1000 / 2) return;
+    end_transient_faults();
+    for (int number = 0; plan_.disks && number < std::ssize(servers_); ++number) {
+        if (!server(number).alive() && !removed_.contains(number)) server(number).start();
+    }
 }
 
 void Group::end_transient_faults() {

@@ -23,6 +23,7 @@ bool Group::play(const std::string& rule) {
         {"forwarded-address", &Group::play_forwarded_address},
         {"relayed-request", &Group::play_relayed_request},
         {"crashed-replacement", &Group::play_crashed_replacement},
+        {"foreign-disk", &Group::play_foreign_disk},
         {"departure", &Group::play_departure},
         {"departure-epoch", &Group::play_departure_epoch}};
     if (levels_ && levels_->play(rule)) return true;

@@ -46,6 +46,7 @@ constexpr Control kControls[] = {
     {"one-change", &VoterRules::changes_one_voter},
     {"list-on-disk", &VoterRules::changes_on_disk},
     {"stale-disk", &VoterRules::detects_stale_disk},
+    {"foreign-disk", &VoterRules::detects_foreign_disk},
     {"recovering", nullptr, &Plan::votes_after_restart},
     {"promise-on-disk", nullptr, &Plan::forgets_promises},
     {"only-keel", nullptr, &Plan::has_redis},
