@@ -5,12 +5,14 @@
 
 #include <fmt/core.h>
 
+#include "conf/config.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
 #include "conf/settings/stores.h"
-#include "server/server.h"
+#include "server/acl/users.h"
+#include "server/core/settings_comparison.h"
 
 namespace keel {
 
@@ -32,12 +34,12 @@ profile::Setting compared_eviction_scope(const Config& config) {
 }
 
 // EVENTUAL is the same as no line.
-profile::Setting compared_user_levels(const Server& server) {
+profile::Setting compared_user_levels(const Replication& settings, const acl::Users& users) {
     profile::Members members;
-    for (const auto& [user, level] : server.settings.replication.user_levels) {
+    for (const auto& [user, level] : settings.user_levels) {
         if (level == ConsistencyLevel::eventual) continue;
         members[profile::escape(user)] =
-            server.users.find(user) != nullptr
+            users.find(user) != nullptr
                 ? profile::Value{std::string{level_name(level)}, static_cast<std::uint64_t>(level)}
                 : profile::Value{fmt::format("{}/no-such-user", level_name(level)), 0};
     }
@@ -56,19 +58,19 @@ profile::Setting compared_stores(const BackingStoreSettings& settings) {
 
 }  // namespace
 
-void register_compared_settings(Server& server) {
-    SettingsComparison& comparison = server.settings_comparison;
-    const SettingsView& settings = server.settings;
+void register_compared_settings(SettingsComparison& comparison, const Config& config, const acl::Users& users) {
+    const SettingsView& settings = config.settings();
     comparison.add("appendonly", [&settings] { return profile::yes_or_no(settings.aof.enabled); });
     comparison.add("appendfsync", [&settings] { return compared_fsync_policy(settings.aof); });
     comparison.add("save", [&settings] {
         return settings.aof.enabled ? std::nullopt : std::optional{profile::yes_or_no(!settings.snapshot.save.empty())};
     });
-    comparison.add("maxmemory-policy", [&server] { return compared_eviction_scope(server.config); });
+    comparison.add("maxmemory-policy", [&config] { return compared_eviction_scope(config); });
     comparison.add("consistency-voters", [&settings] {
         return profile::count_of(static_cast<std::uint64_t>(settings.replication.consistency_voters));
     });
-    comparison.add("consistency-user", [&server] { return compared_user_levels(server); });
+    comparison.add("consistency-user",
+                   [&settings, &users] { return compared_user_levels(settings.replication, users); });
     comparison.add("backing-store", [&settings] { return compared_stores(settings.stores); });
 }
 

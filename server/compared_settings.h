@@ -5,8 +5,13 @@
 
 namespace keel {
 
-struct Server;
+class Config;
+class SettingsComparison;
+namespace acl {
+class Users;
+}
 
-void register_compared_settings(Server& server);
+// `comparison` keeps references to the other arguments.
+void register_compared_settings(SettingsComparison& comparison, const Config& config, const acl::Users& users);
 
 }  // namespace keel

@@ -351,7 +351,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     stores = make_stores(*this);
     backed_slots = stores.get();
     loads_keys = stores != nullptr;
-    register_compared_settings(*this);
+    register_compared_settings(settings_comparison, config, users);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
     clients.oversized().set_baseline(facts.memory_at_start);
