@@ -99,6 +99,7 @@ Status Replicator::begin() {
     // CONFIG REWRITE of earlier releases could write an IPv6 primary in brackets.
     parts.deps.config.edit(settings).primary_host = std::string{without_brackets(settings.primary_host)};
     const bool leads = settings.primary_host.empty();
+    KEEL_TRY(parts.deps.settings_exchange.begin());
     KEEL_TRY(parts.voters.join(parts.loaded.place));
     check_activity();
     if (const auto place = std::exchange(parts.loaded.place, std::nullopt)) {
@@ -126,6 +127,7 @@ void Replicator::end() {
     parts_->sender.stop();
     parts_->full_sync.stop();
     parts_->voters.close();
+    parts_->deps.settings_exchange.end();
 }
 
 // ---- The role
@@ -166,6 +168,7 @@ void Replicator::Parts::on_became_primary() {
     log_role('M');
     static_cast<void>(apply_oom_score(deps.settings.process, false));
     cluster_primary.reset();
+    deps.settings_exchange.forget_primary();
     client_writes.on_promoted(node.history());
     local_expiry.clear();  // from now on keys expire as on any primary
     if (!std::exchange(owner.role_.has_data, true)) {

@@ -31,8 +31,28 @@ Status check_profiles_for_promotion(Bytes primary, Bytes replica) {
 
 }  // namespace
 
-// A restarted primary that awaits its re-election counts as a primary.
-bool SettingsExchange::is_replica() const { return deps_.replicator.follows() && !deps_.replicator.asks_again(); }
+// A restarted primary that awaits its re-election counts as a primary. A saved profile shows that the server was a
+// replica, although its configuration lacks `replicaof`.
+bool SettingsExchange::is_replica() const {
+    return deps_.replicator.follows() && (!deps_.replicator.asks_again() || !primary_text_.empty());
+}
+
+Status SettingsExchange::begin() {
+    KEEL_TRY(const PrimaryProfileFile::Content saved, file_.load());
+    if (saved.profile.empty()) return {};
+    primary_text_ = saved.profile;
+    primary_address_ = saved.address;
+    may_be_promoted_ = check_profiles_for_promotion(primary_text_, comparison_.refresh()).has_value();
+    return {};
+}
+
+void SettingsExchange::forget_primary() {
+    if (primary_text_.empty()) return;
+    primary_text_.clear();
+    file_.update({}, {});
+    comparison_.set_peers("primary", {});
+    may_be_promoted_ = true;
+}
 
 std::string SettingsExchange::begin_handshake() {
     primary_accepts_updates_ = is_primary_text_current_ = false;
@@ -50,6 +70,7 @@ void SettingsExchange::on_primary_profile(Bytes text, bool is_from_stream) {
     if (!profile::parse(text)) return;
     primary_text_ = text;
     primary_address_ = sender;
+    file_.update(primary_address_, primary_text_);
     is_primary_text_current_ = !is_of_replica;
     may_be_promoted_ = check_promotion().has_value();
     next_poll_us_ = 0;
@@ -86,6 +107,7 @@ Status SettingsExchange::check_successor(std::uint64_t session) {
 }
 
 void SettingsExchange::cron() {
+    file_.retry_if_due();
     if (replicas_.empty() && primary_text_.empty() && !deps_.replicator.follows()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
     if (now_us < next_poll_us_) return;
@@ -97,7 +119,7 @@ void SettingsExchange::cron() {
 
 void SettingsExchange::poll_primary(const std::string& own) {
     const repl::ReplicaLink& link = deps_.replicator.node().link();
-    if (!is_replica() || (link.up() && !is_primary_text_current_)) primary_text_.clear();
+    if (!is_replica() || (link.up() && !is_primary_text_current_)) forget_primary();
     may_be_promoted_ = check_profiles_for_promotion(primary_text_, own).has_value();
     SettingsComparison::Texts texts;
     if (!primary_text_.empty()) texts[primary_address_] = primary_text_;

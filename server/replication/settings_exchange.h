@@ -10,7 +10,8 @@
 //
 // Invariants:
 //   1. A replica passes on its primary's profile, not its own, so sub-replicas compare with the top of the chain.
-//   2. A replica keeps that profile while its link is down, which is when it would be promoted.
+//   2. A replica keeps that profile while its link is down, which is when it would be promoted. It keeps the
+//      essential settings across a restart too.
 //   3. A partial resync can replay an outdated record. If the backlog may have one, a current record follows.
 //   4. A profile that no node has any more must not prevent every promotion. So a replica passes one on only while its
 //      link is up. If it knows none, it replies `+SETTINGS own PROFILE`, which only its former replicas accept.
@@ -22,19 +23,25 @@
 
 #include "server/core/settings_comparison.h"
 #include "server/replication/dependencies.h"
+#include "server/replication/primary_profile_file.h"
 
 namespace keel {
 
 class SettingsExchange {
   public:
     SettingsExchange(const ReplicationDependencies& deps, SettingsComparison& comparison)
-        : deps_(deps), comparison_(comparison) {}
+        : deps_(deps), comparison_(comparison), file_(deps) {}
+
+    // Before the server takes its role. Fails if the saved profile cannot be read.
+    [[nodiscard]] Status begin();
+    void end() { file_.drain(); }
 
     // ---- On a replica
 
     // Returns the profile to send.
     [[nodiscard]] std::string begin_handshake();
     void on_primary_profile(Bytes text, bool is_from_stream);
+    void forget_primary();
     // May lag behind this node's settings by one poll.
     [[nodiscard]] bool may_be_promoted() const { return may_be_promoted_; }
     [[nodiscard]] Status check_promotion();
@@ -60,6 +67,7 @@ class SettingsExchange {
 
     const ReplicationDependencies& deps_;
     SettingsComparison& comparison_;
+    PrimaryProfileFile file_;
     std::map<std::uint64_t, ReplicaState> replicas_;  // by session
     std::string primary_text_;
     std::string primary_address_;  // the sender of primary_text_

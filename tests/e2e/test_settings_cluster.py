@@ -54,6 +54,8 @@ def test_a_replica_without_the_store_is_no_candidate(start):
         assert "Settings mismatch" in str(ask(second, "FAILOVER", *option))
     assert "`backing-store users`" in result["problems"][0]
     wait_for(lambda: "nofailover" in view(second)[id_of(second)].flags)
+    stop(first)
+    assert "Settings mismatch" in str(ask(second.restart(), "FAILOVER", "TAKEOVER"))
 
 
 def test_a_replica_without_the_store_does_not_replace_a_failed_primary(start):

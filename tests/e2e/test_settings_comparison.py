@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A primary and its replicas compare their settings. Clusters are in test_settings_cluster.py."""
+import signal
+
 import pytest
 
 import metrics_port
@@ -66,6 +68,50 @@ def test_a_replica_without_the_store_is_promoted_only_on_purpose(start):
     configure(second, "allow-mismatch", "backing-store")
     assert call(second, "REPLICAOF", "NO", "ONE") == "OK"
     wait_for(lambda: replication(third)["slave_priority"] == "100")
+
+
+def has_saved_profile(server):
+    return "dump.rdb.primary" in server.files()
+
+
+def test_a_restarted_replica_remembers_the_stores_of_its_primary(start):
+    first = primary(start, STORE)
+    second = replica_of(start, first)
+    linked(second)
+    stop(first)
+    assert replication(second.restart())["slave_priority"] == "0"
+    assert "Settings mismatch" in str(call(second, "REPLICAOF", "NO", "ONE"))
+    assert has_saved_profile(second)
+    configure(second, "allow-mismatch", "backing-store")
+    assert call(second, "REPLICAOF", "NO", "ONE") == "OK"
+    wait_for(lambda: not has_saved_profile(second))
+
+
+def test_a_corrupt_saved_profile_stops_the_start(start):
+    server = start()
+    stop(server)
+    with open(server.file("dump.rdb.primary"), "w") as f:
+        f.write("keel-primary 1\n127.0.0.1:1\nbacking-st")
+    server.start(ready=False)
+    assert server.wait_exit() == 1 and "dump.rdb.primary is corrupt" in server.log()
+
+
+def test_a_voter_that_restarts_without_replicaof_remembers_them_too(start):
+    config = {"consistency-voters": 3, "appendonly": "yes"}
+    lacking = primary(start, config)
+    second, third = (replica_of(start, lacking, {**config, **STORE}) for _ in range(2))
+    wait_for(lambda: all(replication(server)["consistency_state"] == "ready" for server in (lacking, second, third)), 30)
+    assert not has_saved_profile(second)
+    assert call(lacking, "FAILOVER", "TO", "127.0.0.1", second.port) == "OK"
+    lacking.wait_log("This replica cannot be promoted", 30)
+    linked(lacking, third)
+    stop(second)
+    stop(lacking, signal.SIGTERM)
+    lacking.expect_exit = False
+    lacking.start(ready="loading")
+    wait_for(lambda: lacking.info("settings")["settings_prevent_promotion"] == "1")
+    configure(third, "consistency-election-timeout", 500)
+    wait_for(lambda: call(third, "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK", 30)
 
 
 def test_a_store_can_be_added_node_by_node(start):
