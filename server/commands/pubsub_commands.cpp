@@ -7,6 +7,7 @@
 #include "protocol/base/glob.h"
 #include "sentinel/hello.h"
 #include "server/cluster/cluster_node.h"
+#include "server/script/scripting.h"
 #include "server/server.h"
 
 namespace keel {
@@ -32,6 +33,12 @@ void confirm(Session& session, Bytes word, TopicKind kind, std::optional<Bytes> 
     push.integer(subscription_count(session, kind));
 }
 
+Status admit_publisher(Server& server, const Context& cx) {
+    if (!server.discovery.may_refuse_publishers()) [[likely]]
+        return {};
+    return server.discovery.admit_publisher(server.scripting->runner.client_of(session_of(cx)));
+}
+
 }  // namespace
 
 PubSubCommands::PubSubCommands(Server& server) : server_(server), pubsub_(server.pubsub) {}
@@ -46,6 +53,7 @@ Status PubSubCommands::listen(Context& cx, TopicKind kind) {
         pubsub_.subscribe(session, kind, name);
         confirm(session, cx.command->name(), kind, name);
     }
+    server_.discovery.note_subscriber(session);
     return {};
 }
 
@@ -90,6 +98,7 @@ Status PubSubCommands::publish(Context& cx) {
     const Bytes message = cx.args.next<Bytes>();
     if (channel == sentinel::kHelloChannel) [[unlikely]]
         server_.replicator.note_hello(session_of(cx), message);
+    KEEL_TRY(admit_publisher(server_, cx));
     cx.reply().integer(static_cast<std::int64_t>(pubsub_.publish(channel, message)));
     if (server_.cluster) {
         server_.cluster->rules().publish(channel, message, false);
@@ -103,6 +112,7 @@ Status PubSubCommands::publish(Context& cx) {
 Status PubSubCommands::spublish(Context& cx) {
     const Bytes channel = cx.args.next<Bytes>();
     const Bytes message = cx.args.next<Bytes>();
+    KEEL_TRY(admit_publisher(server_, cx));
     cx.reply().integer(static_cast<std::int64_t>(pubsub_.publish_shard(channel, message)));
     if (server_.cluster) {
         server_.cluster->rules().publish(channel, message, true);

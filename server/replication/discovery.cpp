@@ -3,16 +3,32 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "protocol/resp/errors.h"
 #include "replication/node.h"
+#include "server/core/loading.h"
 #include "server/observers/pubsub.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
 #include "server/session/sessions.h"
 
 namespace keel {
+
+namespace {
+
+constexpr std::int64_t kDiscoveryLagMs = 1000;  // other voters name this server until they notice the change
+constexpr Bytes kSwitchChannel = "+switch-master";
+
+// Such a client uses this server as a Sentinel.
+bool watches_failovers(const Subscriber& subscriber) {
+    return std::ranges::any_of(subscriber.of(TopicKind::channel),
+                               [](const Subscription* one) { return one->topic->name == kSwitchChannel; });
+}
+
+}  // namespace
 
 std::optional<repl::Voter> Discovery::primary() const {
     const repl::Node& node = deps_.replicator.node();
@@ -31,25 +47,63 @@ std::optional<repl::Voter> Discovery::primary() const {
 void Discovery::cron() {
     const std::string& name = deps_.settings.replication.group_name;
     if (name.empty()) return;
-    if (!deps_.replicator.follows()) led_until_ms_ = deps_.clock.wall_ms();
+    if (!deps_.replicator.follows()) {
+        led_until_ms_ = deps_.clock.wall_ms();
+        if (!deps_.replicator.node().voters().lacks_majority() && !deps_.loading.active())
+            served_until_ms_ = led_until_ms_;
+    }
+    find_stranded_subscribers();
     const auto current = primary();
     if (!current || current->address.host.empty()) return;
     const auto previous = std::exchange(announced_, current);
     if (!previous || previous->address == current->address) return;
-    pubsub_.publish("+switch-master",
-                    fmt::format("{} {} {} {} {}", name, previous->address.host, previous->address.port,
-                                current->address.host, current->address.port));
+    pubsub_.publish(kSwitchChannel, fmt::format("{} {} {} {} {}", name, previous->address.host, previous->address.port,
+                                                current->address.host, current->address.port));
 }
 
 // A client that connected to a replica on purpose keeps its connection.
 void Discovery::note_refusal(const Session& session, Bytes error) {
     if (deps_.settings.replication.group_name.empty()) return;
-    constexpr std::int64_t kDiscoveryLagMs = 1000;  // other voters name this server until they notice the change
     const bool was_primary = session.created_ms <= led_until_ms_ + kDiscoveryLagMs;
     const bool is_isolated = deps_.replicator.node().voters().lacks_majority() && error.starts_with("NOREPLICAS ");
     const bool is_replica_error = error.starts_with("READONLY ") || error.starts_with("MASTERDOWN ");
     const bool is_new = refused_.empty() || refused_.back() != session.id;
     if (is_new && (is_isolated || (was_primary && is_replica_error))) refused_.push_back(session.id);
+}
+
+// Clients that connected until then expect a primary. None while this server is one, or has only just lost its majority.
+std::optional<std::int64_t> Discovery::stranded_until_ms() const {
+    if (served_until_ms_ == 0 || deps_.settings.replication.group_name.empty()) return std::nullopt;
+    if (deps_.replicator.follows()) return led_until_ms_ + kDiscoveryLagMs;
+    const std::int64_t until_ms = served_until_ms_ + kDiscoveryLagMs;
+    const bool is_isolated = deps_.replicator.node().voters().lacks_majority() && led_until_ms_ > until_ms;
+    return is_isolated ? std::optional{until_ms} : std::nullopt;
+}
+
+bool Discovery::is_stranded(const Session& session) const {
+    const auto until_ms = stranded_until_ms();
+    return until_ms && session.created_ms <= *until_ms && !session.is_obeyed;
+}
+
+Status Discovery::admit_publisher(const Session& session) {
+    if (!is_stranded(session)) return {};
+    refused_.push_back(session.id);
+    return deps_.replicator.follows() ? errors::kReadOnly : errors::kNoReplicas;
+}
+
+void Discovery::note_subscriber(const Session& session) {
+    if (is_stranded(session)) scanned_until_ms_ = 0;
+}
+
+// A subscriber sends no request that could be refused. It is disconnected once no voter names this server any more.
+void Discovery::find_stranded_subscribers() {
+    const auto until_ms = stranded_until_ms();
+    if (!until_ms || *until_ms == scanned_until_ms_ || deps_.clock.wall_ms() <= *until_ms) return;
+    deps_.clients.each([this](const Session& session) {
+        if (!session.subscribed() || session.closing || session.close_after_reply) return;
+        if (is_stranded(session) && !watches_failovers(*session.subscriber)) refused_.push_back(session.id);
+    });
+    if (refused_.empty()) scanned_until_ms_ = *until_ms;
 }
 
 void Discovery::close_refused() {

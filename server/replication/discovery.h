@@ -3,8 +3,8 @@
 // What a group of voters does for clients in place of a Sentinel (`consistency-group-name`): it names the primary, announces a
 // new one with +switch-master, and disconnects clients from a primary that can no longer serve them.
 //
-// Invariant: a connection is closed only after a refusal, and when all of its requests are answered. A library that repeats
-// unanswered commands after a reconnection therefore has none to repeat.
+// Invariant: a connection is closed only after a refusal or if it is subscribed, and when all of its requests are
+// answered. A library that repeats unanswered commands after a reconnection therefore has none to repeat.
 //
 // Not here: the SENTINEL command (commands/discovery_commands.h).
 #pragma once
@@ -33,6 +33,11 @@ class Discovery {
 
     // The session's request, or a write of its script, is refused with this error.
     void note_refusal(const Session& session, Bytes error);
+    // Refuses a client that takes this server for the primary, as its message would not reach the real one.
+    [[nodiscard]] Status admit_publisher(const Session& session);
+    // False on a server that has never been the primary of a named group.
+    [[nodiscard]] bool may_refuse_publishers() const { return served_until_ms_ != 0; }
+    void note_subscriber(const Session& session);
     // Once per event-loop iteration.
     void settle() {
         if (!refused_.empty()) [[unlikely]]
@@ -42,12 +47,17 @@ class Discovery {
     void cron();
 
   private:
+    [[nodiscard]] std::optional<std::int64_t> stranded_until_ms() const;
+    [[nodiscard]] bool is_stranded(const Session& session) const;
+    void find_stranded_subscribers();
     void close_refused();
 
     const ReplicationDependencies& deps_;
     PubSub& pubsub_;
     std::optional<repl::Voter> announced_;
-    std::int64_t led_until_ms_ = 0;  // Unix time
+    std::int64_t led_until_ms_ = 0;      // Unix time
+    std::int64_t served_until_ms_ = 0;   // the same, with a majority; 0: never
+    std::int64_t scanned_until_ms_ = 0;  // no subscriber that connected until then is left
     std::vector<std::uint64_t> refused_;
 };
 

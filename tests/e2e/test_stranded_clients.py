@@ -108,6 +108,46 @@ def test_a_former_primary_disconnects_clients_that_send_only_scripts(start):
         assert [reader("EVAL", "return 1", 0), reader("PING")] == [1, "PONG"]
 
 
+def test_a_former_primary_disconnects_subscribers(start, send):
+    """A replica relays PUBLISH, but has no `expired` events."""
+    old, new, replica = voter_group(start, NAMED)
+    stranded = [send(old, request) for request in ("SUBSCRIBE __keyevent@0__:expired", "PSUBSCRIBE news*", "SSUBSCRIBE news")]
+    watcher, pooled, on_replica = send(old, "SUBSCRIBE +switch-master"), send(old, "PING"), send(replica, "SUBSCRIBE news")
+    for client in stranded + [watcher, pooled, on_replica]:
+        client.read()
+    demote(old, new)
+    wait_for(lambda: old.info("clients")["pubsub_clients"] == "1")
+    assert all(client.is_closed_by_server() for client in stranded)
+    on_purpose = send(old, "SUBSCRIBE news")
+    assert on_purpose.read() == pooled("SUBSCRIBE", "news") and pooled.is_closed_by_server()
+    wait_until_ready([old, new, replica])
+    call(new, "PUBLISH", "news", "text")
+    assert on_purpose.read() == on_replica.read() == [b"message", b"news", b"text"]
+    assert watcher.read()[1] == b"+switch-master" and watcher("PING") == [b"pong", b""]
+
+
+def test_a_former_primary_sends_publishers_away(start, send):
+    """Their messages would not reach the subscribers of the new primary."""
+    old, new, replica = voter_group(start, NAMED)
+    requests = [["PUBLISH", "c", 1], ["SPUBLISH", "c", 1], ["EVAL", "return redis.call('PUBLISH', 'c', 1)", 0]]
+    clients = [send(old, "PING") for _ in requests]
+    assert [client.read() for client in clients] == ["PONG"] * 3
+    demote(old, new)
+    for client, request in zip(clients, requests):
+        assert code(client(*request)) == "READONLY" and client.is_closed_by_server()
+    assert call(replica, "PUBLISH", "c", 1) == 0
+
+
+def test_a_primary_without_a_majority_disconnects_publishers_and_subscribers(start, send):
+    primary, *replicas = voter_group(start, NAMED)
+    subscriber, publisher = send(primary, "SUBSCRIBE news"), send(primary, "PING")
+    assert [subscriber.read()[0], publisher.read()] == [b"subscribe", "PONG"]
+    with stopped(replicas[0]), stopped(replicas[1]):
+        wait_for(lambda: primary.info("clients")["pubsub_clients"] == "0")
+        assert code(publisher("PUBLISH", "news", 1)) == "NOREPLICAS" and publisher.is_closed_by_server()
+        assert call(primary, "PUBLISH", "news", 1) == 0
+
+
 def test_a_former_primary_with_a_full_disk_sends_its_writers_away(start, send):
     old, new, _ = voter_group(start, {**NAMED, **AOF})
     plain, redirected = send(old, "PING"), send(old, "CLIENT CAPA redirect")
