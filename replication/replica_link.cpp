@@ -267,6 +267,12 @@ void ReplicaLink::on_line(Bytes line) {
     if (reply == Reply::auth && line[0] == '-') return fail(fmt::format("Unable to AUTH to MASTER: {}", line));
     if (reply == Reply::configure && line[0] == '-')
         log_verbose("(Non critical) Master does not understand a REPLCONF option: {}", line);
+    if (denial_.empty() && line.starts_with("-NOPERM") && line.find("keel-voter") != Bytes::npos) {
+        log_warning(
+            "The primary {}:{} refused a part of the handshake, so this replica may be unable to vote or take over. "
+            "Give its `masteruser` the ACL rule +replconf|keel-voter on the primary",
+            primary_.host, primary_.port);
+    }
     if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) denial_ = line;
     if (Bytes rest = line; take_first_word(rest) == "+SETTINGS") {
         host_.on_primary_profile(rest, false);

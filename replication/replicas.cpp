@@ -260,6 +260,7 @@ Status Replicas::sync(Replica& replica, const Position& position) {
 bool Replicas::offers_second(Replica& replica) const {
     const Replication& settings = settings_.replication;
     if (replica.is_second || replica.wants_only_snapshot || replica.supports_frames) return false;
+    if (replica.port == 0) return false;  // an ACL user that may not announce a port may not pair connections either
     if (settings.dual_channel && replica.is_dual)
         replica.output->write("+DUALCHANNELSYNC\r\n");
     else if (settings.rdb_channel && replica.is_redis8)

@@ -194,6 +194,15 @@ Error told(const Session& session, const Call& call, const Refusal& refusal) {
     return errors::no_permission(session.user_name(), missing_permission(*call.command, refusal));
 }
 
+// A replica ignores most errors in its handshake, so its own log may not show the cause.
+void warn_of_missing_voter_permission(const Access& access, const Session& session) {
+    if (!access.access_log.should_warn(session.user_name(), access.clock.steady_us())) return;
+    log_warning(
+        "Refused a replication request from {0}: user '{1}' lacks a permission that voting and failovers need. If it "
+        "is the `masteruser` of another server, run ACL SETUSER {1} +{2} on all servers, and save the ACLs",
+        session.peer_address, user_data(session.user_name()), kVoterPermission);
+}
+
 Error refused_in_exec(Denied what) {
     const Bytes why = what == Denied::key        ? "no permission to touch the specified keys"
                       : what == Denied::channel  ? "no permission to access one of the channels used as arguments"
@@ -219,6 +228,8 @@ Error refused(const Access& access, Session& session, const Call& call, const Re
     // What the client's line in the log shows: this one, or the EXEC or script that it is of.
     if (where == Where::toplevel || where == Where::multi) session.last_command = call.command;
     const bool command = refusal.what == Denied::command;
+    if (command && missing_permission(*call.command, refusal) == kVoterPermission)
+        warn_of_missing_voter_permission(access, session);
     ++counter(access.stats, refusal.what);
     note(access, session,
          {.reason = refusal.what,

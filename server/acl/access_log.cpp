@@ -58,4 +58,9 @@ void AccessLog::add(Entry entry, std::int64_t now_ms, std::uint64_t max_entries)
     while (entries_.size() > max_entries) entries_.pop_back();
 }
 
+bool AccessLog::should_warn(Bytes user, std::int64_t now_us) {
+    std::erase_if(warned_us_, [now_us](const auto& entry) { return now_us - entry.second > kTogetherMs * 1000; });
+    return warned_us_.emplace(user, now_us).second;
+}
+
 }  // namespace keel::acl

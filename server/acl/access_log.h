@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
 
 #include "server/acl/selector.h"
@@ -44,11 +45,14 @@ class AccessLog {
     static constexpr std::size_t kMaxText = 1024;
 
     void add(Entry entry, std::int64_t now_ms, std::uint64_t max_entries);
+    // Limits the refusals that also go to the server log to one a minute for each user.
+    [[nodiscard]] bool should_warn(Bytes user, std::int64_t now_us);
     void reset() { entries_.clear(); }
     [[nodiscard]] const std::deque<Entry>& entries() const { return entries_; }
 
   private:
     std::deque<Entry> entries_;
+    std::map<std::string, std::int64_t> warned_us_;  // by user
     std::uint64_t next_id_ = 0;
 };
 

@@ -31,6 +31,16 @@ bool has_voter_permission(const User& user) {
                                [](const Selector& one) { return one.grants_by_name(kVoterPermission); });
 }
 
+// Unlike User::may_run(), this also sees the rule `+info|server`.
+bool may_read_server_info(const Access& access, const User& user) {
+    static constexpr Bytes kArguments[] = {"info", "server"};
+    const Command* const info = access.users.commands().find(kArguments[0]);
+    if (info == nullptr) return true;
+    KeyList keys;
+    Request request{*info, kArguments, keys, 0};
+    return user.may_run(*info) || user.check(request).what != Denied::command;
+}
+
 }  // namespace
 
 ReplicationAccess required_replication_access(const Command& command, std::span<const Bytes> arguments) {
@@ -51,13 +61,15 @@ ReplicationAccess granted_replication_access(const Access& access, const User& u
     };
     const std::string& own_name = access.settings.replication.primary_user;
     const auto own_user = access.users.find(own_name.empty() ? Bytes{"default"} : Bytes{own_name});
-    if (own_user.get() == &user || has_voter_permission(user) || may_run("replicaof") || may_run("slaveof"))
+    // Each of these changes roles, or lets the user raise its own access.
+    static constexpr Bytes kAdminCommands[] = {"replicaof", "slaveof", "config|set", "acl|setuser"};
+    if (own_user.get() == &user || has_voter_permission(user) || std::ranges::any_of(kAdminCommands, may_run))
         return ReplicationAccess::voter;
     if (own_user != nullptr && has_voter_permission(*own_user)) return ReplicationAccess::reader;
-    // These ACLs predate the permission, and each server may have another `masteruser`. The documented replication
-    // user has PING and lacks INFO. The documented backup user lacks PING, and keel-backup cannot work without INFO.
-    if (!may_run("ping")) return ReplicationAccess::reader;
-    return may_run("psync") && !may_run("info") ? ReplicationAccess::voter : ReplicationAccess::replica;
+    // These ACLs predate the permission, and each server may have another `masteruser`. So every user that can
+    // replicate keeps its access, unless it could be that of keel-backup, which also needs TIME and INFO.
+    if (may_run("psync") && !(may_run("time") && may_read_server_info(access, user))) return ReplicationAccess::voter;
+    return may_run("ping") ? ReplicationAccess::replica : ReplicationAccess::reader;
 }
 
 }  // namespace keel::acl

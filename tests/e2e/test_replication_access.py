@@ -43,7 +43,12 @@ def voter_ids(server):
 @pytest.mark.parametrize("own, other, allowed", [
     (REPLICATION, BACKUP, READER),
     (BACKUP, BACKUP, READER),
-    (REPLICATION, "+psync +replconf", READER),
+    (REPLICATION, "+sync +replconf", READER),
+    (REPLICATION, "+psync +replconf", READER + REPLICA + VOTER),
+    (REPLICATION, REPLICATION + " +info", READER + REPLICA + VOTER),
+    (REPLICATION, REPLICATION + " +time +info|server +info|replication", READER + REPLICA),
+    (REPLICATION, BACKUP + " +config|set", READER + REPLICA + VOTER),
+    (REPLICATION, BACKUP + " +acl|setuser", READER + REPLICA + VOTER),
     (REPLICATION, BACKUP + " +ping", READER + REPLICA),
     (REPLICATION, REPLICATION, READER + REPLICA + VOTER),
     (REPLICATION, BACKUP + " +replicaof", READER + REPLICA + VOTER),
@@ -58,6 +63,28 @@ def test_what_a_user_may_send(server, c, own, other, allowed):
         with logged_in(server, user) as client:
             assert [one for one in requests if code(client(*one.split())) != "NOPERM"] == expected
         assert [one for one in requests if c("ACL", "DRYRUN", user, *one.split()) == "OK"] == expected
+
+
+@pytest.mark.parametrize("capability", ["dual-channel", "rdb-channel-repl"])
+def test_a_reader_gets_its_snapshot_on_one_connection(start, capability):
+    server = primary(start, {**USERS, "dual-channel-replication-enabled": "yes", "repl-rdb-channel": "yes"})
+    for user, expected in [("own", "CHANNELSYNC"), ("backup", "FULLRESYNC")]:
+        with logged_in(server, user) as c:
+            c("REPLCONF", "listening-port", 1)
+            assert c("REPLCONF", "capa", "eof", "capa", "psync2", "capa", capability) == "OK"
+            c.send("PSYNC", "?", -1)
+            with c.socket.makefile("rb") as lines:
+                assert expected.encode() in next(line for line in lines if line.strip())
+
+
+def test_a_refusal_is_logged_with_its_remedy(start):
+    server = primary(start, USERS)
+    with logged_in(server, "backup") as c:
+        assert {code(reply) for reply in c.pipeline([one.split() for one in REPLICA + VOTER])} == {"NOPERM"}
+    assert server.log().count("ACL SETUSER backup " + PERMISSION) == 1
+    replica = replica_of(start, server, {**USERS, "masteruser": "backup"})
+    linked(replica)
+    assert "the ACL rule " + PERMISSION in replica.log()
 
 
 def test_the_check_applies_in_transactions_and_the_permission_survives_a_restart(start):
@@ -121,7 +148,7 @@ def test_the_backup_user_cannot_promote_a_replica_or_become_a_failover_target(st
 
 
 @pytest.mark.parametrize("binary", [None] + [OLDER] * bool(OLDER))
-@pytest.mark.parametrize("names, rules", [("aaa", BACKUP), ("abc", REPLICATION)], ids=["shared", "per-node"])
+@pytest.mark.parametrize("names, rules", [("aaa", BACKUP), ("abc", "+psync +replconf +info")], ids=["shared", "per-node"])
 def test_replication_users_keep_voting_through_a_rolling_restart(start, binary, names, rules):
     config = {"consistency-voters": 3, "appendonly": "yes", "masterauth": "secret",
               "user": [f"{name} on >secret {rules}" for name in "abc"]}

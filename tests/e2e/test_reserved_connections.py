@@ -116,7 +116,7 @@ def test_full_cluster_nodes_fail_over(start, stack):
 
 
 def test_other_clients_are_refused(start, stack):
-    server = single_voter(start, {"user": "backup on >secret +psync +replconf"})
+    server = single_voter(start, {"user": "backup on >secret +psync +replconf +info +time"})
     admin = fill(stack, server)
     announcement = ["REPLCONF", "capa", "voter:" + "f" * 40]
     attempts = [[["SET", "key", 1]], [["PING"]], [["HELLO", 3]], [["UNKNOWN"]], [["CONSISTENCY", "EVENTUAL", "SET", "key", 1]],
