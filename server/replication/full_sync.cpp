@@ -18,14 +18,29 @@
 namespace keel {
 
 void FullSync::finish() {
+    constexpr std::int64_t kFirstWarningUs = 2'000'000;
+    warn_at_us_ = deps_.clock.steady_us() + kFirstWarningUs;
+    aof_end_ = deps_.append_log.said_offset();
+    if (deps_.append_log.has_all() && deps_.append_log.durable_offset() < aof_end_) deps_.append_log.request_fsync();
     // The completion may run in the middle of a slow script, so work() continues from here.
     receiver_.finish([this](Status status) { stored_ = std::move(status); });
 }
 
 bool FullSync::work() {
-    if (stored_) check_received(*std::exchange(stored_, std::nullopt));
+    if (stored_ && !awaits_aof()) check_received(*std::exchange(stored_, std::nullopt));
     if (const auto readable = trial_.poll()) begin_loading(*readable);
     return loads_ && load_some();
+}
+
+// Invariant 3. The clients of a writable replica may keep a working disk busy all the time.
+bool FullSync::awaits_aof() {
+    constexpr std::int64_t kWarningPeriodUs = 60'000'000;
+    if (!deps_.append_log.figures().waits_for_disk || deps_.append_log.durable_offset() > aof_end_) return false;
+    if (const std::int64_t now_us = deps_.clock.steady_us(); now_us >= warn_at_us_) {
+        warn_at_us_ = now_us + kWarningPeriodUs;
+        log_warning("The full resynchronization waits for an fsync of the AOF. Check the disk");
+    }
+    return true;
 }
 
 void FullSync::stop() {
@@ -104,6 +119,8 @@ void FullSync::loaded(const Status& status) {
     deps_.role.has_data = true;
     local_expiry_.clear();  // of keys that went with the old data
     announce_new_data();
+    // An AOF that is switched off, but still open, must not receive the stream of the new data.
+    if (!deps_.settings.aof.enabled && deps_.append_log.on()) static_cast<void>(deps_.append_log.close());
     const Status kept = deps_.settings.aof.enabled ? deps_.append_log.begin_with_file(receiver_.path())
                                                    : deps_.snapshots.keep_received(receiver_.path());
     if (!kept) log_warning("Loaded the primary's snapshot, but cannot save it to disk: {}", kept.error().text());

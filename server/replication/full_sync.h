@@ -7,6 +7,7 @@
 // Invariants:
 //   1. Existing data is dropped only after the whole snapshot has proved readable.
 //   2. If loading still fails, memory is left empty and the files on disk are not replaced (Role::has_data).
+//   3. Replacing the AOF blocks the event loop, so loading begins only after the old AOF has been fsynced.
 #pragma once
 
 #include <optional>
@@ -52,6 +53,7 @@ class FullSync {
     [[nodiscard]] bool has_data() const;
 
   private:
+    [[nodiscard]] bool awaits_aof();
     void check_received(const Status& received);
     void begin_loading(const Status& readable);
     bool load_some();
@@ -66,6 +68,8 @@ class FullSync {
     SnapshotReceiver receiver_;
     SnapshotTrial trial_;
     std::optional<Status> stored_;  // the snapshot is on disk, or why not
+    std::uint64_t aof_end_ = 0;     // when the snapshot had arrived
+    std::int64_t warn_at_us_ = 0;
     bool loads_ = false;
     bool had_data_ = false;  // before loading began
 };

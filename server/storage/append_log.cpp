@@ -46,7 +46,7 @@ void AppendLog::run_completions() {
 
 void AppendLog::set_on(bool on) {
     on_ = on;
-    stop_wanted_ = false;
+    stop_wanted_ = stop_wanted_ && on;
     place_due_ = on;
     has_divergence_line_ = false;
     skipped_ = 0;
@@ -78,6 +78,8 @@ Status AppendLog::start() {
 
 void AppendLog::stop() {
     stop_wanted_ = on_;
+    if (on_ && parts_->is_disk_stalled())
+        log_warning("The AOF stays open until its pending fsync returns. Check the disk");
     if (on_ && deps_.settings.snapshot.save.empty()) {
         log_warning(
             "The AOF is switched off, and there are no save points: changes from now on are lost when the server ends, "
@@ -165,7 +167,7 @@ void AppendLog::write_turn() {
     if (log.mode() != aof::Log::Mode::off) log.write(now_ms);
     // Replies that no longer need the disk: another appendfsync, or no syncs while a child is at work.
     if (deps_.held_replies.holds_replies() && !log.reply_offset()) deps_.held_replies.release_held();
-    if (stop_wanted_) static_cast<void>(close());
+    if (stop_wanted_ && !parts_->is_disk_stalled() && close()) log_notice("The AOF is closed");
     turn_writers_.clear();
 }
 
@@ -266,6 +268,7 @@ void AppendLog::cron() {
     if (const auto ended = parts_->child.poll()) {
         parts_->rewrite.on_child_done(ended->pid, ended->how, now_ms);
     }
+    parts_->stall.sample(parts_->waits_for_disk(), durable_offset(), deps_.clock.steady_us());
     const bool other = deps_.source.running() && !parts_->child.running();
     parts_->log.set_child_active(deps_.source.running());
     const bool due = parts_->rewrite.due(now_ms);
@@ -301,6 +304,7 @@ AppendLog::Figures AppendLog::figures() const {
     out.base_bytes = log.base_bytes();
     out.buffer_bytes = log.buffer_bytes();
     out.sync_pending = log.sync_pending();
+    out.waits_for_disk = parts_->waits_for_disk();
     out.delayed_syncs = log.delayed_syncs();
     return out;
 }

@@ -56,6 +56,7 @@ class AppendLog final : private DurabilityListener {
     // behind it. A crash on the way leaves the old log whole.
     [[nodiscard]] Status begin_with_file(const std::string& snapshot);
     // CONFIG SET appendonly no, at the end of this turn: writes and syncs all, and closes.
+    // While an fsync hangs, the AOF stays open.
     void stop();
     // The same now. An error: the end of the log could not be written, and somebody may have been told that it was.
     Status close();
@@ -157,6 +158,7 @@ class AppendLog final : private DurabilityListener {
         std::uint64_t base_bytes = 0;
         std::uint64_t buffer_bytes = 0;
         bool sync_pending = false;
+        bool waits_for_disk = false;  // for an fsync or a change of the manifest; closing the AOF would block
         std::uint64_t delayed_syncs = 0;
         std::uint64_t failed_commands = 0;  // returned an error when the AOF was last loaded
     };

@@ -11,6 +11,7 @@
 #include "persistence/folder_lock.h"
 #include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
+#include "replication/stall_detector.h"
 #include "server/net/poller.h"
 #include "server/process/cpu_list.h"
 #include "server/process/process.h"
@@ -42,12 +43,19 @@ struct AppendLog::Parts {
               deps.settings.aof, helper, owner),
           rewrite(log, deps.settings.aof, child, [&owner] { owner.before_switch(); }) {}
 
+    [[nodiscard]] bool waits_for_disk() const { return log.sync_pending() || log.busy(); }
+    [[nodiscard]] bool is_disk_stalled() const {
+        constexpr std::int64_t kStallUs = 1'000'000;
+        return waits_for_disk() && stall.stalled_us() >= kStallUs;
+    }
+
     std::string directory;
     FolderLock lock;
     aof::BackgroundHelper helper;
     aof::ForkedChild child;
     aof::Log log;
     aof::Rewrite rewrite;
+    repl::StallDetector stall;
 };
 
 }  // namespace keel

@@ -58,12 +58,13 @@ def wait_until_promoted(server):
 
 
 @contextlib.contextmanager
-def stalled_fsync(*servers):
-    """No fdatasync of these servers returns until the block ends."""
+def stalled_fsync(*servers, path=None):
+    """No fdatasync of these servers returns until the block ends. `path` limits that to one file."""
+    only = ["-P", path] if path else []
     with contextlib.ExitStack() as cleanup:
         for server in servers:
             tracer = subprocess.Popen([needs_strace(), "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=600s",
-                                       "-o", "/dev/null", "-p", str(server.pid)], stderr=subprocess.DEVNULL)
+                                       *only, "-o", "/dev/null", "-p", str(server.pid)], stderr=subprocess.DEVNULL)
             cleanup.callback(tracer.wait)
             cleanup.callback(tracer.kill)
             wait_until_traced(server)
