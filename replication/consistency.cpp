@@ -21,7 +21,7 @@ const std::string& Consistency::group() {
 
 Reach Consistency::locate(const LogEnd& position) {
     const LogEnd end = node_.log_end();
-    if (end == LogEnd{} || node_.is_loading()) return Reach::behind;
+    if (end == LogEnd{} || node_.is_loading() || node_.link_status().has_diverged) return Reach::behind;
     if (!rules_.checks_token_history) return position <= end ? Reach::reached : Reach::behind;
     return repl::locate(history_, position);
 }

@@ -298,9 +298,11 @@ bool Election::defers_to_unmodified(const Voter* source) {
         yield_to(substitute != nullptr ? *substitute : *intact, kWhy);
         return true;
     }
-    if (vote_count() < voters_.all.size() && (intact != nullptr || !has_waited)) return true;
+    const bool needs_all_votes = intact != nullptr || !has_waited || owner_.link_status().has_diverged;
+    if (needs_all_votes && vote_count() < voters_.all.size()) return true;
     log_warning(
-        "No voter with unmodified data can catch up: local writes and evictions become part of the group's data");
+        "No voter with unmodified data can catch up: local writes and evictions become part of the group's data, "
+        "and commands that failed on this server are lost");
     return false;
 }
 
@@ -388,6 +390,14 @@ void Election::warn_of_missing_votes() {
         if (!has_stale_disk(voter.id)) continue;
         log_warning("The vote of {}:{} does not count: it has less data than it had fsynced, as after a restore",
                     voter.address.host, voter.address.port);
+    }
+    const Voter* const intact = find_newest([this](const std::string& id) { return !votes_.at(id).is_modified; });
+    if (intact != nullptr && owner_.own_vote().is_modified) {
+        return log_warning(
+            "Cannot become primary: this server's data differs, and there is no vote from {}. If they are lost for "
+            "good, run CONFIG SET consistency-voters 0 and REPLICAOF NO ONE on {}:{}, whose data is unmodified but "
+            "may lack the last writes",
+            missing(), intact->address.host, intact->address.port);
     }
     log_warning(
         "Cannot become primary without a majority of the voters; no vote from {}. If they are lost for good, CONFIG "

@@ -20,7 +20,7 @@
 //   4. A voter with less data than it is known to have fsynced was restored from an old disk. Its vote counts only when all
 //      voters have voted.
 //   5. Data that was modified outside the stream does not win while a voter with unmodified data could catch up, or a
-//      missing voter could bring that one up to date.
+//      missing voter could bring that one up to date. Diverged data does not win while any vote is missing.
 //
 // Not here: what a vote means for the voter that casts it (voter_group.h).
 #pragma once
@@ -75,7 +75,7 @@ struct VoterRules {
 struct Vote {
     LogEnd end;
     bool is_recovering = false;
-    bool is_modified = false;  // by eviction or by a client of a writable replica; its backlog is still exact
+    bool is_modified = false;  // by eviction, a local write or a failed command; its backlog is still exact
 };
 
 // The state of replication, as far as it matters to elections.
@@ -84,6 +84,7 @@ struct LinkStatus {
     bool is_waiting = false;          // for a snapshot, from a server that sends keepalives
     bool is_resyncing = false;        // a snapshot is being received or loaded
     bool has_progress = false;        // data has arrived recently, or is being loaded
+    bool has_diverged = false;        // the data may lack writes of its own stream, until a full resync
     std::uint64_t backlog_start = 0;  // a voter below this offset would need a full resync from this server
 };
 

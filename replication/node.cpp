@@ -134,7 +134,7 @@ void Node::on_record(Bytes text) {
 
 bool Node::can_be_promoted_now() const {
     const ReplicaLink::State state = link_.state();
-    return has_history_ && !link_.has_stored() &&
+    return has_history_ && !needs_full_resync_ && !link_.has_stored() &&
            (state == ReplicaLink::State::idle || state == ReplicaLink::State::streaming);
 }
 
@@ -282,8 +282,14 @@ std::optional<Position> Node::position() const {
     return history_.position();
 }
 
+// A voter keeps its position and its backlog: it may be the only survivor that has acknowledged a confirmed write.
 void Node::on_diverged() {
     if (has_history_ && diverged_from_.empty()) diverged_from_ = history_.id();
+    if (has_history_ && voters_.has_list()) {
+        has_own_writes_ = needs_full_resync_ = true;
+        consistency_.freshness().reset();
+        return host_.on_new_id();  // the AOF records the divergence
+    }
     has_history_ = false;
     voters_.note_loss();
 }

@@ -10,6 +10,7 @@
 //
 // Invariants:
 //   1. While the history is known, its position names the data exactly. What changes data without the stream ends it.
+//      A voter keeps the position for elections, and reports its data as modified.
 //   2. A server that becomes primary gives its history a new id, so that it never shares one with a server that goes on
 //      differently.
 //   3. In a group with voters it becomes primary only with a majority's votes (node_voters.cpp).
@@ -96,6 +97,10 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void change_id();
     // Where the data is now; none: nobody else could know the history. `own_db`: selected in the stream of own commands.
     [[nodiscard]] std::optional<Place> place(int own_db) const;
+    // The database that the primary's stream has selected, also if the data is modified. -1: there is no such stream.
+    [[nodiscard]] int relayed_db() const {
+        return is_replica_ && has_history_ && !is_loading() ? reader_.database() : -1;
+    }
     // At the start, with `consistency-voters`: what this server promised before it ended, and where the data is that it loaded.
     void join_voters(VoterRecord record, const std::optional<Place>& loaded);
     // At the start: the data was loaded, and this is its place.
@@ -163,7 +168,6 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // node_voters.cpp: ReplicaLink::Owner,
     [[nodiscard]] std::vector<std::string> abilities() const override;
     bool accepts(Bytes greeting) override;
-    bool apply_redirect(Bytes greeting);
     void change_group(const Address& assigned);
     [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const override { return voters_.ack_epoch(); }
     void extend_ack(Ack& ack) override;
@@ -215,7 +219,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     bool has_history_ = false;                  // the history names the data
     bool began_empty_ = false;                  // ... from the first command on
     bool has_own_writes_ = false;
-    bool needs_full_resync_ = false;         // it has restarted with own writes
+    bool needs_full_resync_ = false;         // it has diverged, or restarted with own writes
     std::string successor_run_id_;           // FAILOVER: of the process that has caught up; empty: not known
     std::string diverged_from_;              // a replication ID, until a full sync or a promotion
     std::int64_t no_replicas_since_us_ = 0;  // no replica is connected

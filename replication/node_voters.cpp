@@ -13,6 +13,25 @@
 
 namespace keel::repl {
 
+namespace {
+
+// The primary has handed its role over. A replica that was pointed at it since then stays.
+bool apply_redirect(Bytes greeting, const ReplicaLink& link, VoterHost& host) {
+    constexpr Bytes kWord = "moved:";
+    const std::size_t at = greeting.find(kWord);
+    if (at == Bytes::npos || !link.was_up()) return false;
+    greeting.remove_prefix(at + kWord.size());
+    Bytes word = take_word(greeting, ' ');
+    const auto port = parse_integer(take_word(word, ','));
+    if (!port || *port <= 0 || *port > 65535 || word.empty()) return false;
+    const Address primary{std::string{word}, static_cast<std::int32_t>(*port)};
+    log_notice("The primary has failed over to {}:{}: replicating from it", primary.host, primary.port);
+    host.switch_primary(primary);
+    return true;
+}
+
+}  // namespace
+
 void Node::join_voters(VoterRecord record, const std::optional<Place>& loaded) {
     const LogEnd end = loaded ? LogEnd{loaded->history.epoch(), loaded->history.offset()} : LogEnd{};
     const bool has_all = end != LogEnd{} && record.clean_end == end;
@@ -80,21 +99,6 @@ void Node::check_heartbeat() {
     voters_.timer().shorten(true);
 }
 
-// The primary has handed its role over. A replica that was pointed at it since then stays.
-bool Node::apply_redirect(Bytes greeting) {
-    constexpr Bytes kWord = "moved:";
-    const std::size_t at = greeting.find(kWord);
-    if (at == Bytes::npos || !link_.was_up()) return false;
-    greeting.remove_prefix(at + kWord.size());
-    Bytes word = take_word(greeting, ' ');
-    const auto port = parse_integer(take_word(word, ','));
-    if (!port || *port <= 0 || *port > 65535 || word.empty()) return false;
-    const Address primary{std::string{word}, static_cast<std::int32_t>(*port)};
-    log_notice("The primary has failed over to {}:{}: replicating from it", primary.host, primary.port);
-    host_.switch_primary(primary);
-    return true;
-}
-
 // The cluster decides which shard a replica belongs to, and so which group.
 void Node::change_group(const Address& assigned) {
     if (assigned != link_.primary()) return host_.switch_primary(assigned);
@@ -122,7 +126,7 @@ bool Node::accepts(Bytes greeting) {
         change_group(*assigned);
         return false;
     }
-    if (voters_.switch_to_named_primary(greeting) || apply_redirect(greeting)) return false;
+    if (voters_.switch_to_named_primary(greeting) || apply_redirect(greeting, link_, host_)) return false;
     const auto objection = voters_.accept_primary(greeting);
     if (objection) link_.refuse("cannot replicate from this primary: " + *objection);
     return !objection;
@@ -162,6 +166,7 @@ LinkStatus Node::link_status() const {
             .is_waiting = state == State::asking && is_alive,
             .is_resyncing = state == State::receiving || is_loading(),
             .has_progress = is_loading() || link_.has_stored() || (state >= State::receiving && is_alive),
+            .has_diverged = needs_full_resync_,
             .backlog_start = backlog_.first()};
 }
 

@@ -231,7 +231,7 @@ set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_mem
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_settings_cluster test_settings_comparison
+set(e2e_plain test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
@@ -255,7 +255,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
-             test_replication_client_kill test_reserved_connections
+             test_replication_client_kill test_reserved_connections test_diverged_voters
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_apply_queue test_stranded_clients
              test_tier_faults test_tier_loading test_tier_persistence)

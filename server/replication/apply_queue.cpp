@@ -40,11 +40,6 @@ void ApplyQueue::pop() {
     for (const auto& action : command.actions) action();
 }
 
-void ApplyQueue::clear() {
-    commands_.clear();
-    memory_bytes_ = 0;
-}
-
 std::optional<ApplyQueue::Position> ApplyQueue::visible() const {
     return empty() ? std::nullopt : std::optional{commands_.front().before};
 }

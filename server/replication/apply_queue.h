@@ -29,7 +29,7 @@ class ApplyQueue {
         std::uint64_t offset;
         std::int64_t fresh_us;  // replication/freshness.h
     };
-    // Valid until the next parse(), pop() or clear().
+    // Valid until the next parse() or pop().
     struct Parsed {
         ArgumentList& arguments;
         Request request;
@@ -43,12 +43,11 @@ class ApplyQueue {
     void select(int db) { db_ = db; }
     // `before` does not cover the command.
     void push(Bytes raw, std::span<const Bytes> words, Position before);
-    // Runs the action after the commands that are queued now, unless clear() comes first.
+    // Runs the action after the commands that are queued now.
     void run_in_order(std::function<void()> action);
     [[nodiscard]] Parsed parse(std::size_t index);
     // The first command has been applied.
     void pop();
-    void clear();
 
     // What the data is known to include. None if the queue is empty.
     [[nodiscard]] std::optional<Position> visible() const;

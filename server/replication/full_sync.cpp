@@ -126,7 +126,8 @@ void FullSync::loaded(const Status& status) {
     if (!kept) log_warning("Loaded the primary's snapshot, but cannot save it to disk: {}", kept.error().text());
     durable_.reset(kept && deps_.append_log.on() ? node_.link().snapshot_position().offset : 0);
     const auto place = std::exchange(position_.place, std::nullopt);
-    node_.on_loaded({}, position_.db, place && !place->is_modified ? std::optional{place->history} : std::nullopt);
+    node_.on_loaded({}, position_.db, place ? std::optional{place->history} : std::nullopt);
+    if (position_.is_modified) node_.note_own_write();
     deps_.append_log.note_new_history();
 }
 

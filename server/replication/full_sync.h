@@ -25,6 +25,7 @@ namespace keel {
 struct LoadedPosition {
     std::optional<repl::Place> place;
     int db = 0;
+    bool is_modified = false;  // the snapshot is that of a replica whose data differs from its primary's
 };
 
 class FullSync {

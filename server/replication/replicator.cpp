@@ -52,6 +52,7 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
     parts_->node.restore_divergence(fact("keel-history"));
     parts_->loaded.db = static_cast<int>(parse_integer(fact("repl-stream-db")).value_or(0));
     parts_->loaded.place = repl::parse_modified(fact("keel-history"), 0, parts_->loaded.db);
+    parts_->loaded.is_modified = parts_->loaded.place || fact("keel-history").starts_with(repl::kDivergedPrefix);
     const auto offset = parse_integer(fact("repl-offset"));
     const std::string id{fact("repl-id")};
     if (!offset || *offset < 0 || !repl::is_id(id)) return;
@@ -102,7 +103,10 @@ Status Replicator::begin() {
     KEEL_TRY(parts.deps.settings_exchange.begin());
     KEEL_TRY(parts.voters.join(parts.loaded.place));
     check_activity();
-    if (const auto place = std::exchange(parts.loaded.place, std::nullopt)) {
+    if (auto place = std::exchange(parts.loaded.place, std::nullopt)) {
+        // A voter logs and acknowledges a queued command before it runs.
+        if (parts.node.voters().has_list() && parts.deps.append_log.figures().failed_commands > 0)
+            place->is_modified = true;
         parts.node.restore(*place, leads);
         parts.deps.append_log.note_new_history();
     }
@@ -278,10 +282,7 @@ std::optional<repl::Place> Replicator::place() const { return parts_->node.place
 
 std::string Replicator::divergence_text() const { return parts_->node.divergence_text(); }
 
-int Replicator::relayed_db() const {
-    const auto place = role_.is_replica ? parts_->node.place(0) : std::nullopt;
-    return place ? place->db : -1;
-}
+int Replicator::relayed_db() const { return parts_->node.relayed_db(); }
 
 // ---- Sessions of replicas
 

@@ -11,6 +11,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/log.h"
+#include "protocol/base/number.h"
 #include "replication/node.h"
 #include "server/core/executor.h"
 #include "server/core/key_gate.h"
@@ -25,12 +26,14 @@ namespace keel {
 namespace {
 
 // Invariant 3.
-bool can_be_queued(const Call& call) {
+bool can_be_queued(const Call& call, int databases) {
     if (call.command == nullptr) return false;
     if (call.command->is(Flag::write)) return call.first_key_at != 0 || call.command->is(Flag::movablekeys);
     const Bytes name = call.command->name();
     if (name == "ping") return !call.words.back().starts_with(rdb::kSlotMigrationPrefix);
-    static constexpr Bytes kNames[] = {"select", "multi", "exec", "replconf", "publish", "spublish"};
+    // An AOF that selects a missing database cannot be loaded.
+    if (name == "select") return parse_integer(call.words.back()).value_or(databases) < databases;
+    static constexpr Bytes kNames[] = {"multi", "exec", "replconf", "publish", "spublish"};
     return std::ranges::find(kNames, name) != std::end(kNames);
 }
 
@@ -78,7 +81,7 @@ bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
     Call call{.words = words};
     resolve(call);
     if (mode_ == Mode::direct) return needs_unavailable_key(call, db);
-    if (!can_be_queued(call) || is_queue_full()) mode_ = Mode::draining;
+    if (!can_be_queued(call, deps_.keyspace.count()) || is_queue_full()) mode_ = Mode::draining;
     return mode_ == Mode::draining;
 }
 
@@ -148,9 +151,11 @@ bool StreamApplier::work() {
     constexpr std::int64_t kSliceUs = 2000;
     if (mode_ == Mode::direct) [[likely]] {
         if (!waits_since_ || !awaits_key() || !may_queue()) return false;
-        if (!std::ranges::all_of(open_transaction().kept(), can_be_queued)) return false;
+        const auto is_queueable = [this](const Call& call) { return can_be_queued(call, deps_.keyspace.count()); };
+        if (!std::ranges::all_of(open_transaction().kept(), is_queueable)) return false;
         waits_since_.reset();
         queue_.select(waiting_db_);
+        has_queue_failed_ = false;
         mode_ = Mode::queueing;
         return true;
     }
@@ -190,12 +195,13 @@ void StreamApplier::apply_first() {
     const ApplyQueue::Parsed first = queue_.parse(0);
     const Outcome outcome = apply_now(first.arguments, {&first.request, 1});
     if (outcome.status) return queue_.pop();
-    if (repl::Node& node = deps_.replicator.node(); node.follows()) {
-        queue_.clear();
-        return node.link().on_diverged(outcome.status);
+    // The rest of the queue is acknowledged too, so it still runs.
+    if (repl::Node& node = deps_.replicator.node(); !node.follows()) {
+        log_warning("A command from the former primary failed: {}. Compare the replicas with VERIFY START",
+                    outcome.status.error().text());
+    } else if (!std::exchange(has_queue_failed_, true)) {
+        node.link().on_diverged(outcome.status);
     }
-    log_warning("A command from the former primary failed: {}. Compare the replicas with VERIFY START",
-                outcome.status.error().text());
     queue_.pop();
 }
 

@@ -64,6 +64,7 @@ class StreamApplier final : public CommandApplier {
     int waiting_db_ = 0;  // of the last command that had to wait
     bool allows_waiting_ = true;
     bool waits_for_tier_ = false;
+    bool has_queue_failed_ = false;             // each failure that the link sees lengthens its backoff
     std::optional<std::uint64_t> waits_since_;  // ReadViewState::releases
 };
 

@@ -95,6 +95,7 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
         content.facts.emplace_back("repl-offset", integer_text(static_cast<std::int64_t>(place->history.offset())));
         content.facts.emplace_back("keel-history", place->history.text());
     } else if (const std::string text = deps_.replication.divergence_text(); !text.empty()) {
+        content.facts.emplace_back("repl-stream-db", integer_text(std::max(deps_.replication.relayed_db(), 0)));
         content.facts.emplace_back("keel-history", text);
     }
     for (const auto& [name, record] : deps_.replay.ledger.records())

@@ -131,15 +131,6 @@ def test_what_cannot_be_queued_is_not_acknowledged(start, words):
     together(*servers)
 
 
-def test_a_queued_command_that_fails_causes_a_full_resync(start):
-    primary, replica, _ = servers = start_group(start)
-    assert call(replica, "DEBUG", "POPULATE", 1) == "OK"
-    with pinned(*servers):
-        assert call(primary, "CONSISTENCY", "STRONG", "LPUSH", "key:0", 1) == 1
-    wait_for(lambda: call(replica, "TYPE", "key:0") == "list", 30)
-    together(*servers)
-
-
 def test_random_writes_keep_their_order(start):
     primary, *replicas = servers = start_group(start, {"slice-delay": 100})
     before, rng = syncs(primary), random.Random(SEED)
