@@ -61,6 +61,7 @@ void Election::begin_round() {
     voters_ = owner_.voters();
     synced_ = owner_.synced_offsets();
     votes_.clear();
+    answered_us_.clear();
     retry_us_ = yielded_us_ = 0;
     ineligible_.clear();
     older_releases_.clear();
@@ -126,6 +127,7 @@ std::string Election::missing() const {
 
 void Election::on_answer(const std::string& voter, Bytes line) {
     if (!active() || retry_us_ != 0) return;
+    answered_us_[voter] = clock_.steady_us();
     const Bytes word = take_word(line, ' ');
     if (word == "+SYNCED") return synced_.merge(SyncedOffsets::parse(line));
     if (word == "+PROMISE") return handle_vote(voter, line);
@@ -320,11 +322,17 @@ bool Election::defers_to_majority() {
 }
 
 // The other voter with the newest unmodified data beyond `least`, among those that have not refused to take over.
+// One that has stopped answering heartbeats comes last.
 const Voter* Election::find_substitute(const LogEnd& least) const {
-    return find_newest([&](const std::string& id) {
+    constexpr std::int64_t kSilenceUs = 3'000'000;
+    const auto is_suitable = [&](const std::string& id) {
         const Vote& vote = votes_.at(id);
         return id != owner_.own_id() && !vote.is_modified && vote.end > least && !ineligible_.contains(id);
+    };
+    const Voter* const responsive = find_newest([&](const std::string& id) {
+        return is_suitable(id) && clock_.steady_us() - answered_us_.at(id) < kSilenceUs;
     });
+    return responsive != nullptr && rules_.skips_silent_voter ? responsive : find_newest(is_suitable);
 }
 
 void Election::yield_to(const Voter& voter, Bytes why) {

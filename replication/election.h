@@ -57,6 +57,7 @@ struct VoterRules {
     bool reports_modified = true;        // invariant 5
     // Availability.
     bool yields = true;                // a candidate that needs a full resync yields
+    bool skips_silent_voter = true;    // ... to a voter that still answers
     bool hands_over = true;            // a primary whose disk fails hands its role over
     bool ignores_lone_primary = true;  // a primary without a majority does not prevent an election
     bool waits_after_resync = true;    // ... unless a full resync that restores its majority has just ended
@@ -200,6 +201,7 @@ class Election {
     std::uint64_t epoch_ = 0;
     std::uint64_t highest_epoch_ = 0;    // that any voter has voted in
     std::map<std::string, Vote> votes_;  // by voter id
+    std::map<std::string, std::int64_t> answered_us_;
     std::int64_t requested_us_ = 0;
     std::int64_t warned_us_ = 0;
     std::int64_t retry_us_ = 0;     // when the next round begins; 0: this one continues

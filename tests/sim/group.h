@@ -176,6 +176,7 @@ class Group {
     void play_stale_disk();
     void play_rolling_restart();
     void play_resync_grace();
+    void play_dead_substitute();
     void play_abandoned_election();
     // membership_scenarios.cpp
     void play_forwarded_address() { play_swapped_addresses(false); }

@@ -12,19 +12,13 @@ namespace keel::sim {
 
 bool Group::play(const std::string& rule) {
     static const std::map<std::string, void (Group::*)()> scenarios{
-        {"own-record", &Group::play_own_record},
-        {"old-primary-cut", &Group::play_old_primary_cut},
-        {"one-change", &Group::play_one_change},
-        {"list-on-disk", &Group::play_list_on_disk},
-        {"stale-disk", &Group::play_stale_disk},
-        {"rolling-restart", &Group::play_rolling_restart},
-        {"resync-grace", &Group::play_resync_grace},
-        {"abandoned-election", &Group::play_abandoned_election},
-        {"forwarded-address", &Group::play_forwarded_address},
-        {"relayed-request", &Group::play_relayed_request},
-        {"crashed-replacement", &Group::play_crashed_replacement},
-        {"foreign-disk", &Group::play_foreign_disk},
-        {"departure", &Group::play_departure},
+        {"own-record", &Group::play_own_record},           {"old-primary-cut", &Group::play_old_primary_cut},
+        {"one-change", &Group::play_one_change},           {"list-on-disk", &Group::play_list_on_disk},
+        {"stale-disk", &Group::play_stale_disk},           {"rolling-restart", &Group::play_rolling_restart},
+        {"resync-grace", &Group::play_resync_grace},       {"abandoned-election", &Group::play_abandoned_election},
+        {"dead-substitute", &Group::play_dead_substitute}, {"forwarded-address", &Group::play_forwarded_address},
+        {"relayed-request", &Group::play_relayed_request}, {"crashed-replacement", &Group::play_crashed_replacement},
+        {"foreign-disk", &Group::play_foreign_disk},       {"departure", &Group::play_departure},
         {"departure-epoch", &Group::play_departure_epoch}};
     if (levels_ && levels_->play(rule)) return true;
     const auto found = scenarios.find(rule);
@@ -237,6 +231,26 @@ void Group::play_abandoned_election() {
     if (random_.below(2) == 0) server(0).set_disk(SimServer::Disk::healthy);
     const std::set<int> faulty{0};
     Availability{*this, faulty}.expect_service("an abandoned election", OutageLimits{*this}.recovery_ms);
+}
+
+// A candidate that is behind the backlog waits for a snapshot. The primary crashes after its vote, which may have arrived too
+// late to make it the source.
+void Group::play_dead_substitute() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int candidate = other_voters()[0];
+    stop_spares();
+    server(candidate).shut_down();
+    for (int i = 0; i < 200; ++i) server(0).write();
+    if (!write_and_confirm(0)) return;
+    for (const auto& one : servers_) one->begin_bgsave(60'000);
+    server(candidate).start();
+    server(candidate).lead();
+    const repl::Election& election = server(candidate).node().voters().election();
+    if (!reach("all have voted", [&] { return election.vote_count() == 3 || server(candidate).leads(); })) return;
+    server(0).crash();
+    const std::set<int> faulty{0};
+    Availability{*this, faulty}.expect_service("a crash after a vote",
+                                               OutageLimits{*this}.recovery_ms + OutageLimits::kLostCandidateMs);
 }
 
 }  // namespace keel::sim

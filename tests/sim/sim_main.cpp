@@ -64,6 +64,7 @@ constexpr Control kControls[] = {
     {"token-history", &VoterRules::checks_token_history, nullptr, "is satisfied by"},
     {"modified-data", &VoterRules::reports_modified},
     {"yield", &VoterRules::yields, nullptr, "unavailable after"},
+    {"dead-substitute", &VoterRules::skips_silent_voter, nullptr, "unavailable after"},
     {"handover", &VoterRules::hands_over, nullptr, "unavailable after"},
     {"lone-primary", &VoterRules::ignores_lone_primary, nullptr, "unavailable after"},
     {"abandoned-election", &VoterRules::resumes_own_election, nullptr, "unavailable after"},

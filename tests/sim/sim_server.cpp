@@ -118,6 +118,7 @@ void SimServer::start() {
         if (!node_->follows() && !has_data()) node_->note_empty_start();
     }
     save();
+    group_.note_state(number_);  // a write may follow in the same step
     group_.trace(fmt::format("{} starts at {}", number_, node_->history().offset()));
 }
 
