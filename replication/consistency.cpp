@@ -14,6 +14,8 @@ constexpr Bytes kLevelsWord = "levels:";
 const std::string& Consistency::group() {
     if (!node_.leads()) return group_;
     const VoterList& list = voters_.record().voters;
+    // A server that is starting. A spare gets the list before its first snapshot, so its data may be another group's.
+    if (list.formed && !voters_.is_voter() && voters_.acks().epoch() == 0) return group_;
     is_unsupported_ = false;
     group_ = list.formed ? Bytes{list.group} : Bytes{};
     return group_;
