@@ -230,6 +230,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                        .confirmations = confirmations,
                        .verification = verification,
                        .settings_exchange = settings_exchange,
+                       .audit = audit,
                        .run_id = facts.run_id},
       replicator(replication_deps),
       storage_deps{.config = config,

@@ -89,6 +89,12 @@ void AuditLog::update_refusal() {
     sessions_.each([](Session& session) { session.is_eventual = session.is_eventual && session.is_obeyed; });
 }
 
+bool AuditLog::refuses_writes() const {
+    if (!is_refusing_ || !file_.last_write_failed()) return false;
+    const Command* const set = users_.commands().find("set");
+    return set != nullptr && selected_.test(set->id());
+}
+
 void AuditLog::flush() {
     if (!is_on_) return;
     file_.flush();

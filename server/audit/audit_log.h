@@ -82,6 +82,8 @@ class AuditLog {
     // ---- audit-on-error refuse
 
     [[nodiscard]] bool is_refusing() const { return is_refusing_; }
+    // The file cannot be written, and writes are among the audited commands.
+    [[nodiscard]] bool refuses_writes() const;
     [[nodiscard]] bool refuses(const Session& client, const Call& call) const {
         return is_refusing_ && needs_working_log(client, call);
     }

@@ -11,6 +11,7 @@
 namespace keel {
 
 class AppendLog;
+class AuditLog;
 class Background;
 class Blocking;
 class CommandStream;
@@ -75,6 +76,7 @@ struct ReplicationDependencies {
     Confirmations& confirmations;
     Verification& verification;
     SettingsExchange& settings_exchange;
+    const AuditLog& audit;
     const std::string& run_id;
 };
 

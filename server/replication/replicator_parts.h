@@ -12,6 +12,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
+#include "server/audit/audit_log.h"
 #include "server/replication/client_writes.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/durable_offset.h"
@@ -116,7 +117,7 @@ struct Replicator::Parts final : repl::Node::Host {
     [[nodiscard]] repl::VoterGroup::ClusterFailover cluster_failover() const override;
     [[nodiscard]] Status reset_voter_identity() override { return voters.reset_identity(); }
     [[nodiscard]] bool is_disk_writable() const override {
-        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes();
+        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() && !deps.audit.refuses_writes();
     }
     [[nodiscard]] bool is_fsync_pending() const override {
         return deps.append_log.has_all() && deps.append_log.figures().sync_pending;

@@ -9,7 +9,7 @@ import pytest
 
 from group import replication, together
 from keel import free_port, keel_only, plain_only, stopped, wait_for
-from levels import call, stalled_fsync
+from levels import call, code, stalled_fsync
 from resp import Closed
 from slicing import fill
 from surroundings import SmallDisk
@@ -190,6 +190,30 @@ def test_a_handover_does_not_wait_for_the_apply_queue(start):
         with contextlib.suppress(Closed):
             call(primary, "SET", "filler", "x" * 100_000)
         assert call(serving(replicas, "STRONG"), "GET", "n") == b"1"
+
+
+def test_a_primary_that_cannot_audit_writes_hands_over(start):
+    audited = {"audit-file": "audit.log", "audit-on-error": "refuse", "audit-commands": "+@write"}
+    primary, *replicas = servers = group(start, first=audited, surroundings=[SmallDisk(1)])
+    with full_disk(primary):
+        wait_for(lambda: serving(servers, key="k" * 400) in replicas, 60)
+    ready(servers)
+
+
+def test_a_spare_that_restarts_before_its_first_resync_satisfies_no_token(start):
+    primary, *_ = servers = group(start)
+    serving(servers, key="k", value="group")
+    token = call(primary, "CONSISTENCY", "TOKEN")
+    spare = start({**VOTERS, **AOF, "replicaof": "127.0.0.1 %d" % free_port()})
+    assert call(spare, "REPLICAOF", "NO", "ONE") == "OK"  # its history now has the token's epoch
+    assert call(spare, "SET", "k", "unrelated") == "OK"
+    assert call(spare, "SET", "filler", "x" * 100_000) == "OK"
+    block_snapshots(primary)
+    assert call(spare, "REPLICAOF", "127.0.0.1", primary.port) == "OK"
+    wait_for(lambda: state(spare) == "no-primary", 30)
+    stop(spare, signal.SIGTERM)
+    start_again(spare, replicaof=address(primary))
+    assert code(call(spare, "CONSISTENCY", "AFTER", token, "TIMEOUT", 100, "GET", "k")) == "TRYAGAIN"
 
 
 def test_a_primary_with_a_full_disk_hands_over(start):
