@@ -61,7 +61,7 @@ std::optional<Voter> Membership::next_voter() const {
     return std::nullopt;
 }
 
-const Voter* Membership::find_successor(VoterHealth least) const {
+const Voter* Membership::find_successor(VoterHealth least, std::size_t spare_votes) const {
     std::size_t votes = 0;
     const Voter* successor = nullptr;
     std::uint64_t newest = 0;
@@ -73,13 +73,15 @@ const Voter* Membership::find_successor(VoterHealth least) const {
         successor = &voter;
         newest = replica->confirmed;
     }
-    return votes >= list.majority() ? successor : nullptr;
+    return votes >= list.majority() + spare_votes ? successor : nullptr;
 }
 
 bool Membership::survives_loss_of_primary() const {
     if (list.all.size() == 1) return settings.consistency_voters == 1;
     const bool is_changing = list.all.size() > static_cast<std::size_t>(settings.consistency_voters);
-    return find_successor(VoterHealth::mismatch) != nullptr && !is_changing && !update_addresses();
+    // Operators stop any one server of a ready group, and a primary that is not in the list adds no vote.
+    const std::size_t spare_votes = list.find(self.id) == nullptr ? 1 : 0;
+    return find_successor(VoterHealth::mismatch, spare_votes) != nullptr && !is_changing && !update_addresses();
 }
 
 bool Membership::should_shrink() const {

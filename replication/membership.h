@@ -47,7 +47,7 @@ struct Membership {
     // The voters with one added or removed; none if no change is due.
     [[nodiscard]] std::optional<std::vector<Voter>> add_or_remove_voter() const;
     // The candidate with the newest data, if the other voters that have at least this health are a majority.
-    [[nodiscard]] const Voter* find_successor(VoterHealth least) const;
+    [[nodiscard]] const Voter* find_successor(VoterHealth least, std::size_t spare_votes = 0) const;
     // A single voter is as safe as it was configured to be.
     [[nodiscard]] bool survives_loss_of_primary() const;
 

@@ -124,4 +124,21 @@ void Group::play_foreign_disk() {
     run_until([this] { return current_primary() >= 0; }, 3000);  // with an AOF, the election waits for all voters
 }
 
+// A voter is reset, and promoted before it is listed again. A slow disk delays that change of the list.
+void Group::play_unlisted_primary() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int promoted = other_voters()[0];
+    const repl::VoterList& list = server(0).node().voters().record().voters;
+    stop_spares();
+    reset_server(promoted);
+    if (!reach("the voter has left", [&] { return std::ssize(list.all) < plan_.voters; })) return;
+    server(promoted).follow(0);
+    if (!reach("it has the list", [&] { return server(promoted).node().voters().has_list(); })) return;
+    server(0).stall_disk();
+    server(promoted).lead();
+    if (run_until([this] { return is_ready(); }, 1000) && std::ssize(list.all) < plan_.voters)
+        fail("a group that needs both of its voters is ready");
+    server(0).shut_down();
+}
+
 }  // namespace keel::sim
