@@ -50,7 +50,7 @@ bool Heartbeats::is_extra_due(std::int64_t now) {
 Node* Heartbeats::pick_extra(std::int64_t now) {
     if (!is_extra_due(now)) return nullptr;
     extra_ping_us_ = now;
-    const std::vector<Node*> nodes = cx_.nodes.others();
+    const std::vector<Node*>& nodes = cx_.nodes.others();
     Node* oldest = nullptr;
     constexpr int kSamples = 5;
     for (int i = 0; i < kSamples && !nodes.empty(); ++i) {
@@ -70,7 +70,9 @@ std::size_t Heartbeats::healthy_gossip_count(const Node* to) const {
 }
 
 std::vector<const Node*> Heartbeats::pick_gossip(const Node* to) {
+    const std::size_t healthy = healthy_gossip_count(to);
     std::vector<const Node*> picked;
+    picked.reserve(healthy + cx_.nodes.pfail().size());
     const auto sample = [&](std::vector<Node*> from, std::size_t count, const auto& is_eligible) {
         const std::size_t end = picked.size() + count;
         for (std::size_t i = 0; i < from.size() && picked.size() < end; ++i) {
@@ -79,7 +81,7 @@ std::vector<const Node*> Heartbeats::pick_gossip(const Node* to) {
             if (&node != to && !node.in_handshake && !node.needs_meet && is_eligible(node)) picked.push_back(&node);
         }
     };
-    sample(cx_.nodes.others(), healthy_gossip_count(to), [](const Node& node) {
+    sample(cx_.nodes.others(), healthy, [](const Node& node) {
         const bool has_address = !node.has_no_address && !node.at.ip.empty();
         return !node.is_pfail && has_address && (node.link != 0 || node.slot_count > 0);
     });

@@ -2,9 +2,11 @@
 #include "cluster/message.h"
 
 #include <arpa/inet.h>
+#include <endian.h>
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 
 #include "protocol/base/setting_profile.h"
 
@@ -62,8 +64,9 @@ class PacketReader {
     template <typename T>
     T number() {
         std::uint64_t value = 0;
-        for (const char c : take(sizeof(T))) value = value << 8 | static_cast<unsigned char>(c);
-        return static_cast<T>(value);
+        if (const Bytes field = take(sizeof(T)); field.size() == sizeof(T))
+            std::memcpy(&value, field.data(), sizeof(T));
+        return static_cast<T>(be64toh(value) >> (64 - 8 * sizeof(T)));
     }
     Bytes take(std::size_t bytes) {
         const Bytes taken = left_.substr(0, bytes);
@@ -85,31 +88,33 @@ class PacketWriter {
   public:
     template <typename T>
     void number(T value) {
-        std::array<char, sizeof(T)> encoded{};
-        for (std::size_t i = 0; i < sizeof(T); ++i) encoded[sizeof(T) - 1 - i] = static_cast<char>(value >> (8 * i));
-        out_.append(encoded.data(), encoded.size());
+        const std::uint64_t encoded = htobe64(std::uint64_t{value} << (64 - 8 * sizeof(T)));
+        std::memcpy(extend(sizeof(T)), &encoded, sizeof(T));
     }
-    void reserve(std::size_t bytes) { out_.reserve(bytes); }
-    void text(Bytes text, std::size_t width) {
-        out_.append(text.substr(0, width));
-        out_.append(width - std::min(width, text.size()), '\0');
-    }
-    void bytes(Bytes bytes) { out_.append(bytes); }
-    void slots(const SlotSet& slots) {
-        const std::size_t at = out_.size();
-        out_.resize(at + SlotSet::kBytes);
-        slots.write(out_.data() + at);
-    }
-    [[nodiscard]] Bytes written() const { return out_; }
+    void reserve(std::size_t bytes) { out_.resize(std::max(bytes, size_)); }
+    void text(Bytes text, std::size_t width) { text.copy(extend(width), width); }
+    void bytes(Bytes bytes) { text(bytes, bytes.size()); }
+    void slots(const SlotSet& slots) { slots.write(extend(SlotSet::kBytes)); }
+    [[nodiscard]] Bytes written() const { return {out_.data(), size_}; }
     // A whole packet, with its length filled in.
     [[nodiscard]] std::string take() {
-        const auto length = static_cast<std::uint32_t>(out_.size());
+        out_.resize(size_);
+        const auto length = static_cast<std::uint32_t>(size_);
         for (unsigned i = 0; i < 4; ++i) out_[4 + i] = static_cast<char>(length >> (8 * (3 - i)));
         return std::move(out_);
     }
 
   private:
-    std::string out_;
+    // Appends so many NUL bytes, and returns the first.
+    char* extend(std::size_t bytes) {
+        constexpr std::size_t kSpareBytes = 96;
+        size_ += bytes;
+        if (size_ > out_.size()) out_.resize(size_ + kSpareBytes);
+        return out_.data() + size_ - bytes;
+    }
+
+    std::string out_;  // NUL after the first `size_` bytes
+    std::size_t size_ = 0;
 };
 
 bool is_optional_id(Bytes text) { return text.empty() || is_node_id(text); }
@@ -131,17 +136,18 @@ Status read_ranges(PacketReader& in, std::size_t packet_bytes, SlotSet& slots) {
 // Empty if the bitmap is no longer.
 std::string write_ranges(const SlotSet& slots) {
     std::size_t count = 0;
-    PacketWriter ranges;
+    PacketWriter out;
+    out.number(std::uint16_t{0});  // the count
     slots.each_range([&](unsigned first, unsigned last) {
         if (++count * kRangeBytes >= SlotSet::kBytes) return;
-        ranges.number(static_cast<std::uint16_t>(first));
-        ranges.number(static_cast<std::uint16_t>(last));
+        out.number(static_cast<std::uint16_t>(first));
+        out.number(static_cast<std::uint16_t>(last));
     });
     if (count * kRangeBytes >= SlotSet::kBytes) return {};
-    PacketWriter out;
-    out.number(static_cast<std::uint16_t>(count));
-    out.bytes(ranges.written());
-    return std::string{out.written()};
+    std::string ranges{out.written()};
+    ranges[0] = static_cast<char>(count >> 8);
+    ranges[1] = static_cast<char>(count);
+    return ranges;
 }
 
 void read_reserved(PacketReader& in, Message& message) {
@@ -387,9 +393,15 @@ const char* name_of(Kind kind) {
 }
 
 bool is_node_id(Bytes text) {
-    return text.size() == kIdChars && std::all_of(text.begin(), text.end(), [](char c) {
-               return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-           });
+    if (text.size() != kIdChars) return false;
+    // Without branches: the digits and letters of an id alternate at random.
+    std::uint8_t valid = 0;
+    for (const char c : text) {
+        const bool is_digit = static_cast<std::uint8_t>(c - '0') < 10;
+        const bool is_letter = static_cast<std::uint8_t>((c | 0x20) - 'a') < 6;
+        valid = static_cast<std::uint8_t>(valid + is_digit + is_letter);
+    }
+    return valid == kIdChars;
 }
 
 bool is_plain_word(Bytes text) {

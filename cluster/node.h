@@ -84,7 +84,8 @@ struct Node {
     std::uint64_t reported_epoch = 0;  // of a replica: its view of its primary's config epoch and slots
     SlotSet reported_slots;
 
-    LinkId link = 0;  // outbound
+    LinkId link = 0;            // outbound
+    bool is_connected = false;  // `link` is established
     LinkId inbound = 0;
     std::int64_t link_created_us = 0;
     std::int64_t retry_us = 0;  // the earliest time to reconnect

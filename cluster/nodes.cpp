@@ -26,11 +26,13 @@ Nodes::Nodes(const std::string& id) : self_(&add(id)) {
 
 void Nodes::add_to_index(Node& node) {
     id_digest_ ^= hash_of_id(node);
+    by_id_.emplace(node.id, &node);
     if (!node.is_self) others_.insert(std::upper_bound(others_.begin(), others_.end(), &node, has_lower_id), &node);
 }
 
 void Nodes::remove_from_index(Node& node) {
     id_digest_ ^= hash_of_id(node);
+    by_id_.erase(node.id);
     std::erase(others_, &node);
 }
 
@@ -43,8 +45,8 @@ void Nodes::set_pfail(Node& node, bool is_pfail) {
 }
 
 Node* Nodes::find(Bytes id) const {
-    const auto found = all_.find(id);
-    return found == all_.end() ? nullptr : found->second.get();
+    const auto found = by_id_.find(id);
+    return found == by_id_.end() ? nullptr : found->second;
 }
 
 Node& Nodes::add(const std::string& id) {
@@ -92,9 +94,18 @@ void Nodes::assign(unsigned slot, Node* node) {
     ++node->slot_count;
 }
 
-void Nodes::release_all(Node& node) {
-    const SlotSet slots = node.slots;
-    slots.each([this](unsigned slot) { assign(slot, nullptr); });
+void Nodes::assign(const SlotSet& slots, Node* node) {
+    const SlotSet moved = node != nullptr ? slots.without(node->slots) : slots;
+    const Node* previous = nullptr;
+    moved.each([&](unsigned slot) {
+        Node* const owner = std::exchange(owners_[slot], node);
+        if (owner == std::exchange(previous, owner) || owner == nullptr || !owner->slots.test(slot)) return;
+        owner->slots = owner->slots.without(moved);
+        owner->slot_count = owner->slots.count();
+    });
+    if (node == nullptr) return;
+    node->slots = node->slots.with(moved);
+    node->slot_count = node->slots.count();
 }
 
 void Nodes::make_primary(Node& node) {

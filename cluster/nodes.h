@@ -11,15 +11,26 @@
 
 #include <array>
 #include <cstdint>
+#include <cstring>
 #include <map>
 #include <memory>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "cluster/node.h"
 #include "protocol/base/bytes.h"
 
 namespace keel::cluster {
+
+// Node ids are random, so their last characters suffice.
+struct IdHash {
+    std::size_t operator()(Bytes id) const {
+        std::size_t hash = 0;
+        if (id.size() >= sizeof(hash)) std::memcpy(&hash, id.data() + id.size() - sizeof(hash), sizeof(hash));
+        return hash;
+    }
+};
 
 class Nodes {
   public:
@@ -36,8 +47,8 @@ class Nodes {
     [[nodiscard]] Node& leader() { return self_->primary != nullptr ? *self_->primary : *self_; }
     [[nodiscard]] const Node& leader() const { return self_->primary != nullptr ? *self_->primary : *self_; }
     [[nodiscard]] const All& all() const { return all_; }
-    // All but this node. The caller may remove nodes while it iterates.
-    [[nodiscard]] std::vector<Node*> others() const { return others_; }
+    // All but this node. Adding or removing a node invalidates the iterators.
+    [[nodiscard]] const std::vector<Node*>& others() const { return others_; }
     [[nodiscard]] std::size_t size() const { return all_.size(); }
 
     // Equal on two nodes if they know the same nodes.
@@ -56,7 +67,8 @@ class Nodes {
     [[nodiscard]] Node* owner(unsigned slot) const { return owners_[slot]; }
     // Null: unassigned.
     void assign(unsigned slot, Node* node);
-    void release_all(Node& node);
+    void assign(const SlotSet& slots, Node* node);
+    void release_all(Node& node) { assign(node.slots, nullptr); }
 
     void make_primary(Node& node);
     void make_replica(Node& node, Node* primary);
@@ -92,6 +104,7 @@ class Nodes {
     void remove_from_index(Node& node);
 
     All all_;
+    std::unordered_map<Bytes, Node*, IdHash> by_id_;
     std::vector<Node*> others_;  // ordered by id
     std::vector<Node*> pfail_;
     std::uint64_t id_digest_ = 0;

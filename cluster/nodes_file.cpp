@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "cluster/nodes_file.h"
 
-#include <fmt/core.h>
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -185,7 +185,7 @@ Status NodesReader::slots(Bytes word, SavedNode& node) {
     const auto first = slot_number(word.substr(0, dash));
     const auto last = dash == Bytes::npos ? first : slot_number(word.substr(dash + 1));
     if (!first || !last || *first > *last) return bad("invalid slot range", word);
-    for (unsigned slot = *first; slot <= *last; ++slot) node.slots.set(slot);
+    node.slots.set_range(*first, *last);
     return {};
 }
 
@@ -199,7 +199,7 @@ Result<SavedNodes> NodesReader::finish() {
 std::string flags_of(const Node& node) {
     std::string flags;
     const auto add = [&flags](bool is_set, const char* name) {
-        if (is_set) flags += (flags.empty() ? "" : ",") + std::string{name};
+        if (is_set) flags.append(flags.empty() ? "" : ",").append(name);
     };
     add(node.is_self, "myself");
     add(!node.in_handshake && !node.is_replica, "master");
@@ -231,29 +231,33 @@ std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style
     const auto unix_ms = [&style](std::int64_t us) { return us == 0 ? 0 : style.unix_ms_at_zero + us / 1000; };
     const std::uint16_t own_port = style.tls ? node.at.tls_port : node.at.port;
     const std::uint16_t port = style.for_file ? own_port : node.port_for_clients(style.tls);
-    std::string line =
-        fmt::format("{} {}:{}@{}", node.id, style.ip.empty() ? node.at.ip : style.ip, port, node.at.bus_port);
+    fmt::memory_buffer line;
+    const fmt::appender out{line};
+    fmt::format_to(out, FMT_COMPILE("{} {}:{}@{}"), node.id, style.ip.empty() ? node.at.ip : style.ip, port,
+                   node.at.bus_port);
+    if (style.for_file || !node.host_name.empty()) fmt::format_to(out, FMT_COMPILE(",{}"), node.host_name);
     if (style.for_file) {
-        line += ',' + node.host_name;
         // A name with separators or quotes is omitted. It is restored from the configuration or the bus.
         if (!node.label.empty() && node.label.find_first_of(",=\"'") == std::string::npos)
-            line += ",nodename=" + node.label;
-        line += style.tls ? fmt::format(",tcp-port={}", node.at.port) : fmt::format(",tls-port={}", node.at.tls_port);
-        if (is_node_id(node.shard)) line += ",shard-id=" + node.shard;
-    } else if (!node.host_name.empty()) {
-        line += ',' + node.host_name;
+            fmt::format_to(out, ",nodename={}", node.label);
+        fmt::format_to(out, FMT_COMPILE(",{}-port={}"), style.tls ? "tcp" : "tls",
+                       style.tls ? node.at.port : node.at.tls_port);
+        if (is_node_id(node.shard)) fmt::format_to(out, FMT_COMPILE(",shard-id={}"), node.shard);
     }
     const std::uint64_t epoch = node.primary != nullptr ? node.primary->epoch : node.epoch;
-    line += fmt::format(" {} {} {} {} {} {}", flags_of(node), node.primary != nullptr ? node.primary->id : "-",
-                        unix_ms(node.ping_sent_us), unix_ms(node.pong_received_us), epoch,
-                        node.link != 0 || node.is_self ? "connected" : "disconnected");
-    node.slots.each_range([&line](unsigned first, unsigned last) {
-        line += first == last ? fmt::format(" {}", first) : fmt::format(" {}-{}", first, last);
+    fmt::format_to(out, FMT_COMPILE(" {} {} {} {} {} {}"), flags_of(node),
+                   node.primary != nullptr ? Bytes{node.primary->id} : "-", unix_ms(node.ping_sent_us),
+                   unix_ms(node.pong_received_us), epoch,
+                   node.link != 0 || node.is_self ? "connected" : "disconnected");
+    node.slots.each_range([out](unsigned first, unsigned last) {
+        fmt::format_to(out, FMT_COMPILE(" {}"), first);
+        if (last != first) fmt::format_to(out, FMT_COMPILE("-{}"), last);
     });
-    if (!node.is_self) return line;
-    for (const auto& [slot, to] : nodes.leaving()) line += fmt::format(" [{}->-{}]", slot, to->id);
-    for (const auto& [slot, from] : nodes.arriving()) line += fmt::format(" [{}-<-{}]", slot, from->id);
-    return line;
+    if (node.is_self) {
+        for (const auto& [slot, to] : nodes.leaving()) fmt::format_to(out, " [{}->-{}]", slot, to->id);
+        for (const auto& [slot, from] : nodes.arriving()) fmt::format_to(out, " [{}-<-{}]", slot, from->id);
+    }
+    return fmt::to_string(line);
 }
 
 }  // namespace keel::cluster

@@ -113,18 +113,20 @@ bool SlotMigration::yields(unsigned slot, const Node& claimant, bool has_greater
 }
 
 // After a failover on either side, the migration continues with the new primary. Any other change of owner ends it.
-void SlotMigration::on_new_owner(unsigned slot, Node& owner) {
+void SlotMigration::on_new_owner(const SlotSet& slots, Node& owner) {
     Nodes& nodes = cx_.nodes;
-    if (!in_one_shard(owner, nodes.self())) {
-        // `redis-cli --cluster fix` runs DELSLOTS first, and must be able to assign the slot afterwards.
-        const bool was_migrating = nodes.leaves_to(slot) != nullptr && nodes.owner(slot) == &nodes.leader();
-        if (was_migrating && cx_.host.has_keys(slot)) interrupted_.set(slot);
-        nodes.set_leaving(slot, nullptr);
-    }
-    imported_.erase(slot);
-    const Node* const source = nodes.arrives_from(slot);
-    if (source != nullptr && source != &owner)
-        nodes.set_arriving(slot, in_one_shard(owner, *source) ? &owner : nullptr);
+    if (nodes.leaving().empty() && nodes.arriving().empty() && imported_.empty()) return;
+    slots.each([&](unsigned slot) {
+        if (nodes.leaves_to(slot) != nullptr && !in_one_shard(owner, nodes.self())) {
+            // `redis-cli --cluster fix` runs DELSLOTS first, and must be able to assign the slot afterwards.
+            if (nodes.owner(slot) == &nodes.leader() && cx_.host.has_keys(slot)) interrupted_.set(slot);
+            nodes.set_leaving(slot, nullptr);
+        }
+        imported_.erase(slot);
+        const Node* const source = nodes.arrives_from(slot);
+        if (source != nullptr && source != &owner)
+            nodes.set_arriving(slot, in_one_shard(owner, *source) ? &owner : nullptr);
+    });
 }
 
 SlotSet SlotMigration::on_claims(Node& primary, const SlotSet& slots) {

@@ -56,8 +56,8 @@ class SlotMigration {
     // Whether `claimant` gets a slot of this shard. `has_greater_epoch` decides unless the slot is being handed over.
     // Replicas ignore stale claims too, or they would take over without the slot.
     [[nodiscard]] bool yields(unsigned slot, const Node& claimant, bool has_greater_epoch, std::int64_t now) const;
-    // Call before the slot is assigned to `owner`.
-    void on_new_owner(unsigned slot, Node& owner);
+    // Call before the slots are assigned to `owner`.
+    void on_new_owner(const SlotSet& slots, Node& owner);
     // `primary` claims exactly `slots`. Returns the slots that it has given up and whose import this node must complete.
     [[nodiscard]] SlotSet on_claims(Node& primary, const SlotSet& slots);
     // Migrations to a node that is now a replica of `primary` continue with `primary`. False: there are none.

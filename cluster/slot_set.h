@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A set of slots, as the bus sends it: bit s % 8 of byte s / 8 stands for slot s.
+// A set of slots, in 64 blocks of 256. Most sets are a few ranges, and each bus message copies and compares some. So only
+// blocks that are partly in the set have a bitmap:
+//
+//     slots 0-599     full_ 0b011     partial_ 0b100     bitmaps_ | slots 512-767 |
+//
+// Invariants:
+//   1. `bitmaps_` has one entry for each bit of `partial_`, in the same order. No block is in both masks.
+//   2. No bitmap is empty or full, so equal sets have equal members.
 #pragma once
 
 #include <array>
 #include <bit>
 #include <cstdint>
-#include <cstring>
+#include <utility>
+#include <vector>
 
 #include "datatypes/keyspace/slot.h"
 
@@ -16,81 +24,88 @@ class SlotSet {
   public:
     static constexpr std::size_t kBytes = kSlotCount / 8;
 
-    [[nodiscard]] bool test(unsigned slot) const { return (words_[slot / 64] >> (slot % 64) & 1) != 0; }
-    void set(unsigned slot) { words_[slot / 64] |= std::uint64_t{1} << (slot % 64); }
-    void set_range(unsigned first, unsigned last) {
-        for (unsigned i = first / 64; i <= last / 64; ++i) {
-            const std::uint64_t from_first = i == first / 64 ? ~std::uint64_t{0} << (first % 64) : ~std::uint64_t{0};
-            words_[i] |= i == last / 64 ? from_first & ~std::uint64_t{0} >> (63 - last % 64) : from_first;
-        }
+    SlotSet() = default;
+    SlotSet(const SlotSet&) = default;
+    SlotSet& operator=(const SlotSet&) = default;
+    // These leave `other` empty.
+    SlotSet(SlotSet&& other) noexcept { *this = std::move(other); }
+    SlotSet& operator=(SlotSet&& other) noexcept {
+        full_ = std::exchange(other.full_, 0);
+        partial_ = std::exchange(other.partial_, 0);
+        bitmaps_ = std::exchange(other.bitmaps_, {});
+        return *this;
     }
-    void clear(unsigned slot) { words_[slot / 64] &= ~(std::uint64_t{1} << (slot % 64)); }
 
-    [[nodiscard]] unsigned count() const {
-        unsigned total = 0;
-        for (const std::uint64_t word : words_) total += static_cast<unsigned>(std::popcount(word));
-        return total;
+    [[nodiscard]] bool test(unsigned slot) const {
+        const unsigned block = slot / kBlockSlots;
+        if (has_bit(full_, block)) return true;
+        return has_bit(partial_, block) && has_bit(bitmaps_[index_of(block)][slot / 64 % kBlockWords], slot % 64);
     }
-    [[nodiscard]] bool empty() const { return *this == SlotSet{}; }
+    void set(unsigned slot) {
+        if (!test(slot)) flip(slot);
+    }
+    void clear(unsigned slot) {
+        if (test(slot)) flip(slot);
+    }
+    void set_range(unsigned first, unsigned last);
+
+    [[nodiscard]] unsigned count() const;
+    [[nodiscard]] bool empty() const { return used() == 0; }
     bool operator==(const SlotSet&) const = default;
-    [[nodiscard]] SlotSet without(const SlotSet& others) const {
-        SlotSet left;
-        for (std::size_t i = 0; i < words_.size(); ++i) left.words_[i] = words_[i] & ~others.words_[i];
-        return left;
-    }
-
-    [[nodiscard]] SlotSet with(const SlotSet& others) const {
-        SlotSet both;
-        for (std::size_t i = 0; i < words_.size(); ++i) both.words_[i] = words_[i] | others.words_[i];
-        return both;
-    }
-    [[nodiscard]] SlotSet within(const SlotSet& others) const { return without(without(others)); }
-    [[nodiscard]] bool intersects(const SlotSet& others) const {
-        std::uint64_t common = 0;
-        for (std::size_t i = 0; i < words_.size(); ++i) common |= words_[i] & others.words_[i];
-        return common != 0;
-    }
+    [[nodiscard]] SlotSet without(const SlotSet& others) const;
+    [[nodiscard]] SlotSet with(const SlotSet& others) const;
+    [[nodiscard]] SlotSet within(const SlotSet& others) const;
+    [[nodiscard]] bool intersects(const SlotSet& others) const { return !within(others).empty(); }
     [[nodiscard]] SlotFilter filter() const {
         SlotFilter filter;
         each([&filter](unsigned slot) { filter.set(slot); });
         return filter;
     }
 
-    // kBytes of them.
-    void read(const char* from) { std::memcpy(words_.data(), from, kBytes); }
-    void write(char* to) const { std::memcpy(to, words_.data(), kBytes); }
+    // kBytes, as on the bus: bit s % 8 of byte s / 8 stands for slot s.
+    void read(const char* from);
+    void write(char* to) const;
 
-    // visit(slot), ascending.
+    // visit(slot), ascending. It may remove that slot.
     template <typename F>
     void each(F&& visit) const {
-        for (unsigned i = 0; i < words_.size(); ++i) {
-            for (std::uint64_t left = words_[i]; left != 0; left &= left - 1)
-                visit(i * 64 + static_cast<unsigned>(std::countr_zero(left)));
-        }
+        each_range([&visit](unsigned first, unsigned last) {
+            for (unsigned slot = first; slot <= last; ++slot) visit(slot);
+        });
     }
     // visit(first, last) for each run of neighbours, ascending.
     template <typename F>
     void each_range(F&& visit) const {
-        unsigned first = 0;
-        std::uint64_t previous = 0;  // the last bit of the word before
-        for (unsigned i = 0; i < words_.size(); ++i) {
-            const std::uint64_t word = words_[i];
-            if (word + previous == 0) continue;  // all of its bits equal the previous one
-            for (std::uint64_t edges = word ^ (word << 1 | previous); edges != 0; edges &= edges - 1) {
-                const unsigned slot = i * 64 + static_cast<unsigned>(std::countr_zero(edges));
-                if (test(slot))
-                    first = slot;
-                else
-                    visit(first, slot - 1);
-            }
-            previous = word >> 63;
+        for (unsigned first = find_next(0, true); first < kSlotCount;) {
+            const unsigned end = find_next(first, false);
+            visit(first, end - 1);
+            first = find_next(end, true);
         }
-        if (previous != 0) visit(first, kSlotCount - 1);
     }
 
   private:
-    static_assert(std::endian::native == std::endian::little);
-    std::array<std::uint64_t, kSlotCount / 64> words_{};
+    static constexpr unsigned kBlocks = 64;
+    static constexpr unsigned kBlockSlots = kSlotCount / kBlocks;
+    static constexpr unsigned kBlockWords = kBlockSlots / 64;
+    using Bitmap = std::array<std::uint64_t, kBlockWords>;
+
+    [[nodiscard]] static bool has_bit(std::uint64_t word, unsigned bit) { return (word >> bit & 1) != 0; }
+    [[nodiscard]] std::uint64_t used() const { return full_ | partial_; }
+    [[nodiscard]] unsigned index_of(unsigned block) const {
+        return static_cast<unsigned>(std::popcount(partial_ & ((std::uint64_t{1} << block) - 1)));
+    }
+    [[nodiscard]] Bitmap load(unsigned block) const;
+    void store(unsigned block, Bitmap bitmap);
+    void flip(unsigned slot);
+    // The first slot at or after `slot` for which test() is `value`; kSlotCount if there is none.
+    [[nodiscard]] unsigned find_next(unsigned slot, bool value) const;
+    // Applies a bitwise operation. The result is known to have the blocks of `full`, and nothing outside of `possible`.
+    template <typename F>
+    [[nodiscard]] SlotSet combine(const SlotSet& others, std::uint64_t full, std::uint64_t possible, F operation) const;
+
+    std::uint64_t full_ = 0;
+    std::uint64_t partial_ = 0;
+    std::vector<Bitmap> bitmaps_;
 };
 
 }  // namespace keel::cluster

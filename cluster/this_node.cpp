@@ -54,7 +54,7 @@ void ThisNode::restore(const SavedNodes& saved) {
         if (one.is_replica)
             nodes_.make_replica(node, nodes_.find(one.primary));
         else
-            one.slots.each([&](unsigned slot) { nodes_.assign(slot, &node); });
+            nodes_.assign(one.slots, &node);
     }
     for (const SavedNodes::Move& move : saved.moves) {
         Node* const other = nodes_.find(move.node);
@@ -96,7 +96,7 @@ std::string ThisNode::file_text() const {
     LineStyle style{.for_file = true, .tls = host_.uses_tls(), .unix_ms_at_zero = unix_ms(0), .ip = {}};
     std::string text;
     for (const auto& [id, node] : nodes_.all()) {
-        if (!node->in_handshake) text += line_of(nodes_, *node, style) + '\n';
+        if (!node->in_handshake) text.append(line_of(nodes_, *node, style)).push_back('\n');
     }
     return text + fmt::format("vars currentEpoch {} lastVoteEpoch {}\n", epochs_.current(), epochs_.last_vote());
 }
@@ -117,7 +117,7 @@ bool ThisNode::is_backed_up() const {
 
 bool ThisNode::is_primary_verified() const {
     const Node* const primary = nodes_.self().primary;
-    return primary != nullptr && is_connected(*primary) && primary->pong_received_us >= primary->link_created_us;
+    return primary != nullptr && primary->is_connected && primary->pong_received_us >= primary->link_created_us;
 }
 
 bool ThisNode::is_known(LinkId link) const {
@@ -146,17 +146,17 @@ void ThisNode::check_invariants() const {
 std::string ThisNode::find_down_reason(std::int64_t now) {
     if (is_silent()) return "this node has restarted without data and waits for a replica to take over";
     const Node& self = nodes_.self();
-    std::size_t voters = 0;
-    std::size_t reached = 0;
-    std::size_t uncovered = kSlotCount;
+    std::size_t voters = self.is_voting_primary() ? 1 : 0;
+    std::size_t reached = voters;
+    std::size_t uncovered = kSlotCount - self.slot_count;
     // PFAIL is delayed after a stall, so a primary counts as reachable only if it has sent something recently.
     const std::int64_t recent_us = std::max(timeout_us(), 2 * settings_.ping_interval_ms * 1000) + 2 * kTickUs;
-    for (const auto& [id, node] : nodes_.all()) {
+    for (const Node* const node : nodes_.others()) {
         if (!node->is_fail) uncovered -= node->slot_count;
         if (!node->is_voting_primary()) continue;
         ++voters;
         const bool is_recent = node->data_received_us != 0 && now - node->data_received_us <= recent_us;
-        if (node->is_self || (node->is_up() && is_recent)) ++reached;
+        if (node->is_up() && is_recent) ++reached;
     }
     if (voters == 0) return "no slot has an owner";
     if (reached < voters / 2 + 1) {

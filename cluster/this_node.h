@@ -149,7 +149,6 @@ class ThisNode final : private Bus {
     struct Link {
         Node* node = nullptr;  // null: an unknown node
         bool is_inbound = false;
-        bool is_open = false;
         Encoding encoding = Encoding::standard;  // that the other end reads
         std::string remote_ip;
         std::string local_ip;
@@ -172,7 +171,6 @@ class ThisNode final : private Bus {
     void maintain_links(std::int64_t now);
     void maintain_link(Node& node, std::int64_t now);
     [[nodiscard]] bool should_reconnect(const Node& node, std::int64_t now) const;
-    [[nodiscard]] bool is_connected(const Node& node) const { return node.link != 0 && links_.at(node.link).is_open; }
     void ping(Node& node) override;
     void send_pings(std::int64_t now);
     [[nodiscard]] bool needs_meet(const Node& node, std::int64_t now) const;
@@ -217,6 +215,10 @@ class ThisNode final : private Bus {
     void assign(unsigned slot, Node* node) {
         nodes_.assign(slot, node);
         unclaimed_.clear(slot);
+    }
+    void assign(const SlotSet& slots, Node* node) {
+        unclaimed_ = unclaimed_.without(slots);
+        nodes_.assign(slots, node);
     }
     void complete_imports(Node& source, const SlotSet& claimed);
     void follow_slot_owner(Node& owner);

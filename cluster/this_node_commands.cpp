@@ -122,7 +122,7 @@ void ThisNode::reset(bool hard) {
     self.shard = new_id();
     become_primary();
     migration_.reset();
-    for (Node* const node : nodes_.others()) remove_node(*node);
+    for (Node* const node : std::vector{nodes_.others()}) remove_node(*node);
     nodes_.release_all(self);
     unclaimed_ = {};
     bans_.clear();

@@ -33,7 +33,7 @@ std::uint16_t flags_on_wire(const Node& node) {
 void ThisNode::maintain_links(std::int64_t now) {
     constexpr std::ptrdiff_t kMaxRequestedLinks = 20;
     std::vector<Node*> requested;
-    for (Node* const node : nodes_.others()) {
+    for (Node* const node : std::vector{nodes_.others()}) {  // maintain_link() may remove it
         if (node->in_handshake && !node->needs_meet)
             requested.push_back(node);
         else
@@ -86,10 +86,10 @@ bool ThisNode::should_reconnect(const Node& node, std::int64_t now) const {
         if (was_answered && now - meet_us > std::max(heartbeats_.interval_us(), kMinHandshakeUs)) return true;
     }
     // The node has connected to this one, whose own attempt dates from its absence and may wait for a retransmission.
-    if (const auto inbound = links_.find(node.inbound); inbound != links_.end() && !is_connected(node)) {
-        constexpr std::int64_t kConnectUs = 1'000'000;
-        if (now - node.link_created_us > kConnectUs && inbound->second.identified_us > node.link_created_us)
-            return true;
+    constexpr std::int64_t kConnectUs = 1'000'000;
+    if (!node.is_connected && now - node.link_created_us > kConnectUs) {
+        const auto inbound = links_.find(node.inbound);
+        if (inbound != links_.end() && inbound->second.identified_us > node.link_created_us) return true;
     }
     // An overdue PONG may be the fault of the link rather than the node.
     if (node.ping_sent_us == 0 || now - node.link_created_us <= timeout_us()) return false;
@@ -110,18 +110,18 @@ void ThisNode::close_link(Node& node) {
     host_.close(node.link);
     links_.erase(node.link);
     node.link = 0;
+    node.is_connected = false;
 }
 
 void ThisNode::on_accepted(LinkId link, const std::string& remote_ip, const std::string& local_ip) {
-    links_[link] =
-        Link{.node = nullptr, .is_inbound = true, .is_open = true, .remote_ip = remote_ip, .local_ip = local_ip};
+    links_[link] = Link{.node = nullptr, .is_inbound = true, .remote_ip = remote_ip, .local_ip = local_ip};
 }
 
 void ThisNode::on_connected(LinkId id, const std::string& local_ip, const std::string& remote_ip) {
     const auto found = links_.find(id);
     if (found == links_.end()) return;
     Link& link = found->second;
-    link.is_open = true;
+    link.node->is_connected = true;
     link.local_ip = local_ip;
     if (!remote_ip.empty()) link.remote_ip = remote_ip;
     ping(*link.node);
@@ -139,6 +139,7 @@ void ThisNode::on_lost(LinkId id) {
         return;
     }
     node->link = 0;
+    node->is_connected = false;
     node->note_link_failure(clock_.steady_us());
 }
 
@@ -146,7 +147,7 @@ void ThisNode::on_lost(LinkId id) {
 
 // At most one MEET per link: a second one can crash Valkey 8.0.
 void ThisNode::ping(Node& node) {
-    if (!is_connected(node)) return;
+    if (!node.is_connected) return;
     const std::int64_t now = clock_.steady_us();
     Link& link = links_.at(node.link);
     const bool is_meet = link.meet_sent_us == 0 && needs_meet(node, now);
@@ -224,11 +225,13 @@ GossipEntry ThisNode::gossip_entry(const Node& node) const {
 }
 
 void ThisNode::add_gossip(Message& message, const Node* to) {
-    for (const Node* const node : heartbeats_.pick_gossip(to)) message.gossip.push_back(gossip_entry(*node));
+    const std::vector<const Node*> picked = heartbeats_.pick_gossip(to);
+    message.gossip.reserve(picked.size());
+    for (const Node* const node : picked) message.gossip.push_back(gossip_entry(*node));
 }
 
 void ThisNode::send_to(Node& node, const Message& message) {
-    if (is_connected(node)) send(node.link, message);
+    if (node.is_connected) send(node.link, message);
 }
 
 void ThisNode::send(LinkId link, const Message& message) {
@@ -251,18 +254,19 @@ void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
         message.sends_extensions = true;
         // Redis 7.0 announces no shard id, so every node makes up a different one for it.
         const bool knows_shard = self.primary == nullptr || self.shard != self.primary->id;
-        message.extensions = {.host_name = self.host_name,
-                              .label = self.label,
-                              .shard = knows_shard ? self.shard : std::string{},
-                              .client_ipv4 = to->reads_client_addresses ? self.client_ipv4 : std::string{},
-                              .client_ipv6 = to->reads_client_addresses ? self.client_ipv6 : std::string{},
-                              .client_port = to->reads_client_addresses ? self.client_port : std::uint16_t{0},
-                              .client_tls_port = to->reads_client_addresses ? self.client_tls_port : std::uint16_t{0},
-                              .forgotten = {}};
-        migration_.add_extensions(*to, message.extensions);
+        Extensions& extensions = message.extensions;
+        extensions.host_name = self.host_name;
+        extensions.label = self.label;
+        if (knows_shard) extensions.shard = self.shard;
+        if (to->reads_client_addresses) {
+            extensions.client_ipv4 = self.client_ipv4;
+            extensions.client_ipv6 = self.client_ipv6;
+            extensions.client_port = self.client_port;
+            extensions.client_tls_port = self.client_tls_port;
+        }
+        migration_.add_extensions(*to, extensions);
         for (const auto& [id, ban] : bans_) {
-            if (ban.is_gossiped && seconds_left(ban) > 0)
-                message.extensions.forgotten.push_back({id, seconds_left(ban)});
+            if (ban.is_gossiped && seconds_left(ban) > 0) extensions.forgotten.push_back({id, seconds_left(ban)});
         }
     }
     add_profile(nodes_.self(), to, message);
@@ -279,7 +283,7 @@ void ThisNode::broadcast_pong(Audience audience) {
     if (is_silent()) return;
     const Node& self = nodes_.self();
     for (Node* const node : nodes_.others()) {
-        if (node->in_handshake || !is_connected(*node)) continue;
+        if (node->in_handshake || !node->is_connected) continue;
         if (audience == Audience::voting_primaries && !node->is_voting_primary()) continue;
         if (audience == Audience::shard && !in_one_shard(*node, self)) continue;
         send_heartbeat(node->link, Kind::pong, node);
@@ -292,7 +296,7 @@ void ThisNode::publish(Bytes channel, Bytes text, bool to_shard) {
     message.text = text;
     std::array<Packet, 2> packets;  // by encoding
     for (Node* const node : nodes_.others()) {
-        if (node->in_handshake || !is_connected(*node)) continue;
+        if (node->in_handshake || !node->is_connected) continue;
         if (to_shard && !in_one_shard(*node, nodes_.self())) continue;
         const Encoding encoding = links_.at(node->link).encoding;
         Packet& packet = packets[static_cast<std::size_t>(encoding)];

@@ -410,7 +410,7 @@ void ThisNode::handle_role(Node& sender, const Message& message, std::int64_t no
         if (primary != nullptr && in_one_shard(*primary, sender) && primary != &self) {
             nodes_.make_primary(*primary);
             primary->epoch = std::max(primary->epoch, message.epoch);
-            slots.each([&](unsigned slot) { assign(slot, primary); });
+            assign(slots, primary);
         } else {
             nodes_.release_all(sender);
         }
@@ -426,7 +426,7 @@ void ThisNode::handle_role(Node& sender, const Message& message, std::int64_t no
     sender.shard = primary->shard;
     config_changed();
     // A new replica may have missed this node's latest config epoch.
-    if (primary == &self && !is_silent() && is_connected(sender)) send_heartbeat(sender.link, Kind::pong, &sender);
+    if (primary == &self && !is_silent() && sender.is_connected) send_heartbeat(sender.link, Kind::pong, &sender);
 }
 
 void ThisNode::handle_slots(Node& sender, const Message& message) {
@@ -447,7 +447,7 @@ void ThisNode::handle_slots(Node& sender, const Message& message) {
         claim(sender, message.epoch, message.slots);
         // The sender may not know the new owners of its slots.
         std::set<const Node*> updated;
-        message.slots.each([&](unsigned slot) {
+        message.slots.without(sender.slots).each([&](unsigned slot) {
             const Node* const owner = nodes_.owner(slot);
             if (owner == nullptr || owner == &sender || owner->epoch <= message.epoch || unclaimed_.test(slot)) return;
             if (updated.insert(owner).second) send_update(sender, *owner);

@@ -66,7 +66,7 @@ void ThisNode::take_slots(const SlotSet& slots, std::uint64_t epoch) {
     Node& self = nodes_.self();
     // A primary that resumes without slots may have been replaced, and must not start an election among its voters.
     if (self.is_replica || !slots.empty()) become_primary();
-    slots.each([&](unsigned slot) { assign(slot, &self); });
+    assign(slots, &self);
     self.epoch = epoch;
     epochs_.observe(epoch);
     vote_granter_.close_past_epochs();  // the former primary may have voted in them
@@ -77,7 +77,7 @@ void ThisNode::replace_primary(std::uint64_t epoch) {
     const SlotSet all = nodes_.leader().slots;
     const SlotSet slots = all.without(unclaimed_);
     // Slots that the primary gave away no longer belong to the shard, even if their new owner is not known yet.
-    all.without(slots).each([&](unsigned slot) { assign(slot, nullptr); });
+    assign(all.without(slots), nullptr);
     take_slots(slots, epoch);
     nodes_.self().had_replicas = true;
     minority_us_ = 0;
@@ -96,7 +96,7 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
         if (owner == nullptr || owner->epoch < epoch || unclaimed_.test(slot)) slots.set(slot);
     });
     if (slots.empty() && nodes_.self().is_replica) return false;
-    nodes_.self().slots.without(known).each([&](unsigned slot) { assign(slot, nullptr); });
+    assign(nodes_.self().slots.without(known), nullptr);
     log_notice("Resuming as the primary of {} slots with config epoch {}, as recorded by other nodes", slots.count(),
                epoch);
     const bool was_loading = !host_.data().is_complete;

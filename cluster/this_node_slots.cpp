@@ -18,22 +18,19 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     const SlotSet before = node.slots;
     const SlotSet unclaimed_before = unclaimed_;
     const std::int64_t now = clock_.steady_us();
-    unsigned lost = 0;
-    slots.each([&](unsigned slot) {
-        Node* const owner = nodes_.owner(slot);
-        bool may_take = owner == nullptr || unclaimed_.test(slot) || owner->epoch < epoch;
-        if (owner == &leader && owner != &node) may_take = migration_.yields(slot, node, may_take, now);
-        if (owner != &node && !may_take) return;
-        unclaimed_.clear(slot);
-        if (owner == &node) return;
-        if (owner == &leader) ++lost;
-        migration_.on_new_owner(slot, node);
-        nodes_.assign(slot, &node);
+    SlotSet won = slots;
+    slots.without(before).each([&](unsigned slot) {
+        const Node* const owner = nodes_.owner(slot);
+        bool may_take = owner == nullptr || owner->epoch < epoch || unclaimed_.test(slot);
+        if (owner == &leader) may_take = migration_.yields(slot, node, may_take, now);
+        if (!may_take) won.clear(slot);
     });
+    const SlotSet taken = won.without(before);
+    const unsigned lost = taken.within(leader.slots).count();
+    migration_.on_new_owner(taken, node);
+    assign(won, &node);
     // Slots that the node no longer claims stay assigned to it. It redirects clients to the new owner.
-    before.each([&](unsigned slot) {
-        if (!slots.test(slot)) unclaimed_.set(slot);
-    });
+    unclaimed_ = unclaimed_.with(before.without(slots));
     complete_imports(node, slots);
     const bool same_shard = in_one_shard(node, self);
     const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
@@ -100,18 +97,14 @@ void ThisNode::resolve_epoch_collision(const Node& sender) {
 // ---- Commands
 
 void ThisNode::add_slots(const SlotSet& slots) {
-    slots.each([this](unsigned slot) {
-        migration_.forget(slot);
-        assign(slot, &nodes_.self());
-    });
+    slots.each([this](unsigned slot) { migration_.forget(slot); });
+    assign(slots, &nodes_.self());
     config_changed();
 }
 
 void ThisNode::release_slots(const SlotSet& slots) {
-    slots.each([this](unsigned slot) {
-        migration_.forget(slot);
-        assign(slot, nullptr);
-    });
+    slots.each([this](unsigned slot) { migration_.forget(slot); });
+    assign(slots, nullptr);
     config_changed();
 }
 

@@ -114,7 +114,9 @@ TEST_CASE_METHOD(MigrationFixture, "slot migration: after DELSLOTS, a source wit
         migration.forget(1);
         nodes.assign(1, nullptr);
     }
-    migration.on_new_owner(1, other);
+    SlotSet taken;
+    taken.set(1);
+    migration.on_new_owner(taken, other);
     nodes.assign(1, &other);
     CHECK(migration.check({.action = Action::node, .slot = 1, .node = other.id}).has_value() == is_released);
 }

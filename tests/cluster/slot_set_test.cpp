@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "cluster/slot_set.h"
 
+#include <algorithm>
 #include <array>
+#include <bitset>
 #include <catch2/catch.hpp>
 #include <set>
 #include <string>
@@ -81,5 +83,45 @@ TEST_CASE("slot set: ranges agree with single slots") {
         }
         REQUIRE(slots == model);
         REQUIRE(ranges_of(slots) == expected);
+    }
+}
+
+TEST_CASE("slot set: operations on full, partial and empty blocks agree with a std::bitset") {
+    using Model = std::bitset<kSlotCount>;
+    Random random{7};
+    const auto near_border = [&] {
+        const std::uint64_t step = random.below(2) == 0 ? 64 : 2048;
+        return static_cast<unsigned>((random.below(kSlotCount) * step + random.below(3) - 1) % kSlotCount);
+    };
+    const auto require_same = [](const SlotSet& slots, const Model& model) {
+        Model visited;
+        slots.each([&](unsigned slot) { visited.set(slot); });
+        Model tested;
+        for (unsigned slot = 0; slot < kSlotCount; ++slot) tested[slot] = slots.test(slot);
+        REQUIRE((visited == model && tested == model));
+        REQUIRE(slots.count() == model.count());
+        REQUIRE(slots.empty() == model.none());
+        std::array<char, SlotSet::kBytes> bytes{};
+        slots.write(bytes.data());
+        SlotSet again;
+        again.set_range(100, 9000);
+        again.read(bytes.data());
+        REQUIRE(again == slots);  // invariant 2
+    };
+    std::array<SlotSet, 2> sets;
+    std::array<Model, 2> models;
+    for (std::size_t round = 0; round < 200; ++round) {
+        const auto [first, last] = std::minmax({near_border(), near_border()});
+        const bool adds = random.below(2) == 0;
+        if (adds) sets[round % 2].set_range(first, last);
+        for (unsigned slot = first; slot <= last; ++slot) {
+            if (!adds) sets[round % 2].clear(slot);
+            models[round % 2][slot] = adds;
+        }
+        require_same(sets[round % 2], models[round % 2]);
+        require_same(sets[0].with(sets[1]), models[0] | models[1]);
+        require_same(sets[0].within(sets[1]), models[0] & models[1]);
+        require_same(sets[0].without(sets[1]), models[0] & ~models[1]);
+        REQUIRE(sets[0].intersects(sets[1]) == (models[0] & models[1]).any());
     }
 }
