@@ -133,12 +133,12 @@ void AtomicScenario::step() {
 void AtomicScenario::check_epochs(const AtomicMember& one, const cluster::MigrationJob& job) {
     const cluster::MigrationJob::Summary& summary = job.summary();
     if (summary.is_export != job.is_active()) return;
-    const bool owns_slots = summary.slots.intersects(one.self().slots);
-    if (summary.is_export && owns_slots) claim_epochs_[summary.name] = one.self().epoch;
+    const auto owns_slots = [&] { return summary.slots.intersects(one.self().slots); };
+    if (summary.is_export && owns_slots()) claim_epochs_[summary.name] = one.self().epoch;
     if (summary.is_export) return;
     const auto claim = claim_epochs_.extract(summary.name);
-    const bool has_taken = owns_slots && summary.outcome == cluster::MigrationJob::Outcome::success;
-    if (claim && has_taken && disturbed_.empty() && claim.mapped() >= one.self().epoch)
+    const bool has_taken = claim && owns_slots() && summary.outcome == cluster::MigrationJob::Outcome::success;
+    if (has_taken && disturbed_.empty() && claim.mapped() >= one.self().epoch)
         world_.fail(fmt::format("{} ends an import in epoch {}, and the source claimed the slots in epoch {}",
                                 one.number, one.self().epoch, claim.mapped()));
 }
@@ -154,7 +154,7 @@ bool AtomicScenario::has_new_record() {
 // ---- Faults
 
 void AtomicScenario::inject_fault() {
-    const std::vector<AtomicMember*> group = member(choose(involved_)).group();
+    const std::vector<AtomicMember*>& group = member(choose(involved_)).group();
     const auto primary = std::ranges::find_if(group, [](auto* one) { return one->is_alive() && one->is_primary(); });
     AtomicMember& any = *choose(group);
     AtomicMember& victim = primary != group.end() && !world_.one_in(4) ? **primary : any;

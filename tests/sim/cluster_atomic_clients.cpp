@@ -27,10 +27,10 @@ void AtomicClients::increment(unsigned slot) {
 }
 
 void AtomicClients::acknowledge(unsigned slot, const Counter& value) {
-    Counter& known = acknowledged_.at(slot);
-    if (counter_starts_with(value, known))
-        known = value;
-    else if (!counter_starts_with(known, value))
+    Acknowledged& known = acknowledged_.at(slot);
+    if (counter_starts_with(value, known.value))
+        known = {.value = value};
+    else if (!counter_starts_with(known.value, value))
         world_.fail(fmt::format("slot {} has acknowledged increments in two histories", slot));
 }
 
@@ -41,22 +41,30 @@ void AtomicClients::step() {
         acknowledge(write.slot, write.value);
         return true;
     });
-    for (const auto& [slot, value] : acknowledged_) check(slot);
+    primaries_.clear();
+    for (const auto& host : hosts_) {
+        if (host && host->member().runs() && host->member().is_primary()) primaries_.push_back(host.get());
+    }
+    for (auto& [slot, known] : acknowledged_) check(slot, known);
 }
 
-bool AtomicClients::has_acknowledged(const AtomicMember& member, unsigned slot) const {
-    const Counter& known = acknowledged_.at(slot);
-    return known.empty() || (member.has_keys(slot) && counter_starts_with(member.counters().at(slot), known));
+bool AtomicClients::has_acknowledged(const AtomicMember& member, unsigned slot, Acknowledged& known) {
+    if (known.value.empty() || (known.holder == &member && known.has_holder())) return true;
+    if (!member.has_keys(slot) || !counter_starts_with(member.counters().at(slot), known.value)) return false;
+    known.holder = &member;
+    known.deletions = member.deletions();
+    return true;
 }
 
-void AtomicClients::check(unsigned slot) {
-    const auto has_key = [&](const auto& one) { return has_acknowledged(static_cast<AtomicMember&>(*one), slot); };
-    if (std::ranges::none_of(world_.members(), has_key))
+void AtomicClients::check(unsigned slot, Acknowledged& known) {
+    const auto has_key = [&](const auto& one) {
+        return has_acknowledged(static_cast<AtomicMember&>(*one), slot, known);
+    };
+    if (!known.has_holder() && std::ranges::none_of(world_.members(), has_key))
         return world_.fail(fmt::format("no node has the acknowledged increments of slot {}", slot));
     const bool has_voters = world_.plan().has_voters;
     const AtomicMember* server = nullptr;
-    for (const auto& host : hosts_) {
-        if (!host || !host->member().runs() || !host->member().is_primary()) continue;
+    for (AtomicHost* const host : primaries_) {
         const AtomicMember& member = host->member();
         const auto fail = [&](const char* what) {
             if (!member.is_superseded()) world_.fail(fmt::format("{} {} (slot {})", member.number, what, slot));
@@ -64,10 +72,11 @@ void AtomicClients::check(unsigned slot) {
         const bool is_hidden = host->migrations().hidden().test(slot);
         const cluster::Node* const owner = host->member().node().nodes().owner(slot);
         // A primary whose successor has died keeps the shard's own keys, and may not know an owner for them.
-        const bool is_foreign = !member.self().is_replica && owner != nullptr && owner->shard != member.self().shard;
-        if (has_voters && is_foreign && member.has_keys(slot) && !is_hidden) fail("shows a key that it does not own");
+        const bool has_other_owner = !member.self().is_replica && owner != nullptr && owner != &member.self();
+        if (has_voters && has_other_owner && member.has_keys(slot) && !is_hidden && owner->shard != member.self().shard)
+            fail("shows a key that it does not own");
         if (!host->serves(slot)) continue;
-        if (!has_acknowledged(member, slot)) fail("serves a key without its acknowledged increments");
+        if (!has_acknowledged(member, slot, known)) fail("serves a key without its acknowledged increments");
         if (is_hidden) fail("serves a hidden key");
         if (!has_voters || member.is_superseded()) continue;
         if (server != nullptr) fail("is one of two shards that serve a key");

@@ -53,13 +53,22 @@ class AtomicClients {
         Counter value;
     };
 
-    [[nodiscard]] bool has_acknowledged(const AtomicMember& member, unsigned slot) const;
+    struct Acknowledged {
+        Counter value;
+        const AtomicMember* holder = nullptr;  // it had `value` at that count of deletions; null: none is known
+        std::uint64_t deletions = 0;
+
+        [[nodiscard]] bool has_holder() const { return holder != nullptr && holder->deletions() == deletions; }
+    };
+
+    [[nodiscard]] static bool has_acknowledged(const AtomicMember& member, unsigned slot, Acknowledged& known);
     void acknowledge(unsigned slot, const Counter& value);
-    void check(unsigned slot);
+    void check(unsigned slot, Acknowledged& known);
 
     ClusterWorld& world_;
     const AtomicHosts& hosts_;
-    AtomicMember::Counters acknowledged_;
+    std::map<unsigned, Acknowledged> acknowledged_;
+    std::vector<AtomicHost*> primaries_;  // that run in this step
     std::list<Pending> pending_;
 };
 

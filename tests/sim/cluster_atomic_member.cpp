@@ -23,12 +23,12 @@ void AtomicMember::lose_data() {
     is_recovering_ = true;
 }
 
-std::vector<AtomicMember*> AtomicMember::group() const {
-    std::vector<AtomicMember*> members;
+const std::vector<AtomicMember*>& AtomicMember::group() const {
+    if (!group_.empty()) return group_;
     for (const auto& one : world_.members()) {
-        if (one->number % kShards == number % kShards) members.push_back(static_cast<AtomicMember*>(one.get()));
+        if (shares_voters_with(*one)) group_.push_back(static_cast<AtomicMember*>(one.get()));
     }
-    return members;
+    return group_;
 }
 
 bool AtomicMember::reaches(const AtomicMember& other) const {
@@ -53,6 +53,7 @@ void AtomicMember::apply(const DataChange& change, cluster::MigrationLedger& led
         counter.insert(counter.end(), change.increments.begin(), change.increments.end());
     } else if (change.kind == DataChange::Kind::erase) {
         counters_.erase(change.slot);
+        ++deletions_;
     } else if (!world_.plan().lacks(Rule::replicated_ledger)) {
         const auto record = cluster::MigrationRecord::parse(change.record);
         if (!record) return world_.fail("an invalid record: " + change.record);
@@ -75,6 +76,7 @@ void AtomicMember::replay(const Log& log, std::size_t end) {
 void AtomicMember::load(Log log) {
     log_ = std::move(log);
     counters_.clear();
+    ++deletions_;
     cluster::MigrationLedger current;
     for (const auto& change : log_) apply(*change, current);
     ledger_.clear();
@@ -142,7 +144,7 @@ bool AtomicMember::poll_full_sync(const AtomicMember& primary) {
 
 void AtomicMember::copy_data() {
     if (primary_id_.empty()) return;
-    auto* const primary = static_cast<AtomicMember*>(world_.at_address(primary_ip_));
+    auto* const primary = static_cast<AtomicMember*>(find_primary());
     if (primary != nullptr && primary->is_paused()) return;
     if (primary == nullptr || !can_sync_with(*primary)) {
         is_link_up_ = false;
@@ -196,6 +198,7 @@ void AtomicMember::finish_promotion() {
         is_promoting_ = is_recovering_ = false;
         return;
     }
+    if (!is_promoting_ && !is_superseded()) return;
     std::vector<AtomicMember*> reached = group();
     std::erase_if(reached, [this](auto* one) { return !one->runs() || !reaches(*one) || !one->reaches(*this); });
     const auto is_rival = [this](const AtomicMember* one) {

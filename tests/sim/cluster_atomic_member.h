@@ -42,7 +42,7 @@ class AtomicMember final : public ClusterMember {
     // The node is down, and its log is lost.
     void lose_data();
     [[nodiscard]] const Clock& clock() const { return clock_; }
-    [[nodiscard]] std::vector<AtomicMember*> group() const;
+    [[nodiscard]] const std::vector<AtomicMember*>& group() const;
     // By the client port.
     [[nodiscard]] bool reaches(const AtomicMember& other) const;
     bool has_bus_fault = false;  // its partition affects only the cluster bus
@@ -50,6 +50,8 @@ class AtomicMember final : public ClusterMember {
     // ---- Data
 
     [[nodiscard]] const Counters& counters() const { return counters_; }
+    // While this stays the same, counters only grow.
+    [[nodiscard]] std::uint64_t deletions() const { return deletions_; }
     [[nodiscard]] cluster::MigrationLedger& ledger() { return ledger_; }
     // A write on a primary. The caller applies a record to the ledger.
     void append(const DataChange& change);
@@ -99,8 +101,10 @@ class AtomicMember final : public ClusterMember {
     void replay(const Log& log, std::size_t end);
     void load(Log log);
 
+    mutable std::vector<AtomicMember*> group_;  // filled at the first use
     Log log_;
     Counters counters_;
+    std::uint64_t deletions_ = 0;
     cluster::MigrationLedger ledger_;
     std::map<const AtomicMember*, Ack> acks_;
     std::uint64_t role_changes_ = 0;

@@ -4,6 +4,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cstring>
+#include <unordered_map>
+#include <utility>
 
 #include "cluster/message.h"
 #include "tests/sim/cluster_world.h"
@@ -11,23 +14,29 @@
 namespace keel::sim {
 
 void ClusterWorld::note_trouble() {
-    // knows() changes only with the life or the ids of some node, or with an address in a table, which is then saved.
-    std::uint64_t stamp = 0;
-    for (const auto& one : members_)
-        stamp = (stamp + (one->is_alive() ? one->life() + one->node().nodes().id_digest() : 0)) * 1'000'003;
+    // knows() changes only with the life or id of some node, or with the ids or a saved address in the own table.
+    std::uint64_t lives = 0;
     for (const auto& one : members_) {
-        KnownNodes& known = known_[index(one->number)];
-        if (known.stamp == stamp + one->requested_saves()) continue;
-        known = {stamp + one->requested_saves(), {}};
-        for (const auto& other : members_) known.by_number.push_back(knows(one->number, *other) ? 1 : 0);
+        std::uint64_t id = 0;
+        if (one->is_alive()) std::memcpy(&id, one->id().data(), sizeof(id));
+        lives = (lives + one->life() + id) * 1'000'003;
     }
     for (const auto& one : members_) {
-        const bool is_away = !one->runs() || one->node().is_silent();
+        const std::size_t own = index(one->number);
+        Observed& observed = observed_[own];
+        const std::uint64_t stamp =
+            lives + (one->is_alive() ? one->requested_saves() + one->node().nodes().id_digest() : 0);
+        if (std::exchange(observed.stamp, stamp) != stamp) {
+            observed.unknown.clear();
+            for (const auto& other : members_) {
+                if (!knows(one->number, *other)) observed.unknown.push_back(index(other->number));
+            }
+        }
+        for (const std::size_t other : observed.unknown) observed.trouble_us[other] = now_us_;
+        if (!one->runs() || one->node().is_silent()) observed.away_us = now_us_;
+        if (std::memchr(blocked_[own].data(), 1, members_.size()) == nullptr) continue;
         for (std::size_t other = 0; other < members_.size(); ++other) {
-            const int number = static_cast<int>(other);
-            if (is_away || !reaches(one->number, number) || !reaches(number, one->number) ||
-                known_[other].by_number[index(one->number)] == 0)
-                trouble_us_[other][index(one->number)] = now_us_;
+            if (blocked_[own][other] != 0) observed.trouble_us[other] = observed_[other].trouble_us[own] = now_us_;
         }
     }
 }
@@ -42,15 +51,25 @@ bool ClusterWorld::knows(int number, ClusterMember& other) {
 void ClusterWorld::check_step() {
     for (const auto& one : members_) {
         if (!one->runs()) continue;
-        check_elected(*one);
-        check_served(*one);
+        check_reign(*one);
         check_suspects(*one);
     }
 }
 
+void ClusterWorld::check_reign(ClusterMember& member) {
+    const cluster::Node& self = member.self();
+    if (!self.is_voting_primary() || has_lost_votes_) return;
+    Observed& last = observed_[index(member.number)];
+    if (last.reign_epoch == self.epoch && last.reign.id == self.id && last.reign.slots == self.slots) return;
+    check_elected(member);
+    if (!member.node().is_up()) return;
+    check_served(member);
+    last.reign = {self.id, self.slots};
+    last.reign_epoch = self.epoch;
+}
+
 void ClusterWorld::check_elected(ClusterMember& member) {
     const cluster::Node& self = member.self();
-    if (self.is_replica || self.slot_count == 0 || has_lost_votes_) return;
     const auto [at, is_new] = reigns_.try_emplace(self.epoch);
     if (!is_new &&
         std::any_of(at->second.begin(), at->second.end(), [&](const Reign& one) { return one.id == self.id; }))
@@ -73,7 +92,6 @@ void ClusterWorld::check_elected(ClusterMember& member) {
 
 void ClusterWorld::check_served(ClusterMember& member) {
     const cluster::Node& self = member.self();
-    if (self.is_replica || self.slot_count == 0 || !member.node().is_up() || has_lost_votes_) return;
     if (own_epochs_.contains(self.epoch)) return;
     std::vector<Reign>& reigns = reigns_[self.epoch];
     const auto own = std::find_if(reigns.begin(), reigns.end(), [&](const Reign& one) { return one.id == self.id; });
@@ -90,17 +108,17 @@ void ClusterWorld::check_served(ClusterMember& member) {
 }
 
 void ClusterWorld::check_suspects(ClusterMember& member) {
-    std::set<std::string>& known = suspected_[index(member.number)];
-    if (member.node().nodes().pfail().empty()) return known.clear();
-    for (const auto& [id, node] : member.node().nodes().all()) {
-        if (!node->is_pfail) {
-            if (!known.empty()) known.erase(id);
-            continue;
-        }
-        if (!known.insert(id).second) continue;
-        const ClusterMember* const accused = find(id);
+    Observed& observed = observed_[index(member.number)];
+    const std::vector<cluster::Node*>& suspects = member.node().nodes().pfail();
+    if (std::ranges::equal(suspects, observed.suspects, {}, &cluster::Node::id)) return;
+    const std::vector<std::string> before = std::exchange(observed.suspects, {});
+    for (const cluster::Node* const node : suspects) {
+        observed.suspects.push_back(node->id);
+        if (std::ranges::find(before, node->id) != before.end()) continue;
+        const ClusterMember* const accused = find(node->id);
         if (accused == nullptr) continue;
-        const std::int64_t since_us = now_us_ - trouble_us_[index(member.number)][index(accused->number)];
+        const std::size_t other = index(accused->number);
+        const std::int64_t since_us = now_us_ - std::max(observed.trouble_us[other], observed_[other].away_us);
         constexpr std::int64_t kReconnectUs = 2'000'000;
         if (since_us > settings.node_timeout_ms * 1000 + kReconnectUs)
             fail(fmt::format("{} suspects {}, which had no trouble for {} ms", member.number, accused->number,
@@ -137,19 +155,21 @@ std::string ClusterWorld::disagreement() {
             return fmt::format("{} has no link to its primary", one->number);
     }
     const cluster::Nodes& first = members_[0]->node().nodes();
+    std::unordered_map<Bytes, const ClusterMember*, cluster::IdHash> by_id(members_.size());
+    for (const auto& one : members_) by_id.emplace(one->id(), one.get());
     for (const auto& one : members_) {
         const cluster::Nodes& nodes = one->node().nodes();
         const int number = one->number;
         if (nodes.size() != members_.size()) return fmt::format("{} knows {} nodes", number, nodes.size());
         for (const auto& [id, node] : nodes.all()) {
-            ClusterMember* const real = find(id);
+            const ClusterMember* const real = by_id[id];
             if (real == nullptr) return fmt::format("{} knows a node {} that does not exist", number, id);
             const cluster::Node& self = real->self();
             const auto about = [&](const char* what) { return fmt::format("{} {} {}", number, what, real->number); };
             if (!node->is_up()) return about("suspects");
             if (!node->is_self && node->at.ip != real->ip) return about("has another address of");
             if (node->is_replica != self.is_replica) return about("does not know the role of");
-            if (first.find(id) == nullptr || node->slots != first.find(id)->slots)
+            if (const cluster::Node* const same = first.find(id); same == nullptr || node->slots != same->slots)
                 return about("and 0 disagree about slots of");
             if (node->is_voting_primary() && node->epoch != self.epoch) return about("does not know the epoch of");
             if (!node->is_replica) continue;

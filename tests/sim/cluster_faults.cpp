@@ -52,7 +52,7 @@ void ClusterWorld::form() {
         const unsigned first = static_cast<unsigned>(i) * share;
         const unsigned end = i == leaders - 1 ? kSlotCount : first + share;
         cluster::SlotSet slots;
-        for (unsigned slot = first; slot < end; ++slot) slots.set(slot);
+        slots.set_range(first, end - 1);
         member(i).node().add_slots(slots);
     }
     for (int i = 1; i < count; ++i) member(0).node().meet(member(i).endpoint());
@@ -117,7 +117,7 @@ void ClusterWorld::cut_one_way(const ClusterMember& one) {
 }
 
 void ClusterWorld::disturb_network() {
-    if (!wires_.empty() && one_in(200)) wires_[random_.below(wires_.size())]->is_broken = true;
+    if (!wires_.empty() && one_in(200)) break_wire(*wires_[random_.below(wires_.size())]);
     if (one_in(2000)) {
         trace("the network is parted");
         std::vector<bool> side(members_.size());
@@ -378,11 +378,8 @@ void ClusterWorld::repair_members() {
     }
     // What has no owner now goes to one primary.
     cluster::SlotSet free;
-    for (unsigned slot = 0; slot < kSlotCount; ++slot) {
-        if (std::none_of(members_.begin(), members_.end(),
-                         [&](const auto& one) { return one->self().slots.test(slot); }))
-            free.set(slot);
-    }
+    free.set_range(0, kSlotCount - 1);
+    for (const auto& one : members_) free = free.without(one->self().slots);
     if (free.empty()) return;
     for (const auto& one : members_) {
         if (one->self().is_replica) continue;

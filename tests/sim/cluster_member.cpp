@@ -56,6 +56,7 @@ bool ClusterMember::is_paused() const { return world_.now_us() < paused_until_us
 
 void ClusterMember::start() {
     ++life_;
+    world_.note_life_change();
     node_ = std::make_unique<cluster::ThisNode>(*this, world_.settings, clock_, random_);
     log_role(static_cast<char>('0' + number));
     primary_id_.clear();
@@ -81,6 +82,7 @@ void ClusterMember::start() {
 void ClusterMember::crash() {
     last_id_ = id();
     node_.reset();
+    world_.note_life_change();
     writing_.reset();
 }
 
@@ -206,6 +208,11 @@ void ClusterMember::replicate_from(const cluster::Node& primary) {
     full_copy_us_ = snapshot_us_ = 0;
 }
 
+ClusterMember* ClusterMember::find_primary() {
+    if (last_primary_ == nullptr || last_primary_->ip != primary_ip_) last_primary_ = world_.at_address(primary_ip_);
+    return last_primary_ != nullptr && last_primary_->is_alive() ? last_primary_ : nullptr;
+}
+
 void ClusterMember::allow_any_data(std::int64_t us) { any_data_until_us_ = world_.now_us() + us; }
 
 void ClusterMember::promote() {
@@ -234,7 +241,7 @@ bool ClusterMember::needs_new_primary() {
     if (!has_disk_fault()) disk_worked_us_ = now;
     if (is_primary() || is_promoting_) had_primary_us_ = now;
     if (primary_id_.empty()) return false;
-    const ClusterMember* const primary = world_.at_address(primary_ip_);
+    const ClusterMember* const primary = find_primary();
     if (primary != nullptr && primary->runs() && (is_link_up_ || full_copy_us_ != 0 || snapshot_us_ != 0)) {
         had_primary_us_ = now;
         return is_link_up_ && !has_disk_fault() && primary->has_disk_fault() &&
@@ -287,7 +294,7 @@ bool ClusterMember::awaits_snapshot() {
 void ClusterMember::copy_data() {
     if (primary_id_.empty()) return;
     const std::int64_t now = world_.now_us();
-    ClusterMember* const from = world_.at_address(primary_ip_);
+    ClusterMember* const from = find_primary();
     if (from != nullptr && from->is_paused()) return;  // the link stays as it is
     const bool is_there = from != nullptr && from != this && !from->node().is_silent() &&
                           world_.reaches(number, from->number) && world_.reaches(from->number, number);

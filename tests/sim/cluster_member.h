@@ -135,6 +135,8 @@ class ClusterMember : public cluster::Host {
       private:
         const ClusterMember& member_;
     };
+    // The running process at the address of its primary; null: none.
+    [[nodiscard]] ClusterMember* find_primary();
     void tick();
     void write_file();
     // A full resync is needed, and the primary has yet to start its snapshot. The old data stays meanwhile.
@@ -166,8 +168,9 @@ class ClusterMember : public cluster::Host {
 
     std::string primary_id_;  // whose data it copies
     std::string primary_ip_;
-    std::string data_shard_;   // the shard whose data it holds, as the checks see it; empty: none
-    bool has_synced_ = false;  // since replicate_from()
+    ClusterMember* last_primary_ = nullptr;  // caches find_primary()
+    std::string data_shard_;                 // the shard whose data it holds, as the checks see it; empty: none
+    bool has_synced_ = false;                // since replicate_from()
     bool is_link_up_ = false;
     bool is_loading_ = false;  // a full sync has discarded the old data
     std::string last_id_;

@@ -105,7 +105,7 @@ void ClusterWorld::lose_many_primaries() {
     std::vector<int> dead;
     for (const int number : all) {
         if (dead.size() == all.size() / 3 || member(number).self().replicas.empty()) continue;
-        member(number).self().slots.each([&](unsigned slot) { lost.set(slot); });
+        lost = lost.with(member(number).self().slots);
         dead.push_back(number);
     }
     trace(fmt::format("{} of {} primaries die", dead.size(), all.size()));
@@ -154,7 +154,8 @@ void ClusterWorld::forget_and_meet(ClusterMember& replica) {
     teller.node().meet(replica.endpoint());
     wait(up_to(kSecondUs / 10));
     for (const auto& wire : wires_) {
-        if (wire->server.number == replica.number || wire->client.number == replica.number) wire->is_broken = one_in(3);
+        if ((wire->server.number == replica.number || wire->client.number == replica.number) && one_in(3))
+            break_wire(*wire);
     }
     if (!run_until(is_known, 10 * kSecondUs)) return fail("the nodes do not meet");
     static_cast<void>(replica.node().replicate(primary.self().id));
@@ -172,8 +173,9 @@ void ClusterWorld::hand_over(ClusterMember& primary, ClusterMember& replica) {
     };
     if (lag_us > kSecondUs) {
         wait(kSecondUs / 2);
-        for (const auto& wire : wires_)
-            wire->is_broken |= wire->client.number == primary.number && wire->server.number == replica.number;
+        for (const auto& wire : wires_) {
+            if (wire->client.number == primary.number && wire->server.number == replica.number) break_wire(*wire);
+        }
     }
     if (!run_until(has_them, lag_us + kSecondUs + (plan_.has_voters ? promotion_limit_us() : 0)))
         return fail("the manual failover takes too long");

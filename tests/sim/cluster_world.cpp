@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <limits>
 #include <utility>
 
 #include "cluster/message.h"
@@ -39,9 +40,8 @@ ClusterWorld::ClusterWorld(std::uint64_t seed, const ClusterPlan& plan, bool tra
         timing.sync_delay_us / 1000, timing.max_sync_us / 1000));
     const auto count = static_cast<std::size_t>(plan.nodes);
     blocked_.assign(count, std::vector<char>(count));
-    trouble_us_.assign(count, std::vector<std::int64_t>(count));
-    known_.resize(count);
-    suspected_.resize(count);
+    observed_.resize(count);
+    for (Observed& one : observed_) one.trouble_us.resize(count);
     for (int i = 0; i < plan.nodes; ++i) {
         members_.push_back(plan.atomic ? std::make_unique<AtomicMember>(*this, i)
                                        : std::make_unique<ClusterMember>(*this, i));
@@ -157,39 +157,40 @@ cluster::LinkId ClusterWorld::connect(int from, const std::string& ip, std::uint
     if (ip.empty() || port == 0) return 0;
     auto wire = std::make_unique<BusWire>();
     wire->ip = ip;
-    wire->client = {.number = from, .life = member(from).life(), .link = ++last_link_, .is_open = true, .inbox = {}};
+    wire->client = {.number = from, .life = member(from).life(), .link = new_link(*wire), .is_open = true, .inbox = {}};
     constexpr std::int64_t kMaxUs = 20'000;
     wire->due_us = now_us_ + up_to(kMaxUs);
-    wire_of_[last_link_] = wire.get();
+    wire->position = wires_.size();
+    wake_us_.push_back(wire->due_us);
     wires_.push_back(std::move(wire));
-    return last_link_;
+    return wires_.back()->client.link;
 }
 
 void ClusterWorld::close(int number, cluster::LinkId link) {
-    const auto found = wire_of_.find(link);
-    if (found == wire_of_.end()) return fail(fmt::format("{} closes a link that it does not have", number));
-    BusWire& wire = *found->second;
+    if (wire_of_.at(link) == nullptr) return fail(fmt::format("{} closes a link that it does not have", number));
+    BusWire& wire = *wire_of_[link];
     (wire.client.link == link ? wire.client : wire.server).is_open = false;
-    wire.is_broken = true;
+    has_closed_ends_ = true;
+    break_wire(wire);
 }
 
 void ClusterWorld::send(int from, cluster::LinkId link, const cluster::Packet& packet) {
     ++figures_.messages;
-    const auto found = wire_of_.find(link);
-    if (found == wire_of_.end()) return fail(fmt::format("{} sends on a link that it does not have", from));
-    BusWire& wire = *found->second;
+    if (wire_of_.at(link) == nullptr) return fail(fmt::format("{} sends on a link that it does not have", from));
+    BusWire& wire = *wire_of_[link];
     End& to = wire.client.link == link ? wire.server : wire.client;
     note_vote(from, *packet, to);
     constexpr std::int64_t kMaxUs = 40'000;
     const std::int64_t before = to.inbox.empty() ? 0 : to.inbox.back().arrives_us;
     to.inbox.push_back({std::max(before, now_us_ + up_to(kMaxUs)),
                         plan_.lacks(Rule::greater_epoch) ? with_greatest_epoch(*packet) : packet});
+    wake_us_[wire.position] = std::min(wake_us_[wire.position], to.inbox.front().arrives_us);
 }
 
 void ClusterWorld::establish(BusWire& wire) {
     ClusterMember* const called = at_address(wire.ip);
     if (called == nullptr) {  // refused, or nothing there says so
-        if (one_in(2)) wire.is_broken = true;
+        if (one_in(2)) break_wire(wire);
         constexpr std::int64_t kMaxUs = 10'000'000;
         wire.due_us = now_us_ + up_to(kMaxUs);
         return;
@@ -199,8 +200,7 @@ void ClusterWorld::establish(BusWire& wire) {
     if (!called->runs()) return;  // its kernel would accept, which makes no difference
     wire.is_established = true;
     wire.server = {
-        .number = called->number, .life = called->life(), .link = ++last_link_, .is_open = true, .inbox = {}};
-    wire_of_[last_link_] = &wire;
+        .number = called->number, .life = called->life(), .link = new_link(wire), .is_open = true, .inbox = {}};
     called->node().on_accepted(wire.server.link, member(from).ip, called->ip);
     member(from).node().on_connected(wire.client.link, member(from).ip, called->ip);
 }
@@ -208,14 +208,14 @@ void ClusterWorld::establish(BusWire& wire) {
 void ClusterWorld::pass(BusWire& wire, End& to, const End& from) {
     while (!to.inbox.empty() && to.inbox.front().arrives_us <= now_us_) {
         if (!to.is_open || !holds(to) || !member(to.number).runs() || !reaches(from.number, to.number)) return;
-        const cluster::Packet packet = to.inbox.front().packet;
-        to.inbox.pop_front();
+        const cluster::Packet packet = std::move(to.inbox.front().packet);
+        to.inbox.erase(to.inbox.begin());
         log_role(static_cast<char>('0' + to.number));
         if (member(to.number).node().on_packet(to.link, *packet)) continue;
         if (!to.is_open) return;  // it was closed meanwhile
         member(to.number).node().on_lost(to.link);
         to.is_open = false;
-        wire.is_broken = true;
+        break_wire(wire);
     }
 }
 
@@ -231,33 +231,64 @@ void ClusterWorld::end(BusWire& wire, End& side) {
     member(side.number).node().on_lost(side.link);
 }
 
-void ClusterWorld::deliver() {
-    for (std::size_t i = 0; i < wires_.size(); ++i) {  // more may come
-        BusWire& wire = *wires_[i];
-        if (!holds(wire.client)) wire.is_broken = true;
+void ClusterWorld::poll_wire(BusWire& wire) {
+    if (!holds(wire.client)) break_wire(wire);
+    if (!wire.is_established) {
+        if (now_us_ < wire.due_us) return;
+        if (!wire.is_broken && member(wire.client.number).runs()) establish(wire);
         if (!wire.is_established) {
-            if (now_us_ < wire.due_us) continue;
-            if (!wire.is_broken && member(wire.client.number).runs()) establish(wire);
-            if (!wire.is_established) {
-                if (wire.is_broken) end(wire, wire.client);
-                continue;
-            }
+            if (wire.is_broken) end(wire, wire.client);
+            return;
         }
-        if (!holds(wire.server)) wire.is_broken = true;
-        if (!wire.server.inbox.empty()) pass(wire, wire.server, wire.client);
-        if (!wire.client.inbox.empty()) pass(wire, wire.client, wire.server);
-        if (!wire.is_broken) continue;
-        // What was sent before the end may still arrive.
-        constexpr int kSteps = 4;
-        if (one_in(kSteps)) end(wire, wire.client);
-        if (one_in(kSteps)) end(wire, wire.server);
     }
-    std::erase_if(wires_, [this](const auto& wire) {
-        if (!wire->is_broken || wire->client.is_open || (wire->is_established && wire->server.is_open)) return false;
-        wire_of_.erase(wire->client.link);
-        wire_of_.erase(wire->server.link);
-        return true;
-    });
+    if (!holds(wire.server)) break_wire(wire);
+    pass(wire, wire.server, wire.client);
+    pass(wire, wire.client, wire.server);
+    if (!wire.is_broken) return;
+    // What was sent before the end may still arrive.
+    constexpr int kSteps = 4;
+    if (one_in(kSteps)) end(wire, wire.client);
+    if (one_in(kSteps)) end(wire, wire.server);
+}
+
+std::int64_t ClusterWorld::next_event_us(const BusWire& wire) {
+    if (!wire.is_established && wire.client.is_open) return wire.due_us;
+    if (wire.is_broken) return 0;
+    const auto arrival_us = [](const End& end) {
+        return end.inbox.empty() ? std::numeric_limits<std::int64_t>::max() : end.inbox.front().arrives_us;
+    };
+    return std::min(arrival_us(wire.client), arrival_us(wire.server));
+}
+
+void ClusterWorld::deliver() {
+    const auto is_due = [now = now_us_](std::int64_t wake_us) { return wake_us <= now; };
+    for (std::ptrdiff_t next = 0;;) {  // wires are added meanwhile
+        next = std::find_if(wake_us_.begin() + next, wake_us_.end(), is_due) - wake_us_.begin();
+        if (next == std::ssize(wake_us_)) break;
+        BusWire& wire = *wires_[static_cast<std::size_t>(next++)];
+        poll_wire(wire);
+        wake_us_[wire.position] = next_event_us(wire);
+        has_closed_ends_ = has_closed_ends_ || wire.is_closed();
+    }
+    if (std::exchange(has_closed_ends_, false)) remove_closed_wires();
+}
+
+void ClusterWorld::remove_closed_wires() {
+    std::size_t kept = 0;
+    for (std::size_t i = 0; i < wires_.size(); ++i) {
+        if (wake_us_[i] == 0 && wires_[i]->is_closed()) {
+            wire_of_[wires_[i]->client.link] = wire_of_[wires_[i]->server.link] = nullptr;
+            continue;
+        }
+        if (kept != i) {
+            wake_us_[kept] = wake_us_[i];
+            wires_[kept] = std::move(wires_[i]);
+            wires_[kept]->position = kept;
+        }
+        ++kept;
+    }
+    wires_.resize(kept);
+    wake_us_.resize(kept);
 }
 
 }  // namespace keel::sim

@@ -37,13 +37,11 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "cluster/slot_set.h"
@@ -136,6 +134,8 @@ class ClusterWorld {
     [[nodiscard]] std::uint64_t new_write() { return ++last_write_; }
     [[nodiscard]] const std::vector<std::unique_ptr<ClusterMember>>& members() const { return members_; }
     [[nodiscard]] std::int64_t promotion_limit_us() const { return plan_.has_voters ? 3 * kSecondUs : kSecondUs / 10; }
+    // A process has started or ended.
+    void note_life_change() { wake_us_.assign(wake_us_.size(), 0); }
     void note_promotion() { ++promotions_; }
     cluster::LinkId connect(int from, const std::string& ip, std::uint16_t port);
     void close(int number, cluster::LinkId link);
@@ -162,7 +162,7 @@ class ClusterWorld {
         std::uint64_t life = 0;  // of the process that holds it
         cluster::LinkId link = 0;
         bool is_open = true;
-        std::deque<Chunk> inbox;
+        std::vector<Chunk> inbox;
     };
     struct BusWire {
         std::string ip;  // that was called
@@ -170,7 +170,12 @@ class ClusterWorld {
         End server;
         std::int64_t due_us = 0;  // the connection stands then, or ends
         bool is_established = false;
-        bool is_broken = false;
+        bool is_broken = false;    // set with break_wire()
+        std::size_t position = 0;  // in wires_
+
+        [[nodiscard]] bool is_closed() const {
+            return is_broken && !client.is_open && !(is_established && server.is_open);
+        }
     };
     // An operator moves a slot with CLUSTER SETSLOT.
     struct SlotMove {
@@ -197,6 +202,17 @@ class ClusterWorld {
 
     void step();
     void deliver();
+    void poll_wire(BusWire& wire);
+    [[nodiscard]] static std::int64_t next_event_us(const BusWire& wire);
+    void remove_closed_wires();
+    void break_wire(BusWire& wire) {
+        wire.is_broken = true;
+        wake_us_[wire.position] = 0;
+    }
+    [[nodiscard]] cluster::LinkId new_link(BusWire& wire) {
+        wire_of_.push_back(&wire);
+        return wire_of_.size() - 1;
+    }
     void pass(BusWire& wire, End& to, const End& from);
     void establish(BusWire& wire);
     void end(BusWire& wire, End& side);
@@ -254,6 +270,7 @@ class ClusterWorld {
     void note_trouble();
     [[nodiscard]] bool knows(int number, ClusterMember& other);
     void check_step();
+    void check_reign(ClusterMember& member);
     void check_served(ClusterMember& member);
     void check_suspects(ClusterMember& member);
     void check_elected(ClusterMember& member);
@@ -272,8 +289,9 @@ class ClusterWorld {
     std::vector<std::unique_ptr<ClusterMember>> members_;
     std::vector<std::vector<char>> blocked_;  // [from][to]
     std::vector<std::unique_ptr<BusWire>> wires_;
-    std::unordered_map<cluster::LinkId, BusWire*> wire_of_;
-    cluster::LinkId last_link_ = 0;
+    std::vector<std::int64_t> wake_us_;       // parallel to wires_: nothing happens on the wire before then
+    std::vector<BusWire*> wire_of_{nullptr};  // by link; null once it is removed
+    bool has_closed_ends_ = false;            // since remove_closed_wires()
     std::uint64_t promotions_ = 0;
     std::uint64_t last_write_ = 0;
     int next_ip_ = 0;
@@ -290,14 +308,17 @@ class ClusterWorld {
     std::map<std::pair<std::string, std::uint64_t>, std::string> votes_;    // by voter and epoch
     std::vector<int> dying_;                                                // they have just told a vote
     std::set<std::uint64_t> own_epochs_;                                    // that nodes took without votes
-    std::vector<std::vector<std::int64_t>> trouble_us_;                     // [of][with]
-    std::vector<std::set<std::string>> suspected_;
-    struct KnownNodes {  // caches knows()
-        std::uint64_t stamp = 0;
-        std::vector<char> by_number;
+    struct Observed {
+        std::int64_t away_us = 0;              // when it was last down, stalled or silent
+        std::vector<std::int64_t> trouble_us;  // by number: when it last lacked a route to that node, or its address
+        std::vector<std::string> suspects;
+        std::uint64_t stamp = 0;  // of `unknown`, which caches knows()
+        std::vector<std::size_t> unknown;
+        Reign reign;  // the last one that was checked while it served
+        std::uint64_t reign_epoch = 0;
     };
-    std::vector<KnownNodes> known_;
-    bool has_lost_votes_ = false;  // an old nodes.conf was restored
+    std::vector<Observed> observed_;  // by number
+    bool has_lost_votes_ = false;     // an old nodes.conf was restored
 };
 
 }  // namespace keel::sim
