@@ -320,17 +320,24 @@ void ClusterWorld::settle() {
     figures_.slowest_settling_us = std::max(figures_.slowest_settling_us, now_us_ - std::max(begun_us, repaired_us));
 }
 
-// Without host names, nodes that all moved while they were down cannot find each other, as in Redis.
+// Without host names, nodes that all moved while they were down cannot find each other, as in Redis. Gossip carries no
+// names, so that also holds for a node that the others know only from an old nodes.conf.
 void ClusterWorld::repair_addresses() {
-    if (has_names_) return;
+    const auto has_name = [](ClusterMember& one, const ClusterMember& other) {
+        const cluster::Node* const node = one.node().nodes().find(other.id());
+        return node != nullptr && !node->host_name.empty();
+    };
+    bool has_met = false;
     for (const auto& one : members_) {
         for (const auto& other : members_) {
             const cluster::Node* const node = one->node().nodes().find(other->id());
             const bool is_lost = node != nullptr && one != other && node->at.ip != other->ip;
-            if (is_lost && !knows(other->number, *one)) one->node().meet(other->endpoint());
+            if (!is_lost || knows(other->number, *one) || has_name(*one, *other) || has_name(*other, *one)) continue;
+            one->node().meet(other->endpoint());
+            has_met = true;
         }
     }
-    run_until([&] { return disagreement().empty(); }, node_timeout_us());
+    if (has_met || !has_names_) run_until([&] { return disagreement().empty(); }, node_timeout_us());
 }
 
 // A node that lost its file is a new one. It joins as a replica, and the old one is forgotten.
