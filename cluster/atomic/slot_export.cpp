@@ -177,7 +177,9 @@ void SlotExport::poll_notifying() {
     const bool has_succeeded = summary_.outcome == Outcome::success;
     const bool is_moot =
         has_succeeded ? time_in_state_us() > cx_.host.idle_timeout_us() : !summary_.slots.intersects(cx_.self().slots);
-    if (summary_.kind == PeerKind::other || is_moot || cx_.node.nodes().find(summary_.peer) == nullptr) {
+    const Node* const target = cx_.node.nodes().find(summary_.peer);
+    // A target that has joined this shard has given up its ledger.
+    if (summary_.kind == PeerKind::other || is_moot || target == nullptr || target->primary == &cx_.self()) {
         close_channel();
         return enter(State::ended);
     }

@@ -139,6 +139,8 @@ void SlotImport::poll_committed() {
     constexpr std::int64_t kValkeyPauseUs = 1'500'000;
     // The source may have given this node up in its absence, and has to ask again.
     if (!cx_.may_take_epoch()) may_take_ = is_asked_ = false;
+    if (poll_superseded())
+        return discard(Outcome::failed, "The source node has the slots, and does not ask for the outcome");
     const SlotSet available = cx_.handover.available_from(summary_.peer, summary_.slots);
     const bool owns_any = summary_.slots.intersects(cx_.self().slots);
     if (!available.empty()) {
@@ -191,6 +193,20 @@ void SlotImport::poll_committed() {
     state_ = State::ended;
 }
 
+// A successor can finish the import, migrate all slots away and leave the shard while this node is absent. Nothing demotes
+// this node then, and the source never asks it.
+bool SlotImport::poll_superseded() {
+    const bool may_be_replaced = summary_.kind == PeerKind::keel && (!is_running() || cx_.self().slot_count == 0) &&
+                                 !summary_.slots.intersects(cx_.self().slots) && !may_take_ && cx_.may_take_epoch();
+    const Node* const source = may_be_replaced ? cx_.handover.primary_of(summary_.peer) : nullptr;
+    if (source == nullptr || !source->is_up() || !cx_.handover.is_claimed(summary_.slots))
+        unasked_us_ = 0;
+    else if (unasked_us_ == 0)
+        unasked_us_ = now();
+    is_superseded_ = unasked_us_ != 0 && now() - unasked_us_ > cx_.host.idle_timeout_us();
+    return is_superseded_;
+}
+
 // This node owns the slots. If it restarts without its data, only nodes.conf keeps its replicas from resyncing.
 bool SlotImport::poll_durable() {
     Host& node_host = cx_.handover.context().host;
@@ -203,10 +219,12 @@ void SlotImport::poll_discarding() {
     const auto record = cx_.ledger.records().find(summary_.name);
     const bool was_committed = record != cx_.ledger.records().end() && record->second.step == Step::committed;
     if (was_committed) write_record(Step::importing);
-    // If a third shard has taken committed slots, these keys may be the only copy (key_retention.h).
+    // If a third shard has taken committed slots, these keys may be the only copy (key_retention.h). Nor does the
+    // source's silence prove that they are copies.
     const SlotSet unowned = summary_.slots.without(cx_.self().slots);
     const SlotSet copies =
-        was_committed && cx_.handover.available_from(summary_.peer, unowned).empty() ? SlotSet{} : unowned;
+        was_committed && (is_superseded_ || cx_.handover.available_from(summary_.peer, unowned).empty()) ? SlotSet{}
+                                                                                                         : unowned;
     if (!cx_.host.delete_keys(copies)) return;
     write_record(Step::finished);
     set_outcome(discard_outcome_, std::string{summary_.message});

@@ -76,6 +76,7 @@ class SlotImport final : public MigrationJob {
     void poll_admission();
     void poll_transfer();
     void poll_committed();
+    [[nodiscard]] bool poll_superseded();
     [[nodiscard]] bool poll_durable();
     void poll_discarding();
     void discard(Outcome outcome, const std::string& why);
@@ -89,6 +90,8 @@ class SlotImport final : public MigrationJob {
     bool may_take_ = false;   // the source is known not to serve the slots
     bool is_asked_ = false;   // by RESOLVE
     bool is_done_ = false;    // the source has released them
+    bool is_superseded_ = false;
+    std::int64_t unasked_us_ = 0;  // since when the source claims the slots without asking for the outcome
     Outcome discard_outcome_ = Outcome::failed;
 };
 
