@@ -20,7 +20,7 @@ constexpr std::int64_t kNominationLapseUs = 3'000'000;  // a nomination outlasts
 
 }  // namespace
 
-bool can_elect_successor(const Nodes& nodes) {
+bool can_elect_successor(const Nodes& nodes, std::size_t voter_majority) {
     const Node& leader = nodes.leader();
     if (leader.slot_count == 0 || leader.replicas.empty()) return true;
     std::size_t votes = 0;
@@ -32,7 +32,11 @@ bool can_elect_successor(const Nodes& nodes) {
         else
             lacks_shard = true;
     }
-    return leader.has_failover_candidate() && (!lacks_shard || votes >= nodes.quorum());
+    if (!leader.has_failover_candidate()) return false;
+    if (votes >= nodes.quorum()) return true;
+    // The replicas have to vote. Those of older releases do not, and echo no profile digest.
+    const auto may_vote = [](const Node* one) { return one->is_self || one->echoed_digest != 0; };
+    return !lacks_shard && std::cmp_greater_equal(std::ranges::count_if(leader.replicas, may_vote), voter_majority);
 }
 
 std::optional<std::uint64_t> Election::poll(std::int64_t now) {
@@ -78,19 +82,25 @@ void Election::cancel() {
 void Election::on_new_primary(std::int64_t now) {
     cancel();
     nominations_from_us_ = now + kNominationLapseUs;
+    ++unsynced_primaries_;
 }
 
 // ---- Candidacy
 
 bool Election::check_candidacy(std::int64_t now) {
     const Node& self = cx_.nodes.self();
+    if (unsynced_primaries_ > 0 && cx_.host.data().is_link_up) unsynced_primaries_ = 0;
     is_nominated_ = self.primary != nullptr && now >= nominations_from_us_ && copy_.is_nominated();
     if (self.primary == nullptr || !(self.primary->is_fail || is_nominated_ || manual_.allows_election())) {
         obstacle_ = self.is_replica && self.primary == nullptr ? "its primary is unknown or has forgotten it" : "";
+        // With fewer than three primaries, PFAIL never becomes FAIL.
+        if (self.primary != nullptr && self.primary->is_pfail && cx_.nodes.voting_primaries() < 3)
+            obstacle_ = find_setting_obstacle();
+        logged_obstacle_.clear();
         return false;
     }
     std::string obstacle = find_obstacle(now);
-    if (obstacle != obstacle_ && !obstacle.empty())
+    if (std::exchange(logged_obstacle_, obstacle) != obstacle && !obstacle.empty())
         log_warning("This replica cannot replace its primary: {}", obstacle);
     obstacle_ = std::move(obstacle);
     return obstacle_.empty();
@@ -101,9 +111,10 @@ std::string Election::find_obstacle(std::int64_t now) const {
     if (manual_.allows_election()) return {};
     const bool is_migrating = !cx_.nodes.arriving().empty() || cx_.host.data().is_migrating_slots;
     if (primary.slot_count == 0 && !is_migrating) return "its primary has no slots";
-    if (cx_.host.data().lacks_settings) return "its settings differ from those of its primary; see INFO settings";
-    if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
-    if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
+    if (std::string obstacle = find_setting_obstacle(); !obstacle.empty()) return obstacle;
+    if (primary.is_up() && is_backing_off(now))
+        return "it could not sync with the last primaries either, and delays the next failover. Check its replication "
+               "link";
     // Voters can need 10 s and a fetch to elect the winner. A nomination that lasts shows that it is stuck or has yielded.
     constexpr std::int64_t kVoterElectionUs = 15'000'000;
     const std::int64_t promotion_us =
@@ -114,6 +125,19 @@ std::string Election::find_obstacle(std::int64_t now) const {
         if (is_promoting && sibling->is_up()) return fmt::format("replica {} has won the election", sibling->text());
     }
     return find_data_obstacle(now);
+}
+
+std::string Election::find_setting_obstacle() const {
+    if (cx_.host.data().lacks_settings) return "its settings differ from those of its primary; see INFO settings";
+    if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
+    if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
+    return {};
+}
+
+// If votes work but PSYNC does not, each new primary loses its voters too. From the third on, it gets 2, 4 and then 8 T.
+bool Election::is_backing_off(std::int64_t now) const {
+    const std::int64_t doublings = std::min<std::int64_t>(unsynced_primaries_ - 2, 3);
+    return doublings > 0 && now - nominations_from_us_ < (cx_.node_timeout_us() << doublings);
 }
 
 std::string Election::find_data_obstacle(std::int64_t now) const {
@@ -161,7 +185,7 @@ std::int64_t Election::replica_rank() const {
                                 });
     // Without data, also wait for replicas whose offsets have not arrived yet.
     return ahead + (lacks_slots || may_be_drained || data.is_unfit_voter ? std::ssize(replicas) : 0) +
-           (copy_.exists() ? 0 : 1);
+           (copy_.exists() && !copy_.is_foreign() ? 0 : 1);
 }
 
 // The number of failed shards that go first.

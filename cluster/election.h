@@ -42,7 +42,7 @@ namespace keel::cluster {
 
 // Whether a nominated replica could win if the primary of this node's shard failed now. Also true for a shard without slots
 // or replicas, which holds no election.
-[[nodiscard]] bool can_elect_successor(const Nodes& nodes);
+[[nodiscard]] bool can_elect_successor(const Nodes& nodes, std::size_t voter_majority);
 
 class Election {
   public:
@@ -76,6 +76,8 @@ class Election {
 
     [[nodiscard]] bool check_candidacy(std::int64_t now);
     [[nodiscard]] std::string find_obstacle(std::int64_t now) const;
+    [[nodiscard]] std::string find_setting_obstacle() const;
+    [[nodiscard]] bool is_backing_off(std::int64_t now) const;
     [[nodiscard]] std::string find_data_obstacle(std::int64_t now) const;
     [[nodiscard]] bool knows_more_slots(const Node& sibling) const;
     [[nodiscard]] std::int64_t replica_rank() const;
@@ -105,9 +107,11 @@ class Election {
     std::uint64_t sibling_epoch_ = 0;  // of that request
     bool is_nominated_ = false;
     std::int64_t nominations_from_us_ = 0;  // earlier ones concern the previous primary
+    std::int64_t unsynced_primaries_ = 0;   // changes of the primary since the replication link was last up
     std::int64_t requested_us_ = 0;
     std::uint64_t won_epoch_ = 0;
     std::string obstacle_;
+    std::string logged_obstacle_;
 };
 
 }  // namespace keel::cluster

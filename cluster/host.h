@@ -40,6 +40,7 @@ enum class Saved : std::uint8_t { not_yet, yes, no };
 struct Safeguards {
     bool tracks_shard_of_copy = true;   // a replica's data does not count for the shard that its primary has joined
     bool waits_before_handover = true;  // a primary that may have been replaced hands over no slots
+    bool records_foreign_data = true;   // nodes.conf shows that a replica's files are of its previous shard
 };
 
 class Host {

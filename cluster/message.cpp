@@ -27,6 +27,7 @@ constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
 constexpr std::uint8_t kSeveralDatabases = 1U << 1;
 constexpr std::uint8_t kReadsCompact = 1U << 2;
 constexpr std::uint8_t kNominated = 1U << 3;
+constexpr std::uint8_t kLacksReceiver = 1U << 4;
 constexpr std::size_t kGossipBytes = 104;
 constexpr std::size_t kExtensionHead = 8;
 
@@ -163,6 +164,7 @@ void read_reserved(PacketReader& in, Message& message) {
     message.has_several_databases = (flags & kSeveralDatabases) != 0;
     message.reads_compact = (flags & kReadsCompact) != 0;
     message.is_nominated = (flags & kNominated) != 0;
+    message.lacks_receiver = (flags & kLacksReceiver) != 0;
 }
 
 void write_reserved(PacketWriter& out, const Message& message) {
@@ -171,7 +173,8 @@ void write_reserved(PacketWriter& out, const Message& message) {
     out.number(message.id_digest);
     out.number(static_cast<std::uint8_t>(
         (message.is_elected ? kElected : 0) | (message.has_several_databases ? kSeveralDatabases : 0) |
-        (message.reads_compact ? kReadsCompact : 0) | (message.is_nominated ? kNominated : 0)));
+        (message.reads_compact ? kReadsCompact : 0) | (message.is_nominated ? kNominated : 0) |
+        (message.lacks_receiver ? kLacksReceiver : 0)));
     out.text(message.is_keel ? kKeelMark : Bytes{}, kKeelMark.size());
 }
 

@@ -130,6 +130,7 @@ struct Message {
     bool has_several_databases = false;  // keel only: so it answers slot queries
     bool reads_compact = false;          // keel only
     bool is_nominated = false;           // keel only: a vote request that replicas answer too (election.h)
+    bool lacks_receiver = false;         // keel only: not in the sender's nodes.conf, and not removed on purpose
     std::uint64_t id_digest = 0;         // keel only: Nodes::id_digest() of the sender; 0: unknown
     std::uint64_t echoed_digest = 0;     // keel only: profile_gossip.h
 

@@ -43,13 +43,18 @@ struct Node {
     std::uint64_t epoch = 0;  // config epoch
     SlotSet slots;
     unsigned slot_count = 0;
+    // Of the local replica's primary: slots that the ledger has reported, up to that replication offset. Older messages on
+    // the bus lack them.
+    SlotSet imported_slots;
+    std::uint64_t imported_offset = 0;
 
-    bool in_handshake = false;    // `id` is random until the first PONG
-    bool needs_meet = false;      // it has not connected back since CLUSTER MEET
-    bool was_forgotten = false;   // the handshake ended a ban
-    bool has_no_address = false;  // another node replied at its address
-    bool no_failover = false;     // `cluster-replica-no-failover`
-    bool is_pfail = false;        // set with Nodes::set_pfail()
+    bool in_handshake = false;     // `id` is random until the first PONG
+    bool needs_meet = false;       // it has not connected back since CLUSTER MEET
+    bool is_meet_unsaved = false;  // all of its heartbeats since the handshake had Message::lacks_receiver
+    bool was_forgotten = false;    // the handshake ended a ban
+    bool has_no_address = false;   // another node replied at its address
+    bool no_failover = false;      // `cluster-replica-no-failover`
+    bool is_pfail = false;         // set with Nodes::set_pfail()
     bool is_fail = false;
     bool has_lost_data = false;  // it reported FAIL about itself
     bool had_replicas = false;   // a target for replica migration
@@ -58,6 +63,7 @@ struct Node {
     bool is_keel = false;
     bool has_several_databases = false;  // known only of keel nodes
     std::uint64_t id_digest = 0;         // of its node table; 0: unknown
+    std::uint64_t first_save = 0;        // Host::save() that adds it to nodes.conf; 0: it was loaded from there
 
     // profile_gossip.h
     static constexpr std::uint64_t kUnknownProfile = 1;

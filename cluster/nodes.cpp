@@ -118,6 +118,7 @@ void Nodes::make_replica(Node& node, Node* primary) {
     KEEL_CHECK(primary != &node);
     if (node.primary != nullptr) std::erase(node.primary->replicas, &node);
     node.is_replica = true;
+    node.imported_slots = {};
     node.primary = primary;
     if (primary == nullptr) return;
     std::vector<Node*>& replicas = primary->replicas;  // all nodes show them in one order

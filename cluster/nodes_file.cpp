@@ -94,6 +94,8 @@ Status NodesReader::vars(const std::vector<Bytes>& words) {
             out_.current_epoch = *value;
         else if (equal_nocase(words[i], "lastVoteEpoch"))
             out_.last_vote_epoch = *value;
+        else if (equal_nocase(words[i], "keelForeignData"))
+            out_.has_foreign_data = *value != 0;
         else
             out_.notes.push_back(fmt::format("ignoring the unknown variable '{}'", words[i]));
     }

@@ -3,12 +3,13 @@
 // nodes.conf, as Redis and Valkey write and read it: a line for each node, then the epochs.
 //
 //     <id> <ip>:<port>@<bus port>,<host name>,<name>=<value>... <flags> <primary or -> <ping sent> <pong received> <epoch> <link> <slots...>
-//     vars currentEpoch 6 lastVoteEpoch 0
+//     vars currentEpoch 6 lastVoteEpoch 0 [keelForeignData 1]
 //
 // CLUSTER NODES shows the same lines without the `name=value` fields, and without the comma if there is no host name.
 //
 // Invariants:
-//   1. keel writes no field of its own: the peers refuse to start with one that they do not know.
+//   1. keel writes no field of its own: the peers refuse to start with one that they do not know. They skip an
+//      unknown variable.
 //   2. An invalid line is rejected with its number and the reason. An unknown field or flag is ignored with a warning.
 #pragma once
 
@@ -47,6 +48,7 @@ struct SavedNodes {
     std::vector<Move> moves;
     std::uint64_t current_epoch = 0;
     std::uint64_t last_vote_epoch = 0;
+    bool has_foreign_data = false;   // ShardCopy::is_foreign()
     std::vector<std::string> notes;  // warnings about ignored fields
 };
 

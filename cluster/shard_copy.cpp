@@ -10,9 +10,10 @@ namespace keel::cluster {
 // nodes.conf can name a new primary while the files still hold the data of the previous shard.
 void ShardCopy::on_loaded() {
     const Node* const primary = cx_.nodes.self().primary;
-    KEEL_CHECK(primary != nullptr && state_ == State::none);
-    primary->slots.each([this](unsigned slot) {
-        if (state_ == State::none && cx_.host.has_keys(slot)) state_ = State::undated;
+    KEEL_CHECK(primary != nullptr && state_ <= State::foreign);
+    const State loaded = is_foreign() ? State::doubtful : State::undated;
+    primary->slots.each([&](unsigned slot) {
+        if (state_ != loaded && cx_.host.has_keys(slot)) state_ = loaded;
     });
 }
 
@@ -28,8 +29,12 @@ void ShardCopy::on_new_shard_id() {
     if (cx_.nodes.self().shard == primary.id) return;  // a placeholder until the first announcement
     const auto has_id = [&](const Node* node) { return node != &primary && in_one_shard(*node, primary); };
     if (std::ranges::none_of(cx_.nodes.others(), has_id)) return;
-    discard();
+    on_shard_left();
     cx_.host.resync_with(primary);
+}
+
+void ShardCopy::on_shard_left() {
+    state_ = cx_.host.data().offset > 0 && cx_.host.safeguards().records_foreign_data ? State::foreign : State::none;
 }
 
 void ShardCopy::update(std::int64_t now) {
@@ -38,17 +43,20 @@ void ShardCopy::update(std::int64_t now) {
     if (!data.has_synced) return;
     const std::int64_t current_us = data.is_link_up ? now : data.link_down_us;
     current_us_ = state_ == State::dated ? std::max(current_us_, current_us) : current_us;
+    const bool was_foreign = is_foreign();
     state_ = State::dated;
+    if (was_foreign) cx_.host.save();
 }
 
 bool ShardCopy::exists() const {
     const DataState data = cx_.host.data();
-    return data.is_complete && (state_ != State::none || data.has_synced);
+    return data.is_complete && (state_ >= State::doubtful || data.has_synced);
 }
 
 bool ShardCopy::is_shard_voter() const {
     const DataState data = cx_.host.data();
-    return cx_.nodes.self().primary != nullptr && data.voter_majority > 0 && (data.is_primary_listed || exists());
+    return cx_.nodes.self().primary != nullptr && data.voter_majority > 0 &&
+           (data.is_primary_listed || (exists() && !is_foreign()));
 }
 
 // If the shard has no keys, only the offset shows that a restarted voter has loaded its files.
@@ -63,7 +71,9 @@ std::optional<std::int64_t> ShardCopy::age_ms(std::int64_t now) const {
 }
 
 std::uint64_t ShardCopy::offset() const {
-    return !cx_.nodes.self().is_replica || exists() ? cx_.host.data().offset : 0;
+    if (cx_.nodes.self().is_replica && !exists()) return 0;
+    const DataState data = cx_.host.data();
+    return is_foreign() && !data.has_synced ? std::min<std::uint64_t>(data.offset, 1) : data.offset;
 }
 
 }  // namespace keel::cluster

@@ -5,10 +5,14 @@
 //     none ─ syncs with its primary ─────────────────────> dated
 //     none ─ starts with keys in the slots of its shard ─> undated ─ syncs ─> dated
 //     primary ─ demoted within its shard ────────────────> undated; dated if its writes were paused for the failover
-//     any ─ moves to another shard ──────────────────────> none
+//     any ─ moves to another shard ──────────────────────> foreign, which is like none; none if its offset is 0
 //
 // A new primary within the shard changes nothing: the copy is as recent as before. A replica also moves to
 // another shard when its primary does. Offsets of different shards are not comparable.
+//
+// nodes.conf records `foreign`: an old snapshot of a drained shard has keys in slots that the new shard owns by now.
+// A replica that starts with that record and such keys is `doubtful`, since it may also have crashed just after its first
+// sync. It ranks behind all other copies, and ahead of empty replicas.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +31,13 @@ class ShardCopy {
     void on_demoted(bool was_paused, std::int64_t now);
     // The primary has announced another shard id, which this replica is about to adopt.
     void on_new_shard_id();
+    void on_shard_left();
     void discard() { state_ = State::none; }
+    void set_foreign() { state_ = State::foreign; }
+    // The files of this replica may hold the data of another shard.
+    [[nodiscard]] bool is_foreign() const {
+        return (state_ == State::foreign || state_ == State::doubtful) && cx_.nodes.self().is_replica;
+    }
     // Samples the replication link.
     void update(std::int64_t now);
 
@@ -42,7 +52,7 @@ class ShardCopy {
     [[nodiscard]] std::uint64_t offset() const;
 
   private:
-    enum class State : std::uint8_t { none, undated, dated };
+    enum class State : std::uint8_t { none, foreign, doubtful, undated, dated };
 
     const NodeContext& cx_;
     State state_ = State::none;

@@ -67,6 +67,7 @@ void ThisNode::restore(const SavedNodes& saved) {
     // The saved address may belong to another node by now.
     nodes_.self().at.ip.clear();
     was_in_cluster_ = true;
+    if (saved.has_foreign_data) copy_.set_foreign();
     epochs_ = {std::max(saved.current_epoch, nodes_.max_config_epoch()), saved.last_vote_epoch};
 }
 
@@ -98,7 +99,8 @@ std::string ThisNode::file_text() const {
     for (const auto& [id, node] : nodes_.all()) {
         if (!node->in_handshake) text.append(line_of(nodes_, *node, style)).push_back('\n');
     }
-    return text + fmt::format("vars currentEpoch {} lastVoteEpoch {}\n", epochs_.current(), epochs_.last_vote());
+    return text + fmt::format("vars currentEpoch {} lastVoteEpoch {}{}\n", epochs_.current(), epochs_.last_vote(),
+                              copy_.is_foreign() ? " keelForeignData 1" : "");
 }
 
 std::size_t ThisNode::count_failure_reports(const Node& node) const {

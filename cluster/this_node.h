@@ -266,6 +266,7 @@ class ThisNode final : private Bus {
     std::string why_down_ = "this node has just started";
     std::string lost_primary_;     // the id of a primary that has forgotten this replica
     bool was_in_cluster_ = false;  // so another node may have replaced it since
+    bool is_reset_ = false;        // no MEET has arrived since CLUSTER RESET
     bool has_deferred_imports_ = false;
     bool is_silent_ = false;
     bool has_lost_history_ = false;  // while silent: the offset is that of data which a full sync has deleted

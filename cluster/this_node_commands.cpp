@@ -33,8 +33,11 @@ Error unknown_node(Bytes id) { return Error{fmt::format("ERR Unknown node {}", i
 void ThisNode::meet(const Endpoint& at) {
     const std::int64_t now = clock_.steady_us();
     for (const Node* const node : nodes_.others()) {
+        const auto is_recent = [&](std::int64_t us) { return us != 0 && now - us <= timeout_us(); };
+        // A node that replies but does not connect may not know this one.
+        const bool connects = node->inbound != 0 && is_recent(node->inbound_received_us);
         const bool is_known =
-            node->in_handshake || (node->pong_received_us != 0 && now - node->pong_received_us <= timeout_us());
+            node->in_handshake || (is_recent(node->pong_received_us) && (connects || node->needs_meet));
         if (is_known && node->at.ip == at.ip && node->at.bus_port == at.bus_port) return;
     }
     Node& node = nodes_.add(new_id());
@@ -136,6 +139,7 @@ void ThisNode::reset(bool hard) {
     }
     self.had_replicas = false;
     was_in_cluster_ = false;
+    is_reset_ = true;
     config_changed();
 }
 

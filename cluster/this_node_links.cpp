@@ -171,11 +171,15 @@ void ThisNode::send_pings(std::int64_t now) {
 // forgotten this node on purpose.
 bool ThisNode::needs_meet(const Node& node, std::int64_t now) const {
     if (node.needs_meet) return true;
+    if (node.pong_received_us < node.link_created_us) return false;  // another node may have its address
+    // It has crashed before it saved the handshake: only replies to unknown nodes lack a digest. Once a ban could have
+    // expired, the cause may also be CLUSTER FORGET.
+    const auto ban_us = static_cast<std::int64_t>(settings_.blacklist_ttl_s) * 1'000'000;
+    if (node.is_meet_unsaved && node.echoed_digest == 0 && now - node.met_us < ban_us) return true;
     const auto connects = [&](const Node& one) {
         return one.inbound_received_us != 0 && now - one.inbound_received_us <= 2 * timeout_us();
     };
     if (connects(node) || now - node.created_us <= 2 * timeout_us()) return false;
-    if (node.pong_received_us < node.link_created_us) return false;  // another node may have its address
     const auto& all = nodes_.all();
     const auto connecting =
         std::count_if(all.begin(), all.end(), [&](const auto& one) { return connects(*one.second); });
@@ -231,7 +235,9 @@ void ThisNode::add_gossip(Message& message, const Node* to) {
 }
 
 void ThisNode::send_to(Node& node, const Message& message) {
-    if (node.is_connected) send(node.link, message);
+    if (node.is_connected) return send(node.link, message);
+    // After the candidate's restart, this node may still wait to reconnect.
+    if (message.kind == Kind::vote && node.is_keel && node.inbound != 0) send(node.inbound, message);
 }
 
 void ThisNode::send(LinkId link, const Message& message) {
@@ -249,6 +255,8 @@ std::uint64_t ThisNode::seconds_left(const Ban& ban) const {
 void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
     Message message = new_message(kind);
     add_gossip(message, to);
+    message.lacks_receiver =
+        to != nullptr && (to->in_handshake || (to->first_save != 0 && host_.saved(to->first_save) != Saved::yes));
     if (to != nullptr && to->reads_extensions) {
         const Node& self = nodes_.self();
         message.sends_extensions = true;

@@ -102,7 +102,12 @@ void ThisNode::dispatch(Node& sender, const Link& link, const Message& message, 
             break;
         case Kind::vote: election_.handle_vote(sender, message); break;
         case Kind::update: handle_update(message, now); break;
-        case Kind::manual_failover_start: manual_failover_.handle_start_request(sender, now); break;
+        case Kind::manual_failover_start:
+            manual_failover_.handle_start_request(sender, now);
+            // Without an outbound link, no PING announces the pause.
+            if (!sender.is_connected && sender.inbound != 0 && !is_silent())
+                send_heartbeat(sender.inbound, Kind::pong, &sender);
+            break;
         case Kind::module: return;
     }
     poll_failover(now);
@@ -152,6 +157,7 @@ void ThisNode::reply_to_unknown_node(LinkId link, const Message& ping) {
     Message pong = new_message(Kind::pong);
     add_gossip(pong, nullptr);
     const auto ban = bans_.find(ping.sender);
+    pong.lacks_receiver = ban == bans_.end() && !is_reset_;
     if (ban != bans_.end() && ban->second.is_gossiped && ping.reads_extensions) {
         pong.sends_extensions = true;
         pong.extensions.forgotten.push_back({ping.sender, seconds_left(ban->second)});
@@ -195,6 +201,7 @@ void ThisNode::accept_meet(const Link& link, const Message& message) {
     const Endpoint at =
         endpoint(message.ip.empty() ? link.remote_ip : message.ip, message.port, message.other_port, message.bus_port);
     const bool was_forgotten = bans_.erase(message.sender) != 0;
+    is_reset_ = false;
     constexpr std::size_t kMaxHandshakes = 1000;  // when a cluster is created, all nodes meet the first at once
     std::size_t begun = 0;                        // by other nodes
     for (const Node* const node : nodes_.others()) {
@@ -223,12 +230,14 @@ bool ThisNode::finish_handshake(Link& link, const Message& message, std::int64_t
     if (bans_.erase(message.sender) != 0) node.was_forgotten = true;
     nodes_.rename(node, message.sender);
     node.met_us = now;
+    node.is_meet_unsaved = true;
     node.shard = node.id;
     node.in_handshake = false;
     node.created_us = now;
     log_notice("Handshake with node {} at {}:{} completed", node.id, node.at.ip,
                node.at.port != 0 ? node.at.port : node.at.tls_port);
-    config_changed();
+    node.first_save = host_.save();
+    update_state();
     return true;
 }
 
@@ -240,7 +249,7 @@ void ThisNode::add_gossiped_node(const GossipEntry& entry, std::int64_t now) {
     node.at = endpoint(entry.ip, entry.port, entry.other_port, entry.bus_port);
     node.created_us = now;
     if ((entry.flags & wire::kReplica) != 0) nodes_.make_replica(node, nullptr);
-    host_.save();
+    node.first_save = host_.save();
 }
 
 void ThisNode::reconnect_at(Node& node, const Endpoint& at) {
@@ -271,6 +280,7 @@ void ThisNode::handle_heartbeat(Node& sender, const Link& link, const Message& m
         sender.failures = 0;
         detector_.handle_pong(sender, now);
     }
+    sender.is_meet_unsaved = sender.is_meet_unsaved && message.lacks_receiver;
     sender.no_failover = (message.flags & wire::kNoFailover) != 0;
     if ((message.flags & wire::kHadReplicas) != 0) sender.had_replicas = true;
     // While the node replies at its known address, only its PONGs on that link can change the address.
@@ -438,6 +448,8 @@ void ThisNode::handle_slots(Node& sender, const Message& message) {
         sender.epoch = message.epoch;
         host_.save();
     }
+    if (!sender.imported_slots.empty() && message.offset > std::min(sender.imported_offset, copy_.offset()))
+        sender.imported_slots = {};
     migration_.on_heartbeat(sender, message.slots);
     // In a shard without slots, no claim changes when an election overlaps with the end of its last migration.
     const bool is_newer_voter = message.slots.empty() && nodes_.leader().slot_count == 0 &&

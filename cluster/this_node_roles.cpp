@@ -47,7 +47,9 @@ void ThisNode::become_replica_of(Node& primary) {
     const std::int64_t now = clock_.steady_us();
     const bool keeps_shard = in_one_shard(primary, self);
     copy_.update(now);
-    if (!keeps_shard || is_silent_)
+    if (!keeps_shard)
+        copy_.on_shard_left();
+    else if (is_silent_)
         copy_.discard();
     else if (!self.is_replica)
         copy_.on_demoted(manual_failover_.is_paused(), now);
@@ -89,7 +91,8 @@ void ThisNode::replace_primary(std::uint64_t epoch) {
 
 // Other nodes know this one as a primary with a later config epoch: it restarted before nodes.conf recorded that.
 bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, std::int64_t now) {
-    if (epoch <= nodes_.leader().epoch) return false;
+    // Its own last epoch is no news: it has given up those slots since.
+    if (epoch <= std::max(nodes_.leader().epoch, nodes_.self().epoch)) return false;
     SlotSet slots;
     known.each([&](unsigned slot) {
         const Node* const owner = nodes_.owner(slot);

@@ -5,6 +5,8 @@
 //
 // A primary announces a new config epoch to its replicas at once. A replica that does not know it could be elected in an
 // epoch that is not greater, and lose the shard again when the primary returns.
+#include <algorithm>
+
 #include "cluster/this_node.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -30,7 +32,7 @@ void ThisNode::claim(Node& node, std::uint64_t epoch, const SlotSet& slots) {
     migration_.on_new_owner(taken, node);
     assign(won, &node);
     // Slots that the node no longer claims stay assigned to it. It redirects clients to the new owner.
-    unclaimed_ = unclaimed_.with(before.without(slots));
+    unclaimed_ = unclaimed_.with(before.without(slots).without(node.imported_slots));
     complete_imports(node, slots);
     const bool same_shard = in_one_shard(node, self);
     const bool is_replaced = lost > 0 && leader.slot_count == 0 && retention_.on_last_slot_lost(node);
@@ -80,11 +82,14 @@ void ThisNode::resolve_epoch_collision(const Node& sender) {
     bool is_mine = self.id < sender.id;
     const std::uint64_t offset = host_.data().offset;
     if (sender.is_keel && in_one_shard(sender, self) && sender.offset != offset) is_mine = offset > sender.offset;
-    // With a new epoch, a replaced primary would take slots back from its successor. A restarted one may not know of that yet.
+    // With a new epoch, a replaced primary would take slots back from its successor. After a restart, a partition
+    // or a stall, it may not know of that yet.
     if (!in_one_shard(sender, self)) {
-        const bool has_restarted = was_in_cluster_ && !is_up_ && clock_.steady_us() - begun_us_ < kStartDelayUs;
+        const std::int64_t now = clock_.steady_us();
+        const bool was_absent = is_up_ ? now - ticked_us_ > timeout_us()
+                                       : was_in_cluster_ && now - std::max(begun_us_, minority_us_) < kStartDelayUs;
         const bool is_sender_replaced = sender.is_keel && handover_.is_replaced(sender);
-        is_mine = (is_mine || is_sender_replaced) && !has_restarted && !retention_.has_successor();
+        is_mine = (is_mine || is_sender_replaced) && !was_absent && !retention_.has_successor();
     }
     if (!is_mine) return;
     nodes_.self().epoch = epochs_.next();

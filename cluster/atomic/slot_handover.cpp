@@ -81,10 +81,15 @@ void SlotHandover::take(const std::string& peer, const SlotSet& slots, std::int6
     Node& leader = cx_.nodes.leader();
     const SlotSet available = slots.without(leader.slots);
     if (available.empty()) return;
-    available.each([&](unsigned slot) { cx_.nodes.assign(slot, &leader); });
+    cx_.nodes.assign(available, &leader);
     unclaimed_ = unclaimed_.without(available);
     manual_.ignore_stale_claims(available, peer, now);
-    if (leader.is_self) leader.epoch = cx_.epochs.next();
+    if (leader.is_self) {
+        leader.epoch = cx_.epochs.next();
+    } else {
+        leader.imported_slots = leader.imported_slots.with(available);
+        leader.imported_offset = cx_.host.data().offset;
+    }
     cx_.bus.config_changed();
     if (leader.is_self) cx_.bus.broadcast_pong(Audience::all);
 }
@@ -95,7 +100,7 @@ void SlotHandover::give(const std::string& peer, const SlotSet& slots) {
     if (owned.empty()) return;
     Node* owner = primary_of(peer);
     if (owner != nullptr && in_one_shard(*owner, leader)) owner = nullptr;
-    owned.each([&](unsigned slot) { cx_.nodes.assign(slot, owner); });
+    cx_.nodes.assign(owned, owner);
     unclaimed_ = unclaimed_.without(owned);
     // The target has taken an epoch that this node may not have seen yet.
     if (leader.is_self) cx_.epochs.skip();

@@ -45,7 +45,11 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       orders_(deps, rules_),
       transfers_(deps, rules_) {
     deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); },
-                                      [this] { return cluster::can_elect_successor(rules_.nodes()); });
+                                      [this] {
+                                          const repl::VoterList& voters =
+                                              deps_.replicator.node().voters().record().voters;
+                                          return cluster::can_elect_successor(rules_.nodes(), voters.majority());
+                                      });
     deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
         // A partial resync can deliver the request of an earlier primary.

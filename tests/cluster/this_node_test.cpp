@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/atomic/migrations.h"
+
 namespace {
 
 using namespace keel;
@@ -524,7 +526,9 @@ struct PairWithThird : Pair {
         node.on_connected(link, "10.0.0.1");
         node.on_accepted(1, "10.0.0.3", "10.0.0.1");
         node.on_accepted(2, "10.0.0.2", "10.0.0.1");
-        clock.advance_ms(3000);  // a node that has just restarted resolves no collision
+        clock.advance_ms(3000);  // a node that has just restarted or rejoined resolves no collision
+        node.nodes().find(kOther)->data_received_us = clock.steady_us();
+        node.tick();
     }
     void hear_third_as_replica_of(const std::string& primary) {
         Message pong = message(Kind::pong, kThird);
@@ -676,4 +680,210 @@ TEST_CASE("cluster node: a restarted primary that resumes without slots follows 
     REQUIRE(pair.hear(1, update));
     pair.pass(100);
     CHECK(pair.host.followed == kThird);
+}
+
+TEST_CASE("cluster node: MEET is repeated only for a node that has lost the handshake by accident") {
+    Pair pair;
+    pair.node.meet({.ip = "10.0.0.3", .port = 1, .tls_port = 0, .bus_port = 2});
+    pair.node.on_connected(pair.host.last, "10.0.0.1");
+    Message pong = pair.message(Kind::pong, kThird);
+    pong.slots = {};
+    pong.is_keel = pong.lacks_receiver = true;
+    REQUIRE(pair.hear(pair.host.last, pong));
+    Message ping = pong;
+    ping.kind = Kind::ping;
+    ping.echoed_digest = Node::kUnknownProfile;
+    int down_ms = 200;
+    Kind expected = Kind::ping;
+    SECTION("it crashed before saving") { expected = Kind::meet; }
+    SECTION("it had saved the handshake") { ping.lacks_receiver = false; }
+    SECTION("it was reset, or has forgotten this node") { pong.lacks_receiver = false; }
+    SECTION("a ban may have expired") { down_ms = 60'000; }
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    REQUIRE(pair.hear(1, ping));
+    const Node& third = *pair.node.nodes().find(kThird);
+    pair.node.on_lost(1);
+    pair.node.on_lost(third.link);
+    pair.pass(down_ms);
+    pair.node.on_connected(third.link, "10.0.0.1");
+    REQUIRE(pair.hear(third.link, pong));
+    while (third.ping_sent_us == 0) pair.pass(100);
+    CHECK(parse_message(pair.host.sent[third.link].back())->kind == expected);
+}
+
+TEST_CASE("cluster node: a node that was removed on purpose is not invited to repeat its MEET") {
+    Pair pair;
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    const auto is_invited = [&](const std::string& id) {
+        REQUIRE(pair.hear(1, pair.message(Kind::ping, id)));
+        return parse_message(pair.host.sent[1].back())->lacks_receiver;
+    };
+    CHECK(is_invited(kThird));
+    CHECK_FALSE(is_invited(kOther));
+    SECTION("FORGET") { REQUIRE(pair.node.forget(kOther)); }
+    SECTION("RESET") { pair.node.reset(false); }
+    CHECK_FALSE(is_invited(kOther));
+}
+
+TEST_CASE("cluster node: a voter that could not sync with three primaries delays the next failover") {
+    Pair pair{kThird + " 10.0.0.3:1@2 master - 0 0 0 connected\n"};
+    pair.settings.node_timeout_ms = 15'000;
+    pair.follow_other();
+    REQUIRE(pair.node.replicate(kThird));
+    REQUIRE(pair.node.replicate(kOther));
+    pair.host.state = {
+        .offset = 10, .is_voter = true, .voter_majority = 2, .is_primary_listed = true, .is_nominated = true};
+    const std::uint64_t epoch = pair.node.current_epoch();
+    pair.pass(6000);
+    CHECK(pair.node.current_epoch() == epoch);
+    CHECK_THAT(pair.node.why_no_failover(), Catch::Contains("delays the next failover"));
+    SECTION("until twice the node timeout has passed") { pair.clock.advance_ms(27'000); }
+    SECTION("until its link is up") { pair.host.state.is_link_up = true; }
+    SECTION("until the primary fails") { pair.node.nodes().find(kOther)->is_fail = true; }
+    pair.pass(1000);
+    CHECK(pair.node.current_epoch() > epoch);
+}
+
+TEST_CASE("cluster node: one of two shards can elect a successor only if its replicas are of a release that votes") {
+    const std::string self(kIdChars, 'a');
+    const std::string fourth(kIdChars, 'd');
+    Pair pair{VotingPair::replica('c', 'a') + VotingPair::replica('d', 'a')};
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    for (const std::string& id : {kThird, fourth}) {
+        CHECK_FALSE(can_elect_successor(pair.node.nodes(), 2));
+        Message ping = pair.message(Kind::ping, id);
+        ping.primary = self;
+        ping.is_keel = true;
+        ping.echoed_digest = Node::kUnknownProfile;
+        REQUIRE(pair.hear(1, ping));
+    }
+    CHECK(can_elect_successor(pair.node.nodes(), 2));
+}
+
+TEST_CASE("cluster node: a drained primary does not resume because its former replica reports the old slots") {
+    PairWithThird pair;
+    const Node& self = pair.node.nodes().self();
+    REQUIRE(pair.node.bump_epoch());
+    Message late = pair.message(Kind::ping, kThird);
+    late.primary = self.id;
+    late.epoch = self.epoch;
+    late.slots = self.slots;
+    pair.follow_other();
+    REQUIRE(pair.hear(1, late));
+    CHECK(self.is_replica);
+}
+
+TEST_CASE("cluster node: an older message does not undo an import that a replica knows from the ledger") {
+    PairWithThird pair;
+    const SlotSet imported = pair.node.nodes().self().slots;
+    pair.follow_other();
+    pair.host.state = {.offset = 10, .has_synced = true};
+    pair.node.handover().take(kThird, imported, pair.clock.steady_us());
+    Message update = pair.message(Kind::update, kThird);
+    update.subject = kOther;
+    update.subject_epoch = update.current_epoch = 3;
+    update.subject_slots = update.slots;
+    Message ping = pair.message(Kind::ping);
+    SECTION("an UPDATE") { REQUIRE(pair.hear(1, update)); }
+    SECTION("a heartbeat of the primary, from before or after the import") {
+        ping.offset = GENERATE(9U, 11U);
+        REQUIRE(pair.hear(2, ping));
+    }
+    REQUIRE(pair.node.fail_over(FailoverKind::takeover));
+    CHECK(pair.node.nodes().self().slots.intersects(imported) == (ping.offset < 10));
+}
+
+TEST_CASE("cluster node: a primary that returns from a partition takes no new epoch in a collision at first") {
+    PairWithThird pair;
+    pair.clock.advance_ms(3000);
+    pair.node.tick();  // it notices that it is in a minority
+    pair.collide_with_other();
+    CHECK(pair.node.nodes().self().epoch == 1);
+    pair.clock.advance_ms(2100);
+    pair.collide_with_other();
+    CHECK(pair.node.nodes().self().epoch > 1);
+}
+
+namespace {
+
+// Resumes atomic migrations from a ledger record. No peer ever answers on a channel.
+struct MigratingPair final : PairWithThird, MigrationHost {
+    ChannelId dial(const Node& /*node*/) override { return 1; }
+    void send(ChannelId /*channel*/, const std::vector<std::string>& /*arguments*/) override {}
+    void reply(ChannelId /*channel*/, Bytes /*text*/) override {}
+    void close(ChannelId /*channel*/) override {}
+    [[nodiscard]] std::uint64_t memory_of(const SlotSet& /*slots*/) const override { return 0; }
+    bool start_transfer(ChannelId /*channel*/, const SlotSet& /*slots*/, const Node& /*target*/) override {
+        return true;
+    }
+    [[nodiscard]] bool has_caught_up(ChannelId /*channel*/) const override { return true; }
+    void end_transfer(ChannelId /*channel*/) override {}
+    [[nodiscard]] Status check_memory(std::uint64_t /*bytes*/) const override { return {}; }
+    void start_import(ChannelId /*channel*/, const SlotSet& /*slots*/) override {}
+    bool delete_keys(const SlotSet& slots) override {
+        deleted = deleted.with(slots);
+        return true;
+    }
+    [[nodiscard]] bool can_write() const override { return true; }
+    void append_record(Bytes /*text*/) override {}
+    std::uint64_t request_acks() override { return 0; }
+    [[nodiscard]] bool is_replicated(std::uint64_t /*offset*/) const override { return true; }
+    std::uint64_t request_fsync() override { return 0; }
+    [[nodiscard]] bool is_synced(std::uint64_t /*offset*/) const override { return true; }
+    [[nodiscard]] std::int64_t idle_timeout_us() const override { return 10'000'000; }
+
+    void resume(MigrationRecord::Step step, const std::string& peer, unsigned slot) {
+        MigrationRecord record{std::string(kIdChars, '0'), step, peer, PeerKind::keel, {}};
+        record.slots.set(slot);
+        ledger.apply(record);
+    }
+    void poll_for(int ms) {
+        const Message ping = message(Kind::ping);
+        for (; ms > 0; ms -= 100) {
+            clock.advance_ms(100);
+            REQUIRE(hear(2, ping));
+            migrations.poll();
+        }
+    }
+
+    SlotSet deleted;
+    MigrationLedger ledger;
+    AtomicMigrations migrations{*this, node, ledger, clock, random};
+};
+
+}  // namespace
+
+TEST_CASE("cluster node: a target without slots ends an import that its source never asks about, and keeps the keys") {
+    MigratingPair pair;
+    pair.node.release_slots(SlotSet{pair.node.nodes().self().slots});
+    pair.resume(MigrationRecord::Step::committed, kOther, 200);
+    pair.poll_for(10'000);
+    CHECK_FALSE(pair.migrations.is_idle());
+    pair.poll_for(3000);
+    CHECK(pair.migrations.is_idle());
+    CHECK(pair.deleted.empty());
+}
+
+TEST_CASE("cluster node: an export ends when its target has become a replica of the source") {
+    MigratingPair pair;
+    pair.resume(MigrationRecord::Step::granted, kThird, 7);
+    pair.hear_third_as_replica_of(pair.node.nodes().self().id);
+    pair.poll_for(3000);
+    CHECK(pair.migrations.is_idle());
+    CHECK(pair.deleted.empty());
+}
+
+TEST_CASE("cluster node: a manual failover does not wait for the link to a replica that has just restarted") {
+    Pair pair{VotingPair::replica('c', 'a')};
+    pair.pass(2100);  // an empty primary is silent at first
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    Message request = pair.message(Kind::manual_failover_start, kThird);
+    request.is_keel = request.forces_vote = true;
+    REQUIRE(pair.hear(1, request));
+    REQUIRE(pair.host.sent[1].size() == 1);
+    CHECK(parse_message(pair.host.sent[1].back())->is_paused);
+    request.kind = Kind::vote_request;
+    request.current_epoch = 3;
+    REQUIRE(pair.hear(1, request));
+    CHECK(parse_message(pair.host.sent[1].back())->kind == Kind::vote);
 }

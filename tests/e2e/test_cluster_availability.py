@@ -6,8 +6,8 @@ import resource
 
 import pytest
 
-from clusters import (Router, agreed, cluster, form, id_of, join, key_in, order, primary_of, ranges, start_again,
-                      start_node, stop, view)
+from clusters import (Router, agreed, cluster, cluster_info, form, id_of, join, key_in, order, primary_of, ranges,
+                      start_again, start_node, stop, view)
 from group import replication
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import call
@@ -163,3 +163,9 @@ def test_a_primary_is_elected_again_while_a_manual_failover_pauses_it(start):
     wait_for(lambda: int(replication(primary)["consistency_epoch"]) > 0x20, 30)
     wait_state([primary, successor, other], "ready")
     assert increment(nodes, ranges(3)[0]) >= 1
+
+
+def test_the_replica_of_a_single_shard_reports_the_setting_that_prevents_its_failover(start):
+    primary, replica = form([start_node(start, config={"backing-store": "users u: read-through"})], [start_node(start)])
+    stop(primary)
+    wait_for(lambda: "its settings differ" in cluster_info(replica).get("cluster_no_failover_reason", ""), 15)

@@ -2,12 +2,14 @@
 """Nodes join, leave their shard and lose their nodes.conf."""
 import contextlib
 import pathlib
+import resource
 import signal
 
 import pytest
 
 import bus
-from clusters import (SLOTS, agreed, ask, cluster, fill, id_of, missing, order, start_again, start_node, stop, view)
+from clusters import (SLOTS, agreed, ask, cluster, fill, id_of, know_each_other, missing, order, start_again, start_node,
+                      stop, view)
 from group import replication, together
 from keel import keel_only, plain_only, wait_for
 
@@ -27,6 +29,25 @@ def test_each_connection_carries_one_meet(start):
                 assert message.kind != bus.MEET
                 with contextlib.suppress(ConnectionError):
                     peer.send(link, bus.PONG)
+
+
+@pytest.mark.parametrize("sender", ["new node", "member"])
+def test_a_node_joins_although_the_member_crashes_before_it_saves_the_handshake(start, sender):
+    (member,), new = cluster(start, 1), start_node(start)
+    resource.prlimit(member.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    first, second = (member, new) if sender == "member" else (new, member)
+    order(first, "MEET", "127.0.0.1", second.port)
+    know_each_other([member, new])
+    stop(member)
+    assert id_of(new) not in pathlib.Path(member.file("nodes.conf")).read_text()
+    know_each_other([start_again(member), new], 15)
+
+
+def test_meet_adds_a_node_again_that_still_replies_after_its_reset(start):
+    first, second = nodes = cluster(start, 2)
+    order(second, "RESET", "SOFT")
+    wait_for(lambda: ask(first, "MEET", "127.0.0.1", second.port) == "OK" and len(view(second)) > 1, 10, 0.1)
+    know_each_other(nodes)
 
 
 def test_an_empty_nodes_conf_next_to_data_stops_the_start_and_says_how_to_recover(start):

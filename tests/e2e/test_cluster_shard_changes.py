@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Only a replica with its shard's data is elected, and a promoted node is a primary like any other."""
+import pathlib
+
 import pytest
 
-from clusters import SLOTS, agreed, ask, cluster, id_of, join, order, primary_of, slot_of, start_node, stop, view
+from clusters import (SLOTS, agreed, ask, cluster, id_of, join, order, primary_of, slot_of, start_again, start_node, stop,
+                      view)
+from group import call
 from keel import keel_only, plain_only, stopped, wait_for
 
 pytestmark = [keel_only, plain_only]
@@ -65,6 +69,19 @@ def test_the_empty_replica_of_a_drained_shard_is_not_elected(start, migration):
         wait_for(lambda: ask(drained, "REPLICATE", id_of(target)) == "OK", 30)
     wait_for_replica(empty, target)
     assert keys_after_failover(target, [good, drained, empty]) == KEYS
+
+
+def test_a_replica_that_restarts_with_old_keys_of_a_drained_shard_is_not_elected(start):
+    target, good, drained, stale = four_shards(start, {"cluster-replica-validity-factor": 0})
+    assert call(stale, "SAVE") == "OK"
+    set_sync_delay(target, 1000)
+    drain(drained, target)
+    wait_for_replica(stale, target)
+    order(stale, "SAVECONFIG")
+    stop(stale)
+    assert call(start_again(stale), "DBSIZE") == 1
+    assert keys_after_failover(target, [good, drained, stale]) == KEYS
+    wait_for(lambda: "keelForeignData" not in pathlib.Path(stale.file("nodes.conf")).read_text(), 30)
 
 
 def test_a_replica_is_not_elected_after_its_primary_was_promoted_in_another_shard(start):

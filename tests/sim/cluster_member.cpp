@@ -165,7 +165,8 @@ cluster::Saved ClusterMember::saved(std::uint64_t save) const {
 
 cluster::Safeguards ClusterMember::safeguards() const {
     return {.tracks_shard_of_copy = !world_.plan().lacks(Rule::shard_of_copy),
-            .waits_before_handover = !world_.plan().lacks(Rule::handover_wait)};
+            .waits_before_handover = !world_.plan().lacks(Rule::handover_wait),
+            .records_foreign_data = !world_.plan().is_replay};  // its save would change the recorded histories
 }
 
 // ---- Connections

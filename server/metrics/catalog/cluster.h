@@ -45,7 +45,7 @@ inline constexpr Metric kClusterInfo[] = {
     info_only("cluster_config_file_error"),
     describe("The address of a node that this node cannot connect to, and the error"),
     info_only("cluster_unreachable_<id>"),
-    describe("Present if fewer than three primaries own slots, so that no automatic failover can win a majority"),
+    describe("Present if fewer than three primaries own slots, so that a shard without voters cannot fail over"),
     info_only("cluster_warning"),
     describe("Slots that have an owner; those whose owner is not flagged as failing"),
     gauge("cluster_slots_assigned", "redis_cluster_slots_assigned"),
