@@ -227,7 +227,7 @@ void ThisNode::tick() {
     }
     if (Node* const owner = retention_.poll()) follow_slot_owner(*owner);
     if (const Node* const other = retention_.poll_split(is_up_, now)) retention_.leave_shard(*other, new_id());
-    avoid_chained_replication();
+    avoid_chained_replication(now);
     migrate_to_orphaned_primary(now);
     vote_granter_.poll(now);
     if (find_down_reason(now) != why_down_) update_state();

@@ -235,7 +235,7 @@ class ThisNode final : private Bus {
     void poll_silence(std::int64_t now);
     void end_silence();
     void rejoin_lost_primary();
-    void avoid_chained_replication();
+    void avoid_chained_replication(std::int64_t now);
     void migrate_to_orphaned_primary(std::int64_t now);
 
     Host& host_;
@@ -275,6 +275,7 @@ class ThisNode final : private Bus {
     std::int64_t begun_us_ = 0;
     std::int64_t ticked_us_ = 0;
     std::int64_t minority_us_ = 0;  // when this node was last in a minority
+    std::int64_t cycle_us_ = 0;     // since when this node and its primary are replicas of each other
     std::int64_t drop_logged_us_ = 0;
     std::int64_t duplicate_logged_us_ = 0;
     std::string announced_ip_;

@@ -178,11 +178,29 @@ void ThisNode::rejoin_lost_primary() {
     broadcast_pong(Audience::all);
 }
 
-void ThisNode::avoid_chained_replication() {
-    const Node* const own = nodes_.self().primary;
-    if (own == nullptr || !own->is_replica || own->primary == nullptr || own->primary->is_self) return;
-    log_notice("Primary {} is now a replica; replicating from {} instead", own->text(), own->primary->text());
-    become_replica_of(*own->primary);
+// An old nodes.conf can also make two nodes replicas of each other. Unless one resumes as the primary of its slots, the
+// one with the greater offset ends that.
+void ThisNode::avoid_chained_replication(std::int64_t now) {
+    Node& self = nodes_.self();
+    const Node* const own = self.primary;
+    if (own == nullptr || own->primary != &self || election_.is_active()) {
+        cycle_us_ = 0;
+        if (own == nullptr || own->primary == nullptr || own->primary->primary == own) return;
+        log_notice("Primary {} is now a replica; replicating from {} instead", own->text(), own->primary->text());
+        become_replica_of(*own->primary);
+        return broadcast_pong(Audience::all);
+    }
+    if (cycle_us_ == 0) cycle_us_ = now;
+    const bool goes_first = offset() != own->offset ? offset() > own->offset : self.id < own->id;
+    if (!goes_first || own->pong_received_us - cycle_us_ <= timeout_us()) return;
+    log_warning(
+        "This node and node {} are replicas of each other. This node keeps its keys, and becomes a primary without "
+        "slots. Assign slots to it, or empty it and run CLUSTER REPLICATE",
+        own->text());
+    become_primary();
+    migration_.reset();
+    self.shard = new_id();
+    config_changed();
     broadcast_pong(Audience::all);
 }
 

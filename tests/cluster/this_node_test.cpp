@@ -887,3 +887,20 @@ TEST_CASE("cluster node: a manual failover does not wait for the link to a repli
     REQUIRE(pair.hear(1, request));
     CHECK(parse_message(pair.host.sent[1].back())->kind == Kind::vote);
 }
+
+TEST_CASE("cluster node: of two nodes that are replicas of each other, the one with more data becomes a primary") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    pair.follow_other();
+    pair.host.state = {.offset = 10, .is_empty = false, .has_synced = true};
+    Message pong = pair.message(Kind::pong);
+    pong.primary = pair.node.nodes().self().id;
+    pong.offset = GENERATE(9U, 11U);
+    for (int ms = 0; ms < 3000; ms += 100) {
+        if (ms <= 2000) CHECK(pair.node.nodes().self().is_replica);
+        REQUIRE(pair.hear(link, pong));
+        pair.pass(100);
+    }
+    CHECK(pair.node.nodes().self().is_replica == (pong.offset > 10));
+}
