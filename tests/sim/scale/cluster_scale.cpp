@@ -219,7 +219,7 @@ class ScaleWorld {
             if (!members_[i]->node.replicate(members_[i % shards()]->self().id)) result_.error = "REPLICATE is refused";
         }
         await_all("all nodes know all roles", [this](const ScaleMember& member) {
-            const std::vector<cluster::Node*> others = member.node.nodes().others();
+            const std::vector<cluster::Node*>& others = member.node.nodes().others();
             const auto has_role = [](const cluster::Node* node) {
                 return node->is_up() && (node->primary != nullptr || node->slot_count > 0);
             };
