@@ -41,6 +41,10 @@ bool can_elect_successor(const Nodes& nodes, std::size_t voter_majority) {
 
 std::optional<std::uint64_t> Election::poll(std::int64_t now) {
     KEEL_CHECK(state_ == State::idle || cx_.nodes.self().is_replica);
+    // A voter's promotion fetches the newest data. The slots that it takes must be as recent.
+    constexpr std::int64_t kUpdateUs = 2'000'000;
+    const bool has_stalled = now - std::exchange(polled_us_, now) > std::max(cx_.node_timeout_us() / 2, kUpdateUs / 2);
+    if (has_stalled && is_active() && cx_.host.data().is_voter) current_from_us_ = now + kUpdateUs;
     // The votes of the cluster must not serve for a later election among the voters.
     if (state_ == State::promoting && cx_.host.data().has_elected_primary) {
         log_warning("Abandoning the failover of epoch {}: the shard's voters have elected another node", won_epoch_);
@@ -56,7 +60,7 @@ std::optional<std::uint64_t> Election::poll(std::int64_t now) {
         promote_if_elected();
     }
     if (state_ == State::promoting) {
-        if (!cx_.host.is_primary()) return std::nullopt;
+        if (!cx_.host.is_primary() || now < current_from_us_) return std::nullopt;
         obstacle_.clear();
         cancel();
         return won_epoch_;

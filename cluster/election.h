@@ -109,6 +109,8 @@ class Election {
     std::int64_t nominations_from_us_ = 0;  // earlier ones concern the previous primary
     std::int64_t unsynced_primaries_ = 0;   // changes of the primary since the replication link was last up
     std::int64_t requested_us_ = 0;
+    std::int64_t polled_us_ = 0;
+    std::int64_t current_from_us_ = 0;  // after a stall, the node table may be outdated until then
     std::uint64_t won_epoch_ = 0;
     std::string obstacle_;
     std::string logged_obstacle_;

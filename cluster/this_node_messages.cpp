@@ -421,6 +421,8 @@ void ThisNode::handle_role(Node& sender, const Message& message, std::int64_t no
             nodes_.make_primary(*primary);
             primary->epoch = std::max(primary->epoch, message.epoch);
             assign(slots, primary);
+            // Some may have migrated meanwhile. An UPDATE with them and the new epoch would take them from their owner.
+            unclaimed_ = unclaimed_.with(slots.without(message.slots));
         } else {
             nodes_.release_all(sender);
         }

@@ -21,12 +21,15 @@ void VoterLeadership::tick(bool is_up, std::int64_t now) {
     cx_.host.promote();
 }
 
-// Another running node of the shard is its primary too, or has won the election.
+// Another running node of the shard is its primary too, or has won the election. Of two primaries with slots, the one
+// with the greater config epoch goes ahead, or each would wait for the other.
 bool VoterLeadership::has_rival() const {
     return std::any_of(cx_.nodes.all().begin(), cx_.nodes.all().end(), [this](const auto& entry) {
         const Node& node = *entry.second;
-        return !node.is_self && node.is_up() && in_one_shard(node, cx_.nodes.self()) &&
-               (!node.is_replica || node.elected_us != 0);
+        const Node& self = cx_.nodes.self();
+        const bool is_replaced = self.slot_count > 0 && node.epoch < self.epoch;
+        return !node.is_self && node.is_up() && in_one_shard(node, self) &&
+               (node.is_replica ? node.elected_us != 0 : !is_replaced);
     });
 }
 

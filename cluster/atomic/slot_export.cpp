@@ -17,11 +17,17 @@ SlotExport::SlotExport(const MigrationContext& context, const std::string& name,
     : MigrationJob(context, {.name = name, .is_export = true, .slots = slots, .peer = target.id}),
       state_(State::connecting) {
     log_notice("Slot migration {} of {} slots to node {} has started", name, slots.count(), target.text());
-    std::vector<std::string> request{"ESTABLISH", "SOURCE", cx_.self().id, "NAME", name};
+    connect(target);
+}
+
+// Only a bus message shows that the target is keel. With Valkey's protocol, a timeout could undo a committed handover.
+void SlotExport::connect(const Node& target) {
+    if (target.data_received_us == 0) return;
+    std::vector<std::string> request{"ESTABLISH", "SOURCE", cx_.self().id, "NAME", summary_.name};
     if (target.is_keel) {
         request.insert(request.end(),
                        {"KEEL", std::string{name_of(cx_.has_voters() ? PeerKind::voters : PeerKind::keel)}, "MEMORY",
-                        integer_text(static_cast<std::int64_t>(cx_.host.memory_of(slots)))});
+                        integer_text(static_cast<std::int64_t>(cx_.host.memory_of(summary_.slots)))});
     }
     append_ranges(request);
     channel_ = cx_.host.dial(target);
@@ -91,6 +97,7 @@ void SlotExport::poll_transfer() {
     if (state_ >= State::paused && now() - paused_us_ > cx_.handover_timeout_us())
         return fail("Timed out before streaming completed");
 
+    if (state_ == State::connecting && channel_ == 0) connect(*target);
     // The migration that brought these slots here must have ended on both sides.
     const auto overlaps = [this](const auto& named) { return named.second.slots.intersects(summary_.slots); };
     if (state_ == State::waiting && std::ranges::none_of(cx_.ledger.records(), overlaps) &&

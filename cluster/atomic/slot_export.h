@@ -59,6 +59,7 @@ class SlotExport final : public MigrationJob {
 
     [[nodiscard]] Bytes running_state_name() const override;
     void enter(State state);
+    void connect(const Node& target);
     void poll_transfer();
     void poll_outcome();
     void poll_cleaning();

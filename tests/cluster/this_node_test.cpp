@@ -3,6 +3,7 @@
 // One cluster node among others that the test plays. Whole clusters: tests/sim/cluster_world.h.
 #include "cluster/this_node.h"
 
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <map>
 #include <string>
@@ -736,7 +737,7 @@ TEST_CASE("cluster node: a voter that could not sync with three primaries delays
     const std::uint64_t epoch = pair.node.current_epoch();
     pair.pass(6000);
     CHECK(pair.node.current_epoch() == epoch);
-    CHECK_THAT(pair.node.why_no_failover(), Catch::Contains("delays the next failover"));
+    CHECK(pair.node.why_no_failover().find("delays the next failover") != std::string::npos);
     SECTION("until twice the node timeout has passed") { pair.clock.advance_ms(27'000); }
     SECTION("until its link is up") { pair.host.state.is_link_up = true; }
     SECTION("until the primary fails") { pair.node.nodes().find(kOther)->is_fail = true; }
@@ -809,7 +810,7 @@ namespace {
 // Resumes atomic migrations from a ledger record. No peer ever answers on a channel.
 struct MigratingPair final : PairWithThird, MigrationHost {
     ChannelId dial(const Node& /*node*/) override { return 1; }
-    void send(ChannelId /*channel*/, const std::vector<std::string>& /*arguments*/) override {}
+    void send(ChannelId /*channel*/, const std::vector<std::string>& arguments) override { request = arguments; }
     void reply(ChannelId /*channel*/, Bytes /*text*/) override {}
     void close(ChannelId /*channel*/) override {}
     [[nodiscard]] std::uint64_t memory_of(const SlotSet& /*slots*/) const override { return 0; }
@@ -846,6 +847,7 @@ struct MigratingPair final : PairWithThird, MigrationHost {
         }
     }
 
+    std::vector<std::string> request;  // the last one
     SlotSet deleted;
     MigrationLedger ledger;
     AtomicMigrations migrations{*this, node, ledger, clock, random};
@@ -903,4 +905,70 @@ TEST_CASE("cluster node: of two nodes that are replicas of each other, the one w
         pair.pass(100);
     }
     CHECK(pair.node.nodes().self().is_replica == (pong.offset > 10));
+}
+
+TEST_CASE("cluster node: a restarted source chooses the migration protocol only after a bus message from the target") {
+    MigratingPair pair;
+    pair.migrations.start_export(pair.node.nodes().self().slots, kThird);
+    pair.poll_for(500);
+    CHECK(pair.request.empty());
+    Message ping = pair.message(Kind::ping, kThird);
+    ping.slots = {};
+    ping.is_keel = true;
+    REQUIRE(pair.hear(1, ping));
+    pair.poll_for(100);
+    CHECK(std::ranges::count(pair.request, "KEEL") == 1);
+}
+
+TEST_CASE("cluster node: a successor does not inherit a claim to slots that have left its shard") {
+    const std::string target(kIdChars, 'd');
+    Pair pair{VotingPair::replica('c', 'b') + target + " 10.0.0.4:1@2 master - 0 0 0 connected\n"};
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    pair.node.on_accepted(2, "10.0.0.4", "10.0.0.1");
+    Message demoted = pair.message(Kind::ping);
+    demoted.primary = kThird;
+    demoted.epoch = demoted.current_epoch = 9;
+    demoted.slots.clear(200);
+    REQUIRE(pair.hear(1, demoted));
+    Message claim = pair.message(Kind::ping, target);
+    claim.epoch = 8;
+    claim.slots = claim.slots.without(demoted.slots);
+    REQUIRE(pair.hear(2, claim));
+    CHECK(pair.node.nodes().owner(200)->id == target);
+    CHECK(pair.node.nodes().owner(201)->id == kThird);
+}
+
+TEST_CASE("cluster node: of two primaries of a shard, the newer one starts an election among the voters") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    pair.node.nodes().find(kOther)->shard = pair.node.nodes().self().shard;
+    pair.host.state.is_voter = true;
+    pair.host.followed = kOther;
+    const bool is_newer = GENERATE(false, true);
+    if (is_newer) REQUIRE(pair.node.bump_epoch());
+    const Message pong = pair.message(Kind::pong);
+    for (int ms = 0; ms < 5000; ms += 100) {
+        REQUIRE(pair.hear(link, pong));
+        pair.pass(100);
+    }
+    CHECK(pair.host.is_primary() == is_newer);
+}
+
+TEST_CASE("cluster node: a voter that stalls in its promotion waits for configuration updates before it takes slots") {
+    Pair pair;
+    pair.follow_other();
+    pair.host.leads_at_once = false;
+    REQUIRE(pair.node.fail_over(FailoverKind::forced));
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    Message vote = pair.message(Kind::vote);
+    vote.current_epoch = pair.node.current_epoch();
+    REQUIRE(pair.hear(1, vote));
+    pair.host.state.is_voter = true;
+    pair.clock.advance_ms(10'000);
+    pair.host.followed.clear();
+    pair.pass(1000);
+    CHECK(pair.node.nodes().self().is_replica);
+    pair.pass(1200);
+    CHECK(pair.node.nodes().self().is_voting_primary());
 }
