@@ -48,6 +48,7 @@ struct VoterRules {
     bool needs_own_record = true;        // acknowledgements count once they include the record that begins the epoch
     bool changes_one_voter = true;       // a change of the list waits for the previous one
     bool changes_on_disk = true;         // ... to be fsynced by a majority
+    bool saves_new_voter = true;         // a new voter counts once the primary's voter file lists it
     bool detects_stale_disk = true;      // invariant 4
     bool detects_foreign_disk = true;    // data from before a voter joined the group has no position in it
     bool forwards_addresses = true;      // a voter sends its candidate the address of a voter that contacts it

@@ -50,7 +50,7 @@ const Replica* VoterAcks::find(const Voter& voter) const {
     const auto found =
         std::find_if(all.rbegin(), all.rend(), [&voter](const auto& replica) { return replica->voter == voter.id; });
     if (epoch_ == 0 || found == all.rend() || !(*found)->is_online() || (*found)->epoch != epoch_) return nullptr;
-    if (has_left(voter)) return nullptr;
+    if (has_left(voter) || voter.id == unsaved_voter_) return nullptr;
     const bool has_duplicate =
         std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_duplicate(**found, *other); });
     return has_duplicate ? nullptr : *found;

@@ -66,6 +66,10 @@ class VoterAcks {
     // No majority has acknowledged recently, even if check_quorum() still allows for a stall.
     [[nodiscard]] bool is_quorum_overdue(std::int32_t hz) const;
 
+    // A new voter counts only once the primary's voter file lists it: after a crash, the primary must ask for its vote.
+    // Empty: the file has the current list.
+    void set_unsaved_voter(const std::string& id) { unsaved_voter_ = id; }
+
   private:
     [[nodiscard]] bool is_duplicate(const Replica& one, const Replica& other) const;
     void warn_of_duplicates();
@@ -80,6 +84,7 @@ class VoterAcks {
     std::int64_t warned_us_ = -3'600'000'000;
     std::map<std::string, std::int64_t> last_ack_us_;  // by voter id
     std::set<std::string> departed_;
+    std::string unsaved_voter_;
 };
 
 }  // namespace keel::repl

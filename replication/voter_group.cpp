@@ -135,6 +135,7 @@ void VoterGroup::on_saved(const Status& saved) {
         log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
         return election_.on_save_failed();
     }
+    if (file_.is_saved()) acks_.set_unsaved_voter({});
     release_votes();
     if (!file_.is_saved()) file_.write();
 }

@@ -187,6 +187,7 @@ class Group {
     void play_crashed_replacement();
     void play_foreign_disk();
     void play_unlisted_primary();
+    void play_unsaved_voter();
     void stop_spares();
     // As run_until(), and fails the run if the stage is not reached.
     bool reach(const char* stage, const std::function<bool()>& is_reached);

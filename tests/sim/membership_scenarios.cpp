@@ -141,4 +141,25 @@ void Group::play_unlisted_primary() {
     server(0).shut_down();
 }
 
+// The primary adds a third voter, but neither its own disk nor the second voter gets that list. It confirms a write with the
+// new voter, and crashes.
+void Group::play_unsaved_voter() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    const repl::VoterList& list = server(0).node().voters().record().voters;
+    stop_spares();
+    restart_empty(voters[1], address_of(voters[1]), 0);
+    if (!reach("the old voter is removed", [&] { return list.all.size() == 2; })) return;
+    if (!reach("the new voter is added", [&] { return list.all.size() == 3; })) return;
+    server(0).set_disk(SimServer::Disk::hung);
+    cut_[static_cast<std::size_t>(voters[0])] = 1;
+    close_wires(voters[0]);
+    server(0).write_and_wait();
+    run_for_ms(1500);
+    server(0).crash();
+    std::fill(cut_.begin(), cut_.end(), 0);
+    server(0).start();
+    reach("a primary is elected", [this] { return current_primary() >= 0; });
+}
+
 }  // namespace keel::sim

@@ -47,6 +47,7 @@ constexpr Control kControls[] = {
     {"list-on-disk", &VoterRules::changes_on_disk},
     {"stale-disk", &VoterRules::detects_stale_disk},
     {"foreign-disk", &VoterRules::detects_foreign_disk},
+    {"unsaved-voter", &VoterRules::saves_new_voter},
     {"recovering", nullptr, &Plan::votes_after_restart},
     {"promise-on-disk", nullptr, &Plan::forgets_promises},
     {"only-keel", nullptr, &Plan::has_redis},
