@@ -47,6 +47,10 @@ bool Membership::succeeds(const Replica& replica, const Voter& voter) const {
 }
 
 std::optional<Voter> Membership::next_voter() const {
+    // Without a majority the change would never be confirmed, and the other voters would need more votes for an election.
+    const auto responsive = std::ranges::count_if(
+        list.all, [this](const Voter& voter) { return voter.id == self.id || acks.find_responsive(voter) != nullptr; });
+    if (static_cast<std::size_t>(responsive) < list.majority()) return std::nullopt;
     const bool is_short = list.all.size() < static_cast<std::size_t>(settings.consistency_voters);
     const Voter* const oldest = least_recently_seen();
     if (list.find(self.id) == nullptr && (is_short || (oldest != nullptr && acks.is_absent(*oldest))))

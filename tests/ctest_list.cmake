@@ -100,6 +100,12 @@ foreach(rule list-on-disk stale-disk rolling-restart crashed-replacement unliste
   add_cpu_test(sim.rule.${rule} $<TARGET_FILE:keel_sim> --voters 3 --disks 1 --seeds ${operator_seeds} --rule ${rule})
   list(APPEND sim_tests sim.rule.${rule})
 endforeach()
+# Seeds that found a fault which no scenario plays.
+macro(add_sim_seed name seed)
+  add_cpu_test(sim.seed.${name} $<TARGET_FILE:keel_sim> ${ARGN} --from ${seed} --seeds 1)
+  list(APPEND sim_tests sim.seed.${name})
+endmacro()
+add_sim_seed(addition_without_majority 3651 --voters 5 --steps 1500)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
