@@ -158,10 +158,12 @@ void VoterPublisher::maybe_publish_status(GroupState state) {
         may_lack_list = may_lack_list || (is_spare && replica->connected_us <= listed_us_);
     }
     if (may_lack_list && audience != status_.audience) deps_.node.write_record("voters " + deps_.record.voters.text());
-    const bool has_absent_voter =
-        state == GroupState::ready && std::ranges::any_of(deps_.record.voters.all, [this](const Voter& voter) {
-            return voter.id != deps_.record.id && deps_.acks.is_absent(voter);
-        });
+    const std::vector<Voter>& all = deps_.record.voters.all;
+    const auto is_absent = [this](const Voter& voter) {
+        return voter.id != deps_.record.id && deps_.acks.is_absent(voter);
+    };
+    const bool is_short = std::ssize(all) < deps_.settings.replication.consistency_voters;
+    const bool has_absent_voter = state == GroupState::ready && (is_short || std::ranges::any_of(all, is_absent));
     const bool had_absent_voter = std::exchange(status_.has_absent_voter, has_absent_voter);
     if (state == status_.state && has_absent_voter == had_absent_voter && audience == status_.audience &&
         deps_.synced == before)

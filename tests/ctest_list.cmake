@@ -106,6 +106,7 @@ macro(add_sim_seed name seed)
   list(APPEND sim_tests sim.seed.${name})
 endmacro()
 add_sim_seed(addition_without_majority 3651 --voters 5 --steps 1500)
+add_sim_seed(short_list 3063 --voters 5 --steps 1500)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
