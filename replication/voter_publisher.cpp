@@ -150,12 +150,13 @@ void VoterPublisher::maybe_publish_status(GroupState state) {
         deps_.synced.retain(deps_.record.voters);
     }
     std::uint64_t audience = 0;
-    bool may_lack_list = false;  // the group can form between a replica's handshake and its snapshot
+    bool may_lack_list = false;  // a list or an epoch can begin between a replica's handshake and its snapshot
     for (const auto& replica : deps_.replicas.all()) {
         if (!replica->is_online()) continue;
         audience += replica->session;
         const bool is_spare = !replica->voter.empty() && deps_.record.voters.find(replica->voter) == nullptr;
-        may_lack_list = may_lack_list || (is_spare && replica->connected_us <= listed_us_);
+        may_lack_list = may_lack_list ||
+                        ((is_spare || replica->epoch != deps_.acks.epoch()) && replica->connected_us <= listed_us_);
     }
     if (may_lack_list && audience != status_.audience) deps_.node.write_record("voters " + deps_.record.voters.text());
     const std::vector<Voter>& all = deps_.record.voters.all;
