@@ -360,6 +360,7 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
         timer_.is_resync_recent() && (node_.leads() || node_.has_primary_link()) && rules_.waits_after_resync;
     if (has_primary || is_resyncing() || has_resynced || election_.is_candidate() || waits_for_other(candidate))
         return "-NO";
+    if (file_.has_failed() || file_.stalled_us() >= kDiskStallUs) return "-NO";  // it could not record the vote
     return "+WOULD " + record_.voters.text();
 }
 

@@ -108,6 +108,7 @@ endmacro()
 add_sim_seed(addition_without_majority 3651 --voters 5 --steps 1500)
 add_sim_seed(short_list 3063 --voters 5 --steps 1500)
 add_sim_seed(epoch_before_snapshot 2464 --levels 1 --steps 1500 --voters 3 --sentinels 3)
+add_sim_seed(pre_vote_without_disk 4798 --voters 5 --steps 1500)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
