@@ -224,6 +224,8 @@ void Group::operate() {
         trace(fmt::format("{} is told to follow {}", chosen, other));
         return servers_[static_cast<std::size_t>(chosen)]->follow(other);
     }
+    // With one voter, a server that has crashed before it saved the list would form a group of its own.
+    if (plan_.voters == 1 && server(chosen).alive() && !server(chosen).node().voters().has_list()) return;
     ++figures_.promotions;
     trace(fmt::format("{} is promoted", chosen));
     servers_[static_cast<std::size_t>(chosen)]->lead();

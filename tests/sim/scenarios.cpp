@@ -111,6 +111,8 @@ void Group::play_own_record() {
     };
     if (!reach("the third voter has the write", is_replicated)) return;
     part(0);
+    // REPLICAOF NO ONE does nothing on a primary that has not yet noticed the loss of its majority.
+    if (server(rival).leads()) server(rival).node().voters().election().begin(repl::Election::Reason::requested);
     server(rival).lead();
     reach("the rival is elected again", [&] { return epoch_of(rival) > epoch; });
 }

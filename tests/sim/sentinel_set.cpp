@@ -270,11 +270,15 @@ void SentinelSet::check_leader(int number, std::uint64_t epoch) {
 }
 
 void SentinelSet::check_one_primary() {
+    const auto knows = [](SimSentinel& one, SimSentinel& other) {
+        return std::ranges::any_of(one.monitored().sentinels(),
+                                   [&](const auto& known) { return known->id == other.id(); });
+    };
     for (const auto& sentinel : all_) {
         const sentinel::Group& monitored = sentinel->monitored();
         for (const auto& other : all_) {
-            const auto is_other = [&other](const auto& known) { return known->id == other->id(); };
-            const bool is_known = std::any_of(monitored.sentinels().begin(), monitored.sentinels().end(), is_other);
+            // A Sentinel ignores one that was configured with an unrelated primary, and sends it no hello.
+            const bool is_known = knows(*sentinel, *other) && knows(*other, *sentinel);
             if (is_known && other->monitored().config_epoch() > monitored.config_epoch())
                 group_.fail(fmt::format("sentinel {} keeps an old configuration", sentinel->endpoint().number));
         }
