@@ -127,7 +127,8 @@ void VoterPublisher::maybe_change_list() {
     if (!voters) return;
     VoterList list = deps_.record.voters;
     KEEL_CHECK(!voters->empty() && voters->size() + 1 >= list.all.size() && voters->size() <= list.all.size() + 1);
-    if (voters->size() > list.all.size() && deps_.rules.saves_new_voter)
+    // If the majority grows too, it includes one of the previous list.
+    if (voters->size() > list.all.size() && list.all.size() % 2 == 0 && deps_.rules.saves_new_voter)
         deps_.acks.set_unsaved_voter(voters->back().id);
     list.all = *std::move(voters);
     ++list.place.offset;
