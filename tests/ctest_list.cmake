@@ -100,15 +100,13 @@ foreach(rule list-on-disk stale-disk rolling-restart crashed-replacement unliste
   add_cpu_test(sim.rule.${rule} $<TARGET_FILE:keel_sim> --voters 3 --disks 1 --seeds ${operator_seeds} --rule ${rule})
   list(APPEND sim_tests sim.rule.${rule})
 endforeach()
-# Seeds that found a fault which no scenario plays.
-macro(add_sim_seed name seed)
-  add_cpu_test(sim.seed.${name} $<TARGET_FILE:keel_sim> ${ARGN} --from ${seed} --seeds 1)
-  list(APPEND sim_tests sim.seed.${name})
-endmacro()
-add_sim_seed(addition_without_majority 3651 --voters 5 --steps 1500)
-add_sim_seed(short_list 3063 --voters 5 --steps 1500)
-add_sim_seed(epoch_before_snapshot 2464 --levels 1 --steps 1500 --voters 3 --sentinels 3)
-add_sim_seed(pre_vote_without_disk 4798 --voters 5 --steps 1500)
+foreach(rule lone-addition short-list hung-pre-vote)
+  add_cpu_test(sim.rule.${rule} $<TARGET_FILE:keel_sim> --voters 5 --seeds ${operator_seeds} --rule ${rule})
+  list(APPEND sim_tests sim.rule.${rule})
+endforeach()
+# An epoch begins between a voter's handshake and its snapshot.
+add_cpu_test(sim.skipped_epoch $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --sentinels 3 --from 2464 --seeds 1)
+list(APPEND sim_tests sim.skipped_epoch)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)

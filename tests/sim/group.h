@@ -188,6 +188,9 @@ class Group {
     void play_foreign_disk();
     void play_unlisted_primary();
     void play_unsaved_voter();
+    void play_lone_addition();
+    void play_short_list();
+    void play_hung_pre_vote();
     void stop_spares();
     // As run_until(), and fails the run if the stage is not reached.
     bool reach(const char* stage, const std::function<bool()>& is_reached);

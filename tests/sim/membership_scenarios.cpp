@@ -162,4 +162,47 @@ void Group::play_unsaved_voter() {
     reach("a primary is elected", [this] { return current_primary() >= 0; });
 }
 
+// The primary reaches only its spares, for long enough to replace a voter.
+void Group::play_lone_addition() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    for (const int number : other_voters()) cut_[static_cast<std::size_t>(number)] = 1;
+    run_for_ms((settings.replication.voter_replace_s + 3) * 1000);
+    if (std::ssize(server(0).node().voters().record().voters.all) != plan_.voters)
+        fail("a primary without a majority changed the list");
+}
+
+// One of five voters leaves, and the group stays ready. Its successor is pointed at a replica.
+void Group::play_short_list() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    const repl::VoterList& list = server(0).node().voters().record().voters;
+    stop_spares();
+    reset_server(voters[0]);
+    if (!reach("the voter has left", [&] { return std::ssize(list.all) < plan_.voters && is_ready(); })) return;
+    run_for_ms(2000);
+    restart_empty(voters[0], address_of(voters[0]), voters[1]);
+    reach("the list is complete", [&] { return std::ssize(list.all) == plan_.voters; });
+}
+
+// A voter whose last vote is still not on disk is asked for a pre-vote.
+void Group::play_hung_pre_vote() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const int hung = other_voters()[0];
+    const int candidate = other_voters()[1];
+    cut_[static_cast<std::size_t>(hung)] = cut_[static_cast<std::size_t>(candidate)] = 1;
+    server(hung).set_disk(SimServer::Disk::hung);
+    server(candidate).lead();
+    run_for_ms(8000);
+    repl::VoterGroup& voter = server(hung).node().voters();
+    const repl::VoterRecord& record = server(candidate).node().voters().record();
+    const repl::VoterRequest request{repl::VoterRequest::Kind::pre_vote,
+                                     record.epoch + 1,
+                                     voter.record().id,
+                                     {record.id, address_of(candidate)},
+                                     record.voters};
+    std::string answer;
+    voter.on_vote_message(request.text(), "sim", [&answer](const std::string& text) { answer = text; });
+    if (answer != "-NO") fail("a voter with a hung disk answers a pre-vote with " + answer);
+}
+
 }  // namespace keel::sim

@@ -12,14 +12,25 @@ namespace keel::sim {
 
 bool Group::play(const std::string& rule) {
     static const std::map<std::string, void (Group::*)()> scenarios{
-        {"own-record", &Group::play_own_record},           {"old-primary-cut", &Group::play_old_primary_cut},
-        {"one-change", &Group::play_one_change},           {"list-on-disk", &Group::play_list_on_disk},
-        {"stale-disk", &Group::play_stale_disk},           {"rolling-restart", &Group::play_rolling_restart},
-        {"resync-grace", &Group::play_resync_grace},       {"abandoned-election", &Group::play_abandoned_election},
-        {"dead-substitute", &Group::play_dead_substitute}, {"forwarded-address", &Group::play_forwarded_address},
-        {"relayed-request", &Group::play_relayed_request}, {"crashed-replacement", &Group::play_crashed_replacement},
-        {"foreign-disk", &Group::play_foreign_disk},       {"unlisted-primary", &Group::play_unlisted_primary},
-        {"unsaved-voter", &Group::play_unsaved_voter},     {"departure", &Group::play_departure},
+        {"own-record", &Group::play_own_record},
+        {"old-primary-cut", &Group::play_old_primary_cut},
+        {"one-change", &Group::play_one_change},
+        {"list-on-disk", &Group::play_list_on_disk},
+        {"stale-disk", &Group::play_stale_disk},
+        {"rolling-restart", &Group::play_rolling_restart},
+        {"resync-grace", &Group::play_resync_grace},
+        {"abandoned-election", &Group::play_abandoned_election},
+        {"dead-substitute", &Group::play_dead_substitute},
+        {"forwarded-address", &Group::play_forwarded_address},
+        {"relayed-request", &Group::play_relayed_request},
+        {"crashed-replacement", &Group::play_crashed_replacement},
+        {"foreign-disk", &Group::play_foreign_disk},
+        {"unlisted-primary", &Group::play_unlisted_primary},
+        {"unsaved-voter", &Group::play_unsaved_voter},
+        {"lone-addition", &Group::play_lone_addition},
+        {"short-list", &Group::play_short_list},
+        {"hung-pre-vote", &Group::play_hung_pre_vote},
+        {"departure", &Group::play_departure},
         {"departure-epoch", &Group::play_departure_epoch}};
     if (levels_ && levels_->play(rule)) return true;
     const auto found = scenarios.find(rule);
