@@ -41,10 +41,7 @@ bool can_elect_successor(const Nodes& nodes, std::size_t voter_majority) {
 
 std::optional<std::uint64_t> Election::poll(std::int64_t now) {
     KEEL_CHECK(state_ == State::idle || cx_.nodes.self().is_replica);
-    // A voter's promotion fetches the newest data. The slots that it takes must be as recent.
-    constexpr std::int64_t kUpdateUs = 2'000'000;
-    const bool has_stalled = now - std::exchange(polled_us_, now) > std::max(cx_.node_timeout_us() / 2, kUpdateUs / 2);
-    if (has_stalled && is_active() && cx_.host.data().is_voter) current_from_us_ = now + kUpdateUs;
+    note_absence(now);
     // The votes of the cluster must not serve for a later election among the voters.
     if (state_ == State::promoting && cx_.host.data().has_elected_primary) {
         log_warning("Abandoning the failover of epoch {}: the shard's voters have elected another node", won_epoch_);
@@ -75,6 +72,18 @@ std::optional<std::uint64_t> Election::poll(std::int64_t now) {
     constexpr std::int64_t kResendUs = 250'000;
     if (state_ == State::requesting && now - requested_us_ >= kResendUs) request_votes(false, now);
     return std::nullopt;
+}
+
+// A voter's promotion fetches the newest data. After a stall or a partition, its node table has to catch up too.
+void Election::note_absence(std::int64_t now) {
+    constexpr std::int64_t kUpdateUs = 2'000'000;
+    const std::int64_t recent_us = now - std::max(cx_.node_timeout_us() / 2, kUpdateUs / 2);
+    const bool has_stalled = std::exchange(polled_us_, now) < recent_us;
+    if (!is_active() || !cx_.host.data().is_voter) return;
+    const auto is_recent = [recent_us](const Node* node) { return node->data_received_us >= recent_us; };
+    const bool is_isolated =
+        is_promoting() && !cx_.host.is_primary() && std::ranges::none_of(cx_.nodes.others(), is_recent);
+    if (has_stalled || is_isolated) current_from_us_ = now + kUpdateUs;
 }
 
 void Election::cancel() {

@@ -74,6 +74,7 @@ class Election {
         bool is_contested = false;  // another candidate uses the same epoch or a later one
     };
 
+    void note_absence(std::int64_t now);
     [[nodiscard]] bool check_candidacy(std::int64_t now);
     [[nodiscard]] std::string find_obstacle(std::int64_t now) const;
     [[nodiscard]] std::string find_setting_obstacle() const;
@@ -110,7 +111,7 @@ class Election {
     std::int64_t unsynced_primaries_ = 0;   // changes of the primary since the replication link was last up
     std::int64_t requested_us_ = 0;
     std::int64_t polled_us_ = 0;
-    std::int64_t current_from_us_ = 0;  // after a stall, the node table may be outdated until then
+    std::int64_t current_from_us_ = 0;  // after an absence, the node table may be outdated until then
     std::uint64_t won_epoch_ = 0;
     std::string obstacle_;
     std::string logged_obstacle_;

@@ -955,7 +955,7 @@ TEST_CASE("cluster node: of two primaries of a shard, the newer one starts an el
     CHECK(pair.host.is_primary() == is_newer);
 }
 
-TEST_CASE("cluster node: a voter that stalls in its promotion waits for configuration updates before it takes slots") {
+TEST_CASE("cluster node: a voter that is absent in its promotion waits for updates before it takes slots") {
     Pair pair;
     pair.follow_other();
     pair.host.leads_at_once = false;
@@ -965,7 +965,8 @@ TEST_CASE("cluster node: a voter that stalls in its promotion waits for configur
     vote.current_epoch = pair.node.current_epoch();
     REQUIRE(pair.hear(1, vote));
     pair.host.state.is_voter = true;
-    pair.clock.advance_ms(10'000);
+    SECTION("a stall") { pair.clock.advance_ms(10'000); }
+    SECTION("a partition") { pair.pass(10'000); }
     pair.host.followed.clear();
     pair.pass(1000);
     CHECK(pair.node.nodes().self().is_replica);
