@@ -84,6 +84,7 @@ class HttpServer::Service : public std::enable_shared_from_this<Service> {
     [[nodiscard]] asio::io_context& context() { return context_; }
     [[nodiscard]] asio::ssl::context* tls() { return tls_ ? &*tls_ : nullptr; }
     [[nodiscard]] bool is_full() const { return connections_.size() >= max_connections_; }
+    [[nodiscard]] HttpClock::duration time_since_response() const { return HttpClock::now() - responded_at_; }
     void enqueue(Connection& connection);
     void dequeue(const Connection& connection);
     void remove(const Connection& connection);
@@ -111,8 +112,9 @@ class HttpServer::Service : public std::enable_shared_from_this<Service> {
     std::list<Acceptor> acceptors_;
     std::list<std::shared_ptr<Connection>> connections_;  // oldest first
     std::deque<Connection*> queue_;
-    Connection* dispatched_ = nullptr;  // null again if it has timed out
-    bool is_dispatching_ = false;       // from dispatch() to the end of the pause
+    Connection* dispatched_ = nullptr;    // null again if it has timed out
+    bool is_dispatching_ = false;         // from dispatch() to the end of the pause
+    HttpClock::time_point responded_at_;  // when the event loop last finished a request
     asio::steady_timer pause_{context_};
 };
 
@@ -196,6 +198,9 @@ void HttpServer::Connection::enter(State state, HttpClock::duration timeout) {
     timer_.async_wait(then([this](const error_code& error) {
         if (error || timer_.expiry() > HttpClock::now()) return;
         if (state_ != State::queued) return close();
+        // A queue that advances is no sign of a stuck event loop, and a failed liveness probe restarts the server.
+        if (const auto left = kHandlerTimeout - service_.time_since_response(); left > 0s)
+            return enter(State::queued, left);
         service_.dequeue(*this);
         reject(HttpStatus::unavailable, "the event loop does not respond\n");
     }));
@@ -378,6 +383,7 @@ void HttpServer::Service::run_handler(const HttpRequest& request) {
 }
 
 void HttpServer::Service::finish(HttpResponse response, HttpClock::duration handler_time) {
+    responded_at_ = HttpClock::now();
     pause_.expires_after(std::clamp(handler_time * kPausePerHandlerTime, kMinPause, kMaxPause));
     pause_.async_wait([this](const error_code& error) {
         if (error) return;

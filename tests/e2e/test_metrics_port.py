@@ -3,14 +3,16 @@
 import contextlib
 import json
 import os
+import select
 import socket
 import ssl
 import subprocess
+import time
 
 import pytest
 
 import certificates
-from keel import free_port, hang_timeout, info_of, keel_only, plain_only, tls_client, wait_for
+from keel import free_port, hang_timeout, info_of, keel_only, plain_only, stopped, tls_client, wait_for
 from metrics_port import api, basic, enable, get, get_ok, monitored, port_of, problems, scrape
 
 pytestmark = keel_only
@@ -240,8 +242,10 @@ def test_head_and_pipelined_requests(start):
     assert page.headers["Content-Type"].startswith("text/html") and "default-src 'none'" in page.headers["Content-Security-Policy"]
 
 
-def descriptors(server):
-    return len(os.listdir("/proc/%d/fd" % server.pid))
+def open_sockets(server):
+    """Without files, which a scrape opens for a moment."""
+    with stopped(server):
+        return sum(os.readlink(entry).startswith("socket:") for entry in os.scandir("/proc/%d/fd" % server.pid))
 
 
 @pytest.mark.parametrize("request_bytes", [b"GET /metrics HTTP/1.1\r\nHos", b"GET /metrics HTTP/1.1\r\n\r\n" * 20],
@@ -249,18 +253,35 @@ def descriptors(server):
 def test_a_thousand_connections_are_bounded(start, request_bytes):
     server = start(monitored({"tcp-backlog": 2048}))
     with server.client() as c, contextlib.ExitStack() as sockets:
-        before, address = descriptors(server), ("127.0.0.1", port_of(server))
         memory = int(info_of(c, "memory")["used_memory"])
+        wait_for(lambda: info_of(c, "clients")["connected_clients"] == "1")
+        before, address = open_sockets(server), ("127.0.0.1", port_of(server))
         for _ in range(1000):
             sockets.enter_context(socket.create_connection(address, hang_timeout(15))).sendall(request_bytes)
             assert c("PING") == "PONG"
-        assert descriptors(server) <= before + 64 + 1
+        assert open_sockets(server) <= before + 64
         assert int(info_of(c, "memory")["used_memory"]) < memory + (16 << 20)
         assert info_of(c, "clients")["connected_clients"] == "1"
         with socket.create_connection(address, hang_timeout(60)) as probe:
             probe.sendall(PROBE)
             assert probe.recv(100).startswith(b"HTTP/1.1 200")
-    wait_for(lambda: descriptors(server) < before)
+    wait_for(lambda: open_sockets(server) < before)
+
+
+def test_a_long_queue_does_not_fail_healthz_while_the_event_loop_responds(start):
+    server = start(monitored())
+    with server.client() as c, contextlib.ExitStack() as sockets:
+        probes = [sockets.enter_context(connect(server)) for _ in range(40)]
+        c.send("DEBUG", "SLEEP", 0.25)
+        for probe in probes:
+            probe.sendall(PROBE)
+        # Each iteration of the event loop takes 0.25 s, so the last request waits for longer than the timeout of 5 s.
+        for probe in probes:
+            while not select.select([probe], [], [], 0)[0]:
+                c.send("DEBUG", "SLEEP", 0.25)
+                assert c.read() == "OK"
+                time.sleep(0.1)  # the next request arrives during the sleep, so that the two do not form a batch
+            assert probe.recv(100).startswith(b"HTTP/1.1 200")
 
 
 def test_probes_and_metrics_during_a_busy_script(start):
