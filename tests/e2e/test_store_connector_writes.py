@@ -426,9 +426,10 @@ def test_loads_proceed_between_saves(database, server_with, connector_with):
 @only("postgres")
 def test_the_trigger_skips_only_what_its_own_connector_saves(database, server_with, connector_with):
     server, address = server_with("write-through")
-    connector = connector_with(address, *database.write_lines("users"), "listen users own").start()
+    connector = connector_with(address, *database.write_lines("users"), "listen users own")
     other = connector_with(address, *database.lines("others", USERS), "listen others other")
     database.sql(connector.command("--print-sql").stdout + other.command("--print-sql").stdout + "LISTEN own; LISTEN other")
+    connector.start()  # it also creates keel_fence, and PostgreSQL fails one of two concurrent CREATE TABLE IF NOT EXISTS
     add_trigger(database, "UPDATE users SET visits = 0 WHERE id = 8")
     with server.client() as c:
         assert c("HSET", "user:7", *ADA) == 0
