@@ -81,6 +81,17 @@ def test_add_refuses_a_weaker_node(start):
     assert tool("remove", at(new), via=old)["moves"]
 
 
+def test_add_refuses_replicas_that_are_weaker_than_those_of_the_source(start):
+    old = created(start, 2, replicas=1, config={"appendonly": "yes"})
+    (primary,), (replica,) = empty_nodes(start, 1, config={"appendonly": "yes"}), empty_nodes(start, 1)
+    assert "and no on " + at(replica) in refusal("add", at(primary), at(replica), via=old[0])
+    assert len(view(primary)) == 1
+    tool("add", "--no-rebalance", at(primary), at(replica), via=old[0])
+    assert "and no on " + at(replica) in refusal("remove", at(old[0]), at(old[1]), via=old[0])
+    assert call(old[1], "CONFIG", "SET", "appendonly", "no") == "OK"
+    assert tool("remove", at(old[0]), at(old[1]), via=old[0])["moves"]
+
+
 @pytest.mark.parametrize("kind", ["atomic", "key by key"])
 def test_a_manual_migration_to_a_weaker_node_is_logged(start, kind):
     source, target, _ = cluster(start, 2, 1, config=STEADY)

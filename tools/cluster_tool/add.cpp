@@ -63,11 +63,13 @@ Status check_new_primary(Cluster& cluster, const std::vector<Candidate>& nodes, 
     KEEL_TRY(check_migration_support(*primary.peer));
     KEEL_TRY(check_voter_count(*primary.peer, nodes.size()));
     KEEL_TRY(const Proposal proposal, propose(cluster, options, Scope{primary.id(), {}}));
+    ShardPeers new_shard;
+    for (const Candidate& node : nodes) new_shard.push_back(node.peer);
     double bytes = 0;
     for (const Move& move : proposal.plan.moves) {
         KEEL_TRY(const Member* const source, cluster.reachable(move.source));
         KEEL_TRY(check_migration_support(*source->peer));
-        KEEL_TRY(check_target_settings(*source->peer, *primary.peer, options.allow_weaker));
+        KEEL_TRY(check_target_settings(shard_peers(cluster, *source), new_shard, options.allow_weaker));
         bytes += proposal.load.sum(Metric::memory, move.slots);
     }
     return check_free_memory(*primary.peer, bytes);

@@ -44,27 +44,61 @@ bool has_replica_member(const Cluster& cluster, const std::string& id) {
     return std::ranges::any_of(cluster.members(), [&id](const Member& member) { return member.primary == id; });
 }
 
+struct Loss {
+    const Peer* node;
+    profile::Difference difference;
+};
+using Losses = std::map<std::pair<std::string, std::string>, std::vector<Loss>>;  // by setting and member
+
+// Each list has the order of the shard's nodes. A replica that fails meanwhile is skipped.
+Result<Losses> find_losses(const profile::Profile& reference, const ShardPeers& shard) {
+    Losses losses;
+    for (Peer* const node : shard) {
+        Result<profile::Profile> reply = read_profile(*node);
+        if (!reply && node != shard.front()) continue;
+        KEEL_TRY(const profile::Profile settings, std::move(reply));
+        for (const profile::Difference& difference : profile::compare(reference, settings)) {
+            if (difference.is_essential || difference.lowers_protection())
+                losses[{difference.setting, difference.member}].push_back({node, difference});
+        }
+    }
+    return losses;
+}
+
 }  // namespace
 
-Status check_target_settings(Peer& source, Peer& target, bool allows_weaker) {
-    KEEL_TRY(const profile::Profile from, read_profile(source));
-    KEEL_TRY(const profile::Profile to, read_profile(target));
-    std::vector<std::string> losses;
-    for (const profile::Difference& difference : profile::compare(from, to)) {
-        std::string text = difference.describe(source.name(), target.name());
-        if (difference.is_essential)
-            return Error{fmt::format("node {} cannot import slots: {}. Make the settings equal", target.name(), text)};
-        if (difference.lowers_protection()) losses.push_back(std::move(text));
+ShardPeers shard_peers(const Cluster& cluster, const Member& primary) {
+    ShardPeers peers{primary.peer};
+    for (const Member& member : cluster.members()) {
+        if (member.primary == primary.id && member.is_reachable()) peers.push_back(member.peer);
     }
-    if (losses.empty() || allows_weaker) return {};
-    return Error{fmt::format("node {} would protect the keys less: {}. Correct its settings, or use --allow-weaker",
-                             target.name(), joined(losses, "; "))};
+    return peers;
+}
+
+Status check_target_settings(const ShardPeers& source, const ShardPeers& target, bool allows_weaker) {
+    KEEL_TRY(const profile::Profile reference, read_profile(*source.front()));
+    KEEL_TRY(Losses in_source, find_losses(reference, source));
+    KEEL_TRY(const Losses in_target, find_losses(reference, target));
+    const std::string name = target.front()->name();
+    std::vector<std::string> texts;
+    for (const auto& [setting, losses] : in_target) {
+        const auto& [node, difference] = losses.front();
+        std::string text = difference.describe(source.front()->name(), node->name());
+        const bool is_primary = node == target.front();
+        if (is_primary && difference.is_essential)
+            return Error{fmt::format("node {} cannot import slots: {}. Make the settings equal", name, text)};
+        if (is_primary || target.size() - losses.size() < source.size() - in_source[setting].size())
+            texts.push_back(std::move(text));
+    }
+    if (texts.empty() || allows_weaker) return {};
+    return Error{fmt::format("node {} would protect the keys less: {}. Correct the settings, or use --allow-weaker",
+                             name, joined(texts, "; "))};
 }
 
 Status check_protection(const Cluster& cluster, const Move& move, bool allows_weaker) {
     KEEL_TRY(const Member* const source, cluster.reachable(move.source));
     KEEL_TRY(const Member* const target, cluster.reachable(move.target));
-    KEEL_TRY(check_target_settings(*source->peer, *target->peer, allows_weaker));
+    KEEL_TRY(check_target_settings(shard_peers(cluster, *source), shard_peers(cluster, *target), allows_weaker));
     if (allows_weaker || !has_replica_member(cluster, move.target)) return {};
     KEEL_TRY(const bool is_replicated, has_online_replica(*source->peer));
     if (!is_replicated) return {};

@@ -11,8 +11,13 @@
 
 namespace keel::cluster_tool {
 
-// Fails if the target's settings would corrupt the source's keys or, without `allows_weaker`, protect them less.
-[[nodiscard]] Status check_target_settings(Peer& source, Peer& target, bool allows_weaker);
+// A primary, followed by its reachable replicas.
+using ShardPeers = std::vector<Peer*>;
+[[nodiscard]] ShardPeers shard_peers(const Cluster& cluster, const Member& primary);
+
+// Fails if the target's settings would corrupt the source's keys or, without `allows_weaker`, protect them less. A weaker
+// replica counts only if it leaves the target with fewer nodes that have the source's setting than the source has.
+[[nodiscard]] Status check_target_settings(const ShardPeers& source, const ShardPeers& target, bool allows_weaker);
 
 // The same for members. If the source has an online replica, it also waits for one of the target's replicas.
 [[nodiscard]] Status check_protection(const Cluster& cluster, const Move& move, bool allows_weaker);
