@@ -29,6 +29,7 @@ namespace {
 bool can_be_queued(const Call& call, int databases) {
     if (call.command == nullptr) return false;
     if (call.command->is(Flag::write)) return call.first_key_at != 0 || call.command->is(Flag::movablekeys);
+    if (call.command->is(Flag::may_replicate) && call.first_key_at != 0) return true;  // PFCOUNT
     const Bytes name = call.command->name();
     if (name == "ping") return !call.words.back().starts_with(rdb::kSlotMigrationPrefix);
     // An AOF that selects a missing database cannot be loaded.

@@ -58,6 +58,7 @@ def test_writes_to_other_keys_are_confirmed(start, reader):
     primary, *replicas = servers = start_group(start)
     before = syncs(primary)
     with pinned(*servers, reader=reader):
+        assert (call(primary, "PFADD", "visitors", "ann"), call(primary, "PFCOUNT", "visitors")) == (1, 1)  # both replicate
         assert call(primary, "CONSISTENCY", "QUORUM", "INCR", "n") == 2
         assert call(primary, "CONSISTENCY", "STRONG", "GET", "n") == b"2"
     together(*servers)
