@@ -88,6 +88,8 @@ struct LinkStatus {
     bool has_progress = false;        // data has arrived recently, or is being loaded
     bool has_diverged = false;        // the data may lack writes of its own stream, until a full resync
     std::uint64_t backlog_start = 0;  // a voter below this offset would need a full resync from this server
+
+    [[nodiscard]] bool is_resync_advancing() const { return is_resyncing && has_progress; }
 };
 
 // Whether a server may become a candidate automatically.

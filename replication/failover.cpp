@@ -30,6 +30,19 @@ constexpr ErrorText kCannotServe{
 constexpr ErrorText kNotSynced{"ERR PSYNC FAILOVER: this replica has not completed its synchronization."};
 constexpr ErrorText kHasVoters{"ERR PSYNC FAILOVER: a group with voters changes its primary by an election."};
 
+// A voter with a failed disk would refuse to take over, and one with modified data would yield.
+bool has_better_successor(const VoterGroup& group, const Replica& replica) {
+    const VoterList& list = group.record().voters;
+    const Voter* const voter = list.find(replica.voter);
+    if (voter == nullptr) return false;
+    const VoterHealth health = group.health(*voter);
+    return (health == VoterHealth::disk_error || health == VoterHealth::modified) &&
+           std::ranges::any_of(list.all, [&group](const Voter& other) {
+               return group.health(other) >= VoterHealth::priority_zero &&
+                      group.acks().find_responsive(other) != nullptr;
+           });
+}
+
 }  // namespace
 
 Status check_takeover(const Node& node, const Replica* old_primary, const Position& position) {
@@ -138,7 +151,7 @@ void Failover::wait_for_sync() {
     }
     for (const auto& replica : node_.replicas().all()) {
         const Address address{replica->host, replica->port};
-        const bool is_wanted = !request_.to || address == *request_.to;
+        const bool is_wanted = request_.to ? address == *request_.to : !has_better_successor(node_.voters(), *replica);
         // An election applies the queued commands at once. That stalls the successor, which is better than no writes.
         const std::uint64_t needed = offset_ + (request_.is_automatic ? 0 : replica->queued_bytes);
         const bool has_caught_up = replica->is_online() && replica->acked > 0 && replica->acked >= needed;

@@ -22,7 +22,7 @@ std::optional<std::vector<Voter>> Membership::update_addresses() const {
         else if (const Replica* const replica = acks.find_responsive(voter))
             voter.address = updated_address(voter.address, {replica->host, replica->port});
     }
-    if (voters == list.all) return std::nullopt;
+    if (voters == list.all || needs_failed_disk(voters)) return std::nullopt;
     return voters;
 }
 
@@ -80,6 +80,27 @@ const Voter* Membership::find_successor(VoterHealth least, std::size_t spare_vot
     return votes >= list.majority() + spare_votes ? successor : nullptr;
 }
 
+bool Membership::may_have_unreachable_successor() const {
+    std::size_t votes = 0;
+    bool has_unreachable = false;
+    for (const Voter& voter : list.all) {
+        if (voter.id == self.id || acks.find_responsive(voter) == nullptr) continue;
+        if (probes.health(voter) != VoterHealth::disk_error) ++votes;
+        has_unreachable = has_unreachable || probes.health(voter) == VoterHealth::unreachable;
+    }
+    return has_unreachable && votes >= list.majority() && find_successor(VoterHealth::modified) == nullptr;
+}
+
+bool Membership::needs_failed_disk(const std::vector<Voter>& voters) const {
+    std::size_t healthy = 0;
+    std::size_t failed = 0;
+    for (const Voter& voter : voters) {
+        if (voter.id == self.id || acks.find_responsive(voter) != nullptr)
+            ++(probes.health(voter) == VoterHealth::disk_error ? failed : healthy);
+    }
+    return failed > 0 && healthy <= voters.size() / 2;
+}
+
 bool Membership::survives_loss_of_primary() const {
     if (list.all.size() == 1) return settings.consistency_voters == 1;
     const bool is_changing = list.all.size() > static_cast<std::size_t>(settings.consistency_voters);
@@ -120,13 +141,15 @@ std::optional<std::vector<Voter>> Membership::add_or_remove_voter() const {
     if (has_departure || should_shrink() || (added && takes_address(*added))) {
         const Voter* const removed = has_departure ? &*left : least_recently_seen();
         if (removed == nullptr) return std::nullopt;
-        log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);
         std::erase(voters, *removed);
+        if (needs_failed_disk(voters)) return std::nullopt;
+        log_notice("Removing {}:{} from the voter list", removed->address.host, removed->address.port);
         return voters;
     }
     if (!added) return std::nullopt;
-    log_notice("Adding {}:{} to the voter list", added->address.host, added->address.port);
     voters.push_back(*added);
+    if (needs_failed_disk(voters)) return std::nullopt;
+    log_notice("Adding {}:{} to the voter list", added->address.host, added->address.port);
     return voters;
 }
 

@@ -13,6 +13,9 @@
 //
 // The list grows with the primary's `consistency-voters`, but shrinks only if the connected voters have a lower value too.
 //
+// No change is made if the new list's majority needs a voter whose disk has failed. That voter acknowledges writes as long
+// as its record does not change.
+//
 // Not here: when a change may be made (VoterPublisher::maybe_change_list).
 #pragma once
 
@@ -48,10 +51,13 @@ struct Membership {
     [[nodiscard]] std::optional<std::vector<Voter>> add_or_remove_voter() const;
     // The candidate with the newest data, if the other voters that have at least this health are a majority.
     [[nodiscard]] const Voter* find_successor(VoterHealth least, std::size_t spare_votes = 0) const;
+    // The other voters may be able to elect a successor, but the probes do not reach enough of them to tell.
+    [[nodiscard]] bool may_have_unreachable_successor() const;
     // A single voter is as safe as it was configured to be.
     [[nodiscard]] bool survives_loss_of_primary() const;
 
   private:
+    [[nodiscard]] bool needs_failed_disk(const std::vector<Voter>& voters) const;
     [[nodiscard]] bool should_shrink() const;
     [[nodiscard]] const Voter* least_recently_seen() const;
     [[nodiscard]] bool succeeds(const Replica& replica, const Voter& voter) const;

@@ -68,6 +68,13 @@ bool VoterAcks::is_absent(const Voter& voter) const {
     });
 }
 
+bool VoterAcks::is_resyncing(const VoterList& list) const {
+    return std::ranges::any_of(replicas_.all(), [&](const Replica* replica) {
+        return replica->state >= Replica::State::receiving && replica->acked == 0 &&
+               clock_.steady_us() - replica->progress_us < kAckTimeoutUs && list.find(replica->voter) != nullptr;
+    });
+}
+
 std::int64_t VoterAcks::last_ack_us(const Voter& voter) const {
     const auto found = last_ack_us_.find(voter.id);
     return found == last_ack_us_.end() ? clock_.steady_us() : found->second;

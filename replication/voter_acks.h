@@ -45,6 +45,8 @@ class VoterAcks {
     [[nodiscard]] const Replica* find_responsive(const Voter& voter) const;
     // The voter has no connection, or a silent one. A voter in a full resynchronization is not absent.
     [[nodiscard]] bool is_absent(const Voter& voter) const;
+    // One of the voters is receiving or loading a snapshot of this server.
+    [[nodiscard]] bool is_resyncing(const VoterList& list) const;
     // Of its last acknowledgement, or when this primary first had it in its list.
     [[nodiscard]] std::int64_t last_ack_us(const Voter& voter) const;
     [[nodiscard]] std::int64_t epoch_start_us() const { return epoch_start_us_; }

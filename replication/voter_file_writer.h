@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Writes the changes of a voter's record to its file, one write at a time, and holds votes until they are on disk.
+//
+// In a group of several voters it also rewrites an unchanged file every few seconds. A voter may write nothing else, and
+// a failed disk would then show only at the next vote or change of the list, when it stops the group.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +35,7 @@ class VoterFileWriter {
     [[nodiscard]] bool holds_votes() const { return !held_.empty(); }
 
     [[nodiscard]] bool is_saved() const { return saved_ == changes_; }
-    [[nodiscard]] bool has_failed() const { return retry_us_ != 0; }
+    [[nodiscard]] bool has_failed() const { return has_failed_; }
     [[nodiscard]] std::int64_t stalled_us() const { return stall_.stalled_us(); }
 
   private:
@@ -48,7 +51,8 @@ class VoterFileWriter {
     std::uint64_t changes_ = 0;
     std::uint64_t saving_ = 0;  // the change that is being written; 0: none
     std::uint64_t saved_ = 0;
-    std::int64_t retry_us_ = 0;
+    bool has_failed_ = false;      // the last write that has ended
+    std::int64_t written_us_ = 0;  // when it ended
     std::deque<HeldVote> held_;
 };
 

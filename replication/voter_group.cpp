@@ -18,9 +18,6 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kOneSecondUs = 1'000'000;
-// A disk counts as failed when an fsync takes so long. A primary waits longer before it hands its role over.
-constexpr std::int64_t kDiskStallUs = 3 * kOneSecondUs;
-constexpr std::int64_t kMinHandoverStallUs = 5 * kOneSecondUs;
 
 // The word after `name` in a handshake reply.
 std::optional<Bytes> find_word(Bytes text, Bytes name) {
@@ -37,6 +34,13 @@ std::optional<VoterList> list_in(Bytes greeting) {
 std::string request_text(VoterRequest::Kind kind, std::uint64_t epoch, const Voter& to, const Voter& from,
                          const VoterList& list) {
     return VoterRequest{kind, epoch, to.id, from, list}.text();
+}
+
+GroupState parse_group_state(Bytes word) {
+    for (const GroupState state : {GroupState::ready, GroupState::no_majority, GroupState::resigning}) {
+        if (word.size() == 1 && word.front() == static_cast<char>(state)) return state;
+    }
+    return GroupState::degraded;
 }
 
 }  // namespace
@@ -58,6 +62,7 @@ VoterGroup::VoterGroup(Member& node, Host& host, const Replicas& replicas, const
       probes_(clock),
       timer_(clock, random),
       file_(record_, host, clock),
+      disk_(host, file_),
       publisher_({node, host, replicas, settings, clock, rules_, acks_, probes_, record_, synced_, file_}) {}
 
 // ---- Life cycle
@@ -127,12 +132,14 @@ void VoterGroup::set_vote(std::uint64_t epoch, const std::string& candidate) {
 }
 
 void VoterGroup::on_saved(const Status& saved) {
+    const bool had_failed = file_.has_failed();
     file_.on_written(static_cast<bool>(saved));
     if (!active_) return;
     if (const Reply reply = std::exchange(probe_reply_, {}))
         reply(saved ? "+READY" : "-MISCONF the replica cannot write its voter file");
     if (!saved) {
-        log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
+        if (!had_failed)
+            log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
         return election_.on_save_failed();
     }
     if (file_.is_saved()) acks_.set_unsaved_voter({});
@@ -173,8 +180,9 @@ void VoterGroup::on_status(Bytes text) {
         primary_has_voters_ = true;
         return;
     }
-    const Bytes state = take_word(text, ' ');
-    group_state_ = state == "1" ? GroupState::ready : state == "2" ? GroupState::no_majority : GroupState::degraded;
+    const GroupState state = parse_group_state(take_word(text, ' '));
+    if (state == GroupState::resigning && group_state_ != state) timer_.shorten(false);
+    group_state_ = state;
     const Bytes offsets = take_word(text, ' ');
     has_absent_voter_ = offsets.ends_with(kAbsentMark);
     synced_.merge(SyncedOffsets::parse(offsets));
@@ -279,8 +287,7 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
 }
 
 VoterHealth VoterGroup::own_health() const {
-    const bool is_stalled = std::max(aof_stall_.stalled_us(), file_.stalled_us()) >= kDiskStallUs;
-    if (!host_.is_disk_writable() || file_.has_failed() || is_stalled) return VoterHealth::disk_error;
+    if (!disk_.is_healthy()) return VoterHealth::disk_error;
     if (own_vote().is_modified) return VoterHealth::modified;
     if (!host_.may_lead()) return VoterHealth::mismatch;
     // The cluster's elections ignore the priority.
@@ -345,9 +352,10 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
 }
 
 std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
+    if (node_.leads() && state_as_primary() == GroupState::resigning) return "-NO";  // the others must be a majority
     const bool leads = node_.leads() && !lacks_majority_;
     const bool is_primary_alone =
-        group_state_ == GroupState::no_majority && candidate != followed_ && rules_.ignores_lone_primary;
+        group_state_ >= GroupState::no_majority && candidate != followed_ && rules_.ignores_lone_primary;
     const bool has_primary = node_.has_primary_link() && !is_primary_alone;
     if (leads || (has_primary && !followed_.empty())) {
         const Address at = leads ? host_.own_address() : node_.primary();
@@ -358,20 +366,11 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     // to count that voter.
     const bool has_resynced =
         timer_.is_resync_recent() && (node_.leads() || node_.has_primary_link()) && rules_.waits_after_resync;
-    if (has_primary || is_resyncing() || has_resynced || election_.is_candidate() || waits_for_other(candidate))
+    const bool is_resyncing = link_status().is_resync_advancing() || acks_.is_resyncing(record_.voters);
+    if (has_primary || is_resyncing || has_resynced || election_.is_candidate() || waits_for_other(candidate))
         return "-NO";
-    if (file_.has_failed() || file_.stalled_us() >= kDiskStallUs) return "-NO";  // it could not record the vote
+    if (!disk_.can_record_vote()) return "-NO";
     return "+WOULD " + record_.voters.text();
-}
-
-// This server receives or loads a snapshot, or a voter does so with one of this server.
-bool VoterGroup::is_resyncing() const {
-    if (const LinkStatus link = link_status(); link.is_resyncing && link.has_progress) return true;
-    return std::ranges::any_of(replicas_.all(), [this](const Replica* replica) {
-        return replica->state >= Replica::State::receiving && replica->acked == 0 &&
-               clock_.steady_us() - replica->progress_us < 2 * kOneSecondUs &&
-               record_.voters.find(replica->voter) != nullptr;
-    });
 }
 
 // The candidate that has this server's vote needs time to win.
@@ -492,6 +491,7 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     primary_epoch_ = 0;
     greeted_.reset();
     followed_ = find_word(greeting, "voter:").value_or(Bytes{});
+    upstream_primary_ = find_word(greeting, "leader:").value_or(Bytes{});
     const auto list = list_in(greeting);
     const auto status = find_word(greeting, "status:");
     group_state_ = status != "0" ? GroupState::ready : GroupState::degraded;  // older releases report no status
@@ -520,6 +520,19 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     set_vote(epoch, {});
     file_.save();
     return std::nullopt;
+}
+
+// Only the primary's own replicas can become voters.
+void VoterGroup::leave_chain_if_needed() {
+    const Voter* const primary = record_.voters.find(upstream_primary_);
+    const bool is_needed = group_state_ == GroupState::degraded || has_absent_voter_;
+    if (primary == nullptr || primary->id == record_.id || !is_needed || !node_.has_primary_link() ||
+        node_.log_end() < catch_up_)
+        return;
+    const Address address = address_of(*primary);
+    upstream_primary_.clear();
+    log_notice("The group may need another voter: replicating from the primary {}:{}", address.host, address.port);
+    host_.switch_primary(address);
 }
 
 // A voter that has a list has all writes from before it. Otherwise two voters could elect a primary that lacks one.
@@ -567,6 +580,9 @@ std::int64_t VoterGroup::count_acked(std::uint64_t offset, bool on_disk) const {
 
 GroupState VoterGroup::state_as_primary() const {
     if (lacks_majority_) return GroupState::no_majority;
+    if (leading_epoch() != 0 && disk_.requires_handover(timer_.timeout_us(), settings_.cluster_enabled) &&
+        publisher_.membership().may_have_unreachable_successor())
+        return GroupState::resigning;
     const bool is_ready = record_.voters.formed && publisher_.leads_current_epoch() &&
                           own_health() != VoterHealth::disk_error && host_.cluster_failover().is_possible &&
                           publisher_.membership().survives_loss_of_primary();
@@ -574,10 +590,9 @@ GroupState VoterGroup::state_as_primary() const {
 }
 
 const Voter* VoterGroup::needed_successor() const {
-    if (leading_epoch() == 0 || !rules_.hands_over) return nullptr;
-    const bool is_hung = aof_stall_.stalled_us() >= std::max(timer_.timeout_us(), kMinHandoverStallUs);
-    return is_hung || !host_.is_disk_writable() ? publisher_.membership().find_successor(VoterHealth::modified)
-                                                : nullptr;
+    const bool is_needed =
+        leading_epoch() != 0 && disk_.requires_handover(timer_.timeout_us(), settings_.cluster_enabled);
+    return is_needed ? publisher_.membership().find_successor(VoterHealth::modified) : nullptr;
 }
 
 void VoterGroup::check_quorum() {
@@ -664,7 +679,7 @@ void VoterGroup::tick() {
     }
     const std::int64_t now_us = clock_.steady_us();
     timer_.set_timeout(election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms));
-    aof_stall_.sample(host_.is_fsync_pending(), node_.on_disk().value_or(0), now_us);
+    disk_.sample(node_.on_disk().value_or(0), now_us);
     file_.tick();
     // A candidate sends heartbeats only once it has the vote, which a slow disk delays.
     if (file_.holds_votes() && record_.candidate != record_.id) timer_.note_candidate();
@@ -679,14 +694,17 @@ void VoterGroup::tick() {
         log_notice("This voter has caught up with the primary");
     }
     adopt_greeted_list();
+    leave_chain_if_needed();
     const LinkStatus link = link_status();
-    if (node_.leads() || node_.has_primary_link() || link.has_progress) timer_.restart();
-    if (is_resyncing()) timer_.note_resync();
+    const bool must_replace_primary = node_.has_primary_link() && group_state_ == GroupState::resigning && is_voter();
+    const bool has_primary = (node_.has_primary_link() || link.has_progress) && !must_replace_primary;
+    if (node_.leads() || has_primary) timer_.restart();
+    if (link.is_resync_advancing() || acks_.is_resyncing(record_.voters)) timer_.note_resync();
     if (node_.has_primary_link()) {
         seen_at_.clear();                                                // the primary keeps the list up to date
         if (primary_epoch_ == record_.epoch) timer_.forget_candidate();  // that election is over
     }
-    const bool has_source = node_.has_primary_link() || link.has_progress || timer_.awaits_candidate();
+    const bool has_source = has_primary || timer_.awaits_candidate();
     if (has_source && !node_.leads() && election_.state() == Election::State::pre_vote) election_.cancel();
     if (has_list() && timer_.has_expired(link.is_waiting || link.is_resyncing))
         election_.begin(Election::Reason::no_primary);

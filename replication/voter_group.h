@@ -28,11 +28,11 @@
 
 #include "conf/settings_view.h"
 #include "protocol/base/result.h"
+#include "replication/disk_monitor.h"
 #include "replication/election.h"
 #include "replication/election_timer.h"
 #include "replication/lease_promise.h"
 #include "replication/replicas.h"
-#include "replication/stall_detector.h"
 #include "replication/voter_acks.h"
 #include "replication/voter_probes.h"
 #include "replication/voter_publisher.h"
@@ -173,11 +173,11 @@ class VoterGroup final : private Election::Owner {
     void adopt_greeted_list();
     void release_votes();
     [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
-    [[nodiscard]] bool is_resyncing() const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
     void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);
     [[nodiscard]] bool handle_yield(const VoterRequest& request);
     void handle_transfer_probe(const Reply& reply);
+    void leave_chain_if_needed();
 
     [[nodiscard]] GroupState state_as_primary() const;
     void check_quorum();
@@ -197,7 +197,6 @@ class VoterGroup final : private Election::Owner {
     VoterProbes probes_;
     LeasePromise lease_;
     ElectionTimer timer_;
-    StallDetector aof_stall_;
 
     bool active_ = false;
     VoterRecord record_;
@@ -210,9 +209,11 @@ class VoterGroup final : private Election::Owner {
     LogEnd catch_up_;                                // where the primary's data ended at the handshake
     std::uint64_t primary_epoch_ = 0;                // of the primary that this server replicates from
     std::string followed_;                           // its voter id
+    std::string upstream_primary_;                   // the voter id of its primary, if it is a replica itself
     std::optional<VoterList> greeted_;               // its list, until this server has the data that precedes it
 
     VoterFileWriter file_;
+    DiskMonitor disk_;
     Reply probe_reply_;  // to the primary's FAILOVER, after the next save
 
     // As the primary.

@@ -16,8 +16,13 @@
 
 namespace keel::repl {
 
-// The values are those of the status record. Older releases read the last as degraded.
-enum class GroupState : char { degraded = '0', ready = '1', no_majority = '2' };
+// The values are those of the status record. Older releases read the last two as degraded.
+enum class GroupState : char {
+    degraded = '0',
+    ready = '1',
+    no_majority = '2',
+    resigning = '3',  // the primary's disk has failed, and it cannot connect to the voters to hand over
+};
 
 // In a status record and a handshake reply. A group of five is `ready` without one voter, but needs a spare to replace it.
 inline constexpr Bytes kAbsentMark = "voter-absent";

@@ -393,3 +393,62 @@ def test_a_spare_with_a_full_disk_replaces_no_voter(start):
         assert spare.port not in listed_ports(primary)
         serving([primary], "STRONG")
     wait_for(lambda: spare.port in listed_ports(primary), 20)
+
+
+def test_a_full_disk_is_noticed_without_writes_and_failover_avoids_it(start):
+    primary = start(VOTERS)
+    full = start({**VOTERS, "replicaof": address(primary)}, surroundings=[SmallDisk(1)])
+    together(primary, full)  # so that it is the first replica
+    healthy = start({**VOTERS, "replicaof": address(primary)})
+    ready([primary, full, healthy])
+    with full_disk(full):
+        wait_for(lambda: problems(primary) == ["disk-error"], 20)
+        assert state(primary) == "degraded"
+        assert call(primary, "FAILOVER") == "OK"
+        assert serving([healthy]) is healthy
+    assert full.log().count("Cannot write the voter file") == 1
+
+
+@pytest.mark.parametrize("victim", ["spare", "voter"])
+def test_the_list_does_not_change_if_its_majority_would_need_a_full_disk(start, victim):
+    """Without an AOF, a server with a full disk acknowledges writes until it has to save a list."""
+    primary = start(VOTERS)
+
+    def replica(is_small):
+        return start({**VOTERS, "replicaof": address(primary)}, surroundings=[SmallDisk(1)] if is_small else [])
+    voter, absent = replica(victim == "voter"), replica(False)
+    ready([primary, voter, absent])
+    spare = replica(victim == "spare")
+    together(primary, spare)
+    full = voter if victim == "voter" else spare
+    with full_disk(full):
+        full.wait_log("Cannot write the voter file", 20)
+        configure([primary], {"consistency-replace-time": 4})
+        stop(absent)
+        time.sleep(5)
+        assert spare.port not in listed_ports(primary)
+        serving([primary])
+    wait_for(lambda: spare.port in listed_ports(primary), 20)
+
+
+def test_a_primary_with_a_full_disk_is_replaced_although_it_cannot_connect_to_its_voters(start):
+    primary, *replicas = servers = group(start, AOF, surroundings=[SmallDisk(1)])
+    serving(servers, "STRONG", "before")
+    for server in servers:
+        assert call(server, "ACL", "SETUSER", "voter", "on", ">secret", "+@all") == "OK"
+    configure(replicas, {"masteruser": "voter", "masterauth": "secret"})
+    for replica in replicas:
+        assert call(replica, "ACL", "SETUSER", "default", "-replconf") == "OK"
+    wait_for(lambda: problems(primary) == ["unreachable"] * 2, 20)
+    with full_disk(primary):
+        serving(servers, "STRONG", value="x" * 100_000)
+        assert call(serving(replicas, "STRONG"), "GET", "before") == b"1"
+
+
+def test_spares_leave_a_replica_when_the_group_needs_them(start):
+    primary, replica, _ = servers = group(start)
+    spares = [start({**VOTERS, "replicaof": address(replica)}) for _ in range(2)]
+    together(primary, *spares)
+    assert [replication(spare)["master_port"] for spare in spares] == [str(replica.port)] * 2
+    configure(servers + spares, {"consistency-voters": 5})
+    wait_for(lambda: len(listed_ports(primary)) == 5, 30)

@@ -206,7 +206,6 @@ class HeldFault {
 
     std::int64_t hang_disk(int victim) {
         server(victim).set_disk(SimServer::Disk::hung);
-        if (!server(victim).has_aof()) is_detectable_ = false;  // nothing is written before the next vote
         return limits_.hung_disk_ms;
     }
 
