@@ -125,6 +125,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
     const bool is_migrating = !cx_.nodes.arriving().empty() || cx_.host.data().is_migrating_slots;
     if (primary.slot_count == 0 && !is_migrating) return "its primary has no slots";
     if (std::string obstacle = find_setting_obstacle(); !obstacle.empty()) return obstacle;
+    if (const char* const sign = find_sign_of_foreign_data(cx_.nodes, cx_.nodes.self())) return sign;
     if (primary.is_up() && is_backing_off(now))
         return "it could not sync with the last primaries either, and delays the next failover. Check its replication "
                "link";

@@ -22,7 +22,7 @@ constexpr std::size_t kRangeBytes = 4;
 constexpr std::size_t kIpChars = 46;
 constexpr std::size_t kReserved = 30;
 constexpr Bytes kKeelMark{"keel1"};
-constexpr std::size_t kUnusedReserved = kReserved - 8 - 8 - 1 - kKeelMark.size();
+static_assert(kReserved == 3 * sizeof(std::uint64_t) + 1 + kKeelMark.size());
 constexpr std::uint8_t kElected = 1U << 0;  // in the byte before the mark
 constexpr std::uint8_t kSeveralDatabases = 1U << 1;
 constexpr std::uint8_t kReadsCompact = 1U << 2;
@@ -152,12 +152,13 @@ std::string write_ranges(const SlotSet& slots) {
 }
 
 void read_reserved(PacketReader& in, Message& message) {
-    in.take(kUnusedReserved);
+    const auto voter_group = in.number<std::uint64_t>();
     const auto echoed_digest = in.number<std::uint64_t>();
     const auto id_digest = in.number<std::uint64_t>();
     const auto flags = in.number<std::uint8_t>();
     message.is_keel = in.take(kKeelMark.size()) == kKeelMark;
     if (!message.is_keel) return;
+    message.voter_group = voter_group;
     message.id_digest = id_digest;
     message.echoed_digest = echoed_digest;
     message.is_elected = (flags & kElected) != 0;
@@ -168,7 +169,7 @@ void read_reserved(PacketReader& in, Message& message) {
 }
 
 void write_reserved(PacketWriter& out, const Message& message) {
-    out.text({}, kUnusedReserved);
+    out.number(message.voter_group);
     out.number(message.echoed_digest);
     out.number(message.id_digest);
     out.number(static_cast<std::uint8_t>(

@@ -63,6 +63,7 @@ struct Node {
     bool is_keel = false;
     bool has_several_databases = false;  // known only of keel nodes
     std::uint64_t id_digest = 0;         // of its node table; 0: unknown
+    std::uint64_t voter_group = 0;       // DataState::voter_group, as last announced
     std::uint64_t first_save = 0;        // Host::save() that adds it to nodes.conf; 0: it was loaded from there
 
     // profile_gossip.h

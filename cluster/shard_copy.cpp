@@ -7,6 +7,30 @@
 
 namespace keel::cluster {
 
+namespace {
+
+// A node's id stands in for a shard id that is not known yet.
+bool has_announced_shard(const Nodes& nodes, const Node& node) {
+    return (node.is_keel || node.is_self) && !nodes.all().contains(node.shard);
+}
+
+}  // namespace
+
+const char* find_sign_of_foreign_data(const Nodes& nodes, const Node& replica) {
+    const Node& primary = *replica.primary;
+    // After a recovery from a lost majority, the former voters can still be a majority of the old group.
+    if (replica.voter_group != 0 && primary.voter_group != 0 && replica.voter_group != primary.voter_group &&
+        !primary.has_lost_data)
+        return "it is a voter of another group than its primary";
+    if (in_one_shard(replica, primary) || !has_announced_shard(nodes, replica) || !has_announced_shard(nodes, primary))
+        return nullptr;
+    // As in on_new_shard_id(), an id that no other node uses only renames the shard.
+    const bool has_moved = std::ranges::any_of(nodes.all(), [&primary](const auto& entry) {
+        return entry.second.get() != &primary && in_one_shard(*entry.second, primary);
+    });
+    return has_moved ? "its data is from before its primary joined another shard" : nullptr;
+}
+
 // nodes.conf can name a new primary while the files still hold the data of the previous shard.
 void ShardCopy::on_loaded() {
     const Node* const primary = cx_.nodes.self().primary;
@@ -53,10 +77,12 @@ bool ShardCopy::exists() const {
     return data.is_complete && (state_ >= State::doubtful || data.has_synced);
 }
 
+// The list may have announced names instead of addresses. Without keys, only the offset then shows that the files are loaded.
 bool ShardCopy::is_shard_voter() const {
     const DataState data = cx_.host.data();
+    const bool is_empty_copy = data.is_empty && data.is_complete && data.offset > 0;
     return cx_.nodes.self().primary != nullptr && data.voter_majority > 0 &&
-           (data.is_primary_listed || (exists() && !is_foreign()));
+           (data.is_primary_listed || ((exists() || is_empty_copy) && !is_foreign()));
 }
 
 // If the shard has no keys, only the offset shows that a restarted voter has loaded its files.

@@ -22,6 +22,10 @@
 
 namespace keel::cluster {
 
+// Why the announcements of a replica and of its primary show that the replica's data is not the shard's; null if they do not.
+// The replica may not know it: it has missed what happened to its primary.
+[[nodiscard]] const char* find_sign_of_foreign_data(const Nodes& nodes, const Node& replica);
+
 class ShardCopy {
   public:
     explicit ShardCopy(const NodeContext& context) : cx_(context) {}

@@ -210,6 +210,7 @@ void ThisNode::tick() {
     if (stall_us >= kTickUs) detector_.compensate_stall(stall_us, now);
     ticked_us_ = now;
     std::erase_if(bans_, [now](const auto& ban) { return ban.second.until_us <= now; });
+    nodes_.self().voter_group = host_.data().voter_group;
     maintain_links(now);
     send_pings(now);
     detector_.tick(now);

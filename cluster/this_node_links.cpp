@@ -210,6 +210,7 @@ Message ThisNode::new_message(Kind kind) const {
     message.is_elected = election_.is_promoting();
     message.is_keel = message.reads_compact = true;
     message.id_digest = nodes_.id_digest();
+    message.voter_group = self.voter_group;
     return message;
 }
 

@@ -170,6 +170,7 @@ void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t 
     if (message.kind == Kind::ping) sender.ping_received_us = now;
     sender.is_keel = message.is_keel;
     sender.id_digest = message.id_digest;
+    sender.voter_group = message.voter_group;
     handle_profile(sender, message);
     sender.has_several_databases = message.has_several_databases;
     if (message.is_keel) migration_.handle_extensions(sender, message.extensions);

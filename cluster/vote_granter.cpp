@@ -48,6 +48,8 @@ const char* VoteGranter::find_denial(Node& candidate, const Message& message) {
     if (candidate.primary == nullptr) return "it is not a replica of a known primary";
     const bool has_failed = candidate.primary->is_fail || candidate.primary->has_lost_data;  // possibly this node
     if (!has_failed && !message.forces_vote) return "its primary is up";
+    const bool is_manual = message.forces_vote && !message.is_nominated;
+    if (const char* const sign = is_manual ? nullptr : find_sign_of_foreign_data(cx_.nodes, candidate)) return sign;
     if (correct_stale_slots(candidate, message)) return "one of its slots has an owner with a later config epoch";
     if (epoch <= candidate.primary->epoch) return "the epoch is not later than the config epoch of its primary";
     // A slot migration ends only once a majority of the voters has it, so one of those that vote knows of it.

@@ -44,12 +44,13 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       foreign_(deps, rules_),
       orders_(deps, rules_),
       transfers_(deps, rules_) {
-    deps.replicator.set_primary_check([this] { return rules_.is_primary_verified(); },
-                                      [this] {
-                                          const repl::VoterList& voters =
-                                              deps_.replicator.node().voters().record().voters;
-                                          return cluster::can_elect_successor(rules_.nodes(), voters.majority());
-                                      });
+    deps.replicator.set_cluster_checks([this] { return rules_.is_primary_verified(); },
+                                       [this] {
+                                           const repl::VoterList& voters =
+                                               deps_.replicator.node().voters().record().voters;
+                                           return cluster::can_elect_successor(rules_.nodes(), voters.majority());
+                                       },
+                                       [this] { return static_cast<bool>(file_.last()); });
     deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
         // A partial resync can deliver the request of an earlier primary.
@@ -253,6 +254,7 @@ cluster::DataState ClusterNode::data() const {
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),
             .voter_majority = is_listed ? list.majority() : 0,
+            .voter_group = is_listed && list.formed ? profile::digest(list.group) : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
             .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,

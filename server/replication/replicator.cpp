@@ -72,9 +72,11 @@ void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
         history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
 }
 
-void Replicator::set_primary_check(std::function<bool()> is_reachable, std::function<bool()> is_replaceable) {
+void Replicator::set_cluster_checks(std::function<bool()> is_reachable, std::function<bool()> is_replaceable,
+                                    std::function<bool()> can_vote) {
     parts_->is_primary_reachable = std::move(is_reachable);
     parts_->is_failover_possible = std::move(is_replaceable);
+    parts_->can_vote_in_cluster = std::move(can_vote);
 }
 
 repl::VoterGroup::ClusterFailover Replicator::Parts::cluster_failover() const {

@@ -66,7 +66,9 @@ class Replicator final : public ReplicationHooks {
 
     // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
     // `is_replaceable`: the cluster could elect another primary for this shard now.
-    void set_primary_check(std::function<bool()> is_reachable, std::function<bool()> is_replaceable);
+    // `can_vote`: nodes.conf is writable. Otherwise this voter's disk counts as failed.
+    void set_cluster_checks(std::function<bool()> is_reachable, std::function<bool()> is_replaceable,
+                            std::function<bool()> can_vote);
     // Cluster mode: the id that the replica reports to its primary.
     void set_cluster_node_id(std::function<std::string()> id);
     // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.

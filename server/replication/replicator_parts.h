@@ -117,7 +117,8 @@ struct Replicator::Parts final : repl::Node::Host {
     [[nodiscard]] repl::VoterGroup::ClusterFailover cluster_failover() const override;
     [[nodiscard]] Status reset_voter_identity() override { return voters.reset_identity(); }
     [[nodiscard]] bool is_disk_writable() const override {
-        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() && !deps.audit.refuses_writes();
+        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() &&
+               !deps.audit.refuses_writes() && (!can_vote_in_cluster || can_vote_in_cluster());
     }
     [[nodiscard]] bool is_fsync_pending() const override {
         return deps.append_log.has_all() && deps.append_log.figures().sync_pending;
@@ -139,6 +140,7 @@ struct Replicator::Parts final : repl::Node::Host {
     HeardSentinels sentinels;
     std::function<bool()> is_primary_reachable;  // empty outside cluster mode
     std::function<bool()> is_failover_possible;  // likewise
+    std::function<bool()> can_vote_in_cluster;   // likewise
     std::optional<repl::Address> cluster_primary;
     std::function<std::string()> get_cluster_node_id;
     std::function<void(Bytes, Bytes)> shutdown_failover_handler;

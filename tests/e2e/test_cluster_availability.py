@@ -41,9 +41,9 @@ def prepare(nodes, voters):
     return nodes
 
 
-def one_shard_with_voters(start, cable=lambda: None):
+def one_shard_with_voters(start, cable=lambda: None, config=VOTERS):
     """Three primaries, and the two replicas of the first."""
-    nodes = [start_node(start, config={} if i in (1, 2) else VOTERS, cable=cable()) for i in range(5)]
+    nodes = [start_node(start, config={} if i in (1, 2) else config, cable=cable()) for i in range(5)]
     form(nodes[:3])
     join(nodes)
     for replica in nodes[3:]:
@@ -76,9 +76,42 @@ def test_a_primary_with_a_full_disk_is_replaced(start, no_failover):
         resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
 
 
-@pytest.mark.parametrize("writes", [1, 0])
-def test_voters_elect_after_all_nodes_crash_and_their_primary_stays_down(start, writes):
-    nodes = one_shard_with_voters(start)
+def test_a_primary_that_cannot_write_nodes_conf_is_replaced(start):
+    """It could not vote in the elections of other shards."""
+    primary, other, _, *replicas = one_shard_with_voters(start)
+    increment([primary], ranges(3)[0])
+    nodes_conf = pathlib.Path(primary.file("nodes.conf"))
+    nodes_conf.unlink()
+    (nodes_conf / "blocked").mkdir(parents=True)  # no file can replace a directory
+    assert call(other, "CONFIG", "SET", "cluster-announce-human-nodename", "renamed") == "OK"
+    wait_for(lambda: "cluster_config_file_error" in cluster_info(primary), 20)
+    assert_replaced(replicas, ranges(3)[0])
+
+
+def test_former_voters_do_not_depose_the_primary_of_a_new_group(start):
+    primary, second, third, *former = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    increment([primary], slots)
+    new = [start_node(start, config=VOTERS) for _ in range(2)]
+    join([primary, second, third, *former, *new])
+    for node in former:
+        stop(node)
+    for voters in (0, 3):
+        assert call(primary, "CONFIG", "SET", "consistency-voters", voters) == "OK"
+    for node in new:
+        order(node, "REPLICATE", id_of(primary))
+    wait_state([primary, *new], "ready")
+    assert increment([primary], slots) == 2
+    assert call(primary, "CLIENT", "PAUSE", 10_000, "ALL") == "OK"  # the former voters cannot learn of the new group
+    for node in former:
+        start_again(node)
+    wait_for(lambda: all(replication(node).get("master_link_status") == "up" for node in former + new), 60, 0.1)
+    assert increment([primary, *former, *new], slots) == 3
+
+
+@pytest.mark.parametrize("writes, announced", [(1, {}), (0, {}), (0, {"replica-announce-ip": "localhost"})])
+def test_voters_elect_after_all_nodes_crash_and_their_primary_stays_down(start, writes, announced):
+    nodes = one_shard_with_voters(start, config={**VOTERS, **announced})
     slots = ranges(3)[0]
     increment(nodes, slots)
     if writes == 0:

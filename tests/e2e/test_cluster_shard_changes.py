@@ -98,6 +98,23 @@ def test_a_replica_is_not_elected_after_its_primary_was_promoted_in_another_shar
     assert keys_after_failover(drained, [good, target, empty]) == KEYS
 
 
+def test_a_replica_that_missed_the_drain_of_its_shard_is_not_elected_by_its_primarys_new_shard(start):
+    target, good, drained, stale = four_shards(start, {"cluster-replica-validity-factor": 0})
+    assert (call(stale, "SAVE"), ask(stale, "SAVECONFIG")) == ("OK", "OK")
+    stop(stale)
+    drain(drained, target)
+    wait_for_replica(drained, target)
+    order(drained, "FAILOVER")
+    for node in (good, target):
+        wait_for_replica(node, drained)
+    with stopped(good), stopped(target):
+        stop(drained)
+        start_again(stale)
+        wait_for(lambda: stale.log().count("Starting a failover election") >= 3 or primary_of([stale], slot_of("a")), 60, 0.1)
+    with wait_for(lambda: primary_of([stale, good, target], slot_of("a")), 60, 0.1).client() as c:
+        assert c("CLUSTER", "COUNTKEYSINSLOT", slot_of("a")) == KEYS
+
+
 def test_a_replica_migrates_to_a_promoted_node(start):
     _, primary, _, first, promoted, _, second = cluster(start, 3, 4)
     stop(primary)
