@@ -26,14 +26,15 @@ class DiskMonitor {
     }
 
     [[nodiscard]] bool can_record_vote() const { return !file_.has_failed() && file_.stalled_us() < kStallUs; }
-    [[nodiscard]] bool is_healthy() const {
+    [[nodiscard]] bool can_lead() const {
         return can_record_vote() && host_.is_disk_writable() && aof_stall_.stalled_us() < kStallUs;
     }
+    [[nodiscard]] bool is_healthy() const { return can_lead() && host_.is_cluster_file_writable(); }
     // A primary serves without its voter file. In a cluster, a hung disk also blocks its votes for other shards.
     [[nodiscard]] bool requires_handover(std::int64_t timeout_us, bool is_in_cluster) const {
         const std::int64_t stalled_us = std::max(aof_stall_.stalled_us(), is_in_cluster ? file_.stalled_us() : 0);
-        return host_.voter_rules().hands_over &&
-               (stalled_us >= std::max(timeout_us, kMinHandoverStallUs) || !host_.is_disk_writable());
+        return host_.voter_rules().hands_over && (stalled_us >= std::max(timeout_us, kMinHandoverStallUs) ||
+                                                  !host_.is_disk_writable() || !host_.is_cluster_file_writable());
     }
 
   private:

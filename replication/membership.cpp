@@ -96,7 +96,7 @@ bool Membership::needs_failed_disk(const std::vector<Voter>& voters) const {
     std::size_t failed = 0;
     for (const Voter& voter : voters) {
         if (voter.id == self.id || acks.find_responsive(voter) != nullptr)
-            ++(probes.health(voter) == VoterHealth::disk_error ? failed : healthy);
+            ++(probes.has_failed_voter_file(voter) ? failed : healthy);
     }
     return failed > 0 && healthy <= voters.size() / 2;
 }

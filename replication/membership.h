@@ -13,8 +13,8 @@
 //
 // The list grows with the primary's `consistency-voters`, but shrinks only if the connected voters have a lower value too.
 //
-// No change is made if the new list's majority needs a voter whose disk has failed. That voter acknowledges writes as long
-// as its record does not change.
+// No change is made if the new list's majority needs a voter that cannot write its voter file. That voter acknowledges
+// writes as long as its record does not change.
 //
 // Not here: when a change may be made (VoterPublisher::maybe_change_list).
 #pragma once

@@ -275,8 +275,8 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
         case Kind::yield:
         case Kind::resign: return reply(handle_yield(*request) ? "+OK" : "-INELIGIBLE");
         case Kind::health:
-            return reply(fmt::format("+VOTERS {:x}\r\n+HEALTH {}", settings_.replication.consistency_voters,
-                                     health_name(own_health())));
+            return reply(fmt::format("+VOTERS {:x}\r\n+FILE {}\r\n+HEALTH {}", settings_.replication.consistency_voters,
+                                     disk_.can_record_vote() ? "ok" : "failed", health_name(own_health())));
         case Kind::departure:
             if (request->epoch > acks_.epoch() && rules_.checks_departure_epoch) break;
             if (own.find(request->sender.id) != nullptr && rules_.removes_departed)
@@ -401,8 +401,7 @@ void VoterGroup::on_answer(const std::string& voter, Bytes line) {
 
 // A voter with modified data is a candidate too: it fetches unmodified data, or yields.
 Candidacy VoterGroup::candidacy() const {
-    if (!is_voter() || !file_.is_saved() || own_health() == VoterHealth::disk_error || !host_.may_lead())
-        return Candidacy::none;
+    if (!is_voter() || !file_.is_saved() || !disk_.can_lead() || !host_.may_lead()) return Candidacy::none;
     if (host_.assigned_primary()) return Candidacy::by_cluster;
     return settings_.replication.priority > 0 ? Candidacy::automatic : Candidacy::none;
 }
@@ -522,13 +521,19 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     return std::nullopt;
 }
 
-// Only the primary's own replicas can become voters.
+// Only the primary's own replicas can become voters. A new connection replaces an absent voter at once, so this waits as
+// long as a connected spare would.
 void VoterGroup::leave_chain_if_needed() {
+    const std::int64_t now_us = clock_.steady_us();
     const Voter* const primary = record_.voters.find(upstream_primary_);
     const bool is_needed = group_state_ == GroupState::degraded || has_absent_voter_;
-    if (primary == nullptr || primary->id == record_.id || !is_needed || !node_.has_primary_link() ||
-        node_.log_end() < catch_up_)
+    if (primary == nullptr || primary->id == record_.id || !is_needed || !node_.has_primary_link()) {
+        needed_since_us_.reset();
         return;
+    }
+    if (!needed_since_us_) needed_since_us_ = now_us;
+    const std::int64_t replace_us = settings_.replication.voter_replace_s * kOneSecondUs;
+    if (now_us - *needed_since_us_ < (replace_us > 0 ? replace_us : ElectionTimer::kDefaultTimeoutUs)) return;
     const Address address = address_of(*primary);
     upstream_primary_.clear();
     log_notice("The group may need another voter: replicating from the primary {}:{}", address.host, address.port);
@@ -632,7 +637,7 @@ void VoterGroup::probe_voters() {
 // none of them times out.
 void VoterGroup::resign_if_stuck() {
     if (!lacks_majority_ || publisher_.leads_current_epoch() || candidacy() != Candidacy::none) return;
-    if (election_.is_candidate() && own_health() != VoterHealth::disk_error) return;
+    if (election_.is_candidate() && disk_.can_lead()) return;
     probe_voters();
     const Voter* const successor = publisher_.membership().find_successor(VoterHealth::modified);
     if (successor == nullptr || clock_.steady_us() - contacted_us_ < kOneSecondUs) return;

@@ -210,6 +210,7 @@ class VoterGroup final : private Election::Owner {
     std::uint64_t primary_epoch_ = 0;                // of the primary that this server replicates from
     std::string followed_;                           // its voter id
     std::string upstream_primary_;                   // the voter id of its primary, if it is a replica itself
+    std::optional<std::int64_t> needed_since_us_;    // of such a spare: since when the group lacks a voter
     std::optional<VoterList> greeted_;               // its list, until this server has the data that precedes it
 
     VoterFileWriter file_;

@@ -57,6 +57,8 @@ class VoterHost {
     // Like REPLICAOF.
     virtual void switch_primary(const Address& /*primary*/) {}
     [[nodiscard]] virtual bool is_disk_writable() const { return true; }
+    // Cluster mode: nodes.conf, without which this node does not vote in the cluster's elections.
+    [[nodiscard]] virtual bool is_cluster_file_writable() const { return true; }
     // An fsync of the AOF has begun and not returned.
     [[nodiscard]] virtual bool is_fsync_pending() const { return false; }
     // False if this server's settings would corrupt the data. It then starts no election automatically.

@@ -45,6 +45,7 @@ void VoterProbes::on_answer(const std::string& voter, Bytes line) {
         line == "-ERR what a voter is asked has another form" || line == "-ERR malformed voter request";
     const Bytes word = take_word(line, ' ');
     if (word == "+VOTERS" && !read_hex(line, probe.configured_voters)) probe.configured_voters = 0;
+    if (word == "+FILE") probe.has_failed_file = line != "ok";
     if (word != "+HEALTH" && !is_older_release) return;
     probe.answered_us = clock_.steady_us();
     probe.health = VoterHealth::ok;
@@ -63,6 +64,10 @@ VoterHealth VoterProbes::health(const Voter& voter) const {
     const bool is_current = found != probes_.end() && found->second.address == voter.address &&
                             clock_.steady_us() - found->second.answered_us < kProbeTimeoutUs;
     return is_current ? found->second.health : VoterHealth::unreachable;
+}
+
+bool VoterProbes::has_failed_voter_file(const Voter& voter) const {
+    return health(voter) == VoterHealth::disk_error && probes_.at(voter.id).has_failed_file;
 }
 
 std::uint64_t VoterProbes::configured_voters(const Voter& voter) const {

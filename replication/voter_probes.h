@@ -6,6 +6,7 @@
 // voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the voter's state:
 //
 //     +VOTERS <its consistency-voters>      older releases neither send nor read this line
+//     +FILE ok|failed                       its voter file
 //     +HEALTH <name>
 #pragma once
 
@@ -40,6 +41,8 @@ class VoterProbes {
     // Forgets the servers that are not in the list.
     void retain(const VoterList& list);
     [[nodiscard]] VoterHealth health(const Voter& voter) const;
+    // Other disk errors, such as a failed snapshot, do not keep a voter from recording a list.
+    [[nodiscard]] bool has_failed_voter_file(const Voter& voter) const;
     // The voter's `consistency-voters`; 0: not known.
     [[nodiscard]] std::uint64_t configured_voters(const Voter& voter) const;
 
@@ -51,6 +54,7 @@ class VoterProbes {
         std::int64_t answered_us = 0;
         VoterHealth health = VoterHealth::unreachable;
         std::uint64_t configured_voters = 0;
+        bool has_failed_file = false;
     };
 
     const Clock& clock_;

@@ -112,6 +112,7 @@ void VoterPublisher::maybe_form() {
 
 // Invariant 4 of voter_group.h.
 void VoterPublisher::maybe_change_list() {
+    if (deps_.file.has_failed()) return;  // a replacement would stop after its first step
     if (deps_.rules.changes_one_voter && !majority_has_list(VoterAcks::Medium::memory)) return;
     // A replica gets the list in the handshake and its changes in the stream. It would miss one before its snapshot.
     const bool awaits_snapshot = std::any_of(

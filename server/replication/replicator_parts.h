@@ -117,8 +117,10 @@ struct Replicator::Parts final : repl::Node::Host {
     [[nodiscard]] repl::VoterGroup::ClusterFailover cluster_failover() const override;
     [[nodiscard]] Status reset_voter_identity() override { return voters.reset_identity(); }
     [[nodiscard]] bool is_disk_writable() const override {
-        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() &&
-               !deps.audit.refuses_writes() && (!can_vote_in_cluster || can_vote_in_cluster());
+        return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() && !deps.audit.refuses_writes();
+    }
+    [[nodiscard]] bool is_cluster_file_writable() const override {
+        return !can_vote_in_cluster || can_vote_in_cluster();
     }
     [[nodiscard]] bool is_fsync_pending() const override {
         return deps.append_log.has_all() && deps.append_log.figures().sync_pending;

@@ -76,16 +76,29 @@ def test_a_primary_with_a_full_disk_is_replaced(start, no_failover):
         resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
 
 
+def block_nodes_conf(node, other):
+    nodes_conf = pathlib.Path(node.file("nodes.conf"))
+    with stopped(node):
+        nodes_conf.unlink()
+        nodes_conf.mkdir()  # no file can replace it
+    assert call(other, "CONFIG", "SET", "cluster-announce-human-nodename", "renamed") == "OK"
+    wait_for(lambda: "cluster_config_file_error" in cluster_info(node), 20)
+
+
 def test_a_primary_that_cannot_write_nodes_conf_is_replaced(start):
     """It could not vote in the elections of other shards."""
     primary, other, _, *replicas = one_shard_with_voters(start)
     increment([primary], ranges(3)[0])
-    nodes_conf = pathlib.Path(primary.file("nodes.conf"))
-    nodes_conf.unlink()
-    (nodes_conf / "blocked").mkdir(parents=True)  # no file can replace a directory
-    assert call(other, "CONFIG", "SET", "cluster-announce-human-nodename", "renamed") == "OK"
-    wait_for(lambda: "cluster_config_file_error" in cluster_info(primary), 20)
+    block_nodes_conf(primary, other)
     assert_replaced(replicas, ranges(3)[0])
+
+
+def test_a_replica_that_cannot_write_nodes_conf_does_not_prevent_a_failover(start):
+    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+    prepare(nodes, nodes)
+    block_nodes_conf(replicas[0], primary)
+    stop(primary)
+    wait_for(lambda: primary_of(replicas, 0), 40, 0.1, "a new primary")
 
 
 def test_former_voters_do_not_depose_the_primary_of_a_new_group(start):

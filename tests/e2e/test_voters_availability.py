@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A healthy majority of voters serves while a fault lasts. Settings have their defaults unless a test needs another value."""
 import contextlib
+import pathlib
 import signal
 import subprocess
 import time
@@ -447,8 +448,21 @@ def test_a_primary_with_a_full_disk_is_replaced_although_it_cannot_connect_to_it
 
 def test_spares_leave_a_replica_when_the_group_needs_them(start):
     primary, replica, _ = servers = group(start)
-    spares = [start({**VOTERS, "replicaof": address(replica)}) for _ in range(2)]
+    spares = [start({**VOTERS, "replicaof": address(replica), "consistency-replace-time": 3}) for _ in range(2)]
     together(primary, *spares)
     assert [replication(spare)["master_port"] for spare in spares] == [str(replica.port)] * 2
     configure(servers + spares, {"consistency-voters": 5})
     wait_for(lambda: len(listed_ports(primary)) == 5, 30)
+
+
+def test_a_failed_snapshot_does_not_prevent_the_replacement_of_another_voter(start):
+    primary, failing, absent = group(start, second={"save": "3600 1", "dbfilename": "blocked"})
+    snapshot = pathlib.Path(failing.file("blocked"))
+    snapshot.unlink(missing_ok=True)
+    snapshot.mkdir()  # no file can replace it
+    assert call(failing, "BGSAVE") == "Background saving started"
+    wait_for(lambda: problems(primary) == ["disk-error"], 20)
+    stop(absent)
+    successor = start({**VOTERS, "replicaof": address(primary)})
+    wait_for(lambda: listed_ports(primary) == sorted([primary.port, failing.port, successor.port]), 60)
+    snapshot.rmdir()

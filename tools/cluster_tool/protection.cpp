@@ -48,18 +48,30 @@ struct Loss {
     const Peer* node;
     profile::Difference difference;
 };
-using Losses = std::map<std::pair<std::string, std::string>, std::vector<Loss>>;  // by setting and member
+using SettingKey = std::pair<std::string, std::string>;  // the setting and its member
 
-// Each list has the order of the shard's nodes. A replica that fails meanwhile is skipped.
+// The nodes of a shard that are weaker than a reference, in the order of the shard.
+struct Losses {
+    std::map<SettingKey, std::vector<Loss>> by_setting;
+    std::size_t nodes = 0;
+
+    [[nodiscard]] std::size_t count_strong(const SettingKey& key) const {
+        const auto found = by_setting.find(key);
+        return nodes - (found == by_setting.end() ? 0 : found->second.size());
+    }
+};
+
+// A replica that fails meanwhile is skipped.
 Result<Losses> find_losses(const profile::Profile& reference, const ShardPeers& shard) {
     Losses losses;
     for (Peer* const node : shard) {
         Result<profile::Profile> reply = read_profile(*node);
         if (!reply && node != shard.front()) continue;
         KEEL_TRY(const profile::Profile settings, std::move(reply));
+        ++losses.nodes;
         for (const profile::Difference& difference : profile::compare(reference, settings)) {
             if (difference.is_essential || difference.lowers_protection())
-                losses[{difference.setting, difference.member}].push_back({node, difference});
+                losses.by_setting[{difference.setting, difference.member}].push_back({node, difference});
         }
     }
     return losses;
@@ -77,17 +89,17 @@ ShardPeers shard_peers(const Cluster& cluster, const Member& primary) {
 
 Status check_target_settings(const ShardPeers& source, const ShardPeers& target, bool allows_weaker) {
     KEEL_TRY(const profile::Profile reference, read_profile(*source.front()));
-    KEEL_TRY(Losses in_source, find_losses(reference, source));
+    KEEL_TRY(const Losses in_source, find_losses(reference, source));
     KEEL_TRY(const Losses in_target, find_losses(reference, target));
     const std::string name = target.front()->name();
     std::vector<std::string> texts;
-    for (const auto& [setting, losses] : in_target) {
+    for (const auto& [setting, losses] : in_target.by_setting) {
         const auto& [node, difference] = losses.front();
         std::string text = difference.describe(source.front()->name(), node->name());
         const bool is_primary = node == target.front();
         if (is_primary && difference.is_essential)
             return Error{fmt::format("node {} cannot import slots: {}. Make the settings equal", name, text)};
-        if (is_primary || target.size() - losses.size() < source.size() - in_source[setting].size())
+        if (is_primary || in_target.count_strong(setting) < in_source.count_strong(setting))
             texts.push_back(std::move(text));
     }
     if (texts.empty() || allows_weaker) return {};

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "cluster/shard_copy.h"
+
+#include <catch2/catch.hpp>
+
+#include <string>
+
+#include "cluster/nodes.h"
+
+namespace keel::cluster {
+namespace {
+
+// A primary and its replica, as a third node knows them.
+struct AnnouncedShard {
+    Nodes nodes{std::string(kIdChars, '0')};
+    Node& primary = nodes.add(std::string(kIdChars, '1'));
+    Node& replica = nodes.add(std::string(kIdChars, '2'));
+
+    AnnouncedShard() {
+        nodes.make_replica(replica, &primary);
+        primary.is_keel = replica.is_keel = true;
+        primary.shard = replica.shard = std::string(kIdChars, 'a');
+    }
+    [[nodiscard]] bool is_foreign() const { return find_sign_of_foreign_data(nodes, replica) != nullptr; }
+};
+
+TEST_CASE("shard copy: a voter is foreign only if its primary is known to have left its group") {
+    AnnouncedShard shard;
+    shard.primary.voter_group = {.digest = 1, .epoch = 5};
+    CHECK_FALSE(shard.is_foreign());
+    shard.replica.voter_group = {.digest = 1, .epoch = 4};
+    CHECK_FALSE(shard.is_foreign());
+    shard.replica.voter_group = {.digest = 3, .epoch = 6};
+    CHECK(shard.is_foreign());
+    shard.primary.is_fail = true;  // it may have formed that group after its last heartbeat
+    CHECK_FALSE(shard.is_foreign());
+    shard.replica.voter_group.epoch = 4;
+    CHECK(shard.is_foreign());
+    shard.primary.has_lost_data = true;
+    CHECK_FALSE(shard.is_foreign());
+}
+
+TEST_CASE("shard copy: a replica is foreign only if its primary has the id of another existing shard") {
+    AnnouncedShard shard;
+    shard.primary.shard = std::string(kIdChars, 'b');
+    CHECK_FALSE(shard.is_foreign());  // renamed
+    shard.nodes.add(std::string(kIdChars, '3')).shard = shard.primary.shard;
+    CHECK(shard.is_foreign());
+    SECTION("the replica has not learned a shard id") { shard.replica.shard = shard.primary.id; }
+    SECTION("the primary is no keel node") { shard.primary.is_keel = false; }
+    CHECK_FALSE(shard.is_foreign());
+}
+
+}  // namespace
+}  // namespace keel::cluster
