@@ -2,7 +2,7 @@
 """Consistency levels and session tokens in a cluster whose shards have voters."""
 import pytest
 
-from clusters import agreed, ask, cluster, id_of, key_in, order, ranges, slot_of
+from clusters import agreed, ask, cluster, id_of, key_in, order, ranges, slot_of, view
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import AOF, LONG_MS, PATIENT, call, code, stalled_fsync, wait_until_ready
 from migrations import migrate_request, open_slot
@@ -16,6 +16,8 @@ def nodes(start_for_file):
     nodes = cluster(start_for_file, 2, 2, config={**PATIENT, **AOF, "cluster-node-timeout": LONG_MS})
     for primary in nodes[:2]:
         assert call(primary, "CONFIG", "SET", "consistency-voters", 1) == "OK"
+    for primary, replica in zip(nodes[:2], nodes[2:]):
+        wait_for(lambda: "nofailover" in view(primary)[id_of(replica)].flags, 30)
     wait_until_ready(nodes[:2])
     for replica in nodes[2:]:
         wait_for(lambda: isinstance(call(replica, "CONSISTENCY", "TOKEN"), bytes), 30)
