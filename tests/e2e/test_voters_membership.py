@@ -188,8 +188,10 @@ def test_the_sentinel_of_redis_promotes_only_a_voter(start):
 
 @contextlib.contextmanager
 def full_disk(server):
-    with contextlib.suppress(OSError), open(server.file("filler"), "wb") as f:
-        f.write(bytes(2 << 20))
+    for pause in (0.1, 0):  # a rewrite of the voter file that is under way frees a page
+        with contextlib.suppress(OSError), open(server.file("filler"), "ab") as f:
+            f.write(bytes(2 << 20))
+        time.sleep(pause)
     yield
     os.remove(server.file("filler"))
 
