@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests/e2e")]
+sys.path[:0] = [str(ROOT / "tests/chaos"), str(ROOT / "tests/e2e")]
 sys.dont_write_bytecode = True
 
 import keel  # noqa: E402

@@ -61,7 +61,7 @@ def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("tools/chaos", description=__doc__, epilog="\n".join(epilog),
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--server", type=program, default=str(Path(__file__).parents[2] / "build/release/keel-server"),
+    add("--server", type=program, default=str(Path(__file__).parents[3] / "build/release/keel-server"),
         help="keel-server (default: the release build), or valkey-server as a control")
     add("--seeds", type=seed_list, default="1-5", help="for example 7 or 1-100 or 3,8,20-25 (default: 1-5)")
     add("--parallel", type=int, default=5, metavar="N", help="seeds that run at the same time (default: 5)")
