@@ -112,8 +112,8 @@ def test_troubleshooting_quotes_messages_that_exist():
 
 
 def test_the_chart_matches_the_benchmark_tables():
-    done = subprocess.run([sys.executable, ROOT / "tools/bench_chart.py"], check=True, capture_output=True, text=True, timeout=60)
-    assert done.stdout == (DOCS / "benchmarks.svg").read_text(), "run: tools/bench_chart.py > docs/benchmarks.svg"
+    done = subprocess.run([sys.executable, ROOT / "tools/bench", "chart"], check=True, capture_output=True, text=True, timeout=60)
+    assert done.stdout == (DOCS / "benchmarks.svg").read_text(), "run: tools/bench chart > docs/benchmarks.svg"
 
 
 @pytest.mark.parametrize("example", ["$ echo one\ntwo", "$ echo one two\none", "$ false", "$ echo '(error) ERR'", "$ keel-typo"])

@@ -9,7 +9,7 @@ import pytest
 import keel
 
 sys.path.append(os.path.join(keel.ROOT, "tools"))
-from gate import CountedServer  # noqa: E402
+from benchmarks.gate import CountedServer  # noqa: E402
 
 pytestmark = keel.keel_only
 

@@ -21,7 +21,7 @@ from typing import Any, List
 
 import redis  # type: ignore[import]
 
-from gate import ROOT, encode, free_port
+from .gate import ROOT, encode, free_port
 
 # They would end the server, change its role or its settings, or start a child process.
 SKIPPED = ("shutdown", "debug", "sync", "psync", "replicaof", "slaveof", "failover", "client|pause", "config|resetstat", "bg")

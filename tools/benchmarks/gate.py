@@ -23,7 +23,7 @@ import tempfile
 import time
 from typing import BinaryIO, Callable, Dict, List, Optional, Tuple
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BASELINE = os.path.join(ROOT, "tests", "instructions.json")
 MARGIN = 0.03
 BATCH = 32          # requests that are sent together, as a client with a pipeline does

@@ -24,7 +24,7 @@ import tempfile
 import time
 from typing import Callable, Dict, Iterator, List, Optional, Tuple
 
-from gate import free_port
+from .gate import free_port
 
 KINDS = ["get", "set", "tls_get", "busy_get", "quota_get"]
 QUOTA_US, PERIOD_US = 50_000, 100_000

@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-E2E = Path(__file__).resolve().parent.parent / "tests/e2e"
+E2E = Path(__file__).resolve().parents[2] / "tests/e2e"
 
 
 def run(servers: dict[str, str], only: str) -> int:

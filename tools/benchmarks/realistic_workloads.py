@@ -10,8 +10,8 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Dict, Optional, Sequence
 
-from consistency_speed import Group, Metrics, RowFailed, call, expect
-from gate import ROOT, free_port
+from .consistency_speed import Group, Metrics, RowFailed, call, expect
+from .gate import ROOT, free_port
 
 CORES = sorted(os.sched_getaffinity(0))
 SERVER_CORE, REPLICA_CORE, LOAD_CORE = CORES[0], CORES[len(CORES) // 2], CORES[-1]
@@ -137,7 +137,8 @@ def install_node_modules() -> str:
 def measure_queue(stack: ExitStack, binary: str, programs: Programs, jobs: int) -> Metrics:
     server = Server(stack, binary)
     meter = Meter(server)
-    load = run_load(["node", os.path.join(ROOT, "tools", "realistic_queue.js"), server.port, jobs], {"NODE_PATH": programs.node_modules})
+    script = os.path.join(os.path.dirname(__file__), "realistic_queue.js")
+    load = run_load(["node", script, server.port, jobs], {"NODE_PATH": programs.node_modules})
     metrics = meter.stop(load, jobs)
     meter.check_no_errors()
     return metrics

@@ -19,7 +19,7 @@ import tempfile
 import time
 from typing import Callable, Dict, List, Optional, Sequence
 
-from gate import encode, read_reply
+from .gate import encode, read_reply
 
 KINDS = ["sync", "apply", "primary", "stopped", "failover", "voters"]
 KEYS = 2_000_000

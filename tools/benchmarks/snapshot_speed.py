@@ -28,10 +28,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Callable, Dict, List, Sequence
 
-from consistency_speed import data_file_system, output_of
-from slice_timer import compile_library
-from snapshot_workloads import (COLLECTION, LOAD_CORE, Server, busy_load_core, full_sync, open_loop_load, read_array,
-                                sorted_set_writers, take_snapshot, wait_until)
+from .consistency_speed import data_file_system, output_of
+from .slice_timer import compile_library
+from .snapshot_workloads import (COLLECTION, LOAD_CORE, Server, busy_load_core, full_sync, open_loop_load, read_array,
+                                 sorted_set_writers, take_snapshot, wait_until)
 
 KINDS = ["small", "large", "zset", "hash", "keys", "latency"]
 SIZES = {"small": 1_000_000, "large": 40_000_000, "zset": 10_000_000, "hash": 1_000_000, "medium": 10_000_000}

@@ -18,17 +18,16 @@ import os
 import re
 import signal
 import statistics
-import sys
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Dict, List, Sequence
 
-from consistency_speed import output_of
-from gate import ROOT, Request, encode
-from replication_speed import Node
-from snapshot_workloads import LOAD_CORE, SERVER_CORE, wait_until
-from sweep_rows import PIPELINE, Row, Section, sections
+from .consistency_speed import output_of
+from .gate import ROOT, Request, encode
+from .replication_speed import Node
+from .snapshot_workloads import LOAD_CORE, SERVER_CORE, wait_until
+from .sweep_rows import PIPELINE, Row, Section, sections
 
 END_REQUEST, END_REPLY = encode(("ECHO", "end of batch")), b"$12\r\nend of batch\r\n"
 WORST_ROWS = 15
@@ -193,7 +192,3 @@ def main(arguments: List[str]) -> int:
         with open(options.json, "w", encoding="utf-8") as file:
             json.dump({result.name: {"cpu_ms": result.milliseconds, "ratio": result.ratio} for result in results}, file, indent=1)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -17,9 +17,9 @@ import subprocess
 import tempfile
 from typing import Any, Iterable, Iterator, Sequence
 
-from gate import ROOT
-from slice_timer import SliceTimer, compile_library
-from verify_speed import cpu_seconds, started, wait_until
+from .gate import ROOT
+from .slice_timer import SliceTimer, compile_library
+from .verify_speed import cpu_seconds, started, wait_until
 
 Request = Sequence[Any]
 START_MS = 1_700_000_000_000

@@ -23,9 +23,9 @@ import tempfile
 import time
 from typing import Any, Callable
 
-from gate import ROOT
-from metrics_speed import main_thread_ms
-from store_write_speed import BATCH, VALUE, measure_queue, measure_writes
+from .gate import ROOT
+from .metrics_speed import main_thread_ms
+from .store_write_speed import BATCH, VALUE, measure_queue, measure_writes
 
 QUERY = "SELECT name FROM users WHERE id = "
 

@@ -36,7 +36,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
-from gate import encode, free_port
+from .gate import encode, free_port
 
 KINDS = ["quorum", "pipeline", "strong", "cost", "failover", "recovery"]
 CLIENTS = 50

@@ -7,7 +7,7 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from consistency_speed import RowFailed
+from .consistency_speed import RowFailed
 
 LEAF = "keel-bench-%d" % os.getpid()
 

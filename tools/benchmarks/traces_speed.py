@@ -20,8 +20,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from gate import ROOT
-from verify_speed import started
+from .gate import ROOT
+from .verify_speed import started
 
 BATCH = 100
 BYTES_PER_KEY = 500

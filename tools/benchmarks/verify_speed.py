@@ -17,8 +17,8 @@ from typing import Any, Callable, Iterator
 
 import redis  # type: ignore[import]
 
-from gate import ROOT, free_port
-from metrics_speed import main_thread_ms
+from .gate import ROOT, free_port
+from .metrics_speed import main_thread_ms
 
 TIMEOUT_S = 600
 

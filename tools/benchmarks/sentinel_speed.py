@@ -17,8 +17,8 @@ import tempfile
 import time
 from typing import Dict, List, Optional
 
-from gate import encode
-from side_by_side import times
+from .gate import encode
+from .side_by_side import times
 
 KINDS = ["killed", "planned"]
 GROUPS = 4

@@ -1,12 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: BSD-3-Clause
-"""Draws the first table of docs/benchmarks.md as a bar chart: tools/bench_chart.py > docs/benchmarks.svg"""
+"""Draws the first table of docs/benchmarks.md as a bar chart: tools/bench chart > docs/benchmarks.svg"""
+import argparse
 import html
 import pathlib
 import re
 from typing import NamedTuple
 
-PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs/benchmarks.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/benchmarks.md"
 WIDTH, LEFT, TOP, ROW_HEIGHT = 820, 330, 84, 22
 PIXELS_PER_UNIT = 420
 INK, MUTED, GRID, BAR, MEAN_BAR = "#1f2328", "#59636e", "#d8dee4", "#5b93c9", "#174a7c"
@@ -52,5 +52,7 @@ def draw(rows: list[Row]) -> str:
     return "\n".join(parts + ["</svg>"])
 
 
-if __name__ == "__main__":
+def main(arguments: list[str]) -> int:
+    argparse.ArgumentParser(prog="tools/bench chart", description=__doc__).parse_args(arguments)
     print(draw(read_rows(PAGE.read_text())))
+    return 0

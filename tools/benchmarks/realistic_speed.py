@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures the CPU time of keel, Redis 8.8 and Valkey under three application workloads, and prints Markdown tables.
 
@@ -38,9 +37,9 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any, Callable, Dict, List
 
-from consistency_speed import Metrics, RowFailed, data_file_system, output_of
-from gate import ROOT
-from realistic_workloads import CORES, Programs, install_node_modules, measure_cache, measure_queue, measure_sessions, require
+from .consistency_speed import Metrics, RowFailed, data_file_system, output_of
+from .gate import ROOT
+from .realistic_workloads import CORES, Programs, install_node_modules, measure_cache, measure_queue, measure_sessions, require
 
 GOAL = 0.75
 BUILD = os.path.join(ROOT, "build", "release")
@@ -162,7 +161,3 @@ def main(arguments: List[str]) -> int:
         print("tools/bench realistic: %s" % error, file=sys.stderr)
         return 1
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -15,8 +15,8 @@ import tempfile
 import time
 from typing import Any, Iterator, Optional
 
-from gate import ROOT
-from slice_timer import SliceTimer, compile_library
+from .gate import ROOT
+from .slice_timer import SliceTimer, compile_library
 
 VALUE = b"x" * 100
 BATCH = 1000

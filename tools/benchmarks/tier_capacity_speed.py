@@ -14,9 +14,9 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Iterator
 
-from backup_speed import positive
-from realistic_workloads import require
-from tier_servers import CGROUP_FACTOR, KEY_BYTES, MB, TIMEOUT_S, VALUE_BYTES, Keel, Options, make_parser, parse_size, report, run_rows
+from .backup_speed import positive
+from .realistic_workloads import require
+from .tier_servers import CGROUP_FACTOR, KEY_BYTES, MB, TIMEOUT_S, VALUE_BYTES, Keel, Options, make_parser, parse_size, report, run_rows
 
 
 class LimitedServer(Keel):

@@ -26,9 +26,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from cluster_speed import free_ports
-from migration_load import Client, Sample
-from sentinel_speed import ask
+from .cluster_speed import free_ports
+from .migration_load import Client, Sample
+from .sentinel_speed import ask
 
 KEYS = 1_000_000
 WRITES_PER_SECOND, WRITES_PER_PIPELINE = 30_000, 30

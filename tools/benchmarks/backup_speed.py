@@ -24,9 +24,9 @@ from typing import Callable
 
 import redis  # type: ignore[import]
 
-from gate import encode
+from .gate import encode
 
-RELEASE = Path(__file__).resolve().parent.parent / "build/release"
+RELEASE = Path(__file__).resolve().parents[2] / "build/release"
 UPLOAD_INTERVAL_S = 5  # the default of keel-backup
 SET = b"*3\r\n$3\r\nSET\r\n$12\r\nkey:%08d\r\n$100\r\n%s\r\n"
 OK = b"+OK\r\n"

@@ -28,8 +28,8 @@ import time
 from pathlib import Path
 from typing import Dict, Iterator, List
 
-from sentinel_speed import ask
-from side_by_side import times
+from .sentinel_speed import ask
+from .side_by_side import times
 
 KINDS = ["get", "set", "killed", "idle", "many", "many-busy", "many-frozen"]
 GROUPS = 3

@@ -18,9 +18,9 @@ from threading import Event
 from typing import Callable, Dict, Iterator, List, Set
 from unittest.mock import patch
 
-from gate import encode, read_reply
-from replication_speed import Node
-from slice_timer import SliceTimer
+from .gate import encode, read_reply
+from .replication_speed import Node
+from .slice_timer import SliceTimer
 
 SERVER_CORE, LOAD_CORE = min(os.sched_getaffinity(0)), max(os.sched_getaffinity(0))
 RATE = 10_000

@@ -18,10 +18,10 @@ from typing import Any, Callable, Iterable
 
 import redis  # type: ignore[import]
 
-from consistency_speed import Metrics, RowFailed, data_file_system
-from gate import ROOT, free_port
-from memory_cgroup import MemoryCgroup
-from realistic_workloads import LOAD_CORE, SERVER_CORE, require
+from .consistency_speed import Metrics, RowFailed, data_file_system
+from .gate import ROOT, free_port
+from .memory_cgroup import MemoryCgroup
+from .realistic_workloads import LOAD_CORE, SERVER_CORE, require
 
 MB = 1 << 20
 KEY_BYTES, VALUE_BYTES = 20, 1024
