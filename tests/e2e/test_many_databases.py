@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Expiry with many databases."""
+import contextlib
 import os
 import shutil
 import sys
@@ -14,23 +15,20 @@ from benchmarks.gate import CountedServer  # noqa: E402
 pytestmark = keel.keel_only
 
 
-def instructions_for_sets(directory, databases):
-    directory.mkdir()
-    server = CountedServer(keel.BINARY, str(directory), {"databases": databases})
-    try:
+def instructions_for_sets(databases):
+    with contextlib.ExitStack() as stack:
+        server = CountedServer(stack, keel.BINARY, {"databases": databases})
         keel.wait_for(lambda: server.ask("PING") == b"+PONG\r\n", 60)
         server.ask("DEBUG", "PAUSE-CRON", 1)
         server.count()
         for i in range(200):  # one in each event-loop iteration; every second key expires
             assert server.ask("SET", i, 1, "PX", 1 if i % 2 else 10**6) == b"+OK\r\n"
         return server.count()
-    finally:
-        server.stop()
 
 
 @pytest.mark.skipif(keel.SANITIZED or not shutil.which("valgrind"), reason="needs valgrind and no sanitizer")
-def test_the_cost_of_a_ttl_does_not_depend_on_the_number_of_databases(tmp_path):
-    assert instructions_for_sets(tmp_path / "many", 10000) < 2 * instructions_for_sets(tmp_path / "few", 16)
+def test_the_cost_of_a_ttl_does_not_depend_on_the_number_of_databases():
+    assert instructions_for_sets(10000) < 2 * instructions_for_sets(16)
 
 
 def test_keys_expire_in_every_database_also_after_swapdb(start):

@@ -16,7 +16,6 @@ import os
 import socket
 import statistics
 import subprocess
-import tempfile
 import time
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -24,9 +23,11 @@ from typing import Callable
 
 import redis  # type: ignore[import]
 
-from .gate import encode
+from . import launcher
+from .launcher import Process, temporary_directory
+from .options import RELEASE, positive
+from .resp import encode
 
-RELEASE = Path(__file__).resolve().parents[2] / "build/release"
 UPLOAD_INTERVAL_S = 5  # the default of keel-backup
 SET = b"*3\r\n$3\r\nSET\r\n$12\r\nkey:%08d\r\n$100\r\n%s\r\n"
 OK = b"+OK\r\n"
@@ -38,33 +39,14 @@ def sets(first: int, count: int, keys: int) -> bytes:
     return b"".join([SET % ((first + i) % keys, values[100 * i:100 * i + 100]) for i in range(count)])
 
 
-class Process:
-    """A child that is killed when the stack closes."""
+class Tool(Process):
+    """One run of keel-backup."""
 
-    def __init__(self, stack: ExitStack, *command: object) -> None:
-        self.name = " ".join(map(str, command))
-        self.output = stack.enter_context(tempfile.TemporaryFile("w+"))
-        self.child = subprocess.Popen(list(map(str, command)), stdout=self.output, stderr=subprocess.STDOUT)
-        stack.callback(self.kill)
-
-    def kill(self) -> None:
-        self.child.kill()
-        self.child.wait()
-
-    def fail(self, reason: str) -> None:
-        self.output.seek(0)
-        raise SystemExit(f"{self.name} {reason}:\n{self.output.read()[-4000:]}")
-
-    def wait_until(self, condition: Callable[[], bool]) -> None:
-        end = time.monotonic() + 600
-        while not condition():
-            if self.child.poll() is not None or time.monotonic() > end:
-                self.fail("has exited or timed out")
-            time.sleep(0.02)
+    timeout_s, poll_s, retried_errors = 600, 0.02, ()
 
     def peak_rss_mb(self) -> float:
         """0 after the exit. ru_maxrss would include the children of the process, and Python before the exec."""
-        lines = Path(f"/proc/{self.child.pid}/status").read_text().splitlines()
+        lines = Path(f"/proc/{self.pid}/status").read_text().splitlines()
         return sum(int(line.split()[1]) * 1024 / 1e6 for line in lines if line.startswith("VmHWM:"))
 
     def finish(self) -> float:
@@ -74,31 +56,27 @@ class Process:
             peak = max(peak, self.peak_rss_mb())
             time.sleep(0.005)
         if self.child.returncode != 0:
-            self.fail("has failed")
+            raise self.failure("has failed")
         return peak
 
 
-class Server(Process):
-    def __init__(self, stack: ExitStack, program: Path, directory: Path, *arguments: object) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            self.port = probe.getsockname()[1]
-        self.address = f"127.0.0.1:{self.port}"
-        directory.mkdir(exist_ok=True)
-        super().__init__(stack, program, "--bind", "127.0.0.1", "--port", self.port, "--dir", directory, "--save", "",
-                         "--repl-diskless-sync-delay", 0, "--client-output-buffer-limit", "replica 0 0 0", *arguments)
-        self.client = redis.Redis("127.0.0.1", self.port)
-        self.wait_until(self.is_loaded)
-        self.writer = stack.enter_context(socket.create_connection(("127.0.0.1", self.port)))
+class Server(launcher.Server):
+    timeout_s, poll_s, retried_errors = 600, 0.02, (redis.ConnectionError,)
 
-    def is_loaded(self) -> bool:
-        try:
-            return bool(self.client.info("persistence")["loading"] == 0)
-        except redis.ConnectionError:
-            return False
+    def __init__(self, stack: ExitStack, program: Path, directory: Path, *arguments: object) -> None:
+        super().__init__(stack, str(program), directory=directory)
+        self.address = f"127.0.0.1:{self.port}"
+        self.client = redis.Redis("127.0.0.1", self.port)
+        self.start("--dir", directory, "--save", "", "--repl-diskless-sync-delay", 0, "--client-output-buffer-limit", "replica 0 0 0",
+                   *arguments)
+        self.writer = stack.enter_context(self.connect(timeout_s=None))  # MSG_WAITALL needs a blocking socket
+
+    def is_ready(self) -> bool:
+        return bool(self.client.info("persistence")["loading"] == 0)
 
     def read_replies(self, count: int) -> None:
         if self.writer.recv(len(OK) * count, socket.MSG_WAITALL) != OK * count:
-            self.fail("has refused a write")
+            raise self.failure("has refused a write")
 
     def write(self, count: int, keys: int) -> None:
         for first in range(0, count, 5000):
@@ -117,19 +95,20 @@ class Setup(ExitStack):
     def __init__(self, options: argparse.Namespace) -> None:
         super().__init__()
         self.options = options
-        self.directory = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="keel-backup-speed-")))
+        self.directory = temporary_directory(self)
 
     def server(self, name: str, *arguments: object) -> Server:
         return Server(self, self.options.server, self.directory / name, *arguments)
 
-    def tool(self, command: str, *arguments: object) -> Process:
-        return Process(self, self.options.backup, command, self.directory / "archive", "--spool-dir", self.directory,
-                       "--server-program", self.options.server, *arguments)
+    def tool(self, command: str, *arguments: object) -> Tool:
+        tool = Tool(self, str(self.options.backup))
+        tool.spawn(command, self.directory / "archive", "--spool-dir", self.directory, "--server-program", self.options.server, *arguments)
+        return tool
 
-    def back_up(self, server: Server, *arguments: object) -> Process:
+    def back_up(self, server: Server, *arguments: object) -> Tool:
         """Returns when the first snapshot is archived."""
         backup = self.tool("run", "--server", server.address, *arguments)
-        backup.wait_until(lambda: bool(server.client.info("replication")["backup_lag_seconds"] >= 0))
+        backup.wait_until("the first snapshot", lambda: server.client.info("replication")["backup_lag_seconds"] >= 0)
         return backup
 
     def restore(self) -> tuple[Server, Results]:
@@ -187,10 +166,10 @@ def measure_round_trip(options: argparse.Namespace, fill: Callable[[Server], obj
 
         def check_and_stop(server: Server) -> None:
             if server.client.dbsize() != keys or not server.client.exists("complete"):
-                server.fail("lacks keys after the restore")
+                raise server.failure("lacks keys after the restore")
             server.kill()
 
-        backup.wait_until(is_archived)
+        backup.wait_until("the writes to be archived", is_archived)
         run_rss, keys = backup.peak_rss_mb(), source.client.dbsize()
         backup.child.terminate()
         backup.finish()
@@ -228,7 +207,7 @@ def measure_cpu(options: argparse.Namespace) -> Results:
         servers = {name: setup.server(name) for name in ("no backup", "a backup", "a replica")}
         setup.back_up(servers["a backup"])
         replica = setup.server("replica", "--replicaof", "127.0.0.1", servers["a replica"].port)
-        replica.wait_until(lambda: bool(replica.client.info("replication")["master_link_status"] == "up"))
+        replica.wait_until("the full sync", lambda: replica.client.info("replication")["master_link_status"] == "up")
         rounds = [{name: cpu_per_set_us(server, options.requests) for name, server in servers.items()} for _ in range(options.rounds)]
         return {f"CPU per SET with {name}, µs": statistics.median(one[name] for one in rounds) for name in servers}
 
@@ -236,16 +215,10 @@ def measure_cpu(options: argparse.Namespace) -> Results:
 PARTS = {"loss": measure_loss, "restore": measure_restore, "value": measure_value, "cpu": measure_cpu}
 
 
-def positive(text: str) -> int:
-    if int(text) < 1:
-        raise ValueError(text)
-    return int(text)
-
-
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench backup", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", default=RELEASE / "keel-server", type=lambda path: Path(path).absolute())
-    parser.add_argument("--backup", default=RELEASE / "tools/keel-backup", type=lambda path: Path(path).absolute())
+    parser.add_argument("--server", default=Path(RELEASE, "keel-server"), type=lambda path: Path(path).absolute())
+    parser.add_argument("--backup", default=Path(RELEASE, "tools/keel-backup"), type=lambda path: Path(path).absolute())
     parser.add_argument("--only", default=",".join(PARTS), help="the parts to run (%(default)s)")
     parser.add_argument("--json", type=Path, help="also write the results to this file")
     for name, default, meaning in [("rounds", 5, "loss, cpu: rounds"), ("rate", 50_000, "loss: writes per second"),

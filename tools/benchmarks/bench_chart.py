@@ -6,7 +6,9 @@ import pathlib
 import re
 from typing import NamedTuple
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/benchmarks.md"
+from .options import ROOT
+
+PAGE = pathlib.Path(ROOT, "docs/benchmarks.md")
 WIDTH, LEFT, TOP, ROW_HEIGHT = 820, 330, 84, 22
 PIXELS_PER_UNIT = 420
 INK, MUTED, GRID, BAR, MEAN_BAR = "#1f2328", "#59636e", "#d8dee4", "#5b93c9", "#174a7c"

@@ -19,101 +19,62 @@ import contextlib
 import os
 import random
 import re
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
-from pathlib import Path
 from typing import Dict, Iterator, List
 
-from .sentinel_speed import ask
+from .cpu_time import coarse_seconds, thread_ns
+from .launcher import Server, wait_while_running
+from .ports import BUS_OFFSET, free_cluster_ports
+from .resp import ask
+from .results import Comparison, format_metrics
 from .side_by_side import times
 
 KINDS = ["get", "set", "killed", "idle", "many", "many-busy", "many-frozen"]
 GROUPS = 3
 PRIMARIES = 3
-BUS = 10000  # between a node's port for clients and that of its bus
-Figures = Dict[str, Dict[str, float]]
-
-
-def free_ports(count: int) -> List[int]:
-    """Below those that the system gives to outgoing connections, the bus included."""
-    first = random.randrange(10000, 22000)
-    return list(range(first, first + count))
 
 
 class Cluster:
-    def __init__(self, binary: str, primaries: int = PRIMARIES, node_timeout_ms: int = 2000) -> None:
-        self.binary = binary
-        self.node_timeout_ms = node_timeout_ms
-        self.folder = tempfile.mkdtemp(prefix="keel-cluster-")
-        self.processes: Dict[int, "subprocess.Popen[bytes]"] = {}
-        self.ports = free_ports(2 * primaries)
-        try:
-            self.create()
-        except BaseException:
-            self.stop()
-            raise
-
-    def create(self) -> None:
-        for port in self.ports:
-            self.start(port)
-        while not all(ask(port, "PING").startswith("+PONG") for port in self.ports):
-            if any(process.poll() is not None for process in self.processes.values()):
-                raise RuntimeError("a node of %s did not start" % self.binary)
-            time.sleep(0.05)
+    def __init__(self, stack: contextlib.ExitStack, binary: str, primaries: int = PRIMARIES, node_timeout_ms: int = 2000) -> None:
+        self.ports = free_cluster_ports(2 * primaries)
+        self.servers = {port: Server(stack, binary, port=port) for port in self.ports}
+        for server in self.servers.values():
+            server.spawn("--save", "", "--cluster-enabled", "yes", "--cluster-node-timeout", node_timeout_ms,
+                         "--repl-diskless-sync-delay", 0, "--dir", server.directory)
+        for server in self.servers.values():
+            server.wait_until_ready()
         nodes = ["127.0.0.1:%d" % port for port in self.ports]
         subprocess.run(["redis-cli", "--cluster", "create", *nodes, "--cluster-replicas", "1", "--cluster-yes"],
                        check=True, stdout=subprocess.DEVNULL, timeout=300)
         self.settle()
-
-    def start(self, port: int) -> None:
-        folder = os.path.join(self.folder, str(port))
-        os.makedirs(folder, exist_ok=True)
-        words = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--cluster-enabled", "yes",
-                 "--cluster-node-timeout", str(self.node_timeout_ms), "--repl-diskless-sync-delay", "0", "--dir", folder]
-        self.processes[port] = subprocess.Popen([self.binary, *words], cwd=folder, stdout=subprocess.DEVNULL,
-                                                stderr=subprocess.DEVNULL)
 
     def primaries(self) -> List[int]:
         return [port for port in self.ports if "role:master" in ask(port, "INFO", "replication")]
 
     def settle(self) -> None:
         """Waits until all slots are served and all replicas have their data."""
-        while True:
+        def is_settled() -> bool:
             told = [ask(port, "CLUSTER", "INFO") + ask(port, "INFO", "replication") for port in self.ports]
             replicas = sum("master_link_status:up" in text for text in told)
-            if replicas == len(self.ports) // 2 and all("cluster_state:ok" in text for text in told):
-                return
-            time.sleep(0.05)
+            return replicas == len(self.ports) // 2 and all("cluster_state:ok" in text for text in told)
+        wait_while_running(self.servers.values(), "the cluster to settle", is_settled, poll_s=0.05)
 
     def cpu_us(self, ports: List[int]) -> float:
-        ticks = 0
-        for port in ports:
-            with open("/proc/%d/stat" % self.processes[port].pid, encoding="ascii") as stat:
-                fields = stat.read().rsplit(")", 1)[1].split()
-            ticks += int(fields[11]) + int(fields[12])
-        return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
+        return 1e6 * sum(coarse_seconds(self.servers[port].pid) for port in ports)
 
     def cpu_ns(self) -> int:
         """Of all threads of all nodes. Clock ticks are too coarse for idle nodes."""
-        paths = (path for process in self.processes.values() for path in Path("/proc/%d/task" % process.pid).glob("*/schedstat"))
-        return sum(int(path.read_text().split()[0]) for path in paths)
+        return sum(thread_ns(server.pid, thread) for server in self.servers.values() for thread in server.threads())
 
     def bus_bytes(self) -> int:
         """Sent over all bus connections, as the kernel counts them."""
         ports = "( sport >= :{0} and sport <= :{1} ) or ( dport >= :{0} and dport <= :{1} )".format(
-            self.ports[0] + BUS, self.ports[-1] + BUS)
+            self.ports[0] + BUS_OFFSET, self.ports[-1] + BUS_OFFSET)
         sockets = subprocess.run(["ss", "-tinH", ports], check=True, capture_output=True, text=True).stdout
         return sum(map(int, re.findall(r"bytes_sent:(\d+)", sockets)))
-
-    def stop(self) -> None:
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
-        shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def load(cluster: Cluster, command: str, requests: int) -> float:
@@ -132,17 +93,16 @@ def killed(cluster: Cluster) -> float:
     others = [port for port in cluster.ports if port != old]
     key = next(key for key in ("key:%d" % i for i in range(1000)) if ask(old, "SET", key, 1).startswith("+OK"))
     began = time.monotonic()
-    cluster.processes[old].kill()
-    cluster.processes[old].wait()
-    while not any(ask(port, "SET", key, 2).startswith("+OK") for port in others):
-        time.sleep(0.005)
+    cluster.servers[old].kill()
+    wait_while_running([cluster.servers[port] for port in others], "a write after the failover",
+                       lambda: any(ask(port, "SET", key, 2).startswith("+OK") for port in others), poll_s=0.005)
     took = time.monotonic() - began
-    cluster.start(old)
+    cluster.servers[old].respawn()
     return took
 
 
 def failovers(binary: str, tries: int) -> Dict[str, float]:
-    figures = times(lambda: Cluster(binary), killed, tries, GROUPS)
+    figures = times(lambda stack: Cluster(stack, binary), killed, tries, GROUPS)
     return {"median": figures[len(figures) // 2], "95 of 100": figures[int(len(figures) * 0.95)], "longest": figures[-1],
             "tries": float(len(figures))}
 
@@ -168,37 +128,35 @@ def serves_without(port: int, dead: List[int]) -> bool:
 
 
 def idle(binary: str, seconds: float) -> Dict[str, float]:
-    cluster = Cluster(binary, primaries=30, node_timeout_ms=15000)
-    try:
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, binary, primaries=30, node_timeout_ms=15000)
         time.sleep(20)
         sent = cluster.bus_bytes()
         cpu_ns, began = cluster.cpu_ns(), time.monotonic()
         time.sleep(seconds)
         node_seconds = len(cluster.ports) * (time.monotonic() - began)
-        return {"CPU ms/s": (cluster.cpu_ns() - cpu_ns) / 1e6 / node_seconds, "kB/s": (cluster.bus_bytes() - sent) / 1000 / node_seconds}
-    finally:
-        cluster.stop()
+        cpu_ns, sent = cluster.cpu_ns() - cpu_ns, cluster.bus_bytes() - sent
+    return {"CPU ms/s": cpu_ns / 1e6 / node_seconds, "kB/s": sent / 1000 / node_seconds}
 
 
 def many_killed(binary: str, loops: int, signal_number: int) -> float:
     """Gives up after four minutes, and returns that time."""
-    cluster = Cluster(binary, primaries=30, node_timeout_ms=15000)
-    try:
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, binary, primaries=30, node_timeout_ms=15000)
         time.sleep(15 + 5 * random.random())  # all nodes learn the roles of all others
         dead = random.sample(cluster.primaries(), 10)
         waiting = [port for port in cluster.ports if port not in dead]
         with busy_loops(loops):
             began = time.monotonic()
             for port in dead:
-                cluster.processes[port].send_signal(signal_number)
+                cluster.servers[port].child.send_signal(signal_number)
             while waiting and time.monotonic() - began < 240:
                 if serves_without(waiting[-1], dead):
                     waiting.pop()
                 else:
                     time.sleep(0.05)
-            return time.monotonic() - began
-    finally:
-        cluster.stop()
+            took = time.monotonic() - began
+    return took
 
 
 def mass_failovers(binary: str, loops: int, signal_number: int, tries: int) -> Dict[str, float]:
@@ -214,20 +172,18 @@ def measure(binary: str, kind: str, scale: float) -> Dict[str, float]:
     if kind.startswith("many"):
         loops = 2 * len(os.sched_getaffinity(0)) if kind == "many-busy" else 0
         return mass_failovers(binary, loops, signal.SIGSTOP if kind == "many-frozen" else signal.SIGKILL, int(3 * scale))
-    cluster = Cluster(binary)
-    try:
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, binary)
         load(cluster, "set", int(1_000_000 * scale))
-        return {"us": load(cluster, kind, int(3_000_000 * scale))}
-    finally:
-        cluster.stop()
+        cpu_us = load(cluster, kind, int(3_000_000 * scale))
+    return {"us": cpu_us}
 
 
-def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Figures]:
-    results: Dict[str, Figures] = {}
+def run(servers: Dict[str, str], only: List[str], scale: float) -> Dict[str, Comparison]:
+    results: Dict[str, Comparison] = {}
     for kind in only:
         results[kind] = {}
         for name, binary in servers.items():
             results[kind][name] = measure(binary, kind, scale)
-            figures = "  ".join("%s %.3f" % item for item in results[kind][name].items())
-            print("%-11s %-14s %s" % (kind, name, figures), flush=True)
+            print("%-11s %-14s %s" % (kind, name, format_metrics(results[kind][name])), flush=True)
     return results

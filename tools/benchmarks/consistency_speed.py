@@ -36,7 +36,13 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
-from .gate import encode, free_port
+from .checks import RowFailed
+from .cpu_time import children_seconds, coarse_seconds
+from .launcher import Process, Server, wait_while_running
+from .machine import data_file_system, output_of
+from .ports import free_port
+from .resp import call, encode, expect, parse_info
+from .results import Metrics, print_markdown_table
 
 KINDS = ["quorum", "pipeline", "strong", "cost", "failover", "recovery"]
 CLIENTS = 50
@@ -51,11 +57,6 @@ FAILOVER_GOAL_SECONDS = 2.5
 RECOVERY_GOAL_SECONDS = 3
 MAX_OUTAGE_SECONDS = 30
 FAILOVER_ERRORS = ("-READONLY", "-NOREPLICAS", "-LOADING", "-TRYAGAIN", "-UNCERTAIN", "-MISCONF")
-Metrics = Dict[str, float]
-
-
-class RowFailed(Exception):
-    """The measurement is invalid."""
 
 
 @dataclass
@@ -69,78 +70,26 @@ class Options:
 
 
 # --- groups of servers ---
-def call(port: int, *arguments: object) -> str:
-    """Sends a command on a new connection. Returns a bulk string's content, or the line of any other reply."""
-    with socket.create_connection(("127.0.0.1", port), 10) as connection, connection.makefile("rb") as replies:
-        connection.sendall(encode(arguments))
-        line = replies.readline().decode().rstrip()
-        if not line:
-            raise ConnectionError("the server on port %d closed the connection" % port)
-        return replies.read(int(line[1:])).decode() if line[0] == "$" and line != "$-1" else line
-
-
-def expect(expected: str, port: int, *arguments: object) -> None:
-    reply = call(port, *arguments)
-    if reply != expected:
-        raise RowFailed("%s returned %s instead of %s" % (arguments[0], reply, expected))
-
-
 def replication_info(port: int) -> Dict[str, str]:
-    return dict(line.split(":", 1) for line in call(port, "INFO", "replication").splitlines() if ":" in line)
+    return parse_info(call(port, "INFO", "replication"))
 
 
 class Group:
-    """Three server processes. Closing `stack` kills them and removes their data."""
+    """Three server processes."""
 
-    def __init__(self, stack: ExitStack) -> None:
-        self.stack = stack
-        self.directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="keel-consistency-", ignore_cleanup_errors=True))
-        self.processes: List[subprocess.Popen[bytes]] = []
-        self._commands: List[Sequence[str]] = []
-
-    def start(self, command: Sequence[str]) -> None:
-        self._commands.append(command)
-        self.processes.append(self._spawn(len(self.processes)))
-
-    def stop(self, number: int, stop_signal: signal.Signals) -> None:
-        self.processes[number].send_signal(stop_signal)
-        self.processes[number].wait(60)
+    def __init__(self) -> None:
+        self.processes: List[Process] = []
 
     def restart(self, number: int, stop_signal: signal.Signals) -> None:
-        self.stop(number, stop_signal)
-        self.processes[number] = self._spawn(number)
-
-    def _spawn(self, number: int) -> subprocess.Popen[bytes]:
-        directory = os.path.join(self.directory, str(number))
-        os.makedirs(directory, exist_ok=True)
-        with open(os.path.join(directory, "log"), "ab") as log:
-            process = subprocess.Popen(self._commands[number], cwd=directory, stdout=log, stderr=log)
-        self.stack.callback(process.wait)
-        self.stack.callback(process.kill)
-        return process
+        self.processes[number].stop(stop_signal)
+        self.processes[number].respawn()
 
     def wait_until(self, what: str, condition: Callable[[], bool]) -> None:
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
-            for number, process in enumerate(self.processes):
-                if process.poll() is not None:
-                    with open(os.path.join(self.directory, str(number), "log"), errors="replace") as log:
-                        raise RowFailed("a server exited with %d: %s" % (process.returncode, log.read()[-300:]))
-            try:
-                if condition():
-                    return
-            except OSError:
-                pass  # not listening yet
-            time.sleep(0.02)
-        raise RowFailed("timeout while waiting for " + what)
+        wait_while_running(self.processes, what, condition, timeout_s=60, poll_s=0.02)
 
     def cpu_seconds(self) -> float:
         """User and system time of all threads, and of child processes that have exited."""
-        ticks = 0
-        for process in self.processes:
-            with open("/proc/%d/stat" % process.pid, encoding="utf-8") as stat:
-                ticks += sum(map(int, stat.read().rsplit(")", 1)[1].split()[11:15]))
-        return ticks / os.sysconf("SC_CLK_TCK")
+        return sum(coarse_seconds(process.pid) + children_seconds(process.pid) for process in self.processes)
 
     def settle(self) -> int:
         """Waits until all servers have applied all writes, and returns the port of the primary."""
@@ -150,25 +99,18 @@ class Group:
         """Checks the load generator's count for the last run, if the servers have their own."""
 
 
-def free_ports(count: int) -> List[int]:
-    ports: set[int] = set()
-    while len(ports) < count:
-        ports.add(free_port())
-    return list(ports)
-
-
 class RespGroup(Group):
     """A primary with two replicas, of keel or Valkey."""
 
     def __init__(self, stack: ExitStack, binary: str, settings: Sequence[str] = (), keys: int = KEYS,
                  base_settings: Sequence[str] = QUICK_SETUP, primary_prefix: Sequence[str] = ()) -> None:
-        super().__init__(stack)
-        self.ports = free_ports(3)
+        super().__init__()
+        self.ports = [free_port() for _ in range(3)]
         for port in self.ports:
             replicaof = ["--replicaof", "127.0.0.1", str(self.ports[0])] if port != self.ports[0] else []
-            prefix = () if replicaof else primary_prefix
-            self.start([*prefix, binary, "--bind", "127.0.0.1", "--port", str(port), *base_settings, *settings, *replicaof])
-            self.wait_until("a server to start", lambda: bool(call(port, "PING")))
+            server = Server(stack, binary, port=port, prefix=() if replicaof else primary_prefix)
+            server.start(*base_settings, *settings, *replicaof)
+            self.processes.append(server)
         self.settle()
         for first in range(0, keys, 1000):
             pairs = (("key:%012d" % index, "x" * VALUE_BYTES) for index in range(first, first + 1000))
@@ -189,16 +131,18 @@ class EtcdGroup(Group):
     """Three etcd members with the default settings."""
 
     def __init__(self, stack: ExitStack, binary: str) -> None:
-        super().__init__(stack)
-        ports = free_ports(6)
+        super().__init__()
+        ports = [free_port() for _ in range(6)]
         self.ports = ports[:3]
         self.revision = self.previous_revision = 0
         urls = ["http://127.0.0.1:%d" % port for port in ports]
         members = ",".join("member%d=%s" % member for member in enumerate(urls[3:]))
         for number, (client, peer) in enumerate(zip(urls[:3], urls[3:])):
-            self.start([binary, "--name", "member%d" % number, "--data-dir", "data", "--initial-cluster", members,
-                        "--listen-client-urls", client, "--advertise-client-urls", client,
-                        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+            member = Process(stack, binary)
+            member.spawn("--name", "member%d" % number, "--data-dir", "data", "--initial-cluster", members,
+                         "--listen-client-urls", client, "--advertise-client-urls", client,
+                         "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer)
+            self.processes.append(member)
         self.settle()
 
     @staticmethod
@@ -228,14 +172,6 @@ class EtcdGroup(Group):
     def check_successes(self, successes: int) -> None:
         if self.revision - self.previous_revision != successes:
             raise RowFailed("%d Puts succeeded, but etcd's revision grew by %d" % (successes, self.revision - self.previous_revision))
-
-
-def output_of(*command: str) -> str:
-    return subprocess.run(command, check=True, capture_output=True, text=True).stdout.partition("\n")[0]
-
-
-def data_file_system() -> str:
-    return output_of("findmnt", "--noheadings", "--output", "FSTYPE", "--target", tempfile.gettempdir())
 
 
 def require_disk() -> None:
@@ -311,13 +247,13 @@ def measure_outage(group: RespGroup, level: str, fault: Callable[[RespGroup], No
 def measure_failover(options: Options, fault: signal.Signals) -> float:
     with ExitStack() as stack:
         group = RespGroup(stack, options.keel, VOTERS + ELECTIONS, keys=0)
-        seconds = measure_outage(group, "QUORUM", lambda group: group.processes[0].send_signal(fault), group.ports[1:])
+        seconds = measure_outage(group, "QUORUM", lambda group: group.processes[0].child.send_signal(fault), group.ports[1:])
     return seconds
 
 
 def fill_primary_disk(group: RespGroup) -> None:
     with open("/proc/%d/cwd/filler" % group.processes[0].pid, "wb", buffering=0) as filler:
-        if os.fstat(filler.fileno()).st_dev == os.stat(group.directory).st_dev:
+        if os.fstat(filler.fileno()).st_dev == os.stat(group.processes[0].directory).st_dev:
             raise RowFailed("the primary has no file system of its own")
         try:
             while True:
@@ -331,7 +267,7 @@ def fill_primary_disk(group: RespGroup) -> None:
 
 
 RECOVERY_FAULTS: Dict[str, Callable[[RespGroup], None]] = {
-    "a kill": lambda group: group.stop(0, signal.SIGKILL),
+    "a kill": lambda group: group.processes[0].stop(signal.SIGKILL),
     "a kill and an immediate start": lambda group: group.restart(0, signal.SIGKILL),
     "a clean restart": lambda group: group.restart(0, signal.SIGTERM),
     "a full disk": fill_primary_disk,
@@ -394,7 +330,7 @@ class Report:
                 (["case", "writes/s", "range of rounds", "p50, us", "CPU of 3 servers per write, us", "load generator CPU"], self.cases),
                 (["request", "requests/s, %d clients" % CLIENTS, "p50 of one client, us"], self.costs)):
             if rows:
-                print("\n" + "\n".join("| %s |" % " | ".join(cells) for cells in (header, ["---"] * len(header), *rows)))
+                print_markdown_table(header, rows)
 
 
 def quorum_row(options: Options, stack: ExitStack, report: Report) -> Dict[str, Metrics]:
@@ -481,7 +417,6 @@ def run(options: Options, only: List[str], json_path: Optional[str]) -> int:
         raise SystemExit("--rounds and --seconds must be positive")
     rows = {"quorum": quorum_row, "pipeline": pipeline_row, "strong": strong_row, "cost": cost_row, "failover": failover_row,
             "recovery": recovery_row}
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     print_environment(options)
     report = Report()
     status = 0

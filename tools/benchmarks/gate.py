@@ -17,20 +17,21 @@ import os
 import platform
 import re
 import shutil
-import socket
 import subprocess
 import tempfile
-import time
-from typing import BinaryIO, Callable, Dict, List, Optional, Tuple
+from contextlib import ExitStack
+from typing import Callable, Dict, List, Optional
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from .checks import wait_until
+from .launcher import Server, temporary_directory
+from .options import KEEL_SERVER, ROOT
+from .resp import Request, call, encode, expect, read_reply
+
 BASELINE = os.path.join(ROOT, "tests", "instructions.json")
 MARGIN = 0.03
 BATCH = 32          # requests that are sent together, as a client with a pipeline does
 WARM_UP, COUNTED = 2048, 4096
 SKIPPED = 77        # the exit status that ctest takes for "skipped"
-
-Request = Tuple[object, ...]
 
 # What is sent for the i-th request. Data neither grows nor shrinks by it for long.
 COMMANDS: Dict[str, Callable[[int], Request]] = {
@@ -50,56 +51,30 @@ COMMANDS: Dict[str, Callable[[int], Request]] = {
 }
 
 
-def encode(words: Request) -> bytes:
-    parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
+def as_options(settings: Dict[str, object]) -> List[object]:
+    return [argument for name, value in settings.items() for argument in ("--" + name, value)]
 
 
-def read_reply(file: BinaryIO) -> None:
-    line = file.readline()
-    if line[:1] == b"-" or not line:
-        raise SystemExit("the server answered %r" % line)
-    if line[:1] == b"$" and line != b"$-1\r\n":
-        file.read(int(line[1:]) + 2)
-    if line[:1] == b"*":
-        for _ in range(int(line[1:])):
-            read_reply(file)
-
-
-def free_port() -> int:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return int(s.getsockname()[1])
-
-
-class CountedServer:
+class CountedServer(Server):
     """A server under callgrind, without whatever happens by itself."""
 
-    def __init__(self, binary: str, folder: str, more: Optional[Dict[str, object]] = None) -> None:
-        self.folder = folder
-        self.port = port = free_port()
-        settings = {"port": port, "bind": "127.0.0.1", "save": "", "dir": folder, "hash-seed": "gate", "io-uring": "no",
-                    "enable-debug-command": "yes", "logfile": os.path.join(folder, "log"), "hz": 1, **(more or {})}
-        command = ["valgrind", "--tool=callgrind", "--dump-before=*nanosleep*",
-                   "--callgrind-out-file=" + os.path.join(folder, "counts"), binary]
-        for name, value in settings.items():
-            command += ["--" + name, str(value)]
-        with open(os.path.join(folder, "valgrind"), "w", encoding="utf-8") as out:
-            self.process = subprocess.Popen(command, stdout=out, stderr=out)
-        for _ in range(600):
-            try:
-                self.socket = socket.create_connection(("127.0.0.1", port), 60)
-                break
-            except OSError:
-                time.sleep(0.1)
-                if self.process.poll() is not None:
-                    break
-        else:
-            raise SystemExit("%s does not start under valgrind" % binary)
-        if self.process.poll() is not None:
-            with open(os.path.join(folder, "valgrind"), encoding="utf-8") as out:
-                raise SystemExit("%s ended under valgrind:\n%s" % (binary, out.read()))
-        self.file = self.socket.makefile("rb")
+    poll_s = 0.1
+
+    def __init__(self, stack: ExitStack, binary: str, more: Optional[Dict[str, object]] = None) -> None:
+        directory = temporary_directory(stack)
+        valgrind = ["valgrind", "--tool=callgrind", "--dump-before=*nanosleep*", "--callgrind-out-file=%s" % (directory / "counts")]
+        super().__init__(stack, binary, prefix=valgrind, directory=directory)
+        self.spawn(*as_options({"save": "", "dir": directory, "hash-seed": "gate", "io-uring": "no", "enable-debug-command": "yes",
+                                "logfile": directory / "log", "hz": 1, **(more or {})}))
+        stack.callback(self.stop)  # after SIGKILL, valgrind would leave its pipes in $TMPDIR
+        self.wait_until_ready()
+        stack.enter_context(self.socket)
+        self.file = stack.enter_context(self.socket.makefile("rb"))
+
+    def is_ready(self) -> bool:
+        """Sends no command, so that the server has seen only the measured connection and its requests."""
+        self.socket = self.connect(timeout_s=60)
+        return True
 
     def run(self, requests: List[Request]) -> None:
         for i in range(0, len(requests), BATCH):
@@ -120,12 +95,12 @@ class CountedServer:
         idle for a time that depends on the machine's load.
         """
         self.run([("DEBUG", "SLEEP", 0)])
-        names = [name for name in os.listdir(self.folder) if name.startswith("counts.")]
+        names = [name for name in os.listdir(self.directory) if name.startswith("counts.")]
         if not names:
             raise SystemExit("callgrind wrote no counts at DEBUG SLEEP")
         total = 0
         for name in names:
-            path = os.path.join(self.folder, name)
+            path = self.directory / name
             with open(path, encoding="utf-8") as counts:
                 found = re.search(r"^(?:summary|totals): (\d+)", counts.read(), re.M)
             if found is None:
@@ -134,48 +109,26 @@ class CountedServer:
             os.remove(path)
         return total
 
-    def stop(self) -> None:
-        self.socket.close()
-        self.process.terminate()
-        self.process.wait()
-
 
 def measure(binary: str) -> Dict[str, int]:
     """Instructions a request, by command."""
     out: Dict[str, int] = {}
-    with tempfile.TemporaryDirectory(prefix="keel-gate-") as folder:
-        server = CountedServer(binary, folder)
-        try:
-            server.run([("DEBUG", "PAUSE-CRON", 1)])
-            for name, request in COMMANDS.items():
-                server.run([request(i) for i in range(WARM_UP)])
-                server.count()
-                server.run([request(i) for i in range(WARM_UP, WARM_UP + COUNTED)])
-                out[name] = round(server.count() / COUNTED)
-        finally:
-            server.stop()
+    with ExitStack() as stack:
+        server = CountedServer(stack, binary)
+        server.run([("DEBUG", "PAUSE-CRON", 1)])
+        for name, request in COMMANDS.items():
+            server.run([request(i) for i in range(WARM_UP)])
+            server.count()
+            server.run([request(i) for i in range(WARM_UP, WARM_UP + COUNTED)])
+            out[name] = round(server.count() / COUNTED)
     return out
 
 
-def query(port: int, *words: object) -> bytes:
-    """A simple or bulk reply, over a connection of its own."""
-    with socket.create_connection(("127.0.0.1", port), 60) as connection, connection.makefile("rb") as file:
-        connection.sendall(encode(words))
-        line = file.readline()
-        if line[:1] not in (b"+", b"$"):
-            raise SystemExit("the server answered %r" % line)
-        return file.read(int(line[1:])) if line[:1] == b"$" else line[1:].strip()
-
-
 def wait_for_replicas(server: CountedServer, voters: int) -> None:
-    deadline = time.monotonic() + 120
-    while True:
-        is_ready = voters == 0 or b"consistency_state:ready" in query(server.port, "INFO", "replication")
-        if is_ready and server.ask("SET", "key", 1) == b"+OK\r\n" and server.ask("WAIT", 2, 1000) == b":2\r\n":
-            return
-        if time.monotonic() > deadline:
-            raise SystemExit("the replicas do not come")
-        time.sleep(0.1)
+    def acknowledge_writes() -> bool:
+        is_ready = voters == 0 or "consistency_state:ready" in call(server.port, "INFO", "replication", timeout=60)
+        return is_ready and server.ask("SET", "key", 1) == b"+OK\r\n" and server.ask("WAIT", 2, 1000) == b":2\r\n"
+    wait_until("the replicas", acknowledge_writes, timeout_s=120, poll_s=0.1)
 
 
 def measure_replicated(binary: str, voters: int) -> float:
@@ -185,37 +138,24 @@ def measure_replicated(binary: str, voters: int) -> float:
     periodic acknowledgements would cost the primary instructions.
     """
     requests = 50_000
-    with tempfile.TemporaryDirectory(prefix="keel-gate-") as folder:
-        settings: Dict[str, object] = {"consistency-voters": voters, "repl-diskless-sync-delay": 0, "hz": 10,
-                                       "enable-debug-command": "yes"}
-        server = CountedServer(binary, folder, settings)
-        replicas = {}
-        try:
-            for number in range(2):
-                own = os.path.join(folder, "replica%d" % number)
-                os.mkdir(own)
-                port = free_port()
-                command = [binary, "--port", str(port), "--bind", "127.0.0.1", "--dir", own, "--save", "",
-                           "--logfile", os.path.join(own, "log"), "--replicaof", "127.0.0.1 %d" % server.port]
-                for name, value in settings.items():
-                    command += ["--" + name, str(value)]
-                replicas[port] = subprocess.Popen(command)
-            wait_for_replicas(server, voters)
-            for port in (server.port, *replicas):
-                query(port, "DEBUG", "PAUSE-CRON", 1)
-            requests_made = [COMMANDS["SET"](i) for i in range(requests)]
-            server.run(requests_made[:WARM_UP])
-            server.count()
-            server.run(requests_made)
-            count = server.count()
-            if server.ask("WAIT", 2, 60_000) != b":2\r\n":
-                raise SystemExit("a replica was lost during the measurement")
-            return count / requests
-        finally:
-            server.stop()
-            for replica in replicas.values():
-                replica.terminate()
-                replica.wait()
+    settings: Dict[str, object] = {"consistency-voters": voters, "repl-diskless-sync-delay": 0, "hz": 10, "enable-debug-command": "yes"}
+    with ExitStack() as stack:
+        replicas = [Server(stack, binary) for _ in range(2)]  # first on the stack, so that they are stopped last
+        server = CountedServer(stack, binary, settings)
+        for replica in replicas:
+            replica.spawn("--dir", replica.directory, "--save", "", "--logfile", replica.directory / "log",
+                          "--replicaof", "127.0.0.1 %d" % server.port, *as_options(settings))
+        wait_for_replicas(server, voters)
+        for node in (server, *replicas):
+            expect("+OK", node.port, "DEBUG", "PAUSE-CRON", 1, timeout=60)
+        requests_made = [COMMANDS["SET"](i) for i in range(requests)]
+        server.run(requests_made[:WARM_UP])
+        server.count()
+        server.run(requests_made)
+        count = server.count()
+        if server.ask("WAIT", 2, 60_000) != b":2\r\n":
+            raise SystemExit("a replica was lost during the measurement")
+    return count / requests
 
 
 def surroundings() -> Dict[str, str]:
@@ -252,7 +192,7 @@ def baseline() -> Dict[str, int]:
 
 def main(arguments: List[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench --gate")
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--server", default=KEEL_SERVER)
     parser.add_argument("--write", action="store_true")
     options = parser.parse_args(arguments)
     if shutil.which("valgrind") is None:

@@ -7,7 +7,7 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from .consistency_speed import RowFailed
+from .checks import RowFailed
 
 LEAF = "keel-bench-%d" % os.getpid()
 
@@ -56,9 +56,9 @@ class MemoryCgroup:
             raise RowFailed("cannot create a memory cgroup below that of this process (%s). Run as root; with cgroup v2, run "
                             "`systemd-run --scope -p Delegate=yes tools/bench ...`" % error) from None
 
-    def wrap(self, command: list[str]) -> list[str]:
+    def command_prefix(self) -> list[str]:
         """The process joins before the program starts, so that all of its memory is charged."""
-        return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(self.path / "cgroup.procs"), *command]
+        return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(self.path / "cgroup.procs")]
 
     def read_field(self, file: str, field: str) -> int:
         return int(dict(line.split() for line in (self.path / file).read_text().splitlines())[field])

@@ -9,19 +9,20 @@ lets the caches cool, as between real scrapes. The flood has 1000 concurrent con
 import argparse
 import contextlib
 import http.client
-import os
 import resource
 import select
 import socket
 import statistics
-import subprocess
-import tempfile
 import time
 from typing import Any, List
 
 import redis  # type: ignore[import]
 
-from .gate import ROOT, encode, free_port
+from .cpu_time import main_thread_ms
+from .launcher import Server
+from .options import KEEL_SERVER
+from .ports import free_port
+from .resp import encode
 
 # They would end the server, change its role or its settings, or start a child process.
 SKIPPED = ("shutdown", "debug", "sync", "psync", "replicaof", "slaveof", "failover", "client|pause", "config|resetstat", "bg")
@@ -39,11 +40,6 @@ def use_every_command(client: Any, port: int) -> int:
                 connection.sendall(encode((*arguments, *["1"] * (abs(arity) - len(arguments)))))
                 select.select([connection], [], [], 0.05)
     return int(client.execute_command("INFO", "latencystats").count("latency_percentiles"))
-
-
-def main_thread_ms(pid: int) -> float:
-    with open("/proc/%d/task/%d/schedstat" % (pid, pid), encoding="ascii") as file:
-        return int(file.read().split()[0]) / 1e6
 
 
 def measure_path(pid: int, port: int, path: str, requests: int) -> None:
@@ -79,30 +75,21 @@ def measure_flood(client: Any, port: int) -> None:
 
 def main(arguments: List[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench metrics")
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--server", default=KEEL_SERVER)
     parser.add_argument("--requests", type=int, default=50)
     parser.add_argument("--keys", type=int, default=1_000_000)
     options = parser.parse_args(arguments)
     hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, 4096), hard_limit))
-    port, metrics_port = free_port(), free_port()
-    with tempfile.TemporaryDirectory(prefix="keel-bench-") as directory:
-        server = subprocess.Popen([options.server, "--bind", "127.0.0.1", "--port", str(port), "--metrics-port", str(metrics_port),
-                                   "--dir", directory, "--save", "", "--logfile", "log", "--enable-debug-command", "yes",
-                                   "--tcp-backlog", "2048"])
-        try:
-            client = redis.Redis("127.0.0.1", port, decode_responses=True)
-            for _ in range(100):
-                with contextlib.suppress(redis.ConnectionError):
-                    client.ping()
-                    break
-                time.sleep(0.1)
-            print("%d commands in use, %d keys" % (use_every_command(client, port), options.keys))
-            client.execute_command("DEBUG", "POPULATE", options.keys)
-            for path in ("/healthz", "/metrics", "/api/status", "/api/tables"):
-                measure_path(server.pid, metrics_port, path, options.requests)
-            measure_flood(client, metrics_port)
-        finally:
-            server.kill()
-            server.wait()
+    metrics_port = free_port()
+    with contextlib.ExitStack() as stack:
+        server = Server(stack, options.server)
+        server.start("--metrics-port", metrics_port, "--dir", server.directory, "--save", "", "--logfile", "log",
+                     "--enable-debug-command", "yes", "--tcp-backlog", 2048)
+        client = redis.Redis("127.0.0.1", server.port, decode_responses=True)
+        print("%d commands in use, %d keys" % (use_every_command(client, server.port), options.keys))
+        client.execute_command("DEBUG", "POPULATE", options.keys)
+        for path in ("/healthz", "/metrics", "/api/status", "/api/tables"):
+            measure_path(server.pid, metrics_port, path, options.requests)
+        measure_flood(client, metrics_port)
     return 0

@@ -17,18 +17,18 @@ import binascii
 import contextlib
 import itertools
 import os
-import socket
 import statistics
-import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any
 
-from .cluster_speed import free_ports
+from . import checks
+from .cpu_time import children_seconds, process_ns
+from .launcher import Server
 from .migration_load import Client, Sample
-from .sentinel_speed import ask
+from .ports import free_cluster_ports
+from .resp import encode
+from .results import Metrics, format_metrics
 
 KEYS = 1_000_000
 WRITES_PER_SECOND, WRITES_PER_PIPELINE = 30_000, 30
@@ -38,19 +38,10 @@ OLD_VALUE, NEW_VALUE = b"o" * 64, b"n" * 64
 BASELINE_SECONDS = 3.0
 POLL_SECONDS = 0.005
 PATIENCE_SECONDS = 120
-Figures = dict[str, float]
-
-
-def encode(*arguments: bytes) -> bytes:
-    return b"*%d\r\n" % len(arguments) + b"".join(b"$%d\r\n%s\r\n" % (len(argument), argument) for argument in arguments)
 
 
 def wait_until(condition: Callable[[], object], description: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"timed out waiting for {description}")
-        time.sleep(POLL_SECONDS)
+    checks.wait_until(description, condition, PATIENCE_SECONDS, POLL_SECONDS)
 
 
 class Keyspace:
@@ -75,14 +66,14 @@ class Keyspace:
         return b"*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(name), name, len(NEW_VALUE), NEW_VALUE)
 
 
-class Node:
-    def __init__(self, port: int, pid: int) -> None:
-        self.port = port
-        self._pid = pid
-        self._stream = socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS).makefile("rwb")
+class Node(Server):
+    def __init__(self, stack: contextlib.ExitStack, binary: str, port: int) -> None:
+        super().__init__(stack, binary, port=port)
+        self.start("--save", "", "--cluster-enabled", "yes")
+        self._stream = self.connect(PATIENCE_SECONDS).makefile("rwb")
 
-    def call(self, *arguments: bytes | str | int) -> Any:
-        self._stream.write(encode(*(argument if isinstance(argument, bytes) else str(argument).encode() for argument in arguments)))
+    def call(self, *arguments: object) -> Any:
+        self._stream.write(encode(arguments))
         self._stream.flush()
         return self._read_reply()
 
@@ -107,27 +98,11 @@ class Node:
         return {}
 
     def has_background_work(self) -> bool:
-        has_children = any(path.read_text() for path in Path(f"/proc/{self._pid}/task").glob("*/children"))
-        return has_children or b"lazyfree_pending_objects:0\r" not in self.call("INFO", "memory")
+        return bool(self.children()) or b"lazyfree_pending_objects:0\r" not in self.call("INFO", "memory")
 
     def cpu_seconds(self) -> float:
         """Of all threads, and of the children that have been reaped."""
-        fields = Path(f"/proc/{self._pid}/stat").read_text().rpartition(")")[2].split()
-        process_clock = (~self._pid << 3) | 2  # as clock_getcpuclockid(3), which Python lacks
-        return time.clock_gettime(process_clock) + (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-
-
-@contextlib.contextmanager
-def started_node(binary: str, port: int) -> Iterator[Node]:
-    with tempfile.TemporaryDirectory(prefix="keel-migration-") as directory:
-        process = subprocess.Popen([binary, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--cluster-enabled", "yes"],
-                                   cwd=directory, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
-            wait_until(lambda: process.poll() is not None or ask(port, "PING").startswith("+PONG"), f"the start of {binary}")
-            yield Node(port, process.pid)
-        finally:
-            process.kill()
-            process.wait()
+        return process_ns(self.pid) / 1e9 + children_seconds(self.pid)
 
 
 def form_cluster(source: Node, target: Node) -> None:
@@ -140,7 +115,7 @@ def form_cluster(source: Node, target: Node) -> None:
 
 def other_client(node: Node, key: bytes) -> Client:
     node.call("SET", key, OLD_VALUE)
-    requests = encode(b"GET", key), encode(b"SET", key, OLD_VALUE)
+    requests = encode(("GET", key)), encode(("SET", key, OLD_VALUE))
     return Client([node.port], lambda number: requests[number % 2], OTHER_REQUESTS_PER_SECOND, 1)
 
 
@@ -163,7 +138,7 @@ def p99_ms(samples: list[Sample], begin: float, end: float) -> float:
     return waits[int(len(waits) * 0.99)]
 
 
-def measure_migration(source: Node, target: Node, keys: Keyspace, clients: list[Client]) -> Figures:
+def measure_migration(source: Node, target: Node, keys: Keyspace, clients: list[Client]) -> Metrics:
     def clocks() -> tuple[float, float]:
         return time.monotonic(), source.cpu_seconds() + target.cpu_seconds()
     target_id = target.call("CLUSTER", "MYID")
@@ -188,9 +163,9 @@ def measure_migration(source: Node, target: Node, keys: Keyspace, clients: list[
     return figures
 
 
-def measure(binary: str, keys: Keyspace) -> Figures:
+def measure(binary: str, keys: Keyspace) -> Metrics:
     with contextlib.ExitStack() as stack:
-        source, target = (stack.enter_context(started_node(binary, port)) for port in free_ports(2))
+        source, target = (Node(stack, binary, port) for port in free_cluster_ports(2))
         form_cluster(source, target)
         for numbers in keys.by_slot():
             source.call("MSET", *(argument for number in numbers for argument in (keys.name(number), OLD_VALUE)))
@@ -202,11 +177,11 @@ def measure(binary: str, keys: Keyspace) -> Figures:
     return figures
 
 
-def print_figures(label: str, name: str, figures: Figures) -> None:
-    print(f"{label:11} {name:14}", "  ".join(f"{title} {value:.3f}" for title, value in figures.items()), flush=True)
+def print_figures(label: str, name: str, figures: Metrics) -> None:
+    print(f"{label:11} {name:14}", format_metrics(figures), flush=True)
 
 
-def print_goals(keel: Figures, valkey: Figures | None) -> None:
+def print_goals(keel: Metrics, valkey: Metrics | None) -> None:
     goals = [(f"{title}, keel / Valkey", keel[title] / valkey[title], 0.5) for title in ("seconds", "CPU s", "net CPU s") if valkey]
     goals += [(title, keel[title], 50) for title in ("write ms", "pause_ms") if title in keel]
     goals += [(f"{node} p99, during / before", keel[f"{node} p99 ms during"] / keel[f"{node} p99 ms before"], 2)
@@ -215,13 +190,13 @@ def print_goals(keel: Figures, valkey: Figures | None) -> None:
         print(f"{title:30} {value:8.2f}  goal: at most {limit:<4} {'met' if value <= limit else 'MISSED'}")
 
 
-def run(keel: str, valkey: str, scale: float, rounds: int) -> dict[str, Figures]:
+def run(keel: str, valkey: str, scale: float, rounds: int) -> dict[str, Metrics]:
     """Returns the medians of the rounds."""
     servers = {"keel": keel} | ({"Valkey": os.path.abspath(valkey)} if os.path.isfile(valkey) else {})
     if "Valkey" not in servers:
         print("Valkey was not found, so only keel is measured. Run tools/newest_peers, or pass --valkey")
     keys = Keyspace(max(1, int(KEYS * scale)))
-    results: dict[str, list[Figures]] = {name: [] for name in servers}
+    results: dict[str, list[Metrics]] = {name: [] for name in servers}
     for number in range(1, rounds + 1):
         for name, binary in servers.items():
             results[name].append(measure(binary, keys))

@@ -29,7 +29,6 @@ import json
 import math
 import os
 import shutil
-import signal
 import statistics
 import subprocess
 import sys
@@ -37,12 +36,13 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any, Callable, Dict, List
 
-from .consistency_speed import Metrics, RowFailed, data_file_system, output_of
-from .gate import ROOT
-from .realistic_workloads import CORES, Programs, install_node_modules, measure_cache, measure_queue, measure_sessions, require
+from .checks import RowFailed, require
+from .machine import CORES, data_file_system, output_of
+from .options import KEEL_SERVER, PEERS, RELEASE
+from .realistic_workloads import Programs, install_node_modules, measure_cache, measure_queue, measure_sessions
+from .results import Metrics, print_markdown_table
 
 GOAL = 0.75
-BUILD = os.path.join(ROOT, "build", "release")
 # The commands per operation vary with the hit rate, and with how often a worker finds the queue empty.
 MAX_COMMAND_RATIO = 1.2
 COLUMNS = {"CPU per operation, µs": "{cpu_us:.2f}", "range": "{min_cpu_us:.2f} to {max_cpu_us:.2f}", "operations/s": "{per_second:,.0f}",
@@ -67,9 +67,9 @@ WORKLOADS = {
 
 def parse_options(arguments: List[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/bench realistic", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--server", metavar="BINARY", default=os.path.join(BUILD, "keel-server"), help="keel")
+    parser.add_argument("--server", metavar="BINARY", default=KEEL_SERVER, help="keel")
     for peer in ("redis88", "valkey"):
-        parser.add_argument("--" + peer, metavar="BINARY", default=os.path.join(ROOT, "build", "peers", peer + "-server"),
+        parser.add_argument("--" + peer, metavar="BINARY", default=os.path.join(PEERS, peer + "-server"),
                             help="default: build/peers/%s-server, from tools/newest_peers; '' for none" % peer)
     parser.add_argument("--generator", metavar="BINARY", help="keel_bench_closed_loop; by default it is built in build/release")
     parser.add_argument("--only", metavar="A,B", default=",".join(WORKLOADS), help="default: %(default)s")
@@ -100,9 +100,9 @@ def find_servers(options: argparse.Namespace) -> Dict[str, str]:
 
 
 def prepare_programs(options: argparse.Namespace) -> Programs:
-    programs = Programs(options.generator or os.path.join(BUILD, "tools", "keel_bench_closed_loop"))
+    programs = Programs(options.generator or os.path.join(RELEASE, "tools", "keel_bench_closed_loop"))
     if not options.generator and options.only != ["queue"]:
-        done = subprocess.run(["cmake", "--build", BUILD, "--target", "keel_bench_closed_loop"], stdout=sys.stderr)
+        done = subprocess.run(["cmake", "--build", RELEASE, "--target", "keel_bench_closed_loop"], stdout=sys.stderr)
         require(done.returncode == 0, "the load generator could not be built; run tools/start --build-only first")
     if "queue" in options.only:
         programs.node_modules = install_node_modules()
@@ -136,9 +136,8 @@ def measure_workload(name: str, servers: Dict[str, str], programs: Programs, opt
 
 def print_table(name: str, result: Dict[str, Any]) -> None:
     columns = {**COLUMNS, **WORKLOADS[name].columns}
-    lines = [[name, *columns], ["---"] * (1 + len(columns))]
-    lines += [[server, *(cell.format(**metrics) for cell in columns.values())] for server, metrics in result["medians"].items()]
-    print("\n" + "\n".join("| %s |" % " | ".join(cells) for cells in lines), flush=True)
+    print_markdown_table([name, *columns], ([server, *(cell.format(**metrics) for cell in columns.values())]
+                                            for server, metrics in result["medians"].items()))
     if result["better_peer"]:
         print("\n%s: keel needs %.2f of %s's CPU time; the goal of %.2f is %s" % (
             name, result["ratio"], result["better_peer"], GOAL, "met" if result["ratio"] <= GOAL else "missed"), flush=True)
@@ -146,7 +145,6 @@ def print_table(name: str, result: Dict[str, Any]) -> None:
 
 def main(arguments: List[str]) -> int:
     options = parse_options(arguments)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     results = {}
     try:
         servers = find_servers(options)

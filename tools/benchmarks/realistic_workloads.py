@@ -6,15 +6,18 @@ import json
 import os
 import shutil
 import subprocess
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Dict, Optional, Sequence
 
-from .consistency_speed import Group, Metrics, RowFailed, call, expect
-from .gate import ROOT, free_port
+from . import launcher
+from .checks import RowFailed, require
+from .cpu_time import children_seconds, coarse_seconds
+from .machine import LOAD_CORE, REPLICA_CORE, SERVER_CORE, on_core
+from .options import ROOT
+from .resp import call, expect, parse_info
+from .results import Metrics
 
-CORES = sorted(os.sched_getaffinity(0))
-SERVER_CORE, REPLICA_CORE, LOAD_CORE = CORES[0], CORES[len(CORES) // 2], CORES[-1]
 LOAD_TIMEOUT_SECONDS = 600
 CACHE_WARM_UP_REQUESTS = 40_000
 SESSIONS = 100_000
@@ -26,30 +29,22 @@ class Programs:
     node_modules: str = ""
 
 
-def require(condition: bool, problem: str) -> None:
-    if not condition:
-        raise RowFailed(problem)
-
-
-class Server(Group):
+class Server(launcher.Server):
     """One server, whose threads and children all run on one core."""
 
-    def __init__(self, stack: ExitStack, binary: str, *settings: str, core: int = SERVER_CORE) -> None:
-        super().__init__(stack)
-        self.port = free_port()
-        self.start(["taskset", "-c", str(core), binary, "--bind", "127.0.0.1", "--port", str(self.port), *settings])
-        stack.callback(self.shut_down)
-        self.wait_until("a server to start", lambda: call(self.port, "PING") == "+PONG")
+    poll_s = 0.02
 
-    def shut_down(self) -> None:
-        """Unlike SIGKILL, this also ends a child process."""
-        with suppress(OSError):
-            call(self.port, "SHUTDOWN", "NOSAVE", "NOW", "FORCE")
+    def __init__(self, stack: ExitStack, binary: str, *settings: str, core: int = SERVER_CORE) -> None:
+        super().__init__(stack, binary, prefix=on_core(core))
+        self.start(*settings)
+
+    def cpu_seconds(self) -> float:
+        """Of all threads, and of child processes that have exited."""
+        return coarse_seconds(self.pid) + children_seconds(self.pid)
 
     def info(self) -> Dict[str, str]:
         """Only some sections, because others make keel scan the keyspace in the background."""
-        text = call(self.port, "INFO", "memory", "persistence", "stats", "replication")
-        return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+        return parse_info(call(self.port, "INFO", "memory", "persistence", "stats", "replication"))
 
     def wait_for_children(self) -> None:
         """A child's CPU time is added to the server's when it has exited."""
@@ -90,7 +85,7 @@ class Meter:
 
 def run_load(command: Sequence[object], environment: Optional[Dict[str, str]] = None) -> Metrics:
     try:
-        done = subprocess.run(["taskset", "-c", str(LOAD_CORE), *map(str, command)], capture_output=True, text=True,
+        done = subprocess.run([*on_core(LOAD_CORE), *map(str, command)], capture_output=True, text=True,
                               env={**os.environ, **(environment or {})}, timeout=LOAD_TIMEOUT_SECONDS)
     except subprocess.TimeoutExpired:
         raise RowFailed("%s did not finish within %d s" % (command[0], LOAD_TIMEOUT_SECONDS)) from None
@@ -160,7 +155,7 @@ def check_sessions(primary: Server, replica: Server) -> None:
         expect(":%d" % SESSIONS, server.port, "DBSIZE")
         info = server.info()
         require(info["aof_enabled"] == "1" and info["aof_last_write_status"] == info["aof_last_bgrewrite_status"] == "ok",
-                "the AOF could not be written; check the free space in " + server.directory)
+                "the AOF could not be written; check the free space in %s" % server.directory)
     digests = {call(server.port, "DEBUG", "DIGEST") for server in (primary, replica)}
     require(len(digests) == 1 and min(digests).startswith("+"), "DEBUG DIGEST of primary and replica: " + ", ".join(digests))
 

@@ -10,12 +10,14 @@ import subprocess
 from contextlib import ExitStack, contextmanager
 from typing import Dict, Iterator, List
 
+from .options import BENCH_LOAD
+
 HEADER = struct.Struct("=QQ")
 MAX_SLICES = 1 << 24
 
 
 def compile_library(directory: str) -> str:
-    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "bench_load", "slice_timer.cpp")
+    source = os.path.join(BENCH_LOAD, "slice_timer.cpp")
     library = os.path.join(directory, "slice_timer.so")
     # Without the C++ runtime: a peer may run with its own copy of the system libraries.
     subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-O2", "-shared", "-fPIC", "-fno-exceptions", "-fno-threadsafe-statics",

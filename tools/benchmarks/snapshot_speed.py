@@ -18,20 +18,20 @@ thread, so the tables also have the lowest of the rounds' maxima: a stall that t
 For slices, the peers and keel's fork method get one round, and one snapshot: the first two seconds of a BGSAVE.
 """
 import os
-import signal
 import statistics
 import sys
-import tempfile
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Callable, Dict, List, Sequence
 
-from .consistency_speed import data_file_system, output_of
+from .checks import wait_until
+from .launcher import interrupt_on_sigterm, temporary_directory
+from .machine import LOAD_CORE, data_file_system, output_of
+from .results import print_markdown_table
 from .slice_timer import compile_library
-from .snapshot_workloads import (COLLECTION, LOAD_CORE, Server, busy_load_core, full_sync, open_loop_load, read_array,
-                                 sorted_set_writers, take_snapshot, wait_until)
+from .snapshot_workloads import COLLECTION, Server, busy_load_core, full_sync, open_loop_load, read_array, sorted_set_writers, take_snapshot
 
 KINDS = ["small", "large", "zset", "hash", "keys", "latency"]
 SIZES = {"small": 1_000_000, "large": 40_000_000, "zset": 10_000_000, "hash": 1_000_000, "medium": 10_000_000}
@@ -142,7 +142,7 @@ class Measurements:
 
     def measure_latency(self, operation: Callable[[], None]) -> Dict[str, float]:
         """The medians of the rounds."""
-        path = os.path.join(self.server.folder, "dump.rdb")
+        path = os.path.join(self.server.directory, "dump.rdb")
         rounds = []
         for _ in range(self.options.rounds):
             with open_loop_load(self.server, self.options.generator) as load:
@@ -159,7 +159,7 @@ class Measurements:
         def save() -> None:
             self.server.do("BGSAVE")
             # INFO reports the end only after the next cron cycle.
-            wait_until("dump.rdb", partial(os.path.exists, os.path.join(self.server.folder, "dump.rdb")))
+            wait_until("dump.rdb", partial(os.path.exists, os.path.join(self.server.directory, "dump.rdb")))
 
         def idle() -> None:
             deadline = time.monotonic() + self.options.seconds
@@ -197,8 +197,7 @@ def print_tables(results: Dict[str, List[Row]]) -> None:
                           (WRITER_COLUMNS, [row for row in results["slices"] if row["writer_wait_ms"]]),
                           (LATENCY_COLUMNS, [{**row, "to_fork": row["seconds"] / fork_seconds} for row in results["latency"]])):
         if rows:
-            lines = [list(columns), ["---"] * len(columns), *([cell.format(**row) for cell in columns.values()] for row in rows)]
-            print("\n" + "\n".join("| %s |" % " | ".join(cells) for cells in lines))
+            print_markdown_table(list(columns), ([cell.format(**row) for cell in columns.values()] for row in rows))
 
 
 def find_servers(options: Options) -> Dict[str, str]:
@@ -216,13 +215,13 @@ def find_servers(options: Options) -> Dict[str, str]:
 def run(options: Options, only: List[str]) -> Dict[str, List[Row]]:
     if options.rounds < 1 or options.seconds <= 0:
         raise SystemExit("--rounds and --seconds must be positive")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
+    interrupt_on_sigterm()
     servers = find_servers(options)
     os.sched_setaffinity(0, {LOAD_CORE})
     results: Dict[str, List[Row]] = {"slices": [], "latency": []}
     with ExitStack() as cleanup:
         cleanup.callback(print_tables, results)  # also those of a run that fails or is interrupted
-        library = compile_library(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="keel-snapshots-")))
+        library = compile_library(str(temporary_directory(cleanup)))
         for data_set in dict.fromkeys("medium" if kind in ("keys", "latency") else kind for kind in only):
             size = options.sizes[data_set]
             unit = {"zset": "members", "hash": "fields"}.get(data_set, "keys")

@@ -6,67 +6,39 @@ The server's threads run on the first core. The snapshot's child process or thre
 import json
 import os
 import random
-import signal
-import socket
 import subprocess
 import sys
 import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from threading import Event
-from typing import Callable, Dict, Iterator, List, Set
-from unittest.mock import patch
+from typing import Callable, Dict, Iterator, List
 
-from .gate import encode, read_reply
-from .replication_speed import Node
+from .checks import wait_until
+from .machine import LOAD_CORE, SERVER_CORE
+from .node import Node
+from .resp import encode, read_reply
 from .slice_timer import SliceTimer
 
-SERVER_CORE, LOAD_CORE = min(os.sched_getaffinity(0)), max(os.sched_getaffinity(0))
 RATE = 10_000
 VALUE_BYTES = 64
 COLLECTION = "collection"
 FILL_SCRIPT = "for i = tonumber(ARGV[2]), ARGV[3] - 1 do redis.call(ARGV[1], KEYS[1], i, 'member:' .. i) end"
 
 
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 600
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SystemExit("timeout while waiting for " + what)
-        time.sleep(0.01)
-
-
 class Server(Node):
-    """A server with a slice timer, and with `keys` string keys. Closing `stack` kills it and its child."""
+    """A server with a slice timer, and with `keys` string keys."""
 
     def __init__(self, stack: ExitStack, binary: str, timer_library: str, keys: int) -> None:
         self.timer = SliceTimer(stack, timer_library)
-        with patch.dict(os.environ, self.timer.environment):
-            super().__init__(binary, more=("--bgsave_cpulist", str(LOAD_CORE), "--aof_rewrite_cpulist", str(LOAD_CORE)))
-        stack.callback(self.stop)
+        super().__init__(stack, binary, "--bgsave_cpulist", LOAD_CORE, "--aof_rewrite_cpulist", LOAD_CORE,
+                         environment=self.timer.environment)
         self.do("PING")  # all threads have started
-        for thread in os.listdir("/proc/%d/task" % self.process.pid):
-            os.sched_setaffinity(int(thread), {SERVER_CORE})
+        self.pin_threads(SERVER_CORE)
         self.keys = keys
         self.do("DEBUG", "POPULATE", keys, "key", VALUE_BYTES)
         time.sleep(1)
-
-    def children(self) -> Set[int]:
-        with open("/proc/{0}/task/{0}/children".format(self.process.pid), encoding="utf-8") as file:
-            return set(map(int, file.read().split()))
-
-    def kill_children(self) -> None:
-        with suppress(ProcessLookupError, FileNotFoundError):
-            for child in self.children():
-                os.kill(child, signal.SIGKILL)
-
-    def stop(self) -> None:
-        self.kill_children()
-        super().stop()
-
-    def connect(self) -> socket.socket:
-        return socket.create_connection(("127.0.0.1", self.port), 600)
 
     def fill_collection(self, command: str, elements: int) -> None:
         """With ZADD or HSET."""
@@ -80,7 +52,7 @@ class Server(Node):
         def has_ended() -> bool:
             info = self.info("persistence")
             if info["rdb_last_bgsave_status"] != "ok" or info["aof_last_bgrewrite_status"] != "ok":
-                raise SystemExit("a snapshot has failed; check the free space in " + self.folder)
+                raise SystemExit("a snapshot has failed; check the free space in %s" % self.directory)
             return info["rdb_bgsave_in_progress"] == info["aof_rewrite_in_progress"] == "0"
         wait_until("the end of a snapshot", lambda: has_ended() or time.monotonic() > deadline)
 
@@ -140,7 +112,7 @@ def set_real_time_priority(pid: int) -> None:
 @contextmanager
 def open_loop_load(server: Server, generator: str) -> Iterator[Dict[str, float]]:
     """GETs and SETs of random keys during the block. Afterwards the dictionary has the results of keel_bench_load."""
-    options = {"port": server.port, "server-pid": server.process.pid, "rate": RATE, "seconds": 3600, "clients": 8, "sets": 50,
+    options = {"port": server.port, "server-pid": server.pid, "rate": RATE, "seconds": 3600, "clients": 8, "sets": 50,
                "keys": server.keys, "key-digits": 1, "size": VALUE_BYTES, "sleep": 1}
     results: Dict[str, float] = {}
     connections = int(server.info("stats")["total_connections_received"]) + options["clients"]

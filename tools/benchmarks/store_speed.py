@@ -23,8 +23,9 @@ import tempfile
 import time
 from typing import Any, Callable
 
-from .gate import ROOT
-from .metrics_speed import main_thread_ms
+from .cpu_time import main_thread_ms
+from .launcher import interrupt_on_sigterm
+from .options import KEEL_SERVER, RELEASE, ROOT
 from .store_write_speed import BATCH, VALUE, measure_queue, measure_writes
 
 QUERY = "SELECT name FROM users WHERE id = "
@@ -132,8 +133,8 @@ def measure_reads(is_postgres: bool, keys: int) -> None:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench store", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", default=os.path.join(ROOT, "build/release/keel-server"))
-    parser.add_argument("--connector", default=os.path.join(ROOT, "build/release/tools/keel-store"))
+    parser.add_argument("--server", default=KEEL_SERVER)
+    parser.add_argument("--connector", default=os.path.join(RELEASE, "tools", "keel-store"))
     parser.add_argument("--keys", type=int, default=2000, help="the number of misses, and of write-through SETs per client (2000)")
     parser.add_argument("--rows", type=int, default=300_000, help="the rows of each write-behind run (300000)")
     parser.add_argument("--pending", type=int, default=1_000_000, help="the keys of the part `queue` (1000000)")
@@ -146,6 +147,7 @@ def main(arguments: list[str]) -> int:
     for program in (options.server, options.connector):
         if not os.path.exists(program):
             parser.error(f"{program} does not exist: run tools/start --build-only")
+    interrupt_on_sigterm()
     os.environ.update(KEEL_SERVER=options.server, KEEL_STORE=options.connector)  # the helpers read these when imported
     sys.path.append(os.path.join(ROOT, "tests", "e2e"))
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

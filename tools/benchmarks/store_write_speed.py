@@ -15,7 +15,7 @@ import tempfile
 import time
 from typing import Any, Iterator, Optional
 
-from .gate import ROOT
+from .options import BENCH_LOAD
 from .slice_timer import SliceTimer, compile_library
 
 VALUE = b"x" * 100
@@ -98,7 +98,7 @@ def compile_driver(directory: str) -> str:
     program = os.path.join(directory, "store_driver")
     flags = subprocess.check_output(["pkg-config", "--cflags", "--libs", "libpq", "sqlite3"], text=True).split()
     subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-O2", "-o", program,
-                    os.path.join(ROOT, "tools", "bench_load", "store_driver_main.cpp"), *flags], check=True)
+                    os.path.join(BENCH_LOAD, "store_driver_main.cpp"), *flags], check=True)
     return program
 
 

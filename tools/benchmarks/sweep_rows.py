@@ -12,7 +12,7 @@ import re
 from dataclasses import dataclass
 from typing import Callable, List, Optional, Sequence
 
-from .gate import Request
+from .resp import Request
 
 PIPELINE = 100
 ELEMENTS = 20

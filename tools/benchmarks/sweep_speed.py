@@ -16,17 +16,18 @@ import argparse
 import json
 import os
 import re
-import signal
 import statistics
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Dict, List, Sequence
 
-from .consistency_speed import output_of
-from .gate import ROOT, Request, encode
-from .replication_speed import Node
-from .snapshot_workloads import LOAD_CORE, SERVER_CORE, wait_until
+from .checks import wait_until
+from .cpu_time import process_ns
+from .machine import LOAD_CORE, SERVER_CORE, output_of
+from .node import Node
+from .options import KEEL_SERVER, PEERS
+from .resp import Request, encode
 from .sweep_rows import PIPELINE, Row, Section, sections
 
 END_REQUEST, END_REPLY = encode(("ECHO", "end of batch")), b"$12\r\nend of batch\r\n"
@@ -40,22 +41,17 @@ def encode_batches(requests: Sequence[Request], pipeline: int = PIPELINE) -> Lis
 
 class SweptServer(Node):
     def __init__(self, stack: ExitStack, name: str, binary: str) -> None:
-        super().__init__(binary)
-        stack.callback(self.stop)
+        super().__init__(stack, binary)
         self.name = name
         self.do("PING")  # all threads have started
-        for thread in self.threads():
-            os.sched_setaffinity(thread, {SERVER_CORE})
-
-    def threads(self) -> List[int]:
-        return [int(thread) for thread in os.listdir("/proc/%d/task" % self.process.pid)]
+        self.pin_threads(SERVER_CORE)
 
     def cpu_ns(self) -> int:
-        return time.clock_gettime_ns(~self.process.pid << 3 | 2)  # the ID that clock_getcpuclockid(3) returns
+        return process_ns(self.pid)
 
     def is_sleeping(self) -> bool:
         for thread in self.threads():
-            with open("/proc/%d/task/%d/stat" % (self.process.pid, thread), encoding="utf-8") as stat:
+            with open("/proc/%d/task/%d/stat" % (self.pid, thread), encoding="utf-8") as stat:
                 if stat.read().rsplit(")", 1)[1].split()[0] != "S":
                     return False
         return True
@@ -152,9 +148,9 @@ def print_summary(results: List[Result]) -> None:
 def parse_options(arguments: List[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/bench sweep", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
                                      usage=argparse.SUPPRESS)
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
-    parser.add_argument("--redis88", default=os.path.join(ROOT, "build", "peers", "redis88-server"))
-    parser.add_argument("--valkey", default=os.path.join(ROOT, "build", "peers", "valkey-server"))
+    parser.add_argument("--server", default=KEEL_SERVER)
+    parser.add_argument("--redis88", default=os.path.join(PEERS, "redis88-server"))
+    parser.add_argument("--valkey", default=os.path.join(PEERS, "valkey-server"))
     parser.add_argument("--only", default="")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies the number of requests and the size of large values")
@@ -175,7 +171,6 @@ def main(arguments: List[str]) -> int:
                  for section in sections(options.scale)]
     if not any(rows for _, rows in selection):
         raise SystemExit("--only %s matches no row" % options.only)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     results: List[Result] = []
     with ExitStack() as stack:
         servers = []

@@ -15,57 +15,53 @@ two busy processes. quota_get limits the server to half a core, in a cgroup; it 
 """
 import contextlib
 import os
-import shutil
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from typing import Callable, Dict, Iterator, List, Optional, Tuple
+from typing import Callable, Dict, Iterator, List, Optional, Sequence, Tuple
 
-from .gate import free_port
+from . import launcher
+from .cpu_time import thread_ns
+from .results import Comparison
 
 KINDS = ["get", "set", "tls_get", "busy_get", "quota_get"]
 QUOTA_US, PERIOD_US = 50_000, 100_000
-Figures = Dict[str, Dict[str, float]]
 
 
-class Server:
-    def __init__(self, binary: str, threads: int, tls: bool) -> None:
-        self.folder = tempfile.mkdtemp(prefix="keel-threads-")
-        self.port = free_port()
-        words = ["--bind", "127.0.0.1", "--save", "", "--dir", self.folder]
+class Server(launcher.Server):
+    def __init__(self, stack: contextlib.ExitStack, binary: str, threads: int, tls: bool) -> None:
+        super().__init__(stack, binary)
+        self.tls = tls
+        settings = ["--save", "", "--dir", str(self.directory)]
         self.client: List[str] = []
         if threads > 1:
-            words += ["--io-threads", str(threads)]
+            settings += ["--io-threads", str(threads)]
         if tls:
-            certificate, key = (os.path.join(self.folder, name) for name in ("crt", "key"))
+            certificate, key = (os.path.join(self.directory, name) for name in ("crt", "key"))
             subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-days",
                             "2", "-subj", "/CN=localhost"], check=True, capture_output=True)
-            words += ["--port", "0", "--tls-port", str(self.port), "--tls-cert-file", certificate, "--tls-key-file", key,
-                      "--tls-ca-cert-file", certificate, "--tls-auth-clients", "no"]
+            settings += ["--tls-cert-file", certificate, "--tls-key-file", key, "--tls-ca-cert-file", certificate,
+                         "--tls-auth-clients", "no"]
             self.client = ["--tls", "--cacert", certificate]
-        else:
-            words += ["--port", str(self.port)]
-        self.process = subprocess.Popen([binary, *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        for _ in range(200):
-            with socket.socket() as s:
-                if s.connect_ex(("127.0.0.1", self.port)) == 0:
-                    return
-            time.sleep(0.05)
-        raise SystemExit("%s did not start" % binary)
+        self.start(*settings)
+
+    def address_options(self) -> Sequence[object]:
+        return ("--bind", "127.0.0.1", "--port", 0, "--tls-port", self.port) if self.tls else super().address_options()
+
+    def is_ready(self) -> bool:
+        """Only connects, which also works with TLS."""
+        self.connect().close()
+        return True
 
     def cpu_us(self) -> Tuple[float, float]:
         """Of the main thread, and of all."""
-        used: Dict[int, float] = {}
-        for thread in os.listdir("/proc/%d/task" % self.process.pid):
-            with open("/proc/%d/task/%s/schedstat" % (self.process.pid, thread), encoding="ascii") as f:
-                used[int(thread)] = int(f.read().split()[0]) / 1000
-        return used[self.process.pid], sum(used.values())
+        used = {thread: thread_ns(self.pid, thread) / 1000 for thread in self.threads()}
+        return used[self.pid], sum(used.values())
 
     def commands(self) -> int:
-        with socket.create_connection(("127.0.0.1", self.port), timeout=10) as s, s.makefile("rb") as reply:
+        with self.connect(timeout_s=10) as s, s.makefile("rb") as reply:
             s.sendall(b"INFO stats\r\n")
             return next(int(line.split(b":")[1]) for line in reply if line.startswith(b"total_commands_processed:"))
 
@@ -75,11 +71,6 @@ class Server:
 
     def load(self, command: str, requests: int) -> None:
         subprocess.run(self.benchmark(command, requests), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        shutil.rmtree(self.folder, ignore_errors=True)
 
 
 @contextlib.contextmanager
@@ -119,28 +110,25 @@ def cpu_quota() -> Iterator[Optional[str]]:
 
 
 def measure(binary: str, threads: int, kind: str, requests: int) -> Dict[str, float]:
-    server = Server(binary, threads, kind.startswith("tls_"))
-    try:
+    with contextlib.ExitStack() as stack:
+        server = Server(stack, binary, threads, kind.startswith("tls_"))
         server.load("set", requests // 10)
         main, both = server.cpu_us()
         began = time.monotonic()
         server.load(kind.replace("tls_", ""), requests)
         took = time.monotonic() - began
         main_after, both_after = server.cpu_us()
-        return {"main": (main_after - main) / requests, "all": (both_after - both) / requests, "a second": requests / took}
-    finally:
-        server.stop()
+    return {"main": (main_after - main) / requests, "all": (both_after - both) / requests, "a second": requests / took}
 
 
 def measure_throughput(binary: str, threads: int, seconds: float, cgroup: Optional[str]) -> Dict[str, float]:
     """Counts GETs in the server, because redis-benchmark's run time is a multiple of 250 ms."""
-    server = Server(binary, threads, False)
     with contextlib.ExitStack() as stack:
-        stack.callback(server.stop)
+        server = Server(stack, binary, threads, False)
         server.load("set", 5000)
         if cgroup:
             with open(os.path.join(cgroup, "cgroup.procs"), "w", encoding="ascii") as f:
-                f.write(str(server.process.pid))
+                f.write(str(server.pid))
         load = stack.enter_context(subprocess.Popen(server.benchmark("get", 10_000_000), stdout=subprocess.DEVNULL,
                                                     stderr=subprocess.DEVNULL))
         stack.callback(load.kill)
@@ -153,10 +141,10 @@ def measure_throughput(binary: str, threads: int, seconds: float, cgroup: Option
     return {"main": (main_after - main) / requests, "all": (both_after - both) / requests, "a second": requests / took}
 
 
-def compare(kind: str, setups: List[Tuple[str, int]], rounds: int, once: Callable[[str, int], Dict[str, float]]) -> Figures:
+def compare(kind: str, setups: List[Tuple[str, int]], rounds: int, once: Callable[[str, int], Dict[str, float]]) -> Comparison:
     """Medians of rounds in which the servers take turns."""
     measured = [[once(name, threads) for name, threads in setups] for _ in range(rounds)]
-    results: Figures = {}
+    results: Comparison = {}
     for (name, threads), tries in zip(setups, zip(*measured)):
         label = "%s, %d" % (name, threads)
         row = results[label] = {key: statistics.median(one[key] for one in tries) for key in tries[0]}
@@ -166,7 +154,7 @@ def compare(kind: str, setups: List[Tuple[str, int]], rounds: int, once: Callabl
     return results
 
 
-def run_kind(servers: Dict[str, str], kind: str, scale: float, rounds: int) -> Figures:
+def run_kind(servers: Dict[str, str], kind: str, scale: float, rounds: int) -> Comparison:
     if kind not in ("busy_get", "quota_get"):
         setups = [(name, threads) for name in servers for threads in ((1, 4) if name.startswith("keel") else (1,))]
         return compare(kind, setups, rounds, lambda name, threads: measure(servers[name], threads, kind, int(500_000 * scale)))
@@ -181,5 +169,5 @@ def run_kind(servers: Dict[str, str], kind: str, scale: float, rounds: int) -> F
     return rows
 
 
-def run(servers: Dict[str, str], only: List[str], scale: float, rounds: int) -> Dict[str, Figures]:
+def run(servers: Dict[str, str], only: List[str], scale: float, rounds: int) -> Dict[str, Comparison]:
     return {kind: run_kind(servers, kind, scale, rounds) for kind in only or KINDS}

@@ -14,8 +14,8 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Iterator
 
-from .backup_speed import positive
-from .realistic_workloads import require
+from .checks import require
+from .options import positive
 from .tier_servers import CGROUP_FACTOR, KEY_BYTES, MB, TIMEOUT_S, VALUE_BYTES, Keel, Options, make_parser, parse_size, report, run_rows
 
 
@@ -66,7 +66,8 @@ def save_and_reload(server: LimitedServer, method: str) -> None:
         require(server.info()["rdb_last_bgsave_status"] == "ok", "BGSAVE failed:\n" + server.log_tail())
     server.kill()
     with server.step("  restart"):
-        server.start_and_load()
+        server.respawn()
+        server.wait_until_ready()
     (server.directory / "dump.rdb").unlink()  # the next restart must depend on the next snapshot
     server.verify()
 

@@ -6,22 +6,22 @@ import json
 import os
 import re
 import shutil
-import signal
-import socket
 import subprocess
 import sys
 import tempfile
-import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Callable, Iterable
+from typing import Any, Callable, Iterable, Sequence
 
 import redis  # type: ignore[import]
 
-from .consistency_speed import Metrics, RowFailed, data_file_system
-from .gate import ROOT, free_port
+from . import launcher
+from .checks import RowFailed, require
+from .cpu_time import process_ns
+from .machine import LOAD_CORE, SERVER_CORE, data_file_system, on_core
 from .memory_cgroup import MemoryCgroup
-from .realistic_workloads import LOAD_CORE, SERVER_CORE, require
+from .options import BENCH_LOAD, KEEL_SERVER, ROOT
+from .results import Metrics
 
 MB = 1 << 20
 KEY_BYTES, VALUE_BYTES = 20, 1024
@@ -42,7 +42,7 @@ def parse_size(text: str) -> int:
 def make_parser(name: str, description: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="tools/bench " + name, description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", metavar="BINARY", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--server", metavar="BINARY", default=KEEL_SERVER)
     parser.add_argument("--maxmemory", metavar="SIZE", type=parse_size, default="128mb", help="default 128mb")
     parser.add_argument("--generator", metavar="BINARY", help="default: compile bench_load/tier_load_main.cpp")
     return parser
@@ -50,7 +50,7 @@ def make_parser(name: str, description: str) -> argparse.ArgumentParser:
 
 def run_rows(options: Options, rows: Iterable[Row]) -> int:
     """Returns the exit status. A failed row does not prevent the following ones."""
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that servers, files and cgroups are removed
+    launcher.interrupt_on_sigterm()
     if not os.path.exists(options.server):
         raise SystemExit("%s does not exist: run tools/start --build-only, or use --server" % options.server)
     if data_file_system() in ("tmpfs", "ramfs"):
@@ -60,7 +60,7 @@ def run_rows(options: Options, rows: Iterable[Row]) -> int:
         if not options.generator:
             options.generator = os.path.join(directory, "tier_load")
             subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-O2", "-I", ROOT, "-o", options.generator,
-                            os.path.join(ROOT, "tools", "bench_load", "tier_load_main.cpp")], check=True)
+                            os.path.join(BENCH_LOAD, "tier_load_main.cpp")], check=True)
         for row in rows:
             try:
                 with ExitStack() as stack:
@@ -75,51 +75,31 @@ def report(text: str) -> None:
     print(text, flush=True)
 
 
-class Server:
-    """Closing `stack` kills the process, and removes its files and its cgroup. A `limit` of 0 means no cgroup."""
+class Server(launcher.Server):
+    """Closing `stack` also removes the cgroup. A `limit` of 0 means no cgroup.
 
-    def __init__(self, stack: ExitStack, options: Options, limit: int) -> None:
-        self.stack = stack
-        self.port = free_port()
-        self.generator = [options.generator]
+    With `pinned`, all threads of the server run on one core, and the load generator on another.
+    """
+
+    retried_errors = (ConnectionError, redis.ConnectionError)  # starting or loading
+
+    def __init__(self, stack: ExitStack, options: Options, binary: str, limit: int, pinned: bool = False) -> None:
         self.cgroup = MemoryCgroup(stack, limit) if limit else None
-        self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="keel-tier-")))
-
-    def start(self, command: list[str]) -> None:
-        with open(self.directory / "log", "wb") as log:
-            self.process = subprocess.Popen(self.cgroup.wrap(command) if self.cgroup else command,
-                                            cwd=self.directory, stdout=log, stderr=log)
-        self.stack.callback(self.kill)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def log_tail(self) -> str:
-        return "\n".join((self.directory / "log").read_text(errors="replace").splitlines()[-12:])
+        self.generator = [*(on_core(LOAD_CORE) if pinned else []), options.generator]
+        prefix = (self.cgroup.command_prefix() if self.cgroup else []) + (on_core(SERVER_CORE) if pinned else [])
+        super().__init__(stack, binary, prefix=prefix)
 
     def check_running(self) -> None:
         if self.cgroup and self.cgroup.oom_kills():
-            raise RowFailed("the kernel killed a process at the cgroup's memory limit. The server's log ends with:\n" + self.log_tail())
-        if self.process.poll() is not None:
-            raise RowFailed("the server exited with %d. Its log ends with:\n%s" % (self.process.returncode, self.log_tail()))
-
-    def wait_until(self, what: str, condition: Callable[[], object], seconds: float = 60) -> None:
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            self.check_running()
-            with suppress(ConnectionError, redis.ConnectionError):  # starting or loading
-                if condition():
-                    return
-            time.sleep(0.01)
-        raise RowFailed("timeout while waiting for " + what)
+            raise self.failure("or its child was killed at the cgroup's memory limit")
+        super().check_running()
 
     def cpu_seconds(self) -> float:
         """Of all threads."""
-        return time.clock_gettime(~self.process.pid << 3 | 2)  # the ID that clock_getcpuclockid(3) returns
+        return process_ns(self.pid) / 1e9
 
     def read_proc(self, file: str, field: str) -> int:
-        return int(Path("/proc/%d/%s" % (self.process.pid, file)).read_text().split("\n%s:" % field)[1].split()[0])
+        return int(Path("/proc/%d/%s" % (self.pid, file)).read_text().split("\n%s:" % field)[1].split()[0])
 
     def resident_mb(self) -> float:
         return self.read_proc("status", "VmRSS") / 1024
@@ -144,24 +124,14 @@ class Server:
 
 
 class Keel(Server):
-    """With `pinned`, all threads of the server run on one core, and the load generator on another."""
-
     def __init__(self, stack: ExitStack, options: Options, mode: str, maxmemory: int, *, disk: int = 0, limit: int = 0,
                  pinned: bool = False) -> None:
-        super().__init__(stack, options, limit)
-        binary = os.path.abspath(options.server)
-        self.command = [binary, "--bind", "127.0.0.1", "--port", str(self.port), "--save", "", "--enable-debug-command", "yes",
-                        "--repl-diskless-sync-delay", "0", "--maxmemory", str(maxmemory), "--tier-mode", mode]
-        if mode == "disk":
-            self.command += ["--tier-max-size", str(disk or 30 * maxmemory)]
-        if pinned:
-            self.command[:0] = ["taskset", "-c", str(SERVER_CORE)]
-            self.generator[:0] = ["taskset", "-c", str(LOAD_CORE)]
+        super().__init__(stack, options, os.path.abspath(options.server), limit, pinned)
         self.client = redis.Redis("127.0.0.1", self.port, socket_timeout=TIMEOUT_S)
-        self.start_and_load()
+        self.start("--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", 0, "--maxmemory", maxmemory,
+                   "--tier-mode", mode, *(["--tier-max-size", disk or 30 * maxmemory] if mode == "disk" else []))
 
-    def start_and_load(self) -> None:
-        self.start(self.command)
+    def wait_until_ready(self) -> None:
         self.wait_until("keel to start", lambda: not self.info()["loading"], TIMEOUT_S)
 
     def info(self) -> Any:
@@ -186,15 +156,19 @@ class Memcached(Server):
 
     def __init__(self, stack: ExitStack, options: Options, limit: int, disk_threads: int) -> None:
         require(bool(shutil.which("memcached")), "memcached is not installed (apt install memcached)")
-        super().__init__(stack, options, limit)
+        super().__init__(stack, options, "memcached", limit)
         megabytes = options.maxmemory // MB
-        self.start(["memcached", "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", "-u", getpass.getuser(), "-m", str(megabytes), "-C",
-                    "-t", str(min(4, len(os.sched_getaffinity(0)))), "-o",
-                    "ext_path=extstore:%dM,ext_threads=%d,ext_max_sleep=1000,ext_item_age=0" % (30 * megabytes, disk_threads)])
-        self.wait_until("memcached to start", self.stats)
+        self.start("-u", getpass.getuser(), "-m", megabytes, "-C", "-t", min(4, len(os.sched_getaffinity(0))), "-o",
+                   "ext_path=extstore:%dM,ext_threads=%d,ext_max_sleep=1000,ext_item_age=0" % (30 * megabytes, disk_threads))
+
+    def address_options(self) -> Sequence[object]:
+        return ("-l", "127.0.0.1", "-p", self.port, "-U", 0)
+
+    def is_ready(self) -> bool:
+        return bool(self.stats())
 
     def call(self, command: bytes) -> str:
-        with socket.create_connection(("127.0.0.1", self.port), 60) as connection, connection.makefile() as reply:
+        with self.connect(timeout_s=60) as connection, connection.makefile() as reply:
             connection.sendall(command + b"\r\nquit\r\n")
             return reply.read()
 

@@ -27,9 +27,10 @@ from typing import Callable, Sequence, TypeVar
 
 import redis  # type: ignore[import]
 
-from .backup_speed import positive
-from .consistency_speed import Metrics, RowFailed, output_of
-from .realistic_workloads import require
+from .checks import RowFailed, require
+from .machine import output_of
+from .options import positive
+from .results import Metrics
 from .tier_servers import CGROUP_FACTOR, MB, VALUE_BYTES, Keel, Memcached, Options, Server, make_parser, report, run_rows
 
 HOT = {"first": 10**12, "keys": 10_000, "size": 256}

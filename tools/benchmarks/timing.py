@@ -7,9 +7,10 @@ these files. In both cases, each `wait_for` times out after the duration that th
 import os
 import subprocess
 import sys
-from pathlib import Path
 
-E2E = Path(__file__).resolve().parents[2] / "tests/e2e"
+from .options import ROOT
+
+E2E = os.path.join(ROOT, "tests", "e2e")
 
 
 def run(servers: dict[str, str], only: str) -> int:

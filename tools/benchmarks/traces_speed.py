@@ -20,8 +20,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from .gate import ROOT
-from .verify_speed import started
+from .options import KEEL_SERVER, PEERS, ROOT
+from .redis_py import started
 
 BATCH = 100
 BYTES_PER_KEY = 500
@@ -81,8 +81,8 @@ def replay(binary: str, policy: str, trace: list[int], capacity: int, clock: Wal
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench traces")
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
-    parser.add_argument("--valkey", default=os.path.join(ROOT, "build", "peers", "valkey-server"), help="empty: only keel")
+    parser.add_argument("--server", default=KEEL_SERVER)
+    parser.add_argument("--valkey", default=os.path.join(PEERS, "valkey-server"), help="empty: only keel")
     parser.add_argument("--requests", type=int, default=1_000_000, help="the most to read from each trace")
     parser.add_argument("traces", nargs="+", metavar="FORMAT:FILE")
     options = parser.parse_args(arguments)

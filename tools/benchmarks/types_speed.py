@@ -10,16 +10,16 @@ import argparse
 import contextlib
 import itertools
 import json
-import os
 import random
 import statistics
 import subprocess
 import tempfile
 from typing import Any, Iterable, Iterator, Sequence
 
-from .gate import ROOT
+from .checks import wait_until
+from .options import KEEL_SERVER
+from .redis_py import main_thread_seconds, started
 from .slice_timer import SliceTimer, compile_library
-from .verify_speed import cpu_seconds, started, wait_until
 
 Request = Sequence[Any]
 START_MS = 1_700_000_000_000
@@ -49,7 +49,7 @@ def send_all(client: Any, requests: Iterable[Request]) -> None:
 
 def used_memory(client: Any) -> int:
     client.connection_pool.disconnect()  # frees the buffers of the connection
-    wait_until(lambda: bool(client.info("clients")["connected_clients"] == 1))
+    wait_until("other connections to close", lambda: client.info("clients")["connected_clients"] == 1)
     return int(client.info("memory")["used_memory"])
 
 
@@ -86,10 +86,10 @@ def measure_memory(binary: str) -> None:
 
 def cpu_us(client: Any, requests: int, command: str) -> float:
     port = client.info("server")["tcp_port"]
-    before = cpu_seconds(client)
+    before = main_thread_seconds(client)
     subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(port), "-n", str(requests), "-P", "16", "-r", "10000", "-q",
                     *command.replace("#", "__rand_int__").split()], check=True, stdout=subprocess.DEVNULL)
-    return (cpu_seconds(client) - before) * 1e6 / requests
+    return (main_thread_seconds(client) - before) * 1e6 / requests
 
 
 def measure_cpu(client: Any, requests: int) -> None:
@@ -129,7 +129,7 @@ def measure_stalls(client: Any, timer: SliceTimer) -> None:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench types")
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--server", default=KEEL_SERVER)
     parser.add_argument("--requests", type=int, default=1_000_000)
     options = parser.parse_args(arguments)
     random.seed(1)

@@ -7,50 +7,16 @@ The keys have values of 100 bytes. For the stall, a hash with as many fields is 
 A stall is the latency of a PING, which needs an idle machine; the same figure without a check shows the noise.
 """
 import argparse
-import contextlib
 import os
 import random
-import subprocess
-import tempfile
 import time
-from typing import Any, Callable, Iterator
+from typing import Any, Callable
 
-import redis  # type: ignore[import]
-
-from .gate import ROOT, free_port
-from .metrics_speed import main_thread_ms
+from .checks import wait_until
+from .options import KEEL_SERVER
+from .redis_py import main_thread_seconds, started
 
 TIMEOUT_S = 600
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    end = time.monotonic() + TIMEOUT_S
-    while time.monotonic() < end:
-        with contextlib.suppress(redis.ConnectionError):
-            if condition():
-                return
-        time.sleep(0.01)
-    raise TimeoutError("a server did not reach the expected state in %d s" % TIMEOUT_S)
-
-
-@contextlib.contextmanager
-def started(binary: str, **environment: str) -> Iterator[Any]:
-    port = free_port()
-    with tempfile.TemporaryDirectory(prefix="keel-bench-") as directory:
-        server = subprocess.Popen([binary, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--save", "",
-                                   "--logfile", "log", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0",
-                                   "--replica-read-only", "no"], env={**os.environ, **environment})
-        try:
-            client = redis.Redis("127.0.0.1", port, decode_responses=True)
-            wait_until(client.ping)
-            yield client
-        finally:
-            server.kill()
-            server.wait()
-
-
-def cpu_seconds(client: Any) -> float:
-    return main_thread_ms(client.info("server")["process_id"]) / 1000
 
 
 def field(reply: list[Any], name: str) -> Any:
@@ -68,11 +34,11 @@ def has_ended(primary: Any, expected: str = "equal") -> bool:
 
 def measure_check(primary: Any, replica: Any, expected: str, *options: str) -> None:
     millions = primary.dbsize() / 1e6
-    before = cpu_seconds(primary), cpu_seconds(replica), time.monotonic()
+    before = main_thread_seconds(primary), main_thread_seconds(replica), time.monotonic()
     primary.execute_command("VERIFY", "START", *options)
-    wait_until(lambda: has_ended(primary, expected))
+    wait_until("the end of the check", lambda: has_ended(primary, expected))
     print("%-9s CPU per million keys: primary %.2f s, replica %.2f s; duration %.2f s" % (
-        expected, (cpu_seconds(primary) - before[0]) / millions, (cpu_seconds(replica) - before[1]) / millions,
+        expected, (main_thread_seconds(primary) - before[0]) / millions, (main_thread_seconds(replica) - before[1]) / millions,
         time.monotonic() - before[2]))
 
 
@@ -121,7 +87,7 @@ def measure_stall(primary: Any, seconds: float, with_checks: bool) -> str:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench verify")
-    parser.add_argument("--server", default=os.path.join(ROOT, "build", "release", "keel-server"))
+    parser.add_argument("--server", default=KEEL_SERVER)
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--seconds", type=float, default=3)
     options = parser.parse_args(arguments)
@@ -129,7 +95,7 @@ def main(arguments: list[str]) -> int:
     with started(options.server) as primary, started(options.server) as replica:
         primary.execute_command("DEBUG", "POPULATE", options.keys, "key", 100)
         replica.execute_command("REPLICAOF", "127.0.0.1", primary.info("server")["tcp_port"])
-        wait_until(lambda: bool(replica.info("replication")["master_link_status"] == "up"))
+        wait_until("the full sync", lambda: replica.info("replication")["master_link_status"] == "up")
         replica.delete(*("key:%d" % i for i in range(100)))
         print("%d keys, of which the replica lacks 100 at first" % options.keys)
         measure_check(primary, replica, "different")
