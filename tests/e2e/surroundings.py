@@ -372,22 +372,31 @@ class MemoryLimit(Surrounding):
         os.rmdir(self.group)
 
 
+def build_library(source, library):
+    """Compiles a C file of this directory, and returns the path of the library."""
+    compiler = next(filter(None, map(shutil.which, (os.environ.get("CC", "cc"), "gcc", "gcc-12", "clang"))), None)
+    if not compiler:
+        pytest.skip("no C compiler for the clock")
+    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), source)
+    subprocess.run([compiler, "-O1", "-shared", "-fPIC", "-o", library, source], check=True, timeout=60)
+    return library
+
+
+def preload_environment(library):
+    # A sanitizer wants to be the first library, for the sake of malloc. These libraries leave malloc alone.
+    asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    return {"LD_PRELOAD": library, "ASAN_OPTIONS": asan.lstrip(":")}
+
+
 class Clock(Surrounding):
     """The server's wall clock jumps, as when an administrator or a time service sets it. CLOCK_MONOTONIC stays.
 
     The times of files are the machine's own: they do not jump."""
 
-    SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "wall_clock.c")
-
     def prepare(self, server):
-        compiler = next(filter(None, map(shutil.which, (os.environ.get("CC", "cc"), "gcc", "gcc-12", "clang"))), None)
-        if not compiler:
-            pytest.skip("no C compiler for the clock")
-        self.file, library = server.file("clock"), server.file("clock.so")
-        subprocess.run([compiler, "-O1", "-shared", "-fPIC", "-o", library, self.SOURCE], check=True, timeout=60)
-        # A sanitizer wants to be the first library, for the sake of malloc. This one leaves malloc alone.
-        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        self.environment = {"LD_PRELOAD": library, "KEEL_TEST_CLOCK": self.file, "ASAN_OPTIONS": asan.lstrip(":")}
+        self.file = server.file("clock")
+        library = build_library("wall_clock.c", server.file("clock.so"))
+        self.environment = dict(preload_environment(library), KEEL_TEST_CLOCK=self.file)
         self.ahead = 0
         with open(self.file, "wb") as f:
             f.write(bytes(8))
