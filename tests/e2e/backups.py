@@ -176,9 +176,9 @@ class Archive:
         assert done.returncode in ((0, 1) if status is None else (status,)), done
         return done
 
-    def run(self, *arguments, wait=True):
+    def run(self, *arguments, wait=True, interval="20ms"):
         """Starts a Writer, and waits until the current time is restorable. A Server as an argument stands for --server ADDRESS."""
-        words = [] if "--interval" in arguments else ["--interval", "20ms"]
+        words = [] if "--interval" in arguments or not interval else ["--interval", interval]
         for argument in arguments:
             words += ["--server", address(argument)] if isinstance(argument, keel.Server) else [argument]
         self._writers.append(Writer(self._command_line("run", words), self.environment, self.new_path()))
