@@ -31,7 +31,8 @@ std::int64_t Evictor::slice_us() const {
 
 Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     if (!over_limit()) return Room::enough;
-    if (!may_evict()) return waits_for_tier() ? Room::coming : Room::none;
+    // The size of what is being freed is an estimate, so no write is refused before that has ended.
+    if (!may_evict()) return waits_for_tier() || keyspace_.bytes_being_freed() != 0 ? Room::coming : Room::none;
     constexpr int kBetweenClockReadings = 16;
     const std::int64_t start = clock_.steady_us();
     const std::uint64_t used_before = used_();

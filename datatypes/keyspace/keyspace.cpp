@@ -38,6 +38,8 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
         if (keyspace.db(i).size() != 0) all += sampled_bytes(keyspace.db(i).table());
     }
     const std::uint64_t used = used_memory();
+    // While an earlier flush is being freed, it is unknown how much of the used memory is live.
+    if (keyspace.bytes_being_freed() >= used / 2) return std::min(static_cast<std::uint64_t>(own), used);
     const std::uint64_t live = used - std::min(used, keyspace.views.extra_bytes() + keyspace.bytes_being_freed());
     return static_cast<std::uint64_t>(own / all * static_cast<double>(live));
 }
@@ -316,11 +318,9 @@ void Database::clear(bool lazily) {
             Entry::release(entry);
         });
     };
-    // Its share of all keys is that of memory, more or less.
     const std::size_t keys = doomed->table.size();
-    const double share = static_cast<double>(keys) / static_cast<double>(std::max<std::size_t>(keys + home_.keys(), 1));
-    const auto bytes = static_cast<std::uint64_t>(share * static_cast<double>(used_memory()));
-    if (views_ == nullptr) return home_.lazy_free_.submit(keys, free_all, bytes);
+    // An upper bound, since a few keys may hold most of the memory: no other key is evicted until they are freed.
+    if (views_ == nullptr) return home_.lazy_free_.submit(keys, free_all, used_memory());
     const std::uint64_t retained = estimate_share(doomed->table, home_);
     views_->detach(doomed->table, retained,
                    [&lazy_free = home_.lazy_free_, keys, free_all, retained] { lazy_free.submit(keys, free_all, retained); });

@@ -211,7 +211,9 @@ void ClientSet::free_output(Connection& connection) {
     constexpr std::size_t kMuch = 1024 * 1024;
     if (connection.output.memory_bytes() < kMuch) [[likely]]
         return;
-    lazy_free_.submit(1, [owned = std::make_shared<OutputBuffer>(std::move(connection.output))] {});
+    const std::size_t bytes = connection.output.memory_bytes();
+    lazy_free_.submit(
+        1, [owned = std::make_shared<OutputBuffer>(std::move(connection.output))] {}, bytes);
 }
 
 // It has nothing left, and its peer has hung up. Who only closed its sending side gets the answers to what it sent before.

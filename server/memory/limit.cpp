@@ -17,7 +17,7 @@ constexpr int kKeysOfSmallExcess = 16;
 Room MemoryLimit::ask() {
     if (!evictor_.over_limit()) [[likely]]
         return closing_holes_() ? Room::coming : Room::enough;
-    if (evictor_.waits_for_tier()) {
+    if (evictor_.waits_for_background()) {
         note(Room::coming);
         return Room::coming;
     }
@@ -25,10 +25,12 @@ Room MemoryLimit::ask() {
     const std::int64_t left_us = evictor_.slice_us() / 10 - spent_us_;
     const bool is_small = spent_us_ < evictor_.slice_us() && waiting_.empty() &&
                           evictor_.excess_bytes() <= kSmallExcessBytes && !closing_holes_();
-    if (left_us <= 0 && !is_small) return room_ == Room::none || !evictor_.may_evict() ? Room::none : Room::coming;
+    // A refusal is always decided again: an earlier command may have deleted a key, or given one a TTL.
+    if (left_us <= 0 && !is_small && room_ != Room::none && evictor_.may_evict()) return Room::coming;
     const std::int64_t started_us = clock_.steady_us();
     const Room room = evictor_.make_room(left_us, is_small ? kKeysOfSmallExcess : 0);
     spent_us_ += std::max<std::int64_t>(clock_.steady_us() - started_us, 1);
+    if (room_ == Room::none) room_ = room;
     note(room);
     return room;
 }
@@ -37,7 +39,7 @@ bool MemoryLimit::work() {
     spent_us_ = 0;
     room_ = evictor_.make_room(evictor_.slice_us() / 4);
     note(room_);
-    const bool more = room_ == Room::coming && !evictor_.waits_for_background();
+    const bool more = room_ == Room::coming && evictor_.may_evict() && !evictor_.waits_for_background();
     if (room_ == Room::enough && closing_holes_()) room_ = Room::coming;
     return more;
 }
