@@ -28,7 +28,8 @@ std::optional<double> number_of(Bytes text, bool logged) {
     char* end = nullptr;
     errno = 0;
     value = std::strtod(text.data(), &end);
-    if (*end != '\0' || errno == ERANGE || std::isnan(value)) return std::nullopt;
+    const bool is_out_of_range = errno == ERANGE && std::fpclassify(value) != FP_SUBNORMAL;
+    if (*end != '\0' || is_out_of_range || std::isnan(value)) return std::nullopt;
     return value;
 }
 

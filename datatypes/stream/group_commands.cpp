@@ -54,14 +54,14 @@ Result<StreamId> read_position(Bytes word, const Stream* stream) {
 // XGROUP CREATE key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]
 Status create(Context& cx) {
     constexpr std::size_t kMostWords = 8;
-    if (cx.args.words().size() > kMostWords && !cx.args.logged())
-        return errors::subcommand_syntax("XGROUP", cx.args.words()[1]);
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
     const auto position = cx.args.next<Bytes>();
     KEEL_TRY(const GroupOptions options, read_options(cx, true));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
     if (stream == nullptr && !options.mkstream) return kKeyMustExist;
+    if (cx.args.words().size() > kMostWords && !cx.args.logged())
+        return errors::subcommand_syntax("XGROUP", cx.args.words()[1]);
     KEEL_TRY(const StreamId id, read_position(position, stream));
     if (stream != nullptr && stream->group(name) != nullptr) return kBusyGroup;
     const bool made = stream == nullptr;

@@ -98,6 +98,34 @@ def same_numbers(words, ours, theirs):
         return False
 
 
+def all_members_with_scores(words, ours, theirs):
+    """ZRANDMEMBER in RESP2. A count of 1,000 or more exceeds every generated sorted set, and the order is unspecified."""
+    if command(words) != b"ZRANDMEMBER" or len(words) != 4 or not words[2].isdigit() or int(words[2]) < 1000:
+        return False
+    if not all(isinstance(reply, list) and all(isinstance(item, bytes) for item in reply) for reply in (ours, theirs)):
+        return False
+    mine, peers = (dict(zip(reply[::2], reply[1::2])) for reply in (ours, theirs))
+    return (len(ours) == len(theirs) == 2 * len(mine) and mine.keys() == peers.keys()
+            and all(same_numbers(words, mine[member], peers[member]) for member in mine))
+
+
+def clear_negative_zeros(peer, databases):
+    """Replaces each score of -0 with 0, as keel stores it, and returns their number.
+
+    The peers do that too in a listpack, but not in a skiplist. DEBUG DIGEST then differs.
+    """
+    cleared = 0
+    for db in databases:
+        peer(b"SELECT", b"%d" % db)
+        for key in peer(b"KEYS", b"*"):
+            zeros = peer(b"ZRANGEBYSCORE", key, b"0", b"0", b"WITHSCORES") if peer(b"TYPE", key) == "zset" else []
+            for member, score in zip(zeros[::2], zeros[1::2]):
+                if score == b"-0":
+                    peer(b"ZADD", key, b"1", member, b"0", member)  # 0 alone would count as no change
+                    cleared += 1
+    return cleared
+
+
 def replicate_arity(words, ours, theirs):
     return (command(words) == b"CLUSTER" and sub(words) == b"REPLICATE" and len(words) > 3
             and "cluster support disabled" in repr(ours) and "wrong number of arguments" in repr(theirs))
@@ -184,6 +212,8 @@ ACCEPTED = [
              lambda words, ours, theirs: command(words).startswith(b"EVAL") and len(words) > 1 and b"struct.unpack" in words[1] and b"c0" in words[1]
              and isinstance(ours, list) and b"data string too short" in ours[-1]),
     Accepted("a double has the fewest digits that read back", "as in Redis 8 and Valkey 8: 2.3; 7.0 says 2.2999999999999998, Valkey so of positions", same_numbers, EVERY),
+    Accepted("ZRANDMEMBER of all members", "the order is unspecified; 7.0 also has its own digits, as above",
+             all_members_with_scores, EVERY),
     Accepted("the empty key or member matches **",
              "a star stands for any run of bytes, also for none: Redis' matcher shows the empty one for * only",
              empty_key_under_stars, EVERY),

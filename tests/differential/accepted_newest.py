@@ -65,7 +65,7 @@ def negative_offset(words, ours, theirs):
 
 
 def minus_zero(words, ours, theirs):
-    return command(words).startswith(b"EVAL") and b"-0.0" in words[1] and repr(ours) == repr(theirs).replace("'-0'", "'0'")
+    return command(words).startswith(b"EVAL") and b"-0.0" in b"".join(words[1:2]) and repr(ours) == repr(theirs).replace("'-0'", "'0'")
 
 
 def first(row):
@@ -74,13 +74,15 @@ def first(row):
 
 def positions(words, ours, theirs):
     """Equal but for digits far behind the point."""
+    if not command(words).startswith(b"GEO"):
+        return False
     if isinstance(ours, list) and isinstance(theirs, list):
         if ours and all(isinstance(row, list) and row and isinstance(row[0], bytes) for row in ours + theirs) \
                 and command(words) != b"GEOPOS":
             ours, theirs = sorted(ours, key=first), sorted(theirs, key=first)
         return len(ours) == len(theirs) and all(a == b or positions(words, a, b) for a, b in zip(ours, theirs))
     try:
-        return command(words).startswith(b"GEO") and abs(float(ours) - float(theirs)) < 1e-15
+        return abs(float(ours) - float(theirs)) < 1e-15
     except (TypeError, ValueError):
         return False
 
@@ -166,10 +168,6 @@ def client_zero(words, ours, theirs):
     return command(words) == b"CLIENT" and b"0" in words[3:] and isinstance(theirs, Error)
 
 
-def sort_by_text(words, ours, theirs):
-    return command(words) == b"SORT" and sum("can't be converted into double" in repr(reply) for reply in (ours, theirs)) == 1
-
-
 def unknown_without_arguments(words, ours, theirs):
     return "unknown command" in repr(theirs) and re.sub(", with args beginning with: (?!')", "", repr(ours)) == repr(theirs)
 
@@ -206,8 +204,6 @@ NEWEST_ROWS = [
     Accepted("an unknown command without arguments", "the error text of Redis 8.0", unknown_without_arguments, REDIS_8_8),
     Accepted("OBJECT ENCODING of a hash without TTLs", "Redis converts it even if the command then sets no TTL", hash_without_ttls, REDIS),
     Accepted("error texts for a malformed FIELDS block", "as in Redis 8.0; 8.8 reworded them", malformed_fields, REDIS_8_8),
-    Accepted("SORT by what is no number", "nothing counts as 0, as in Redis, not in Valkey; a blank in front is refused, as since 8.0",
-             sort_by_text, ("redis 7.0", "redis 8.8", "valkey 9.1")),
     Accepted("LREM of the least integer", "refused since 7.2: it has no positive counterpart", least_count, ("redis 7.0",)),
     Accepted("a number behind a blank", "refused as a bound of scores, as by Redis 8.0 and Valkey", spelled_with_a_blank,
              ("redis 7.0", "redis 8.8")),

@@ -5,6 +5,7 @@
     run.py --server BINARY [--peer BINARY] [--replies 120000] [--seed N] [--family NAME ...]
     run.py --server BINARY --tier disk       every value of keel is cold after every command; also: compress
     run.py --replay FILE --server BINARY     the commands of a replay file again, replies side by side
+    run.py --replay DIRECTORY --server BINARY    the same for each of its files, as for regressions/
     run.py --self-test                       redis-server against itself: no difference; then against servers that lie: found
 
 The seed is printed; with it, the same stream comes again. Differences that are meant stand in accepted.py and accepted_newest.py.
@@ -25,6 +26,7 @@ sys.path[:0] = [HERE, os.path.join(HERE, "..", "e2e")]
 from accepted import EVERY  # noqa: E402
 from accepted_newest import judge_by  # noqa: E402
 from compare import Step  # noqa: E402
+from families.sort import replayed_step  # noqa: E402
 from generate import Generator  # noqa: E402
 from servers import Faulty, Process, name_of  # noqa: E402
 from stream import Pair, Stream, brief, show  # noqa: E402
@@ -68,21 +70,27 @@ def compare_servers(ours, theirs, arguments, wrap=lambda client: client, quiet=F
     return stream
 
 
-def replay(arguments, ours, theirs):
-    with open(arguments.replay) as f:
+def replay_files(path):
+    return sorted(os.path.join(path, name) for name in os.listdir(path) if name.endswith(".json")) if os.path.isdir(path) else [path]
+
+
+def replay(path, ours, theirs):
+    print(os.path.basename(path))
+    with open(path) as f:
         history = [(resp, [w.encode("latin-1") for w in words]) for resp, words in json.load(f)]
     pair = Pair(ours, theirs, families_of(FAMILIES))
     pair.reset()
-    wrong = 0
+    peer, wrong = name_of(theirs.binary), 0
     for resp, words in history:
-        step = Step(words)
-        a, b = (client(*words) for client in pair.clients[resp])
+        step = replayed_step(peer, words) if words[0] in (b"SORT", b"SORT_RO") else Step(words)
+        a, b = (step.session(client) if step.session else client(*words) for client in pair.clients[resp])
         same = pair.agree(step, a, b)
         wrong += not same
         print("%s RESP%d %s\n      ours:   %s%s" % (" " if same else "!", resp, show(words), brief(a), "" if same else "\n      theirs: " + brief(b)))
     found = pair.keyspace()
     if found:
         print("! %s: %s\n      ours:   %s\n      theirs: %s" % (found[0], show(found[1]), brief(found[2]), brief(found[3])))
+    pair.close()
     return wrong + bool(found)
 
 
@@ -158,7 +166,8 @@ def main():
     try:
         servers = [Process(arguments.server, tier_options(arguments.tier)), Process(arguments.peer)]
         if arguments.replay:
-            return 1 if replay(arguments, *servers) else 0
+            wrong = sum(replay(path, *servers) for path in replay_files(arguments.replay))
+            return 0 if not wrong else 1 if peer in EVERY else 77
         found = compare_servers(*servers, arguments).differences
         if found and peer not in EVERY and "died" not in found:
             return 77

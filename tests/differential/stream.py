@@ -12,6 +12,7 @@ import itertools
 import json
 import os
 
+from accepted import clear_negative_zeros
 from accepted_newest import accepted_by, parts_ways
 from compare import exact, near
 from generate import falls_due_soon, settled_size
@@ -124,7 +125,9 @@ class Pair:
                 digests = ours(b"DEBUG", b"DIGEST"), theirs(b"DEBUG", b"DIGEST")
                 self.compared += 1
                 if not exact(*digests) and not accepted_by([b"DEBUG", b"DIGEST"], *digests):
-                    return ("digest", [b"DEBUG", b"DIGEST"]) + digests
+                    if not clear_negative_zeros(theirs, DATABASES) or not exact(digests[0], theirs(b"DEBUG", b"DIGEST")):
+                        return ("digest", [b"DEBUG", b"DIGEST"]) + digests
+                    self.used["a score of -0 in a skiplist"] = self.used.get("a score of -0 in a skiplist", 0) + 1
             finally:
                 ours.close()
                 theirs.close()

@@ -82,10 +82,16 @@ TEST_CASE("sort: sets and sorted sets, whatever their form") {
     }
 }
 
+TEST_CASE("sort: a subnormal weight is a number") {
+    CommandRunner keel;
+    keel("RPUSH l 1 1e-310 5e-324 0");
+    CHECK(keel("SORT l") == bulks({"0", "5e-324", "1e-310", "1"}));
+}
+
 TEST_CASE("sort: a weight that is no number is refused") {
     CommandRunner keel;
     for (const std::string bad :
-         {"x", "1x", "1 ", "nan", "1e400", "5e-324", "-1e400", "1e-5000", "0x", "--1", " 5", "0x10"}) {
+         {"x", "1x", "1 ", "nan", "1e400", "-1e400", "1e-5000", "0x", "--1", " 5", "0x10"}) {
         keel("DEL l");
         keel.run({"RPUSH", "l", "1", bad});
         CHECK(keel("SORT l") == kNotDouble);

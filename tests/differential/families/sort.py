@@ -3,7 +3,11 @@
 
 A step sorts a copy of its key and removes that: the peer turns a sorted set that it sorts into a skiplist. Where the peer's
 order is not its own to say (sets as they lie in a table, texts that weigh the same) less is compared, and nothing stored.
+A step is left out if it has a weight that only one of the two servers takes as a number: with STORE, their data would diverge.
 """
+import re
+import sys
+
 from compare import Step, any_order, exact, kind
 
 WEIGHT = 12
@@ -11,6 +15,60 @@ SOURCE, NUMBER, NONE = b"sort:source", b"sort:number", b"sort:none"
 WEIGHTS = [b"weight_*", b"w*", b"h_*->w", b"h_*->none", b"h_*", b"*", b"key:*", b"*->w", b"**", b"a*b", b"w*->", b"w_*->w->x", b"w\x00*"]
 PLAIN = [b"nosort", b"", b"#", b"x->y", b"\x00*"]
 ELEMENTS = [b"1", b"2", b"3", b"10", b"-1", b"0", b"a", b"b", b"c"]
+
+NUMBER_TEXT = re.compile(rb"[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?", re.IGNORECASE)
+
+
+def spelling_of(weight):
+    """The name of a spelling on which the peers disagree with each other, or None."""
+    text = weight.split(b"\x00")[0]
+    if not text:
+        return "empty"
+    if text != weight:
+        return spelling_of(text) or "NUL"
+    if text[:1].isspace():
+        return "leading space"
+    if re.match(rb"[-+]?0x[0-9a-f]", text, re.IGNORECASE):
+        return "hexadecimal"
+    number = NUMBER_TEXT.fullmatch(text)
+    if not number or not number.group(1).strip(b"0."):
+        return None
+    size = abs(float(text))
+    return "out of range" if size in (0, float("inf")) else "subnormal" if size < sys.float_info.min else None
+
+
+# keel takes "empty", "NUL" and "subnormal" as numbers, and refuses the others. Each peer does the opposite for these:
+DISPUTED = {
+    "redis 7.0": {"leading space", "hexadecimal", "subnormal"},
+    "redis 8.0": {"out of range"},
+    "redis 8.8": {"empty", "NUL", "hexadecimal"},
+    "valkey 9.1": {"empty"},
+}
+
+
+def sort_unless_disputed(client, peer, words):
+    """The reply to a SORT, or a marker that is the same for both servers if they have the same data."""
+    options, patterns = iter(words[2:]), []
+    for option in options:
+        if option.upper() == b"ALPHA":
+            return client(*words)
+        argument = next(options, b"") if option.upper() in (b"BY", b"GET", b"STORE") else None
+        patterns += [argument] if option.upper() == b"BY" else []
+    if all(b"*" in pattern.split(b"\x00")[0] for pattern in patterns):
+        weights = client(b"SORT_RO", words[1], b"BY", b"nosort", b"GET", patterns[-1] if patterns else b"#")
+        spellings = {spelling_of(weight) for weight in weights if weight is not None} if isinstance(weights, list) else set()
+        if spellings & DISPUTED.get(peer, set()):
+            return b"left out"
+    return client(*words)
+
+
+def replayed_step(peer, words):
+    def session(client):
+        client(b"INCRBYFLOAT", NUMBER, b"1")  # as in settle()
+        client(b"DEL", NUMBER)
+        return sort_unless_disputed(client, peer, words)
+
+    return Step(words, session=session)
 
 
 def one(g):
@@ -94,7 +152,7 @@ def _sort(g):
         type_ = client(b"TYPE", SOURCE)
         stored = store is not None and options.order(type_, True) is exact
         tied = options.alpha and not stored and has_tied_members(client, type_)
-        reply = client(*(storing if stored else words))
+        reply = sort_unless_disputed(client, g.peer, storing if stored else words)
         client(b"DEL", SOURCE)
         return [type_, stored, reply, tied]
 
@@ -113,7 +171,8 @@ def _in_place(g):
 
     def session(client):
         settle(client)
-        out = [client(b"RPUSH", SOURCE, *elements), client(b"SORT", SOURCE, *words, b"STORE", destination)]
+        out = [client(b"RPUSH", SOURCE, *elements)]
+        out += [sort_unless_disputed(client, g.peer, [b"SORT", SOURCE, *words, b"STORE", destination])]
         out += [client(b"TYPE", destination), client(b"LRANGE", destination, b"0", b"-1"), client(b"DEL", destination, SOURCE)]
         return out
 
