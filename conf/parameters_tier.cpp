@@ -35,6 +35,9 @@ void add_tier_rows(Rows& rows) {
                           "Values that take less memory than this never become cold."));
     rows.push_back(memory("tier-max-value", kTierField<&TierSettings::max_value_bytes>, {1, kMaxValueBytes}, {},
                           "Values that take more memory than this never become cold."));
+    rows.push_back(integer("tier-timeout", kTierField<&TierSettings::timeout_ms>, {1, kMaxInt}, {},
+                           "Milliseconds that a read or write of the disk tier may take. After that, requests and "
+                           "snapshots that need the disk fail until it responds. No key is evicted for this."));
     rows.push_back(yes_no("tier-always", kTierField<&TierSettings::always>, ParameterFlag::hidden,
                           "For tests: make every value cold after every command."));
 }

@@ -126,7 +126,8 @@ void apply_consistency_settings(Server& server) {
 void follow_memory(Server& server) {
     // First, so that a lower limit cools values instead of evicting them.
     server.config.on_change(
-        {"maxmemory", "io-uring", "tier-mode", "tier-max-size", "tier-min-value", "tier-max-value", "tier-always"},
+        {"maxmemory", "io-uring", "tier-mode", "tier-max-size", "tier-min-value", "tier-max-value", "tier-always",
+         "tier-timeout"},
         [&server] { return server.apply_tier_settings(); });
     server.config.on_change({"maxmemory"}, [&server]() -> Status {
         const std::uint64_t limit = server.settings.memory.max_bytes;

@@ -20,6 +20,15 @@ namespace keel {
 
 namespace {
 
+// The admission checks then refuse the requests that were waiting for memory.
+void wake_refused_writers(Server& server) {
+    if (!server.memory_limit.anyone_waits() || !server.tier->refuses_writers()) return;
+    server.memory_limit.wake_all([&server](std::uint64_t id) {
+        Session* const session = server.clients.find(id);
+        if (session != nullptr && session->parked == Parked::room) server.clients.wake(*session);
+    });
+}
+
 void schedule_pause_end(Server& server) {
     server.scheduler.add_settle(
         [&server] {
@@ -104,6 +113,7 @@ void schedule_background_tasks(Server& server) {
             if (server.tier) {
                 server.tier->work();
                 server.key_gate.work();
+                wake_refused_writers(server);
             }
             return server.reclaimer.evict();
         },

@@ -17,6 +17,7 @@ struct TierSettings {
     std::int32_t hot_percent = 20;
     std::uint64_t min_value_bytes = 128;
     std::uint64_t max_value_bytes = std::uint64_t{1} << 20;
+    std::int32_t timeout_ms = 10'000;
     bool always = false;  // for tests
 
     [[nodiscard]] bool cools_everything() const { return always && mode != TierMode::off; }

@@ -103,6 +103,7 @@ void LogFile::discard(std::uint32_t segment) const {
 }
 
 Result<Bytes> LogFile::envelope_in(const Extent& extent, int error, cold::Location location) {
+    if (error == kReadTimedOut) return kDiskTimeout;
     if (error != 0) return Error{error == ENODATA ? "the file was truncated" : std::generic_category().message(error)};
     KEEL_TRY(const Record record, decode_record(extent.bytes_at(location), location.offset));
     return record.envelope;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <cstdlib>
 #include <limits>
@@ -17,6 +18,9 @@
 namespace keel::tier {
 
 inline constexpr std::uint32_t kBlockBytes = 4096;
+// In place of an errno value.
+inline constexpr int kReadTimedOut = -1;
+inline constexpr ErrorText kDiskTimeout{"the disk has not responded within tier-timeout"};
 
 [[nodiscard]] constexpr std::uint64_t round_up_to_block(std::uint64_t bytes) {
     return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
@@ -40,6 +44,32 @@ class Extent {
     std::uint64_t offset_ = 0;
     std::uint32_t size_ = 0;
     std::unique_ptr<char, Free> data_;
+};
+
+// Shows other threads for how long one thread has been in a call to the disk.
+class CallTimer {
+  public:
+    class Scope {
+      public:
+        explicit Scope(CallTimer& timer) : timer_(timer) { timer_.started_ms_ = now_ms(); }
+        ~Scope() { timer_.started_ms_ = kIdle; }
+        Scope(const Scope&) = delete;
+        Scope& operator=(const Scope&) = delete;
+
+      private:
+        CallTimer& timer_;
+    };
+
+    [[nodiscard]] bool exceeds(std::int64_t limit_ms) const { return now_ms() - limit_ms > started_ms_; }
+
+  private:
+    static constexpr std::int64_t kIdle = std::numeric_limits<std::int64_t>::max();
+    static std::int64_t now_ms() {
+        const auto now = std::chrono::steady_clock::now().time_since_epoch();
+        return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+    }
+
+    std::atomic<std::int64_t> started_ms_ = kIdle;
 };
 
 // DEBUG TIER-FAULT, for reads or for writes.
@@ -88,6 +118,8 @@ class LogFile {
 
     mutable InjectedFaults faults;
     std::atomic<bool> allows_io_uring = true;
+    std::atomic<std::int64_t> timeout_ms = std::numeric_limits<std::int32_t>::max();  // tier-timeout
+    mutable std::atomic<int> abandoned_reads = 0;                                     // see timed_read.h
 
   private:
     FolderLock lock_;

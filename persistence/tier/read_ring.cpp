@@ -2,6 +2,7 @@
 #include "persistence/tier/read_ring.h"
 
 #include <liburing.h>
+#include <poll.h>
 
 #include "protocol/base/check.h"
 
@@ -35,6 +36,12 @@ void ReadRing::submit() {
 }
 
 void ReadRing::wait() { io_uring_submit_and_wait(ring_.get(), 1); }
+
+void ReadRing::wait(int timeout_ms) {
+    submit();
+    pollfd completions{.fd = descriptor(), .events = POLLIN, .revents = 0};
+    static_cast<void>(::poll(&completions, 1, timeout_ms));
+}
 
 void ReadRing::take_completions(absl::FunctionRef<void(std::uint64_t id, std::int64_t bytes)> take) {
     io_uring_cqe* completion = nullptr;

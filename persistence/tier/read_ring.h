@@ -37,6 +37,8 @@ class ReadRing {
     void submit();
     // Submits, and blocks until there is a completion.
     void wait();
+    // The same, for at most this long.
+    void wait(int timeout_ms);
     // `bytes` is negative after an error. Repeat a read that failed or was short with LogFile::read().
     void take_completions(absl::FunctionRef<void(std::uint64_t id, std::int64_t bytes)> take);
 

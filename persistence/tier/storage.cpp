@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "persistence/tier/read_ring.h"
+#include "persistence/tier/timed_read.h"
 #include "persistence/tier/value_image.h"
 
 namespace keel::tier {
@@ -21,16 +22,25 @@ constexpr std::size_t kMaxRuns = 64;
 // Reads the records that `order` lists.
 class OrderedRead {
   public:
-    OrderedRead(const LogFile& file, std::span<const cold::View> values, std::span<const std::uint32_t> order)
-        : file_(file), values_(values), unread_(order), ring_(file) {}
+    OrderedRead(std::shared_ptr<const LogFile> file, std::span<const cold::View> values,
+                std::span<const std::uint32_t> order)
+        : file_(std::move(file)), values_(values), unread_(order), ring_(*file_) {}
+
+    // After a failed run(). False if the destructor would wait for the disk.
+    [[nodiscard]] bool drain() {
+        return ring_.in_progress() == 0 ||
+               (!has_timed_out_ && wait_for_ring([this] { return ring_.in_progress() == 0; }));
+    }
 
     Status run(absl::FunctionRef<Status(std::size_t index, const Result<Bytes>& envelope)> visit) {
         for (read_ahead(); !runs_.empty(); read_ahead()) {
             Run& first = runs_.front();
             const int error = finish(first);
+            has_timed_out_ = error == kReadTimedOut;
             for (const std::uint32_t index : first.records) {
                 KEEL_TRY(visit(index, LogFile::envelope_in(first.extent, error, values_[index].location())));
             }
+            if (has_timed_out_) return kDiskTimeout;
             buffered_bytes_ -= first.extent.size();
             runs_.pop_front();
             ++first_id_;
@@ -42,7 +52,8 @@ class OrderedRead {
     struct Run {
         std::span<const std::uint32_t> records;
         Extent extent;
-        std::optional<std::int64_t> bytes_read{};
+        bool is_in_ring = false;
+        std::optional<int> error{};  // once it has been read
     };
 
     void read_ahead() {
@@ -50,10 +61,8 @@ class OrderedRead {
         while (!unread_.empty() && runs_.size() < kMaxRuns && buffered_bytes_ < kBulkReadAheadBytes) {
             Run& added = runs_.emplace_back(take_run());
             buffered_bytes_ += added.extent.size();
-            if (ring_.is_usable())
-                ring_.add(added.extent, first_id_ + runs_.size() - 1);
-            else
-                added.bytes_read = 0;
+            added.is_in_ring = ring_.is_usable() && file_->abandoned_reads == 0;
+            if (added.is_in_ring) ring_.add(added.extent, first_id_ + runs_.size() - 1);
         }
         ring_.submit();
     }
@@ -70,17 +79,51 @@ class OrderedRead {
     }
 
     int finish(Run& run) {
-        const auto take = [this](std::uint64_t id, std::int64_t bytes) { runs_[id - first_id_].bytes_read = bytes; };
-        for (ring_.take_completions(take); !run.bytes_read; ring_.take_completions(take)) ring_.wait();
-        return run.bytes_read == run.extent.size() ? 0 : file_.read(run.extent);
+        if (!wait_for_ring([&run] { return !run.is_in_ring; })) return kReadTimedOut;
+        if (!run.error) read_without_ring();
+        return run.error.value_or(kReadTimedOut);
     }
 
-    const LogFile& file_;
+    // False after the time limit.
+    bool wait_for_ring(absl::FunctionRef<bool()> is_done) {
+        constexpr int kSliceMs = 10;
+        const auto take = [this](std::uint64_t id, std::int64_t bytes) {
+            Run& run = runs_[id - first_id_];
+            run.is_in_ring = false;
+            if (bytes == run.extent.size()) run.error = 0;
+        };
+        CallTimer timer;
+        const CallTimer::Scope waiting{timer};
+        for (ring_.take_completions(take); !is_done(); ring_.take_completions(take)) {
+            if (timer.exceeds(file_->timeout_ms)) return false;
+            ring_.wait(kSliceMs);
+        }
+        return true;
+    }
+
+    // All runs that need it, so that they share one thread.
+    void read_without_ring() {
+        std::vector<Run*> waiting;
+        std::vector<TimedRead> reads;
+        for (Run& run : runs_) {
+            if (run.is_in_ring || run.error) continue;
+            waiting.push_back(&run);
+            reads.push_back({.extent = std::move(run.extent)});
+        }
+        reads = read_with_timeout(file_, std::move(reads));
+        for (std::size_t i = 0; i < reads.size(); ++i) {
+            waiting[i]->extent = std::move(reads[i].extent);
+            waiting[i]->error = reads[i].error;
+        }
+    }
+
+    const std::shared_ptr<const LogFile> file_;
     std::span<const cold::View> values_;
     std::span<const std::uint32_t> unread_;
     std::deque<Run> runs_;
     std::uint64_t first_id_ = 0;
     std::uint64_t buffered_bytes_ = 0;
+    bool has_timed_out_ = false;
     ReadRing ring_;  // after the extents that it reads into
 };
 
@@ -106,7 +149,10 @@ Status Storage::read(std::span<const cold::View> values, Visitor visit) const {
     std::sort(on_disk.begin(), on_disk.end(), [values](std::uint32_t a, std::uint32_t b) {
         return values[a].location().offset < values[b].location().offset;
     });
-    return OrderedRead{file, values, on_disk}.run(show);
+    auto reads = std::make_shared<OrderedRead>(shared_file(), values, on_disk);
+    Status status = reads->run(show);
+    if (!reads->drain()) abandon_reads(shared_file(), std::move(reads));
+    return status;
 }
 
 }  // namespace keel::tier

@@ -14,6 +14,8 @@ constexpr unsigned kMaxLoadRounds = 8;
 constexpr std::int64_t kUnusedLoadUs = 200'000;
 constexpr std::size_t kMaxLoadingClients = 1024;
 constexpr int kAdmittedPerIteration = 32;
+
+bool has_timed_out(const KeyLoad& load) { return !load.is_done && !load.status; }
 }  // namespace
 
 bool KeyGate::Hold::is_done() const {
@@ -104,6 +106,7 @@ bool KeyGate::is_loading_for(const Session& session) const {
 
 void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
     if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return;
+    if (!hold.loads.empty() && has_timed_out(*hold.loads.back())) return;
     cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) {
         // A transaction of the stream is one request, which may exceed the budget.
         const bool is_one_request = &hold == &stream_ && is_stream_in_transaction_;
@@ -150,7 +153,7 @@ bool KeyGate::has_work() const {
 }
 
 bool KeyGate::keeps(std::uint64_t session_id, Hold& hold, std::int64_t now_us) {
-    if (!hold.is_done()) return true;
+    if (!hold.is_done() && !has_timed_out(*hold.loads[hold.done])) return true;
     const Session* const session = sessions_.find(session_id);
     if (session == nullptr) return false;
     if (hold.resumed_us == 0) {

@@ -108,7 +108,7 @@ void check_tiered_memory(const Server& server, Problems& out) {
 
 void check_tier_disk(const Tier::Figures& figures, Problems& out) {
     if (figures.limit == tier::Limit::disk_error)
-        out.push_back({"tier_write_failed", kCritical, "The disk tier cannot be written, so maxmemory-policy applies.",
+        out.push_back({"tier_write_failed", kCritical, "The disk tier cannot be written, so memory cannot be freed.",
                        "See the log for the error. Repair the disk of tier-dir, or fail over to a replica."});
     if (figures.counters.errors != 0)
         out.push_back({"tier_errors", kWarning,

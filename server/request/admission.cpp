@@ -18,6 +18,7 @@
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/stores/backing_stores.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -247,6 +248,8 @@ bool Admission::lacks_memory(const Call& call) const {
     server_.dispatcher.begin_laps();  // eviction does not count as time of this command
     if (room == Room::enough) return Verdict::pass;
     if (room == Room::none) return need == Need::must ? refuse(errors::kOom) : Verdict::pass;
+    if (server_.tier && server_.tier->refuses_writers())
+        return need == Need::must ? refuse(kTierWriteTimeout) : Verdict::pass;
     wait_for_room(session);
     return Verdict::park;
 }

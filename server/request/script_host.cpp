@@ -3,6 +3,7 @@
 
 #include "server/cluster/cluster_node.h"
 #include "server/server.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -12,6 +13,7 @@ Status ScriptHost::admit_write() {
     }
     if (server_.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
     if (const Error* const refusal = server_.append_log.refusal()) return Error{*refusal};
+    if (server_.tier && server_.tier->refuses_writers()) return kTierWriteTimeout;
     return {};
 }
 

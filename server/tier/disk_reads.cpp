@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "persistence/tier/timed_read.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -28,32 +29,65 @@ std::shared_ptr<const KeyLoad> DiskReads::start(cold::View value, Bytes key) {
     std::weak_ptr<Read>& known = by_offset_[value.location().offset];
     if (std::shared_ptr<Read> read = known.lock()) return read;
     auto read = std::make_shared<Read>(*this, value, key);
+    if (is_overdue_) read->status = cold::read_error(kDiskTimeout);
     known = read;
     queued_.push_back(read);
     return read;
 }
 
-Result<cold::Ref> DiskReads::get(cold::View value, Bytes key) {
+Result<cold::Ref> DiskReads::get(cold::View value, Bytes key, bool may_time_out) {
     if (const auto found = by_offset_.find(value.location().offset); found != by_offset_.end()) {
         const std::shared_ptr<Read> read = found->second.lock();
-        if (!read->status) return read->status.error();
+        if (read->is_done && !read->status) return read->status.error();
         if (read->is_done) return read->blob;
     }
+    if (is_overdue_) take_results();  // the disk may have responded during this command
+    if (is_overdue_ && may_time_out) return cold::read_error(kDiskTimeout);
     ++shared_.counters.blocking_reads;
     const std::int64_t started_us = shared_.clock.steady_us();
-    Extent extent{value.location()};
-    const int error = shared_.storage->file.read(extent);
-    return decode(extent, error, value, key, started_us);
+    std::vector<TimedRead> reads;
+    reads.push_back({.extent = Extent{value.location()}});
+    TimedRead read = std::move(read_with_timeout(shared_.storage->shared_file(), std::move(reads)).front());
+    if (read.error == kReadTimedOut) {
+        check_timeout();
+        if (may_time_out) return cold::read_error(kDiskTimeout);
+        read.extent = Extent{value.location()};
+        read.error = shared_.storage->file.read(read.extent);
+    }
+    return decode(read.extent, read.error, value, key, started_us);
 }
 
 void DiskReads::wait_for(const KeyLoad& load) {
     if (!load.is_done) ++shared_.counters.blocking_reads;
     while (!load.is_done) {
         submit_queued();
-        if (ring_.in_progress() != 0) ring_.wait();
-        for (const auto& thread : threads_) thread->drain();
+        if (ring_.in_progress() != 0)
+            ring_.wait(JobSignal::kMaxWaitMs);
+        else
+            shared_.job_signal.wait();
         take_results();
+        check_timeout();
     }
+}
+
+void DiskReads::check_timeout() {
+    const LogFile& file = shared_.storage->file;
+    const std::int64_t now_us = shared_.clock.steady_us();
+    const std::int64_t oldest_us = now_us - file.timeout_ms * 1000;
+    const auto is_late = [oldest_us](const auto& running) { return running.second->submitted_us < oldest_us; };
+    const bool is_overdue = file.abandoned_reads != 0 || std::ranges::any_of(running_, is_late);
+    if (std::exchange(is_overdue_, is_overdue) == is_overdue) return;
+    for (const auto& known : by_offset_) {
+        const std::shared_ptr<Read> read = known.second.lock();
+        if (!read->is_done) read->status = is_overdue ? Status{cold::read_error(kDiskTimeout)} : Status{};
+    }
+    if (!is_overdue) return;
+    ++shared_.counters.errors;
+    if (!timeout_warnings_.allows(now_us)) return;
+    log_warning(
+        "A read of {} has taken more than {} ms (`tier-timeout`). Until it returns, requests for values on disk fail, "
+        "and replicated commands and AOF replay wait. Check the disk, or fail over to a replica",
+        file.path(), file.timeout_ms.load());
 }
 
 bool DiskReads::take_results() {
@@ -68,6 +102,7 @@ bool DiskReads::take_results() {
         else
             read_on_thread(read);
     });
+    if (is_overdue_) check_timeout();
     return running_.size() != before;
 }
 
@@ -80,6 +115,7 @@ void DiskReads::submit_queued() {
 
 void DiskReads::submit(const std::shared_ptr<Read>& read) {
     const cold::Location location = read->record.location();
+    read->submitted_us = shared_.clock.steady_us();
     read->extent = Extent{location};
     buffer_bytes_ += read->buffer_bytes = read->extent.size();
     running_.emplace(location.offset, read);
@@ -115,6 +151,7 @@ Background* DiskReads::least_busy_thread() {
 
 void DiskReads::complete(Read& read, int error) {
     Result<cold::Ref> blob = decode(std::exchange(read.extent, {}), error, read.record, read.key, read.started_us);
+    read.status = {};
     if (blob)
         read.blob = *std::move(blob);
     else

@@ -5,7 +5,10 @@
 // A result is found by the record's position, and is not stored in the keyspace. So a write, a flush or SWAPDB need not
 // cancel a read: if no entry points to the record any more, the result is unused.
 //
-// Invariant: there is at most one read of a record, and its result is kept while it is referenced.
+// Invariants:
+//   1. There is at most one read of a record, and its result is kept while it is referenced.
+//   2. While any read has taken longer than tier-timeout, each KeyLoad that is not done has an error as its status. It
+//      still proceeds: a client takes the error, and the replication stream waits for the result.
 #pragma once
 
 #include <deque>
@@ -26,13 +29,17 @@ class DiskReads {
     // `key` is for the log.
     [[nodiscard]] std::shared_ptr<const KeyLoad> start(cold::View value, Bytes key);
     // The record's envelope as a blob. Blocks, unless the result of start() is there.
-    Result<cold::Ref> get(cold::View value, Bytes key);
+    Result<cold::Ref> get(cold::View value, Bytes key, bool may_time_out);
+    // Without a time limit.
     void wait_for(const KeyLoad& load);
     void submit_queued();
     // Returns true if a read is done.
     bool take_results();
+    // Maintains invariant 2. Call take_results() first.
+    void check_timeout();
 
     [[nodiscard]] int descriptor() const { return ring_.descriptor(); }
+    [[nodiscard]] bool is_overdue() const { return is_overdue_; }
     [[nodiscard]] bool uses_io_uring() const { return ring_.is_usable(); }
     [[nodiscard]] bool has_unsubmitted() const { return !queued_.empty() && running_.size() < ReadRing::kDepth; }
     // Of the reads that are held, once they are done.
@@ -51,6 +58,7 @@ class DiskReads {
         const cold::Ref record;
         const std::string key;
         const std::int64_t started_us;
+        std::int64_t submitted_us = 0;
         Extent extent;
         cold::Ref blob;
         std::size_t buffer_bytes = 0;
@@ -64,7 +72,9 @@ class DiskReads {
     Shared& shared_;
     std::uint64_t reserved_bytes_ = 0;
     std::uint64_t buffer_bytes_ = 0;
+    bool is_overdue_ = false;
     WarningLimit warnings_;
+    WarningLimit timeout_warnings_;
     std::unordered_map<std::uint64_t, std::weak_ptr<Read>> by_offset_;
     std::deque<std::weak_ptr<Read>> queued_;
     std::unordered_map<std::uint64_t, std::shared_ptr<Read>> running_;  // by offset

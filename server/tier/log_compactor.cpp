@@ -51,6 +51,7 @@ void LogCompactor::start(cold::Location segment) {
     extent_ = Extent{segment};
     thread_.submit(
         [this, segment] {
+            const CallTimer::Scope call{timer_};
             const int error = shared_.storage->file.read(extent_);
             if (error == 0) records_ = decode_segment(extent_.bytes_at(segment), segment.offset);
             return error;

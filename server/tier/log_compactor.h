@@ -21,6 +21,8 @@ class LogCompactor {
     // The writer has no space, and will get none until keys are removed.
     [[nodiscard]] bool is_log_full() const { return has_failed_to_free_ && writer_.lacks_space(); }
     [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.size(); }
+    // The read of a segment has taken longer than tier-timeout, and has not returned.
+    [[nodiscard]] bool is_overdue() const { return timer_.exceeds(shared_.settings.tier.timeout_ms); }
     [[nodiscard]] Background& thread() { return thread_; }
 
   private:
@@ -41,6 +43,7 @@ class LogCompactor {
     std::int64_t next_sweep_us_ = 0;
     bool has_failed_to_free_ = false;
     WarningLimit warnings_;
+    CallTimer timer_;
     Background thread_;  // after what it writes
 };
 

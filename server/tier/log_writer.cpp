@@ -65,6 +65,7 @@ void LogWriter::start_write(cold::Location space) {
     thread_.submit(
         [this] {
             encode_all(writing_, extent_);
+            const CallTimer::Scope call{timer_};
             return shared_.storage->file.write(extent_);
         },
         [this](int error) {
@@ -124,7 +125,10 @@ void LogWriter::cron() {
         const std::optional<std::uint32_t> segment = segments_.take_surplus();
         if (!segment) break;
         // On the same thread, so that it precedes the next write to that segment.
-        thread_.submit([&file = shared_.storage->file, index = *segment] { file.discard(index); });
+        thread_.submit([this, index = *segment] {
+            const CallTimer::Scope call{timer_};
+            shared_.storage->file.discard(index);
+        });
     }
 }
 

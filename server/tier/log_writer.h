@@ -36,6 +36,8 @@ class LogWriter {
     [[nodiscard]] bool lacks_space() const { return lacks_space_; }
     // From the third I/O error in a row until a write succeeds, or nothing is left to write.
     [[nodiscard]] bool is_failing() const { return is_failing_; }
+    // A call has taken longer than tier-timeout, and has not returned.
+    [[nodiscard]] bool is_overdue() const { return timer_.exceeds(shared_.settings.tier.timeout_ms); }
     [[nodiscard]] Background& thread() { return thread_; }
 
   private:
@@ -59,6 +61,7 @@ class LogWriter {
     bool is_failing_ = false;
     unsigned failures_in_a_row_ = 0;
     WarningLimit warnings_;
+    CallTimer timer_;
     Background thread_;  // after what it reads
 };
 

@@ -4,9 +4,12 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "conf/settings/memory.h"
@@ -31,6 +34,31 @@ struct Counters {
     std::uint64_t errors = 0;
 };
 
+// Lets the event loop block until any thread of the tier has finished a job.
+class JobSignal {
+  public:
+    static constexpr int kMaxWaitMs = 1;
+
+    void notify() {
+        {
+            const std::lock_guard lock{mutex_};
+            is_set_ = true;
+        }
+        changed_.notify_one();
+    }
+    // May return early, and does after kMaxWaitMs.
+    void wait() {
+        std::unique_lock lock{mutex_};
+        changed_.wait_for(lock, std::chrono::milliseconds{kMaxWaitMs}, [this] { return is_set_; });
+        is_set_ = false;
+    }
+
+  private:
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    bool is_set_ = false;
+};
+
 struct Shared {
     Keyspace& keyspace;
     const SettingsView& settings;
@@ -39,6 +67,7 @@ struct Shared {
     std::function<void()> wake;  // for Background
     std::shared_ptr<Storage> storage = std::make_shared<Storage>();
     Counters counters{};
+    JobSignal job_signal{};
 };
 
 // Limits one kind of warning to one in ten seconds.

@@ -26,6 +26,7 @@ Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock,
       shared_{keyspace, settings, clock, random,
               [this] {
                   if (!has_completions_.exchange(true)) poller_.post([] {});
+                  shared_.job_signal.notify();
               }},
       decompressor_(shared_.storage->dictionaries),
       cooler_(shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); }),
@@ -56,6 +57,7 @@ Status Tier::check_settings(const SettingsView& settings) {
 Status Tier::apply_settings() {
     KEEL_TRY(Status{cooler_.thread().started()});
     file().allows_io_uring = shared_.settings.network.io_uring;
+    file().timeout_ms = shared_.settings.tier.timeout_ms;
     if (shared_.settings.tier.mode == TierMode::disk && !disk_) {
         KEEL_TRY(open_disk());
     }
@@ -98,7 +100,16 @@ Status Tier::run(Context& cx, const Call& call) {
     if (call.command->is(Flag::write) && cx.caller->deny_blocking &&
         loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings))
         make_room_now();
-    return lender_.run(cx, call);
+    const bool was_applying = is_applying_;  // of the script that calls this command
+    is_applying_ = was_applying || (cx.caller->is_obeyed && cx.caller->deny_blocking);
+    Status status = lender_.run(cx, call);
+    is_applying_ = was_applying;
+    return status;
+}
+
+// While the disk is overdue, requests fail at once. They must not queue for the budget that hung reads hold.
+std::uint64_t Tier::prefetched_bytes() const {
+    return disk_ && !disk_->reads.is_overdue() ? disk_->reads.reserved_bytes() : 0;
 }
 
 std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) { return disk_->reads.start(value, key); }
@@ -106,7 +117,7 @@ std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) { ret
 Result<cold::LoadedValue> Tier::load(cold::View value, Bytes key) {
     cold::Ref from_disk;
     if (value.is_on_disk()) {
-        KEEL_TRY(from_disk, disk_->reads.get(value, key));
+        KEEL_TRY(from_disk, disk_->reads.get(value, key, !is_applying_));
     }
     const Result<Bytes> image = decompressor_.image_of(value.is_on_disk() ? from_disk.envelope() : value.envelope());
     Result<cold::LoadedValue> loaded =
@@ -152,6 +163,31 @@ bool Tier::is_making_room() const {
 }
 
 bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
+
+bool Tier::is_writing_overdue() const {
+    return disk_ && (disk_->writer.is_overdue() || (disk_->writer.lacks_space() && disk_->compactor.is_overdue()));
+}
+
+bool Tier::refuses_writers() const {
+    if (!is_writing_overdue() || !is_on() || shared_.settings.tier.mode != TierMode::disk) return false;
+    const tier::Pressure now = pressure();
+    return now.used_bytes > now.max_bytes && now.is_making_room();
+}
+
+void Tier::check_timeouts() {
+    const bool were_reads_overdue = disk_->reads.is_overdue();
+    has_progressed_ = disk_->reads.take_results() || has_progressed_;
+    disk_->reads.check_timeout();
+    has_progressed_ = has_progressed_ || were_reads_overdue != disk_->reads.is_overdue();
+    const bool is_overdue = is_writing_overdue();
+    if (std::exchange(was_writing_overdue_, is_overdue) || !is_overdue) return;
+    ++shared_.counters.errors;
+    if (!timeout_warnings_.allows(shared_.clock.steady_us())) return;
+    log_warning(
+        "Writing to {} has taken more than {} ms (`tier-timeout`). The values stay in memory, and writes above "
+        "maxmemory fail until the disk responds. Check the disk, or fail over to a replica",
+        file().path(), shared_.settings.tier.timeout_ms);
+}
 
 cold::DiskEviction Tier::disk_eviction() const {
     const tier::Pressure now = pressure();
@@ -232,6 +268,7 @@ void Tier::cron() {
     segments_.set_child(shared_.keyspace.forks(), shared_.keyspace.beside_child());
     static_cast<void>(segments_.sweep(shared_.clock.steady_us(), false));
     disk_->writer.cron();
+    check_timeouts();
 }
 
 void Tier::make_room_now() {
@@ -244,18 +281,29 @@ void Tier::make_room_now() {
     }
 }
 
-// False if there is none.
+// False if there is none, or only one that has exceeded tier-timeout.
 bool Tier::wait_for_a_job() {
-    const auto drain = [](Background& thread) {
-        const bool is_busy = thread.pending() != 0;
-        thread.drain();
+    const auto drain_cooler = [this] {
+        const bool is_busy = cooler_.thread().pending() != 0;
+        cooler_.thread().drain();
         return is_busy;
     };
+    const auto drain = [this](auto& part) {
+        Background& thread = part.thread();
+        if (thread.pending() == 0) return false;
+        for (thread.run_completions(); thread.pending() != 0; thread.run_completions()) {
+            if (part.is_overdue()) {
+                check_timeouts();
+                return false;
+            }
+            shared_.job_signal.wait();
+        }
+        return true;
+    };
     cooler_.flush();
-    if (!disk_) return drain(cooler_.thread());
+    if (!disk_) return drain_cooler();
     disk_->writer.work();
-    return disk_->compactor.has_work() || drain(disk_->writer.thread()) || drain(cooler_.thread()) ||
-           drain(disk_->compactor.thread());
+    return disk_->compactor.has_work() || drain(disk_->writer) || drain_cooler() || drain(disk_->compactor);
 }
 
 // ---- tier-always
@@ -338,6 +386,7 @@ Tier::Figures Tier::figures() const {
                 .dictionaries = cooler_.trainer().trained_count()};
     if (is_on()) out.limit = pressure().limit();
     if (out.limit == tier::Limit::large_values && do_keys_fill_memory()) out.limit = tier::Limit::keys;
+    if (is_on() && is_writing_overdue()) out.limit = tier::Limit::disk_error;
     if (disk_) out.read_method = disk_->reads.uses_io_uring() ? "io_uring" : "threads";
     return out;
 }

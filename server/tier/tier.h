@@ -22,6 +22,9 @@ namespace keel {
 
 class Poller;
 
+inline constexpr ErrorText kTierWriteTimeout{
+    "OOM used memory is above 'maxmemory', and the tier's disk has not responded within tier-timeout"};
+
 class Tier final : public cold::Store {
   public:
     // `used_bytes` returns the memory that counts against maxmemory, and `client_bytes` that of client buffers.
@@ -36,6 +39,9 @@ class Tier final : public cold::Store {
 
     // In place of Command::run().
     Status run(Context& cx, const Call& call);
+    // Writers would wait for a disk that has exceeded tier-timeout. They get kTierWriteTimeout, and no key is evicted:
+    // the disk may still respond.
+    [[nodiscard]] bool refuses_writers() const;
 
     // ---- Tasks of the Scheduler
 
@@ -47,7 +53,7 @@ class Tier final : public cold::Store {
     // ---- cold::Store
 
     [[nodiscard]] std::shared_ptr<const KeyLoad> prefetch(cold::View value, Bytes key) override;
-    [[nodiscard]] std::uint64_t prefetched_bytes() const override { return disk_ ? disk_->reads.reserved_bytes() : 0; }
+    [[nodiscard]] std::uint64_t prefetched_bytes() const override;
     Result<cold::LoadedValue> load(cold::View value, Bytes key) override;
     [[nodiscard]] std::shared_ptr<const cold::BulkReader> bulk_reader() const override { return shared_.storage; }
     [[nodiscard]] bool is_making_room() const override;
@@ -82,6 +88,8 @@ class Tier final : public cold::Store {
     [[nodiscard]] tier::Pressure pressure() const;
     [[nodiscard]] std::uint64_t pending_bytes() const;
     [[nodiscard]] bool do_keys_fill_memory() const;
+    [[nodiscard]] bool is_writing_overdue() const;
+    void check_timeouts();
     Status open_disk();
     void advance_jobs();
     [[nodiscard]] bool wait_for_a_job();
@@ -103,6 +111,9 @@ class Tier final : public cold::Store {
     tier::VictimWalk walk_;
     tier::ValueLender lender_;
     bool is_cooling_ = false;
+    bool is_applying_ = false;  // a command of the primary or the AOF, which must not fail
+    bool was_writing_overdue_ = false;
+    tier::WarningLimit timeout_warnings_;
     std::uint64_t loaded_before_work_ = 0;
     bool has_progressed_ = false;      // in the last work(): a waiter may be able to continue
     std::int64_t next_search_us_ = 0;  // while the walk is exhausted

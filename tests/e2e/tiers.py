@@ -13,7 +13,7 @@ from slicing import stat
 MB = 1 << 20
 LOG = "tier/values.log"
 ALL_CALLS = 10**9
-BASE = {"tier-max-size": "64mb", "repl-diskless-sync-delay": 0, "hz": 100}
+BASE = {"tier-max-size": "64mb", "repl-diskless-sync-delay": 0, "hz": 100, "tier-timeout": 600_000}  # tests hold disk calls
 ROOMY = {**BASE, "tier-mode": "disk", "maxmemory": "1gb"}  # only cool_all() makes values cold
 ALWAYS = {**BASE, "tier-mode": "disk", "tier-always": "yes"}
 
