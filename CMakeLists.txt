@@ -92,6 +92,15 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug")
   target_compile_definitions(keel_options INTERFACE KEEL_DEBUG)
 endif()
 
+# Levels for code that need not be fast, to save build time. A target links them after keel_options, because an option of the
+# target itself would come before the -O3 or -O1 of keel_options and have no effect.
+add_library(keel_unoptimized INTERFACE)
+target_compile_options(keel_unoptimized INTERFACE -O0)
+add_library(keel_unoptimized_if_sanitized INTERFACE)
+if(KEEL_SANITIZE)
+  target_link_libraries(keel_unoptimized_if_sanitized INTERFACE keel_unoptimized)
+endif()
+
 # fmt and spdlog, compiled into the programs from their headers. Nothing links to the distribution's libraries, whose targets
 # say what the headers need.
 function(keel_use_headers target scope library)
@@ -138,15 +147,15 @@ set(KEEL_JOINED_FOLDERS
   "server/acl server/audit server/core server/process server/session"
   "server/net server/clients"
   "server/tier server/stores"
-  "tests tests/support tests/tools tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
+  "tests tests/support tests/tools/reference tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/bloom tests/datatypes/cuckoo"
   "tests/datatypes/count_min tests/datatypes/top_k tests/datatypes/tdigest"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage tests/server/tier tests/server/stores"
   "tests/server/commands tests/server/debug tests/server/http tests/server/info tests/server/memory tests/server/metrics tests/server/observers tests/server/request tests/server/session"
-  "tools/cluster_tool tools/client tools/store"
-  "tools tools/check_aof tools/check_rdb")
+  "tests/tools/cluster_tool tests/tools/client"
+  "tools/reference tools/check_aof")
 function(keel_join_sources target)
   if(NOT KEEL_UNITY)
     return()
@@ -184,6 +193,9 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     if(folder STREQUAL "protocol")
       keel_use_headers(keel_protocol PRIVATE spdlog::spdlog)
     endif()
+    if(folder STREQUAL "conf")
+      target_link_libraries(keel_conf PRIVATE keel_unoptimized_if_sanitized)
+    endif()
     if(folder STREQUAL "datatypes")
       set_source_files_properties(datatypes/json/parser.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
@@ -206,6 +218,12 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       endif()
       # Beast is slow to compile and not on the request path. Alone, it need not be recompiled when server.h changes.
       set_source_files_properties(server/http/http_server_io.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
+      if(KEEL_SANITIZE)
+        # Administration. A source with options of its own would leave its unity file, so these are set on the unity files.
+        set(unity ${PROJECT_BINARY_DIR}/CMakeFiles/keel_server.dir/Unity/unity_server)
+        set_source_files_properties(${unity}_commands_cxx.cxx ${unity}_debug_cxx.cxx ${unity}_http_cxx.cxx
+                                    server/http/http_server_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
+      endif()
       target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS} ${KEEL_DASHBOARD_SOURCE})
       add_dependencies(keel_server keel_build_facts)
     endif()

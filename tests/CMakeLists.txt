@@ -3,14 +3,13 @@
 # Debian 12 has Catch2 2; where only version 3 is to be had, support/catch3 gives it the old header's name.
 find_package(Catch2 REQUIRED)
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS *_test.cpp support/*.cpp)
-set(tool_sources commands_page.cpp configuration_page.cpp metrics_page.cpp check_aof/checker.cpp check_rdb/checker.cpp check_rdb/inventory.cpp
-                 cluster_tool/layout.cpp cluster_tool/options.cpp
-                 cluster_tool/plan_file.cpp cluster_tool/planner.cpp
+set(tool_sources reference/commands_page.cpp reference/configuration_page.cpp reference/metrics_page.cpp check_aof/checker.cpp
+                 cluster_tool/layout.cpp cluster_tool/options.cpp cluster_tool/plan_file.cpp cluster_tool/planner.cpp
                  cluster_tool/watch_policy.cpp)
+set(tool_libraries keel_client keel_rdb_checker)
 if(TARGET keel_backup)
-  set(tool_libraries keel_backup)  # includes tools/client
+  list(PREPEND tool_libraries keel_backup)
 else()
-  list(APPEND tool_sources client/address.cpp client/connection_options.cpp cluster_tool/slots.cpp cluster_tool/view.cpp)
   list(FILTER unit_sources EXCLUDE REGEX "/tests/tools/backup/")
 endif()
 list(TRANSFORM tool_sources PREPEND ${PROJECT_SOURCE_DIR}/tools/)
@@ -25,17 +24,13 @@ endif()
 set_source_files_properties(support/source_path.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 set_target_properties(keel_unit_tests PROPERTIES INTERPROCEDURAL_OPTIMIZATION OFF)
-# What tests is not what is tested: the former needs no speed but that of being built.
-# An option of the target itself would come before the -O3 of keel_options and have no effect.
-add_library(keel_test_options INTERFACE)
-target_compile_options(keel_test_options INTERFACE -O1)
-target_link_libraries(keel_unit_tests PRIVATE keel_test_options)
+target_link_libraries(keel_unit_tests PRIVATE keel_unoptimized)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   target_compile_options(keel_unit_tests PRIVATE -Wno-stringop-overflow -Wno-maybe-uninitialized -Wno-array-bounds)  # GCC bug 105651, too
 endif()
 keel_join_sources(keel_unit_tests)
 # Catch2 itself, which nobody debugs: it takes long enough as it is.
-set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS "-g0;-O0")
+set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -g0)
 
 # Fuzz targets: one program for each fuzz/*_fuzz.cpp.
 file(GLOB fuzz_sources CONFIGURE_DEPENDS fuzz/*_fuzz.cpp)
@@ -48,7 +43,7 @@ if(KEEL_FUZZ)
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} EXCLUDE_FROM_ALL ${source})
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    target_link_libraries(${name} PRIVATE ${KEEL_LEFT})
+    target_link_libraries(${name} PRIVATE ${KEEL_LEFT} keel_unoptimized)
     if(name MATCHES "^backup_")
       target_link_libraries(${name} PRIVATE keel_backup)
     endif()
@@ -61,7 +56,7 @@ endif()
 
 # Writes and reads log folders with the server's own code, for tests against redis-server's.
 add_executable(keel_log_files programs/log_files_main.cpp)
-target_link_libraries(keel_log_files PRIVATE keel_persistence)
+target_link_libraries(keel_log_files PRIVATE keel_persistence keel_unoptimized)
 
 # Microbenchmarks: bench/<name>_bench.cpp is the program <name>_bench, built only when asked for by name.
 file(GLOB bench_sources CONFIGURE_DEPENDS bench/*_bench.cpp)

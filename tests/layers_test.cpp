@@ -2,15 +2,15 @@
 //
 // The order of the folders, checked on every #include: a file includes only what stands to its left.
 //
-//     protocol/base < protocol/resp < conf < datatypes < persistence < replication < sentinel < cluster < server < tools, tests
+//     protocol/base < protocol/resp < conf < datatypes < persistence < replication < sentinel < cluster < server < tools < tests
 //                                             |
 //            encodings < core < keyspace < command < each type folder and generic
 //                      < digest < extension < each extension type < all_types.cpp
 //
-// Inside server/, see kServerLayers.
+// Inside server/, see kServerLayers. Inside tools/, headers at its root < kToolLibraries < each program.
 //
 // Always true:
-//   1. No include leads to a folder on the right, nor to one that stands beside (type folders, tools and tests).
+//   1. No include leads to a folder on the right, nor to one that stands beside (type folders, programs in tools).
 //   2. Asio is seen only by server/net, by files named *_io and by server_main: all else is free of sockets.
 //   3. Every include of ours begins at the root and names a file that exists.
 //   4. Files that call fmt::join include fmt/ranges.h, where fmt 11 has it. Older releases have it in fmt/format.h, too.
@@ -46,6 +46,7 @@ constexpr std::array<std::string_view, 18> kServerLayers = {
     "metrics", "process",          "net",     "session", "acl",  "audit", "core",  "memory observers", "script", "storage",
     "replication", "sentinel cluster tier stores", "request", "clients", "info", "http", "debug", "commands"};
 constexpr std::array<std::string_view, 5> kUsersOfServer = {"request", "info", "http", "debug", "commands"};
+constexpr std::array<std::string_view, 2> kToolLibraries = {"client", "rdb_checker"};
 
 // Where a file stands: whole numbers order the layers, `place` tells apart those that stand beside one another.
 struct Layer {
@@ -97,7 +98,10 @@ std::optional<Layer> layer_of(const std::string& path) {
         if (!rank) return std::nullopt;
         layer = {folder * 100 + *rank, parts.size() == 2 ? "server" : "server/" + parts[1]};
     }
-    if (parts[0] == "tests") layer.rank = 800;  // tools and tests stand beside each other
+    if (parts[0] == "tools" && parts.size() > 2) {
+        const bool is_library = std::ranges::find(kToolLibraries, parts[1]) != kToolLibraries.end();
+        layer = {folder * 100 + (is_library ? 1 : 2), "tools/" + parts[1]};
+    }
     return layer;
 }
 
@@ -236,6 +240,16 @@ TEST_CASE("layers: inside server, features depend on services and not on Server"
     CHECK(allowed("server/request/dispatch.cpp", "server/server.h"));
     CHECK_FALSE(allowed("server/request/dispatch.cpp", "server/loop.h"));
     CHECK_FALSE(allowed("server/unlisted/file.cpp", "server/core/waiters.h"));
+}
+
+TEST_CASE("layers: programs share libraries and do not include each other") {
+    const auto allowed = [](const char* from, const char* to) { return complaint({from, 1, to, true}).empty(); };
+    CHECK(allowed("tools/backup/list.cpp", "tools/client/slots.h"));
+    CHECK(allowed("tools/backup/run/sample.cpp", "tools/backup/options.h"));
+    CHECK(allowed("tools/rdb_checker/checker.cpp", "tools/json_text.h"));
+    CHECK_FALSE(allowed("tools/backup/list.cpp", "tools/cluster_tool/peer.h"));
+    CHECK_FALSE(allowed("tools/client/view.cpp", "tools/cluster_tool/peer.h"));
+    CHECK_FALSE(allowed("tools/json_text.h", "tools/client/slots.h"));
 }
 
 TEST_CASE("layers: only Waiters suspends a client") {

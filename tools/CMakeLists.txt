@@ -10,37 +10,55 @@ add_library(keel_bench_slow_disk MODULE EXCLUDE_FROM_ALL bench_load/slow_disk.cp
 target_link_libraries(keel_bench_slow_disk PRIVATE ${CMAKE_DL_LIBS})
 
 # Generates commands.md, configuration.md and info.md in docs/reference. Built only when asked for by name.
-add_executable(keel-reference EXCLUDE_FROM_ALL reference_main.cpp commands_page.cpp configuration_page.cpp metrics_page.cpp)
-target_link_libraries(keel-reference PRIVATE ${KEEL_LEFT})
+file(GLOB reference CONFIGURE_DEPENDS reference/*.cpp)
+add_executable(keel-reference EXCLUDE_FROM_ALL ${reference})
+target_link_libraries(keel-reference PRIVATE ${KEEL_LEFT} keel_unoptimized)
+keel_join_sources(keel-reference)
+
+# Programs that mostly wait for servers, where -O1 saves build time at no cost; and those that process data.
+add_library(keel_tool_options INTERFACE)
+add_library(keel_data_tool_options INTERFACE)
+if(KEEL_SANITIZE)
+  target_link_libraries(keel_tool_options INTERFACE keel_unoptimized)
+  target_link_libraries(keel_data_tool_options INTERFACE keel_unoptimized)
+elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
+  target_compile_options(keel_tool_options INTERFACE -O1)
+  target_compile_options(keel_data_tool_options INTERFACE -O2)
+endif()
+
+# The libraries that programs share. Programs do not include each other (tests/layers_test.cpp).
+file(GLOB client CONFIGURE_DEPENDS client/*.cpp)
+add_library(keel_client STATIC ${client})
+target_link_libraries(keel_client PUBLIC keel_protocol keel_options OpenSSL::SSL PRIVATE keel_data_tool_options)
+keel_join_sources(keel_client)
+
+add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp)
+target_link_libraries(keel_rdb_checker PUBLIC keel_persistence keel_options PRIVATE keel_data_tool_options)
+keel_join_sources(keel_rdb_checker)
 
 # Checks append-only logs, and cuts a bad end off; checks snapshots, and says what is in them.
-set(check_rdb check_rdb/checker.cpp check_rdb/inventory.cpp)
-add_executable(keel-check-aof check_aof/check_aof_main.cpp check_aof/checker.cpp check_aof/dry_run.cpp ${check_rdb})
-add_executable(keel-check-rdb check_rdb/check_rdb_main.cpp ${check_rdb})
-target_link_libraries(keel-check-aof PRIVATE ${KEEL_LEFT})  # which knows the commands
-target_link_libraries(keel-check-rdb PRIVATE keel_persistence)
+add_executable(keel-check-aof check_aof/check_aof_main.cpp check_aof/checker.cpp check_aof/dry_run.cpp)
+add_executable(keel-check-rdb check_rdb/check_rdb_main.cpp)
+target_link_libraries(keel-check-aof PRIVATE keel_rdb_checker ${KEEL_LEFT} keel_data_tool_options)  # which knows the commands
+target_link_libraries(keel-check-rdb PRIVATE keel_rdb_checker keel_tool_options)
+keel_join_sources(keel-check-aof)
 
-# Creates, inspects and rebalances clusters. It mostly waits for servers, so -O1 saves build time at no cost.
-# An option of the target itself would come before the -O3 of keel_options and have no effect.
-add_library(keel_tool_options INTERFACE)
-target_compile_options(keel_tool_options INTERFACE -O1)
-file(GLOB cluster_tool CONFIGURE_DEPENDS client/*.cpp cluster_tool/*.cpp)
+# Creates, inspects and rebalances clusters.
+file(GLOB cluster_tool CONFIGURE_DEPENDS cluster_tool/*.cpp)
 add_executable(keel-cluster ${cluster_tool})
-target_link_libraries(keel-cluster PRIVATE keel_protocol keel_options keel_tool_options OpenSSL::SSL)
+target_link_libraries(keel-cluster PRIVATE keel_client keel_tool_options)
 keel_join_sources(keel-cluster)
 
 # Continuous backup and point-in-time restore. It is optional, so that the server can be built without these libraries.
 pkg_check_modules(BACKUP_LIBRARIES IMPORTED_TARGET GLOBAL libcurl libzstd>=1.4.0 pugixml)
 if(BACKUP_LIBRARIES_FOUND)
-  add_library(keel_backup_options INTERFACE)
-  target_compile_options(keel_backup_options INTERFACE $<$<CONFIG:Release>:-O2>)
-  file(GLOB_RECURSE backup CONFIGURE_DEPENDS backup/*.cpp client/*.cpp)
+  file(GLOB_RECURSE backup CONFIGURE_DEPENDS backup/*.cpp)
   list(FILTER backup EXCLUDE REGEX "_main\\.cpp$")
-  add_library(keel_backup STATIC ${backup} cluster_tool/slots.cpp cluster_tool/view.cpp)
-  target_link_libraries(keel_backup PUBLIC keel_cluster keel_options OpenSSL::SSL PRIVATE keel_backup_options PkgConfig::BACKUP_LIBRARIES)
+  add_library(keel_backup STATIC ${backup})
+  target_link_libraries(keel_backup PUBLIC keel_client keel_cluster PRIVATE keel_data_tool_options PkgConfig::BACKUP_LIBRARIES)
   keel_join_sources(keel_backup)
   add_executable(keel-backup backup/backup_main.cpp)
-  target_link_libraries(keel-backup PRIVATE keel_backup keel_options keel_backup_options)
+  target_link_libraries(keel-backup PRIVATE keel_backup keel_tool_options)
 else()
   message(STATUS "keel-backup is not built: it needs libcurl, libzstd and pugixml")
 endif()
@@ -48,9 +66,9 @@ endif()
 # The connector of backing stores. It is optional for the same reason.
 pkg_check_modules(STORE_LIBRARIES IMPORTED_TARGET libpq>=14 sqlite3)
 if(STORE_LIBRARIES_FOUND)
-  file(GLOB store CONFIGURE_DEPENDS store/*.cpp client/*.cpp)
+  file(GLOB store CONFIGURE_DEPENDS store/*.cpp)
   add_executable(keel-store ${store})
-  target_link_libraries(keel-store PRIVATE keel_protocol keel_options keel_tool_options OpenSSL::SSL PkgConfig::STORE_LIBRARIES)
+  target_link_libraries(keel-store PRIVATE keel_client keel_tool_options PkgConfig::STORE_LIBRARIES)
   keel_join_sources(keel-store)
 else()
   message(STATUS "keel-store is not built: it needs libpq 14 or later and SQLite")

@@ -5,7 +5,7 @@ Such a function is either a feature that was never connected, or waste. The chec
 and also for a listed function that is used or gone.
 
 The programs are built without inlining, and the linker drops what they cannot reach. What remains is compared with the
-functions of the libraries, and by name with those defined in headers. Virtual and constexpr functions are not checked.
+functions of the object files, and by name with those defined in headers. Virtual and constexpr functions are not checked.
 """
 import argparse
 import collections
@@ -18,6 +18,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 LAYERS = ["protocol", "conf", "datatypes", "persistence", "replication", "sentinel", "cluster", "server"]
+TOOLS = ["backup", "check_aof", "check_rdb", "client", "cluster_tool", "rdb_checker", "reference", "store"]
 PROGRAMS = ["keel-server", "tools/keel-check-aof", "tools/keel-check-rdb", "tools/keel-cluster", "tools/keel-reference",
             "tools/keel-backup", "tools/keel-store"]
 COMMENT_OR_LITERAL = re.compile(r"""//.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])'""")
@@ -26,12 +27,13 @@ SCOPE = re.compile(r"\b(?:class|struct|namespace) (?:\S+[)\]] )?(?:\w+::)*(\w+)"
 WITHOUT_SYMBOL = re.compile(r"\b(constexpr|consteval|always_inline|operator|virtual)\b")
 
 
-def build(directory: Path, compiler: str) -> None:
+def build(directory: Path, compiler: str, jobs: int) -> None:
     # Hidden visibility, because keel-server exports all other symbols for its crash reports.
     subprocess.run(["cmake", "-S", str(ROOT), "-B", str(directory), "-G", "Ninja", f"-DCMAKE_CXX_COMPILER={compiler}",
                     "-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DKEEL_DEBUG -ffunction-sections -fdata-sections -fvisibility=hidden",
                     "-DCMAKE_EXE_LINKER_FLAGS=-Wl,--gc-sections"], check=True, stdout=subprocess.DEVNULL)
-    subprocess.run(["ninja", "-C", str(directory), "-j", os.environ.get("KEEL_JOBS", "2"), *PROGRAMS], check=True)
+    subprocess.run(["ninja", "-C", str(directory), "-j", str(jobs), *PROGRAMS], check=True)
+    subprocess.run(["ninja", "-C", str(directory), "-t", "cleandead"], check=True, stdout=subprocess.DEVNULL)
 
 
 def functions_in(files: Iterable[Path], symbol_types: str) -> set[str]:
@@ -40,7 +42,7 @@ def functions_in(files: Iterable[Path], symbol_types: str) -> set[str]:
 
 
 def unused_source_functions(directory: Path, linked: set[str]) -> set[str]:
-    defined = functions_in((directory / f"libkeel_{layer}.a" for layer in LAYERS), "T")
+    defined = functions_in(directory.rglob("keel*.dir/**/*.o"), "T")
     return {re.split(r"[(\[]", signature)[0].removeprefix("keel::") for signature in defined - linked}
 
 
@@ -59,7 +61,8 @@ def scopes_by_name(signatures: set[str]) -> dict[str, set[str]]:
 def unused_header_functions(linked: set[str]) -> set[str]:
     linked_scopes = scopes_by_name(linked)
     unused = set()
-    for path in (path for layer in LAYERS for path in (ROOT / layer).rglob("*.h")):
+    sources = LAYERS + [f"tools/{tool}" for tool in TOOLS]
+    for path in (path for source in sources for path in (ROOT / source).rglob("*.h")):
         text = COMMENT_OR_LITERAL.sub("", path.read_text())
         scopes = set(SCOPE.findall(text))
         for specifiers, name in DEFINITION.findall(text):
@@ -71,8 +74,10 @@ def unused_header_functions(linked: set[str]) -> set[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--compiler", default="c++")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    options = parser.parse_args()
     directory = ROOT / "build/dead_code"
-    build(directory, parser.parse_args().compiler)
+    build(directory, options.compiler, options.jobs)
     linked = functions_in((directory / program for program in PROGRAMS), "TtWw")
     unused = unused_source_functions(directory, linked) | unused_header_functions(linked)
     hooks = set(re.findall(r"^[^#\s]+", (ROOT / "tools/test_hooks.txt").read_text(), re.M))

@@ -5,7 +5,7 @@ import pathlib
 import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-DIRECTORIES = "protocol conf datatypes persistence replication sentinel cluster server".split()
+DIRECTORIES = "protocol conf datatypes persistence replication sentinel cluster server tools".split()
 MAX_METHODS, MAX_FILES = 60, 2
 METHOD_EXCEPTIONS = {"cluster/ThisNode": 108, "persistence/aof/Log": 71, "replication/Node": 75, "replication/ReplicaLink": 83,
                      "replication/VoterGroup": 73, "sentinel/Group": 102, "server/storage/AppendLog": 63}

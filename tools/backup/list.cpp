@@ -43,7 +43,7 @@ Status print_timeline(Catalog& catalog, const Timeline& timeline) {
     std::string title = fmt::format("timeline {}: {} stored", timeline.number, human_bytes(timeline.stored_bytes));
     if (timeline.tail) title += ", from " + single_line(timeline.tail->server);
     if (timeline.tail && !timeline.tail->slots.owned.empty())
-        title += ", slots " + cluster_tool::short_ranges_text(owned_slots(timeline.tail->slots));
+        title += ", slots " + client::short_ranges_text(owned_slots(timeline.tail->slots));
     fmt::print("{}\n", title);
     for (const Span& span : timeline.spans) {
         for (const auto& [name, base] : span.bases) {

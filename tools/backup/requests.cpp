@@ -18,9 +18,9 @@ Result<client::InfoFields> read_info(client::Connection& connection, const std::
     return client::InfoFields{reply.text};
 }
 
-Result<cluster_tool::View> read_cluster_view(client::Connection& connection, const client::Address& address) {
+Result<client::View> read_cluster_view(client::Connection& connection, const client::Address& address) {
     KEEL_TRY(const ReplyValue reply, request(connection, {"CLUSTER", "NODES"}));
-    KEEL_TRY(cluster_tool::View view, cluster_tool::parse_view(reply.text));
+    KEEL_TRY(client::View view, client::parse_view(reply.text));
     if (view.self().address.host.empty()) view.nodes[view.self_index].address = address;
     return view;
 }

@@ -7,7 +7,7 @@
 
 #include "tools/client/connection.h"
 #include "tools/client/fields.h"
-#include "tools/cluster_tool/view.h"
+#include "tools/client/view.h"
 
 namespace keel::backup {
 
@@ -15,8 +15,7 @@ namespace keel::backup {
 [[nodiscard]] Result<ReplyValue> request(client::Connection& connection, const client::Command& command);
 [[nodiscard]] Result<client::InfoFields> read_info(client::Connection& connection, const std::string& section);
 // `address`: how the node was reached, which it may not know itself.
-[[nodiscard]] Result<cluster_tool::View> read_cluster_view(client::Connection& connection,
-                                                           const client::Address& address);
+[[nodiscard]] Result<client::View> read_cluster_view(client::Connection& connection, const client::Address& address);
 
 // These wait for up to a minute, the default of repl-timeout, because the server may be forking or saving a large key.
 [[nodiscard]] Status await_input(client::Connection& connection, const std::atomic<bool>& cancelled,

@@ -19,7 +19,7 @@
 #include "server/storage/log_applier.h"
 #include "tools/check_aof/checker.h"
 #include "tools/check_aof/dry_run.h"
-#include "tools/check_rdb/checker.h"
+#include "tools/rdb_checker/checker.h"
 
 int main(int count, char** words) {
     keel::repair_inherited_state();

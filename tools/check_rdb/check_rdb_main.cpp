@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "persistence/posix_file_system.h"
-#include "tools/check_rdb/checker.h"
+#include "tools/rdb_checker/checker.h"
 
 int main(int count, char** words) {
     const auto options = keel::check_rdb::parse_options(count - 1, words + 1);

@@ -22,7 +22,7 @@ namespace {
 // The ID of the primary of the shard that the nodes join.
 Result<std::string> choose_primary(const Cluster& cluster, const Candidate& first, const Options& options) {
     if (options.replica_of.empty()) {
-        const NodeLine& self = first.view.self();
+        const client::NodeLine& self = first.view.self();
         if (!self.is_replica) return self.id;
         return Error{fmt::format("node {} is a replica of {}", first.peer->name(), cluster.name_of(self.primary))};
     }
@@ -33,7 +33,7 @@ Result<std::string> choose_primary(const Cluster& cluster, const Candidate& firs
 }
 
 Status check_candidate(const Cluster& cluster, const Candidate& node, const std::string& primary) {
-    const NodeLine& self = node.view.self();
+    const client::NodeLine& self = node.view.self();
     const Member* const member = cluster.find(self.id);
     if (member != nullptr && member->address.port != self.address.port)
         return Error{

@@ -13,17 +13,17 @@ namespace {
 constexpr std::size_t kMinIdPrefix = 8;
 
 std::string difference(const Member& observer, const Member& subject) {
-    const NodeLine* const seen = observer.view.find(subject.id);
+    const client::NodeLine* const seen = observer.view.find(subject.id);
     if (seen == nullptr) return fmt::format("{} does not know {}", observer.name(), subject.name());
     if (seen->is_replica != subject.is_replica || seen->primary != subject.primary)
         return fmt::format("{} disagrees about the role of {}", observer.name(), subject.name());
     if (seen->slots != subject.slots)
         return fmt::format("{} disagrees about whether {} owns slots {}", observer.name(), subject.name(),
-                           short_ranges_text(seen->slots ^ subject.slots));
+                           client::short_ranges_text(seen->slots ^ subject.slots));
     return "";
 }
 
-bool has_address(const NodeLine& node, const client::Address& address, const std::vector<std::string>& ips) {
+bool has_address(const client::NodeLine& node, const client::Address& address, const std::vector<std::string>& ips) {
     return node.address.port == address.port &&
            (node.hostname == address.host || std::find(ips.begin(), ips.end(), node.address.host) != ips.end());
 }
@@ -34,32 +34,32 @@ Peer& Cluster::peer_at(const client::Address& address) {
     return peers_.try_emplace(address.text(), connector_, address).first->second;
 }
 
-Result<View> Cluster::read_reference_view() {
+Result<client::View> Cluster::read_reference_view() {
     // A node that was reset knows only itself.
-    const auto is_usable = [this](const Result<View>& view) {
+    const auto is_usable = [this](const Result<client::View>& view) {
         return view && !excluded_.contains(view->self().id) && (view->nodes.size() > 1 || members_.size() <= 1);
     };
-    Result<View> from_seed = seed_->view();
+    Result<client::View> from_seed = seed_->view();
     if (from_seed && seed_id_.empty()) seed_id_ = from_seed->self().id;
     if (is_usable(from_seed)) return from_seed;
     for (const Member& member : members_) {
         if (member.peer == nullptr || member.peer == seed_ || excluded_.contains(member.id)) continue;
-        Result<View> view = member.peer->view();
+        Result<client::View> view = member.peer->view();
         if (view && view->self().id == member.id) return view;
     }
     if (excluded_.contains(seed_id_)) return Error{"none of the remaining nodes is reachable"};
     return from_seed;
 }
 
-Member Cluster::load_member(const NodeLine& line) {
+Member Cluster::load_member(const client::NodeLine& line) {
     Member member;
-    static_cast<NodeLine&>(member) = line;
+    static_cast<client::NodeLine&>(member) = line;
     if (line.id != seed_id_ && (line.address.host.empty() || line.address.port == 0)) {
         member.error = fmt::format("node {} is unreachable: its address is unknown", line.id);
         return member;
     }
     member.peer = line.id == seed_id_ ? seed_ : &peer_at(line.address);
-    Result<View> view = member.peer->view();
+    Result<client::View> view = member.peer->view();
     if (!view)
         member.error = view.error().text();
     else if (view->self().id != line.id)
@@ -70,9 +70,9 @@ Member Cluster::load_member(const NodeLine& line) {
 }
 
 Status Cluster::refresh() {
-    KEEL_TRY(const View reference, read_reference_view());
+    KEEL_TRY(const client::View reference, read_reference_view());
     members_.clear();
-    for (const NodeLine& line : reference.nodes) {
+    for (const client::NodeLine& line : reference.nodes) {
         if (!excluded_.contains(line.id)) members_.push_back(load_member(line));
     }
     std::sort(members_.begin(), members_.end(), [](const Member& a, const Member& b) {
@@ -104,7 +104,7 @@ Result<std::string> Cluster::identify(const std::string& name) const {
     std::set<std::string> ids;
     if (address && *address == seed_->address()) ids.insert(seed_id_);
     for (const Member& member : members_) {
-        for (const NodeLine& node : member.view.nodes) {
+        for (const client::NodeLine& node : member.view.nodes) {
             if (address ? has_address(node, *address, ips) : node.id.starts_with(name)) ids.insert(node.id);
         }
     }
@@ -126,8 +126,8 @@ SlotMap Cluster::slot_map() const {
     return map;
 }
 
-Slots Cluster::unassigned_slots() const {
-    Slots assigned;
+client::Slots Cluster::unassigned_slots() const {
+    client::Slots assigned;
     for (const Member& member : members_) assigned |= member.slots;
     return ~assigned;
 }

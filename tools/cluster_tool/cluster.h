@@ -20,9 +20,9 @@
 
 namespace keel::cluster_tool {
 
-struct Member : NodeLine {
+struct Member : client::NodeLine {
     Peer* peer = nullptr;
-    View view;          // empty if it is unreachable
+    client::View view;  // empty if it is unreachable
     std::string error;  // why it is
 
     [[nodiscard]] bool is_reachable() const { return error.empty(); }
@@ -48,7 +48,7 @@ class Cluster {
     [[nodiscard]] Result<std::string> identify(const std::string& name) const;
     [[nodiscard]] std::string name_of(Bytes id) const;
     [[nodiscard]] SlotMap slot_map() const;
-    [[nodiscard]] Slots unassigned_slots() const;
+    [[nodiscard]] client::Slots unassigned_slots() const;
     [[nodiscard]] Peer& peer_at(const client::Address& address);
     [[nodiscard]] double timeout_s() const { return timeout_s_; }
 
@@ -59,8 +59,8 @@ class Cluster {
     [[nodiscard]] Status wait_for_agreement();
 
   private:
-    Result<View> read_reference_view();
-    Member load_member(const NodeLine& line);
+    Result<client::View> read_reference_view();
+    Member load_member(const client::NodeLine& line);
 
     const client::Connector& connector_;
     std::map<std::string, Peer> peers_;  // by address

@@ -16,7 +16,7 @@ namespace keel::cluster_tool {
 namespace {
 
 struct PlannedRole {
-    Slots slots;
+    client::Slots slots;
     std::string primary;
 };
 
@@ -25,7 +25,7 @@ std::vector<PlannedRole> plan_roles(const std::vector<Candidate>& nodes, std::si
     hosts.reserve(nodes.size());
     for (const Candidate& node : nodes) hosts.push_back(node.peer->address().host);
     const std::vector<Shard> shards = lay_out_shards(hosts, replicas);
-    const std::vector<Slots> shares = divide(~Slots{}, shards.size());
+    const std::vector<client::Slots> shares = client::divide(~client::Slots{}, shards.size());
     std::vector<PlannedRole> roles(nodes.size());
     for (std::size_t i = 0; i < shards.size(); ++i) {
         roles[shards[i][0]].slots = shares[i];
@@ -46,7 +46,7 @@ bool is_formed(const std::vector<Candidate>& nodes, std::size_t replicas) {
 
 // A node must be empty, or have its planned role from an earlier run.
 Status check_role(const Candidate& node, const PlannedRole& role) {
-    const NodeLine& self = node.view.self();
+    const client::NodeLine& self = node.view.self();
     const bool is_empty = self.slots.none() && !self.is_replica && !node.has_keys;
     const bool has_role = self.slots == role.slots && self.primary == role.primary;
     if (is_empty || has_role) return {};
@@ -88,7 +88,7 @@ Status form(Cluster& cluster, const std::vector<Candidate>& nodes, std::size_t r
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         if (roles[i].slots == nodes[i].view.self().slots) continue;
         client::Command command{"CLUSTER", "ADDSLOTSRANGE"};
-        append_ranges(command, roles[i].slots);
+        client::append_ranges(command, roles[i].slots);
         KEEL_TRY(nodes[i].peer->call(command));
     }
     KEEL_TRY(cluster.refresh());
@@ -115,12 +115,12 @@ Report describe_layout(const Cluster& cluster, bool was_formed) {
     for (const Member& member : cluster.members()) {
         rows.push_back({member.name(), member.id.substr(0, 8),
                         member.is_replica ? "replica of " + cluster.name_of(member.primary)
-                                          : "primary of slots " + short_ranges_text(member.slots)});
+                                          : "primary of slots " + client::short_ranges_text(member.slots)});
         Json& json = objects.emplace_back();
         json.text("id", member.id)
             .text("address", member.name())
             .text("role", member.is_replica ? "replica" : "primary");
-        json.text("primary", member.primary).text("ranges", ranges_text(member.slots));
+        json.text("primary", member.primary).text("ranges", client::ranges_text(member.slots));
     }
     report.add_table(rows);
     report.json.boolean("changed", !was_formed).objects("nodes", objects);

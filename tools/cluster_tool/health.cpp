@@ -17,8 +17,8 @@ Status add_node_problems(const Member& member, std::vector<std::string>& problem
     if (!member.is_reachable()) return Error{member.error};
     const auto add = [&](Bytes text) { problems.push_back(fmt::format("node {} {}", member.name(), text)); };
     if (member.is_failed || member.is_suspected) add("answers clients, but is marked as failing on the cluster bus");
-    if (const Slots& open = member.view.self().open_slots; open.any())
-        add(fmt::format("has open slots {}", short_ranges_text(open)));
+    if (const client::Slots& open = member.view.self().open_slots; open.any())
+        add(fmt::format("has open slots {}", client::short_ranges_text(open)));
     KEEL_TRY(const client::InfoFields cluster_info, member.peer->cluster_info());
     if (cluster_info.text("cluster_state") != "ok") {
         const std::string reason = cluster_info.text("cluster_state_reason");
@@ -39,8 +39,8 @@ Status add_node_problems(const Member& member, std::vector<std::string>& problem
 
 std::vector<std::string> find_problems(const Cluster& cluster) {
     std::vector<std::string> problems;
-    if (const Slots unassigned = cluster.unassigned_slots(); unassigned.any())
-        problems.push_back(fmt::format("slots {} have no owner", short_ranges_text(unassigned)));
+    if (const client::Slots unassigned = cluster.unassigned_slots(); unassigned.any())
+        problems.push_back(fmt::format("slots {} have no owner", client::short_ranges_text(unassigned)));
     if (std::string disagreement = cluster.disagreement(); !disagreement.empty())
         problems.push_back(std::move(disagreement));
     for (const Member& member : cluster.members()) {

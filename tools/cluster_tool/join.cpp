@@ -16,11 +16,11 @@ constexpr double kMeetIntervalSeconds = 2;
 constexpr int kMaxMeets = 32;
 
 // In the first round, only the later node of each pair sends MEET.
-Status send_meets(const std::vector<Peer*>& peers, const std::vector<View>& views, bool is_first_round) {
+Status send_meets(const std::vector<Peer*>& peers, const std::vector<client::View>& views, bool is_first_round) {
     for (std::size_t i = 0; i < peers.size(); ++i) {
         int sent = 0;
         for (std::size_t j = 0; j < (is_first_round ? i : peers.size()) && sent < kMaxMeets; ++j) {
-            const NodeLine& other = views[j].self();
+            const client::NodeLine& other = views[j].self();
             if (views[i].find(other.id) != nullptr) continue;
             KEEL_TRY(const auto ips, client::resolve(other.address.host));
             KEEL_TRY(peers[i]->call(
@@ -32,7 +32,7 @@ Status send_meets(const std::vector<Peer*>& peers, const std::vector<View>& view
 }
 
 // keel says why it cannot reach a bus port.
-std::string bus_error(Peer& peer, const NodeLine& other) {
+std::string bus_error(Peer& peer, const client::NodeLine& other) {
     const Result<client::InfoFields> info = peer.cluster_info();
     if (!info) return "";
     for (const auto& [name, value] : info->values) {
@@ -43,12 +43,12 @@ std::string bus_error(Peer& peer, const NodeLine& other) {
     return "";
 }
 
-std::string missing_link(const std::vector<Peer*>& peers, const std::vector<View>& views) {
+std::string missing_link(const std::vector<Peer*>& peers, const std::vector<client::View>& views) {
     std::string first;
     for (std::size_t i = peers.size(); i-- > 0;) {
-        for (const View& view : views) {
-            const NodeLine& other = view.self();
-            const NodeLine* const seen = views[i].find(other.id);
+        for (const client::View& view : views) {
+            const client::NodeLine& other = view.self();
+            const client::NodeLine* const seen = views[i].find(other.id);
             if (seen != nullptr && seen->is_connected) continue;
             const std::string cause = bus_error(*peers[i], other);
             std::string text = fmt::format(
@@ -82,7 +82,7 @@ Result<std::vector<Candidate>> inspect_nodes(Cluster& cluster, const std::vector
     for (const std::string& text : addresses) {
         KEEL_TRY(const client::Address address, client::parse_address(text));
         Peer& peer = cluster.peer_at(address);
-        KEEL_TRY(View view, peer.view());
+        KEEL_TRY(client::View view, peer.view());
         KEEL_TRY(const client::InfoFields info, peer.info());
         for (const Candidate& other : candidates) {
             if (other.id() != view.self().id) continue;
@@ -95,7 +95,7 @@ Result<std::vector<Candidate>> inspect_nodes(Cluster& cluster, const std::vector
 }
 
 Status check_not_elsewhere(const Candidate& candidate, const std::vector<Candidate>& all, const Cluster& cluster) {
-    for (const NodeLine& known : candidate.view.nodes) {
+    for (const client::NodeLine& known : candidate.view.nodes) {
         const auto is_known = [&known](const Candidate& other) { return other.id() == known.id; };
         if (cluster.find(known.id) != nullptr || std::any_of(all.begin(), all.end(), is_known)) continue;
         return Error{fmt::format("node {} belongs to another cluster, with {}. Remove it there, or run CLUSTER RESET",
@@ -122,9 +122,9 @@ Status meet(const std::vector<Peer*>& peers, double timeout_s) {
     int rounds = 0;
     double next_round_s = 0;
     return wait_for("the nodes to meet", timeout_s, [&]() -> Result<std::string> {
-        std::vector<View> views;
+        std::vector<client::View> views;
         for (Peer* const peer : peers) {
-            KEEL_TRY(View view, peer->view());
+            KEEL_TRY(client::View view, peer->view());
             views.push_back(std::move(view));
         }
         if (now_s() >= next_round_s) {

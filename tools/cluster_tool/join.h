@@ -13,7 +13,7 @@ namespace keel::cluster_tool {
 // A node that was named on the command line, as it was before any change.
 struct Candidate {
     Peer* peer;
-    View view;
+    client::View view;
     bool has_keys;
 
     [[nodiscard]] const std::string& id() const { return view.self().id; }

@@ -32,11 +32,11 @@ struct Reading {
 
 using Readings = std::map<std::string, Reading>;
 
-Status read_slot_stats(Peer& peer, SlotRange range, Reading& reading) {
+Status read_slot_stats(Peer& peer, client::SlotRange range, Reading& reading) {
     KEEL_TRY(const ReplyValue reply, peer.call({"CLUSTER", "SLOT-STATS", "SLOTSRANGE", std::to_string(range.first),
                                                 std::to_string(range.last)}));
     for (const ReplyValue& entry : reply.elements) {
-        if (entry.elements.size() != 2 || entry.elements[0].integer < 0 || entry.elements[0].integer >= kSlots)
+        if (entry.elements.size() != 2 || entry.elements[0].integer < 0 || entry.elements[0].integer >= client::kSlots)
             return Error{fmt::format("node {} sent invalid CLUSTER SLOT-STATS", peer.name())};
         const auto counter = [&entry](Bytes name, bool& is_present) {
             const ReplyValue& value = client::field(entry.elements[1], name);
@@ -61,9 +61,9 @@ void read_all_slot_stats(const Member& member, Reading& reading, std::vector<std
         reading.disk_tier_bytes = tier->number("tier_disk_bytes");
     reading.slots_time_s = now_s();
     unsigned next = 0;
-    for (const unsigned slot : slots_in(member.slots)) {
+    for (const unsigned slot : client::slots_in(member.slots)) {
         if (slot < next) continue;
-        next = std::min(slot + kSlotsPerCall, kSlots);
+        next = std::min(slot + kSlotsPerCall, client::kSlots);
         if (const Status read = read_slot_stats(*member.peer, {slot, next - 1}, reading); !read) {
             errors.emplace_back(read.error().text());
             reading.has_cpu = reading.has_network = false;
@@ -134,9 +134,9 @@ double SlotLoad::of(Metric metric) const {
     return 1;
 }
 
-double Load::sum(Metric metric, const Slots& selection) const {
+double Load::sum(Metric metric, const client::Slots& selection) const {
     double total = 0;
-    for (const unsigned slot : slots_in(selection)) total += slots[slot].of(metric);
+    for (const unsigned slot : client::slots_in(selection)) total += slots[slot].of(metric);
     return total;
 }
 

@@ -33,7 +33,7 @@ struct SlotLoad {
 
 struct Load {
     std::map<std::string, NodeLoad> nodes;  // by ID
-    std::vector<SlotLoad> slots = std::vector<SlotLoad>(kSlots);
+    std::vector<SlotLoad> slots = std::vector<SlotLoad>(client::kSlots);
     // Whether all primaries collect these for each slot.
     bool has_bytes = true;
     bool has_cpu = true;
@@ -41,7 +41,7 @@ struct Load {
     // The nodes that could not be measured, and primaries without CLUSTER SLOT-STATS.
     std::vector<std::string> errors;
 
-    [[nodiscard]] double sum(Metric metric, const Slots& selection = ~Slots{}) const;
+    [[nodiscard]] double sum(Metric metric, const client::Slots& selection = ~client::Slots{}) const;
 };
 
 // Why sizes can be wrong without has_bytes.

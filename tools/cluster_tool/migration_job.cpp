@@ -17,7 +17,7 @@ Result<MigrationJobs> read_migration_jobs(Peer& peer) {
         job.name = field(entry, "name").text;
         job.is_export = field(entry, "operation").text == "EXPORT";
         job.target = field(entry, "target_node").text;
-        KEEL_TRY(parse_ranges(field(entry, "slot_ranges").text, job.slots));
+        KEEL_TRY(client::parse_ranges(field(entry, "slot_ranges").text, job.slots));
         job.state = field(entry, "state").text;
         job.message = field(entry, "message").text;
         job.keys_sent = field(entry, "keys_sent").integer;

@@ -14,7 +14,7 @@ struct MigrationJob {
     std::string name;
     bool is_export = false;
     std::string target;
-    Slots slots;
+    client::Slots slots;
     std::string state;
     std::string message;
     // Only keel reports these.

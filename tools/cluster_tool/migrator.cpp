@@ -45,9 +45,9 @@ class Batch {
         KEEL_TRY(MigrationJob job, poll_until_finished());
         if (job.state == "success") return job;
         KEEL_TRY(sleep_for(0));
-        return Error{fmt::format("the migration of slots {} from {} to {} {}: {}", short_ranges_text(move_.slots),
-                                 source_.name(), target_.name(), job.state == "failed" ? "failed" : "was cancelled",
-                                 job.message)};
+        return Error{fmt::format("the migration of slots {} from {} to {} {}: {}",
+                                 client::short_ranges_text(move_.slots), source_.name(), target_.name(),
+                                 job.state == "failed" ? "failed" : "was cancelled", job.message)};
     }
 
     // The 90th percentile of the probes.
@@ -58,7 +58,7 @@ class Batch {
         KEEL_TRY(const MigrationJobs jobs, read_migration_jobs(source_));
         for (const MigrationJob& job : jobs.all) older_jobs_.insert(job.name);
         client::Command command{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"};
-        append_ranges(command, move_.slots);
+        client::append_ranges(command, move_.slots);
         command.insert(command.end(), {"NODE", move_.target});
         KEEL_TRY(source_.call(command));
         return {};
@@ -107,7 +107,7 @@ class Batch {
         return Error{
             fmt::format("the result of the migration of slots {} is unknown: {}. The servers complete it or "
                         "roll it back; check with keel-cluster status, and repeat the command",
-                        short_ranges_text(move_.slots), cause.text())};
+                        client::short_ranges_text(move_.slots), cause.text())};
     }
 
     static std::string state_text(const MigrationJob& job) {
@@ -141,7 +141,7 @@ class Migrator {
         for (double& probe : probes) probe = probe_latency_ms(source, target);
         const double baseline_ms = quantile(probes, 0.5);
 
-        for (Slots left = move.slots; left.any();) {
+        for (client::Slots left = move.slots; left.any();) {
             KEEL_TRY(pause());
             const Move part{move.source, move.target, next_batch(left)};
             KEEL_TRY(check_free_memory(target, load_.sum(Metric::memory, part.slots)));
@@ -169,10 +169,10 @@ class Migrator {
     }
 
     // At least one slot.
-    [[nodiscard]] Slots next_batch(const Slots& left) const {
-        Slots batch;
+    [[nodiscard]] client::Slots next_batch(const client::Slots& left) const {
+        client::Slots batch;
         double bytes = 0;
-        for (const unsigned slot : slots_in(left)) {
+        for (const unsigned slot : client::slots_in(left)) {
             const double slot_bytes = load_.slots[slot].bytes;
             if (bytes > 0 && slot_bytes > 0 && bytes + slot_bytes > throttle_.batch_bytes()) break;
             batch.set(slot);
@@ -194,9 +194,10 @@ class Migrator {
     Status wait_for_new_owner(const Move& part) {
         return cluster_.wait_until("the nodes to agree on the new owner", [&] {
             const Member* const source = cluster_.find(part.source);
-            const Slots pending =
-                (cluster_.unassigned_slots() | (source != nullptr ? source->slots : Slots{})) & part.slots;
-            return pending.none() ? "" : fmt::format("slots {} are not with the target", short_ranges_text(pending));
+            const client::Slots pending =
+                (cluster_.unassigned_slots() | (source != nullptr ? source->slots : client::Slots{})) & part.slots;
+            return pending.none() ? ""
+                                  : fmt::format("slots {} are not with the target", client::short_ranges_text(pending));
         });
     }
 

@@ -44,12 +44,12 @@ Result<client::InfoFields> Peer::cluster_info() {
     return client::InfoFields{reply.text};
 }
 
-Result<View> Peer::view() {
+Result<client::View> Peer::view() {
     const bool was_connected = connection_ != nullptr;
     Result<ReplyValue> reply = call({"CLUSTER", "NODES"});
     if (!reply && was_connected) reply = call({"CLUSTER", "NODES"});  // the node may have closed an idle connection
     if (!reply) return reply.error();
-    Result<View> view = parse_view(reply->text);
+    Result<client::View> view = client::parse_view(reply->text);
     if (!view) return Error{fmt::format("node {} sent invalid CLUSTER NODES: {}", name(), view.error().text())};
     std::string& host = view->nodes[view->self_index].address.host;
     if (host.empty()) host = connection_->ip();

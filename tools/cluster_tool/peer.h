@@ -8,7 +8,7 @@
 
 #include "tools/client/connection.h"
 #include "tools/client/fields.h"
-#include "tools/cluster_tool/view.h"
+#include "tools/client/view.h"
 
 namespace keel::cluster_tool {
 
@@ -27,7 +27,7 @@ class Peer {
     [[nodiscard]] Result<client::InfoFields> info(Bytes section = "default");
     [[nodiscard]] Result<client::InfoFields> cluster_info();
     // The node's own line always has a host: if the node does not know its IP address yet, the one that reached it.
-    [[nodiscard]] Result<View> view();
+    [[nodiscard]] Result<client::View> view();
 
   private:
     Status connect();

@@ -11,17 +11,18 @@ namespace {
 
 constexpr Bytes kPlanHeader = "keel-cluster-plan 1";
 
-Slots slots_of(const SlotMap& map, const std::string& id) {
+client::Slots slots_of(const SlotMap& map, const std::string& id) {
     const auto found = map.find(id);
-    return found == map.end() ? Slots{} : found->second;
+    return found == map.end() ? client::Slots{} : found->second;
 }
 
-Status parse_plan_line(Bytes line, SavedPlan& plan, Slots& moved) {
+Status parse_plan_line(Bytes line, SavedPlan& plan, client::Slots& moved) {
     const std::vector<Bytes> words = client::split(line, " \t");
-    if (words.size() == 3 && words[0] == "owner") return parse_ranges(words[2], plan.owners[std::string{words[1]}]);
+    if (words.size() == 3 && words[0] == "owner")
+        return client::parse_ranges(words[2], plan.owners[std::string{words[1]}]);
     if (words.size() != 4 || words[0] != "move") return Error{"expected 'owner ID SLOTS' or 'move ID ID SLOTS'"};
     Move move{std::string{words[1]}, std::string{words[2]}, {}};
-    KEEL_TRY(parse_ranges(words[3], move.slots));
+    KEEL_TRY(client::parse_ranges(words[3], move.slots));
     if (move.source == move.target) return Error{"the source is also the target"};
     if ((move.slots & ~slots_of(plan.owners, move.source)).any()) return Error{"the source is not the slots' owner"};
     if ((move.slots & moved).any()) return Error{"a slot moves twice"};
@@ -35,10 +36,10 @@ Status parse_plan_line(Bytes line, SavedPlan& plan, Slots& moved) {
 std::string plan_file_text(const SavedPlan& plan) {
     std::string text = fmt::format("{}\n", kPlanHeader);
     for (const auto& [id, slots] : plan.owners) {
-        if (slots.any()) text += fmt::format("owner {} {}\n", id, ranges_text(slots));
+        if (slots.any()) text += fmt::format("owner {} {}\n", id, client::ranges_text(slots));
     }
     for (const Move& move : plan.moves)
-        text += fmt::format("move {} {} {}\n", move.source, move.target, ranges_text(move.slots));
+        text += fmt::format("move {} {} {}\n", move.source, move.target, client::ranges_text(move.slots));
     return text;
 }
 
@@ -47,7 +48,7 @@ Result<SavedPlan> parse_plan_file(Bytes text) {
     if (lines.empty() || lines[0] != kPlanHeader) return Error{"it was not written by 'keel-cluster plan --save'"};
     if (!text.ends_with('\n')) return Error{"its last line is truncated"};
     SavedPlan plan;
-    Slots moved;
+    client::Slots moved;
     for (std::size_t i = 1; i < lines.size(); ++i) {
         if (const Status parsed = parse_plan_line(lines[i], plan, moved); !parsed)
             return Error{fmt::format("line {}: {}", i + 1, parsed.error().text())};
@@ -60,17 +61,18 @@ Result<std::vector<Move>> remaining_moves(const SavedPlan& plan, const SlotMap& 
         return Error{fmt::format("the plan is stale: {}. Make a new plan", reason)};
     };
     std::vector<Move> remaining;
-    Slots done;
+    client::Slots done;
     for (const Move& move : plan.moves) {
-        const Slots arrived = move.slots & slots_of(current, move.target);
+        const client::Slots arrived = move.slots & slots_of(current, move.target);
         done |= arrived;
         if (arrived == move.slots) continue;
         if (!current.contains(move.target)) return stale(fmt::format("node {} is not a primary", move.target));
         remaining.push_back({move.source, move.target, move.slots & ~arrived});
     }
     for (const auto& [id, slots] : plan.owners) {
-        const Slots lost = slots & ~done & ~slots_of(current, id);
-        if (lost.any()) return stale(fmt::format("node {} no longer owns slots {}", id, short_ranges_text(lost)));
+        const client::Slots lost = slots & ~done & ~slots_of(current, id);
+        if (lost.any())
+            return stale(fmt::format("node {} no longer owns slots {}", id, client::short_ranges_text(lost)));
     }
     return remaining;
 }

@@ -19,7 +19,7 @@
 namespace keel::cluster_tool {
 
 // The slots of each primary, by node ID.
-using SlotMap = std::map<std::string, Slots>;
+using SlotMap = std::map<std::string, client::Slots>;
 
 struct SavedPlan {
     SlotMap owners;

@@ -19,16 +19,16 @@ constexpr double kCheaperRun = 0.8;     // a run that splits a node's range must
 double sum_of(const std::vector<double>& values) { return std::accumulate(values.begin(), values.end(), 0.0); }
 
 std::vector<std::size_t> owners_of(const PlanInput& input) {
-    std::vector<std::size_t> owners(kSlots);
+    std::vector<std::size_t> owners(client::kSlots);
     for (std::size_t node = 0; node < input.nodes.size(); ++node) {
-        for (const unsigned slot : slots_in(input.nodes[node].slots)) owners[slot] = node;
+        for (const unsigned slot : client::slots_in(input.nodes[node].slots)) owners[slot] = node;
     }
     return owners;
 }
 
 std::vector<double> node_loads(const PlanInput& input, const std::vector<std::size_t>& owners) {
     std::vector<double> loads(input.nodes.size());
-    for (unsigned slot = 0; slot < kSlots; ++slot) loads[owners[slot]] += input.slot_load[slot];
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) loads[owners[slot]] += input.slot_load[slot];
     return loads;
 }
 
@@ -45,7 +45,7 @@ class Assignment {
                 {node.weight, loads[i], may_give ? 0 : loads[i], may_give, node.may_receive && node.weight > 0});
         }
         const double mean_share = total_ / static_cast<double>(bins_.size());
-        heavy_load_ = std::max(slack() * mean_share, 4 * total_ / kSlots);
+        heavy_load_ = std::max(slack() * mean_share, 4 * total_ / client::kSlots);
     }
 
     std::vector<std::size_t> compute() && {
@@ -75,7 +75,7 @@ class Assignment {
 
     [[nodiscard]] std::vector<unsigned> heavy_slots() const {
         std::vector<unsigned> heavy;
-        for (unsigned slot = 0; slot < kSlots; ++slot) {
+        for (unsigned slot = 0; slot < client::kSlots; ++slot) {
             if (load_of(slot) > heavy_load_) heavy.push_back(slot);
         }
         std::stable_sort(heavy.begin(), heavy.end(),
@@ -160,7 +160,7 @@ class Assignment {
     // Each node passes its rounding error on to the next, so that the errors do not add up on the last one.
     void even_out_light() {
         std::vector<std::vector<unsigned>> light(bins_.size());
-        for (unsigned slot = kSlots; slot-- > 0;) {
+        for (unsigned slot = client::kSlots; slot-- > 0;) {
             if (load_of(slot) <= heavy_load_) light[owners_[slot]].push_back(slot);
         }
         std::vector<unsigned> pool;
@@ -269,7 +269,7 @@ std::vector<unsigned> find_obstacles(const PlanInput& input, const Plan& plan, c
     };
     std::vector<unsigned> obstacles;
     unsigned heaviest = 0;
-    for (unsigned slot = 0; slot < kSlots; ++slot) {
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) {
         if (input.slot_load[slot] > max_load) obstacles.push_back(slot);
         if (rank(slot) > rank(heaviest)) heaviest = slot;
     }
@@ -284,15 +284,15 @@ void drop_minor_moves(const PlanInput& input, const std::vector<std::size_t>& be
     const auto is_close = [&](std::size_t node) {
         return std::abs(loads[node] - goals[node]) < kSlack * input.tolerance * goals[node];
     };
-    for (unsigned slot = 0; slot < kSlots; ++slot) {
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) {
         if (is_close(before[slot]) && is_close(after[slot])) after[slot] = before[slot];
     }
 }
 
 std::vector<Move> moves_between(const PlanInput& input, const std::vector<std::size_t>& before,
                                 const std::vector<std::size_t>& after) {
-    std::map<std::pair<std::size_t, std::size_t>, Slots> by_pair;
-    for (unsigned slot = 0; slot < kSlots; ++slot) {
+    std::map<std::pair<std::size_t, std::size_t>, client::Slots> by_pair;
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) {
         if (before[slot] != after[slot]) by_pair[{before[slot], after[slot]}].set(slot);
     }
     std::vector<Move> moves;

@@ -20,13 +20,13 @@
 #include <string>
 #include <vector>
 
-#include "tools/cluster_tool/slots.h"
+#include "tools/client/slots.h"
 
 namespace keel::cluster_tool {
 
 struct PlanNode {
     std::string id;
-    Slots slots;
+    client::Slots slots;
     double weight = 1;
     bool may_give = true;
     bool may_receive = true;
@@ -37,15 +37,15 @@ struct PlanNode {
 // Each slot belongs to exactly one node, and at least one node with a positive weight may receive slots.
 struct PlanInput {
     std::vector<PlanNode> nodes;
-    std::vector<double> slot_load = std::vector<double>(kSlots);   // in any unit
-    std::vector<double> slot_bytes = std::vector<double>(kSlots);  // the cost of moving a slot
+    std::vector<double> slot_load = std::vector<double>(client::kSlots);   // in any unit
+    std::vector<double> slot_bytes = std::vector<double>(client::kSlots);  // the cost of moving a slot
     double tolerance = 0.1;
 };
 
 struct Move {
     std::string source;
     std::string target;
-    Slots slots;
+    client::Slots slots;
 };
 
 struct Plan {

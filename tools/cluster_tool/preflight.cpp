@@ -23,7 +23,7 @@ Result<std::string> running_migration(const Cluster& cluster) {
         KEEL_TRY(const MigrationJobs jobs, read_migration_jobs(*member.peer));
         for (const MigrationJob& job : jobs.all) {
             if (job.is_running())
-                return fmt::format("{} is migrating slots {}", member.name(), short_ranges_text(job.slots));
+                return fmt::format("{} is migrating slots {}", member.name(), client::short_ranges_text(job.slots));
         }
     }
     return std::string{};
@@ -58,12 +58,12 @@ Status check_cluster(const Cluster& cluster) {
             if (member.is_failed && member.slots.none()) continue;
             return Error{member.error};
         }
-        if (const Slots& open = member.view.self().open_slots; open.any())
+        if (const client::Slots& open = member.view.self().open_slots; open.any())
             return Error{fmt::format("node {} has open slots {}. Finish that migration with redis-cli --cluster fix",
-                                     member.name(), short_ranges_text(open))};
+                                     member.name(), client::short_ranges_text(open))};
     }
-    if (const Slots unassigned = cluster.unassigned_slots(); unassigned.any() && cluster.disagreement().empty())
-        return Error{fmt::format("slots {} have no owner", short_ranges_text(unassigned))};
+    if (const client::Slots unassigned = cluster.unassigned_slots(); unassigned.any() && cluster.disagreement().empty())
+        return Error{fmt::format("slots {} have no owner", client::short_ranges_text(unassigned))};
     return {};
 }
 
@@ -109,7 +109,7 @@ Status check_moves(Cluster& cluster, const std::vector<Move>& moves, const Load&
         KEEL_TRY(const Member* const source, cluster.reachable(move.source));
         if ((move.slots & ~source->slots).any())
             return Error{fmt::format("the plan is stale: node {} no longer owns slots {}", source->name(),
-                                     short_ranges_text(move.slots & ~source->slots))};
+                                     client::short_ranges_text(move.slots & ~source->slots))};
         KEEL_TRY(check_migration_support(*source->peer));
         // A primary that has just restarted may lack keys that its replica has.
         KEEL_TRY(wait_for("the source", cluster.timeout_s(), [source] { return reason_down(*source->peer); }));

@@ -57,12 +57,12 @@ Result<Load> measure_cpu(const Cluster& cluster, double seconds) {
     KEEL_TRY(const Load first, measure_slots(cluster, seconds / 2));
     KEEL_TRY(Load load, measure_slots(cluster, seconds / 2));
     const auto cpu_times = [](const Load& half) {
-        std::vector<double> times(kSlots);
-        for (unsigned slot = 0; slot < kSlots; ++slot) times[slot] = half.slots[slot].cpu_us_per_s;
+        std::vector<double> times(client::kSlots);
+        for (unsigned slot = 0; slot < client::kSlots; ++slot) times[slot] = half.slots[slot].cpu_us_per_s;
         return times;
     };
     const std::vector<double> means = mean_without_spikes(cpu_times(first), cpu_times(load));
-    for (unsigned slot = 0; slot < kSlots; ++slot) load.slots[slot].cpu_us_per_s = means[slot];
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) load.slots[slot].cpu_us_per_s = means[slot];
     // Without errors, both halves have all reachable members.
     for (auto& [id, node] : load.nodes)
         node.requests_per_s = (node.requests_per_s + first.nodes.at(id).requests_per_s) / 2;
@@ -147,7 +147,7 @@ Result<Proposal> propose(Cluster& cluster, const Options& options, const Scope& 
     KEEL_TRY(input.nodes, plan_nodes(cluster, options, scope));
     KEEL_TRY(measure(cluster, options, scope, proposal));
     input.tolerance = options.tolerance;
-    for (unsigned slot = 0; slot < kSlots; ++slot) {
+    for (unsigned slot = 0; slot < client::kSlots; ++slot) {
         input.slot_load[slot] = proposal.load.slots[slot].of(proposal.metric);
         input.slot_bytes[slot] = proposal.load.slots[slot].bytes;
     }
@@ -184,9 +184,9 @@ void MoveList::add(const Cluster& cluster, const std::vector<Move>& moves, const
         const double keys = load.sum(Metric::keys, move.slots);
         const double bytes = std::round(load.sum(Metric::memory, move.slots));
         rows_.push_back({cluster.name_of(move.source), cluster.name_of(move.target), std::to_string(move.slots.count()),
-                         load_text(Metric::keys, keys), bytes_text(bytes), short_ranges_text(move.slots)});
+                         load_text(Metric::keys, keys), bytes_text(bytes), client::short_ranges_text(move.slots)});
         Json& json = objects_.emplace_back();
-        json.text("source", move.source).text("target", move.target).text("ranges", ranges_text(move.slots));
+        json.text("source", move.source).text("target", move.target).text("ranges", client::ranges_text(move.slots));
         json.count("slots", move.slots.count()).number("keys", keys).number("bytes", bytes);
         slots_ += move.slots.count();
         keys_ += keys;

@@ -215,15 +215,15 @@ class Removal {
         if (lost_.none()) return {};
         std::vector<const Member*> primaries = remaining_primaries();
         if (primaries.empty()) return Error{"no primary is left to take the slots"};
-        const std::vector<Slots> shares = divide(lost_, primaries.size());
+        const std::vector<client::Slots> shares = client::divide(lost_, primaries.size());
         for (std::size_t i = 0; i < primaries.size(); ++i) {
             if (shares[i].none()) continue;
             client::Command command{"CLUSTER", "ADDSLOTSRANGE"};
-            append_ranges(command, shares[i]);
+            client::append_ranges(command, shares[i]);
             KEEL_TRY(primaries[i]->peer->call(command));
         }
         notes_.push_back(fmt::format("The keys of slots {} are lost. Other primaries now serve these slots.",
-                                     short_ranges_text(lost_)));
+                                     client::short_ranges_text(lost_)));
         return cluster_.wait_until("the nodes to agree", [this] {
             return std::string{cluster_.unassigned_slots().any() ? "some slots have no owner" : ""};
         });
@@ -276,7 +276,7 @@ class Removal {
 
     // A drained primary refuses the reset until it has deleted the moved keys.
     static Result<std::string> try_reset(Peer& peer) {
-        KEEL_TRY(const View view, peer.view());
+        KEEL_TRY(const client::View view, peer.view());
         if (view.self().slots.any())
             return Error{fmt::format("node {} has received slots meanwhile. Repeat the command", peer.name())};
         KEEL_TRY(const ReplyValue reply, peer.send({"CLUSTER", "RESET", "SOFT"}));
@@ -296,7 +296,7 @@ class Removal {
         moves_.write("Moved", report);
         std::vector<std::string> removed{live_.begin(), live_.end()};
         removed.insert(removed.end(), dead_.begin(), dead_.end());
-        report.json.texts("removed", removed).text("lost_ranges", ranges_text(lost_));
+        report.json.texts("removed", removed).text("lost_ranges", client::ranges_text(lost_));
         report.add_messages("notes", "", notes_);
         report.add_messages("warnings",
                             "Warning: ", removed.empty() ? std::vector<std::string>{} : find_warnings(cluster_));
@@ -307,7 +307,7 @@ class Removal {
     const Options& options_;
     Ids live_;
     Ids dead_;
-    Slots lost_;
+    client::Slots lost_;
     MoveList moves_;
     std::vector<std::string> notes_;
 };

@@ -47,7 +47,7 @@ void report_members(const Cluster& cluster, const Load& load, Report& report) {
                                          role, member->is_replica ? "-" : std::to_string(member->slots.count())});
         Json& json = objects.emplace_back();
         json.text("id", member->id).text("address", member->name()).text("role", role).text("primary", member->primary);
-        json.count("slots", member->slots.count()).text("ranges", ranges_text(member->slots));
+        json.count("slots", member->slots.count()).text("ranges", client::ranges_text(member->slots));
         json.boolean("reachable", member->is_reachable()).boolean("failed", member->is_failed);
         const auto found = load.nodes.find(member->id);
         if (found == load.nodes.end()) {
@@ -68,7 +68,7 @@ void report_top_slots(const Cluster& cluster, const Load& load, Metric metric, B
                       Report& report) {
     std::vector<std::pair<unsigned, const Member*>> slots;
     for (const Member& member : cluster.members()) {
-        for (const unsigned slot : slots_in(member.slots)) {
+        for (const unsigned slot : client::slots_in(member.slots)) {
             if (load.slots[slot].of(metric) > 0) slots.emplace_back(slot, &member);
         }
     }
@@ -118,10 +118,11 @@ void report_migrations(const Cluster& cluster, Report& report) {
         if (!member.is_reachable() || member.slots.none()) continue;
         for (const MigrationJob& job : read_migration_jobs(*member.peer).value_or({}).all) {
             if (!job.is_export || !job.is_running()) continue;
-            rows.push_back({short_ranges_text(job.slots), member.name(), cluster.name_of(job.target), job.state});
+            rows.push_back(
+                {client::short_ranges_text(job.slots), member.name(), cluster.name_of(job.target), job.state});
             Json& json = objects.emplace_back();
             json.text("source", member.id).text("target", job.target);
-            json.text("ranges", ranges_text(job.slots)).text("state", job.state);
+            json.text("ranges", client::ranges_text(job.slots)).text("state", job.state);
         }
     }
     report.add_table(rows);

@@ -15,7 +15,7 @@ std::vector<Move> WatchPolicy::observe(const PlanInput& sample) {
         sum_ = sample;
         uneven_samples_ = 0;
     } else {
-        for (unsigned slot = 0; slot < kSlots; ++slot) sum_.slot_load[slot] += sample.slot_load[slot];
+        for (unsigned slot = 0; slot < client::kSlots; ++slot) sum_.slot_load[slot] += sample.slot_load[slot];
     }
     if (++uneven_samples_ < required_samples_) return {};
     uneven_samples_ = 0;

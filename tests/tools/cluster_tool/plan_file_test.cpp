@@ -9,16 +9,16 @@ namespace {
 
 constexpr Bytes kSavedText = "keel-cluster-plan 1\nowner a 0-99\nowner b 100-16383\nmove a c 5,10-19\n";
 
-Slots slots_from(Bytes text) {
-    Slots slots;
-    REQUIRE(parse_ranges(text, slots));
+client::Slots slots_from(Bytes text) {
+    client::Slots slots;
+    REQUIRE(client::parse_ranges(text, slots));
     return slots;
 }
 
 std::string remaining_text(const SlotMap& current) {
     const auto moves = remaining_moves(*parse_plan_file(kSavedText), current);
     if (!moves) return std::string{moves.error().text()};
-    return moves->empty() ? "nothing" : ranges_text(moves->front().slots);
+    return moves->empty() ? "nothing" : client::ranges_text(moves->front().slots);
 }
 
 }  // namespace
@@ -38,7 +38,7 @@ TEST_CASE("plan file: a corrupt or contradictory one is refused") {
 }
 
 TEST_CASE("plan file: it continues where it stopped, and is stale after any other change") {
-    const Slots b = slots_from("100-16383");
+    const client::Slots b = slots_from("100-16383");
     CHECK(remaining_text({{"a", slots_from("0-99")}, {"b", b}, {"c", {}}}) == "5,10-19");
     CHECK(remaining_text({{"a", slots_from("0-4,6-9,12-99")}, {"b", b}, {"c", slots_from("5,10-11")}}) == "12-19");
     CHECK(remaining_text({{"a", slots_from("0-4,6-9,20-99")}, {"b", b}, {"c", slots_from("5,10-19")}}) == "nothing");

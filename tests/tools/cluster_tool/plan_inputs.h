@@ -13,28 +13,28 @@ namespace keel::cluster_tool {
 // Nodes with the IDs "0", "1", ..., of which the first `owners` have equal ranges. Each slot has the load 1.
 inline PlanInput uniform_cluster(std::size_t nodes, std::size_t owners) {
     PlanInput input;
-    const std::vector<Slots> shares = divide(~Slots{}, owners);
+    const std::vector<client::Slots> shares = client::divide(~client::Slots{}, owners);
     for (std::size_t i = 0; i < nodes; ++i)
-        input.nodes.push_back({std::to_string(i), i < owners ? shares[i] : Slots{}});
-    input.slot_load.assign(kSlots, 1);
+        input.nodes.push_back({std::to_string(i), i < owners ? shares[i] : client::Slots{}});
+    input.slot_load.assign(client::kSlots, 1);
     return input;
 }
 
-inline void scale_load(PlanInput& input, const Slots& slots, double factor) {
-    for (const unsigned slot : slots_in(slots)) input.slot_load[slot] *= factor;
+inline void scale_load(PlanInput& input, const client::Slots& slots, double factor) {
+    for (const unsigned slot : client::slots_in(slots)) input.slot_load[slot] *= factor;
 }
 
 inline double node_load(const PlanInput& input, std::size_t node) {
     double load = 0;
-    for (const unsigned slot : slots_in(input.nodes[node].slots)) load += input.slot_load[slot];
+    for (const unsigned slot : client::slots_in(input.nodes[node].slots)) load += input.slot_load[slot];
     return load;
 }
 
 // Also checks that each slot moves at most once, and from its owner.
 inline void carry_out(PlanInput& input, const std::vector<Move>& moves) {
-    Slots moved;
+    client::Slots moved;
     for (const Move& move : moves) {
-        Slots& source = input.nodes.at(std::stoul(move.source)).slots;
+        client::Slots& source = input.nodes.at(std::stoul(move.source)).slots;
         REQUIRE((move.slots & (moved | ~source)).none());
         moved |= move.slots;
         source &= ~move.slots;

@@ -41,7 +41,7 @@ TEST_CASE("planner: of 201 nodes with one full, each gets one range, and they di
     CHECK(plan.moves.size() == 200);
     carry_out(input, plan.moves);
     CHECK(slot_count_spread(input) == 1);
-    for (const PlanNode& node : input.nodes) CHECK(ranges_of(node.slots).size() == 1);
+    for (const PlanNode& node : input.nodes) CHECK(client::ranges_of(node.slots).size() == 1);
     CHECK(make_plan(input).moves.empty());
 }
 
@@ -83,7 +83,7 @@ TEST_CASE("planner: weight 0 empties a node, whatever its load") {
     input.nodes[1].weight = 0;
     SECTION("like the others'") {}
     SECTION("none") { scale_load(input, input.nodes[1].slots, 0); }
-    SECTION("none anywhere") { input.slot_load.assign(kSlots, 0); }
+    SECTION("none anywhere") { input.slot_load.assign(client::kSlots, 0); }
     SECTION("a hot slot") { input.slot_load[5000] = 1e6; }
     carry_out(input, make_plan(input).moves);
     CHECK(input.nodes[1].slots.none());
@@ -107,7 +107,7 @@ TEST_CASE("planner: a hot slot stays where it is, is named, and the other nodes 
     CHECK_FALSE(plan.is_balanced);
     CHECK(plan.obstacles == std::vector<unsigned>{100});
     carry_out(input, plan.moves);
-    CHECK(slots_in(input.nodes[0].slots) == std::vector<unsigned>{100});
+    CHECK(client::slots_in(input.nodes[0].slots) == std::vector<unsigned>{100});
     for (std::size_t i = 2; i < 6; ++i) CHECK(node_load(input, i) == Approx(node_load(input, 1)).epsilon(0.01));
     CHECK(make_plan(input).moves.empty());
     CHECK(make_plan(input).obstacles == plan.obstacles);
@@ -137,10 +137,11 @@ TEST_CASE("planner: a hot slot that fits a share does not prevent the balance") 
 
 TEST_CASE("planner: of slots with the same load, those with less data move") {
     PlanInput input = uniform_cluster(2, 1);
-    for (unsigned slot = 0; slot < kSlots; ++slot) input.slot_bytes[slot] = slot < kSlots / 2 ? 1000 : 100000;
+    for (unsigned slot = 0; slot < client::kSlots; ++slot)
+        input.slot_bytes[slot] = slot < client::kSlots / 2 ? 1000 : 100000;
     const Plan plan = make_plan(input);
     REQUIRE(plan.moves.size() == 1);
-    CHECK(ranges_text(plan.moves[0].slots) == "0-8191");
+    CHECK(client::ranges_text(plan.moves[0].slots) == "0-8191");
 }
 
 TEST_CASE("planner: random skewed loads are balanced, or a slot is named; a second plan is empty") {
@@ -148,11 +149,11 @@ TEST_CASE("planner: random skewed loads are balanced, or a slot is named; a seco
     for (int round = 0; round < 100; ++round) {
         const std::size_t nodes = 2 + random() % 12;
         PlanInput input = uniform_cluster(nodes, 1 + random() % nodes);
-        input.slot_load.assign(kSlots, 0);
+        input.slot_load.assign(client::kSlots, 0);
         const double exponent = static_cast<double>(random() % 15) / 10;
         const std::size_t keys = 1000 + random() % 20000;
         for (std::size_t rank = 1; rank <= keys; ++rank)
-            input.slot_load[random() % kSlots] += std::pow(rank, -exponent);
+            input.slot_load[random() % client::kSlots] += std::pow(rank, -exponent);
         INFO("round " << round);
         const Plan plan = make_plan(input);
         const double heaviest = *std::max_element(input.slot_load.begin(), input.slot_load.end());
@@ -174,7 +175,7 @@ TEST_CASE("planner: noise moves nothing after the first plan") {
         per_slot = 0.2;
     }
     SECTION("15 equal slots, which six nodes cannot share evenly") {
-        for (unsigned slot = 0; slot < kSlots; ++slot) input.slot_load[slot] = slot < 15 ? 1 : 0;
+        for (unsigned slot = 0; slot < client::kSlots; ++slot) input.slot_load[slot] = slot < 15 ? 1 : 0;
         per_slot = 0.03;
     }
     const Plan first = make_plan(input);

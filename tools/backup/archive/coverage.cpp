@@ -21,9 +21,9 @@ constexpr Bytes kExclusionTexts[] = {
 
 }  // namespace
 
-cluster_tool::Slots owned_slots(const SlotMap& map) {
-    cluster_tool::Slots slots;
-    KEEL_CHECK(cluster_tool::parse_ranges(map.owned, slots).has_value());  // Header::parse() has checked it
+client::Slots owned_slots(const SlotMap& map) {
+    client::Slots slots;
+    KEEL_CHECK(client::parse_ranges(map.owned, slots).has_value());  // Header::parse() has checked it
     return slots;
 }
 
@@ -67,7 +67,7 @@ void Coverage::add_windows(const Span& span) {
             if (entry != span.slots.begin()) --entry;
             const SlotMap map = is_whole_archive_ ? entry->second : SlotMap{};
             windows_.push_back(
-                {&span, {from, gap.first - 1}, map, map.is_cluster() ? owned_slots(map) : ~cluster_tool::Slots{}});
+                {&span, {from, gap.first - 1}, map, map.is_cluster() ? owned_slots(map) : ~client::Slots{}});
         }
         from = std::max(from, gap.last + 1);
     }
@@ -86,7 +86,7 @@ void Coverage::compute_ranges() {
 
 std::vector<const Coverage::Window*> Coverage::select(UnixMs time) const {
     std::vector<const Window*> selected;
-    cluster_tool::Slots covered;
+    client::Slots covered;
     std::int64_t assigned = 0;
     for (const Window& window : windows_) {
         if (!window.times.contains(time)) continue;
@@ -123,7 +123,7 @@ std::optional<std::string> Coverage::explain_timeline(const Timeline& timeline, 
 
 // Whether a later timeline has taken over its data by this time. Its own end is unknown if the last log is unusable.
 bool Coverage::is_superseded(const Timeline& timeline, UnixMs time) const {
-    const cluster_tool::Slots slots = timeline.head ? owned_slots(timeline.head->slots) : cluster_tool::Slots{};
+    const client::Slots slots = timeline.head ? owned_slots(timeline.head->slots) : client::Slots{};
     return std::ranges::any_of(windows_, [&](const Window& window) {
         return window.span->last_log.timeline > timeline.number && window.times.first <= time &&
                (!window.slot_map.is_cluster() || (window.slots & slots).any());

@@ -7,11 +7,11 @@
 #pragma once
 
 #include "tools/backup/archive/catalog.h"
-#include "tools/cluster_tool/slots.h"
+#include "tools/client/slots.h"
 
 namespace keel::backup {
 
-[[nodiscard]] cluster_tool::Slots owned_slots(const SlotMap& map);
+[[nodiscard]] client::Slots owned_slots(const SlotMap& map);
 // "000001/log-0000000005 is missing", for the first few defects.
 [[nodiscard]] std::string describe_defects(const Timeline& timeline);
 
@@ -22,7 +22,7 @@ class Coverage {
         const Span* span;
         TimeRange times;
         SlotMap slot_map;
-        cluster_tool::Slots slots;  // all, without a cluster
+        client::Slots slots;  // all, without a cluster
     };
 
     // With `only_timeline`, that timeline is treated as a standalone server.

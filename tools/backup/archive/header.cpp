@@ -10,7 +10,7 @@
 #include "protocol/base/words.h"
 #include "tools/backup/time_text.h"
 #include "tools/client/fields.h"
-#include "tools/cluster_tool/slots.h"
+#include "tools/client/slots.h"
 
 namespace keel::backup {
 
@@ -111,8 +111,8 @@ std::optional<Header> Header::parse(Bytes text) {
     for (const Bytes line : client::split(text, "\n")) {
         if (!split_words(line, words) || words.size() < 2 || !parse_header_line(words, header)) return std::nullopt;
     }
-    cluster_tool::Slots slots;
-    if (header.id.empty() || !cluster_tool::parse_ranges(header.slots.owned, slots)) return std::nullopt;
+    client::Slots slots;
+    if (header.id.empty() || !client::parse_ranges(header.slots.owned, slots)) return std::nullopt;
     return header;
 }
 

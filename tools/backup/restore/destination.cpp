@@ -34,9 +34,9 @@ Status Destination::read_topology(const client::Address& address) {
         primaries_ = {address};
         return {};
     }
-    KEEL_TRY(const cluster_tool::View view, read_cluster_view(*connection, address));
-    for (const cluster_tool::NodeLine& line : view.nodes) {
-        for (const unsigned slot : cluster_tool::slots_in(line.slots)) move_slot(slot, line.address);
+    KEEL_TRY(const client::View view, read_cluster_view(*connection, address));
+    for (const client::NodeLine& line : view.nodes) {
+        for (const unsigned slot : client::slots_in(line.slots)) move_slot(slot, line.address);
     }
     return primaries_.empty() ? Error{"its cluster has no assigned slots"} : Status{};
 }

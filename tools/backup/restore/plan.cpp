@@ -96,7 +96,7 @@ class RestorePlanner {
         KEEL_TRY(const std::vector<FoundFlush> flushes, find_last_flushes());
         const Flush& first = flushes.back().flush;
         KEEL_TRY(is_cluster_ ? check_no_later_flush(flushes.back()) : check_order(kLastFlush));
-        cluster_tool::Slots flushed;
+        client::Slots flushed;
         for (const FoundFlush& found : flushes) flushed |= owned_slots(found.slots);
         const bool is_partial = static_cast<std::int64_t>(flushed.count()) < flushes.back().slots.assigned;
         Plan plan;
@@ -250,9 +250,9 @@ class RestorePlanner {
         if (all.empty()) return refuse(kLastFlush, "the archive has no FLUSHALL or FLUSHDB", kEndOfTime);
         std::ranges::sort(all, std::greater<>{}, [](const FoundFlush& found) { return found.flush.time; });
         std::vector<FoundFlush> last;
-        cluster_tool::Slots covered;
+        client::Slots covered;
         for (const FoundFlush& found : all) {
-            const cluster_tool::Slots slots = owned_slots(found.slots);
+            const client::Slots slots = owned_slots(found.slots);
             if (found.flush.time < all.front().flush.time - kClusterFlushMs || (slots & covered).any()) continue;
             covered |= slots;
             last.push_back(found);

@@ -59,7 +59,7 @@ Status extract_to_directory(const Options& options, Catalog& catalog) {
     }
     for (std::size_t index = 0; index < plan.shards.size(); ++index) {
         fmt::print("{}: slots {}\n", join_path(directory, Extraction::shard_name(index)),
-                   cluster_tool::short_ranges_text(owned_slots(plan.shards[index].slots)));
+                   client::short_ranges_text(owned_slots(plan.shards[index].slots)));
     }
     fmt::print("Start a node in each directory with --cluster-enabled yes --appendonly yes, and run CLUSTER MEET\n");
     return {};
@@ -82,7 +82,7 @@ Status restore_to_directory(const Options& options, Catalog& catalog) {
 Status copy_database(const Options& options, const ShardPlan& shard, client::Connection& source, KeyCopier& copier,
                      std::int64_t database, std::int64_t key_count) {
     Progress progress{fmt::format("Restoring database {}", database)};
-    const cluster_tool::Slots slots = owned_slots(shard.slots);
+    const client::Slots slots = owned_slots(shard.slots);
     KEEL_TRY(request(source, {"SELECT", integer_text(database)}));
     std::int64_t scanned = 0;
     std::string cursor = "0";

@@ -204,11 +204,11 @@ class ClusterDiscovery final : public Discovery {
         : pool_(std::move(connector)), seeds_(std::move(seeds)) {}
 
     Result<Addresses> primaries() override {
-        KEEL_TRY(const cluster_tool::View view, best_view());
+        KEEL_TRY(const client::View view, best_view());
         Addresses found;
         nodes_ = {view.self().address};
         node_ids_.clear();
-        for (const cluster_tool::NodeLine& node : view.nodes) {
+        for (const client::NodeLine& node : view.nodes) {
             node_ids_.insert(node.id);
             if (!node.is_failed) add_address(nodes_, node.address);
             // A primary without slots may be importing its first keys.
@@ -218,17 +218,17 @@ class ClusterDiscovery final : public Discovery {
     }
 
   private:
-    static std::size_t reachable_slots(const cluster_tool::View& view) {
+    static std::size_t reachable_slots(const client::View& view) {
         std::size_t count = 0;
-        for (const cluster_tool::NodeLine& node : view.nodes)
+        for (const client::NodeLine& node : view.nodes)
             count += node.is_failed || node.is_suspected ? 0 : node.slots.count();
         return count;
     }
 
-    Result<cluster_tool::View> best_view() {
+    Result<client::View> best_view() {
         Addresses candidates = nodes_;
         for (const client::Address& seed : seeds_) add_address(candidates, seed);
-        Result<cluster_tool::View> best = Error{"no node knows of assigned slots"};
+        Result<client::View> best = Error{"no node knows of assigned slots"};
         for (const client::Address& address : candidates) {
             auto view = pool_.ask(address, [&](client::Connection& node) { return read_cluster_view(node, address); });
             const bool is_seed = std::ranges::find(seeds_, address) != seeds_.end();

@@ -36,8 +36,8 @@ Result<bool> has_atomic_migration(client::Connection& connection) {
 
 Status sample_slots(client::Connection& connection, Sample& sample) {
     KEEL_TRY(const bool is_atomic, has_atomic_migration(connection));
-    KEEL_TRY(const cluster_tool::View view, read_cluster_view(connection, {}));
-    sample.slots.owned = cluster_tool::ranges_text(view.self().slots);
+    KEEL_TRY(const client::View view, read_cluster_view(connection, {}));
+    sample.slots.owned = client::ranges_text(view.self().slots);
     sample.slots.assigned = static_cast<std::int64_t>(view.assigned_slots().count());
     sample.is_migrating = is_atomic || view.self().open_slots.any();
     return {};

@@ -36,7 +36,7 @@ Timelines::Lease Timelines::lease(Entry& entry) {
 
 Timelines::Lease Timelines::acquire(const Sample& sample) {
     const std::scoped_lock lock{mutex_};
-    const cluster_tool::Slots slots = owned_slots(sample.slots);
+    const client::Slots slots = owned_slots(sample.slots);
     Entry* same_slots = nullptr;  // keel accepts more than the two replication IDs that INFO shows
     for (auto& [number, entry] : entries_) {
         const Header& tail = entry.timeline.tail;

@@ -10,9 +10,9 @@
 #include <iterator>
 #include <string>
 
-#include "tools/commands_page.h"
-#include "tools/configuration_page.h"
-#include "tools/metrics_page.h"
+#include "tools/reference/commands_page.h"
+#include "tools/reference/configuration_page.h"
+#include "tools/reference/metrics_page.h"
 
 namespace {
 

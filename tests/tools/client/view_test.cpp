@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/cluster_tool/view.h"
+#include "tools/client/view.h"
 
 #include <catch2/catch.hpp>
 
-namespace keel::cluster_tool {
+namespace keel::client {
 
 TEST_CASE("cluster view: addresses, roles, failures and open slots") {
     const auto view = parse_view(
@@ -30,4 +30,4 @@ TEST_CASE("cluster view: invalid text is an error") {
         CHECK_FALSE(parse_view(text));
 }
 
-}  // namespace keel::cluster_tool
+}  // namespace keel::client

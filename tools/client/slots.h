@@ -9,7 +9,7 @@
 
 #include "protocol/base/result.h"
 
-namespace keel::cluster_tool {
+namespace keel::client {
 
 inline constexpr unsigned kSlots = 16384;
 
@@ -32,4 +32,4 @@ void append_ranges(std::vector<std::string>& command, const Slots& slots);
 // Divides `slots` into consecutive parts whose sizes differ by at most one.
 [[nodiscard]] std::vector<Slots> divide(const Slots& slots, std::size_t parts);
 
-}  // namespace keel::cluster_tool
+}  // namespace keel::client

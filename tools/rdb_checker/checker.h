@@ -24,7 +24,7 @@
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "protocol/base/clock.h"
-#include "tools/check_rdb/inventory.h"
+#include "tools/rdb_checker/inventory.h"
 
 namespace keel::check_rdb {
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/cluster_tool/slots.h"
+#include "tools/client/slots.h"
 
 #include <fmt/core.h>
 
 #include "tools/client/fields.h"
 
-namespace keel::cluster_tool {
+namespace keel::client {
 
 std::vector<unsigned> slots_in(const Slots& slots) {
     std::vector<unsigned> list;
@@ -40,7 +40,7 @@ std::string short_ranges_text(const Slots& slots) {
 }
 
 Status parse_ranges(Bytes text, Slots& slots) {
-    for (const Bytes range : client::split(text, ", ")) {
+    for (const Bytes range : split(text, ", ")) {
         const std::size_t dash = range.find('-');
         const auto first = parse_unsigned(range.substr(0, dash));
         const auto last = dash == Bytes::npos ? first : parse_unsigned(range.substr(dash + 1));
@@ -65,4 +65,4 @@ std::vector<Slots> divide(const Slots& slots, std::size_t parts) {
     return shares;
 }
 
-}  // namespace keel::cluster_tool
+}  // namespace keel::client

@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "tools/client/address.h"
-#include "tools/cluster_tool/slots.h"
+#include "tools/client/slots.h"
 
-namespace keel::cluster_tool {
+namespace keel::client {
 
 struct NodeLine {
     std::string id;
-    client::Address address;  // the host is empty if the node does not know it
+    Address address;  // the host is empty if the node does not know it
     std::uint16_t bus_port = 0;
     std::string hostname;
     std::string primary;  // of a replica; empty if unknown
@@ -40,4 +40,4 @@ struct View {
 
 [[nodiscard]] Result<View> parse_view(Bytes text);
 
-}  // namespace keel::cluster_tool
+}  // namespace keel::client

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/commands_page.h"
+#include "tools/reference/commands_page.h"
 
 #include <fmt/core.h>
 

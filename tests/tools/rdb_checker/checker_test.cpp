@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/check_rdb/checker.h"
+#include "tools/rdb_checker/checker.h"
 
 #include <catch2/catch.hpp>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/cluster_tool/view.h"
+#include "tools/client/view.h"
 
 #include <fmt/core.h>
 
@@ -8,12 +8,12 @@
 #include "protocol/base/host.h"
 #include "tools/client/fields.h"
 
-namespace keel::cluster_tool {
+namespace keel::client {
 
 namespace {
 
 bool has_flag(Bytes flags, Bytes flag) {
-    const std::vector<Bytes> all = client::split(flags, ",");
+    const std::vector<Bytes> all = split(flags, ",");
     return std::find(all.begin(), all.end(), flag) != all.end();
 }
 
@@ -22,10 +22,10 @@ Status parse_endpoint(Bytes text, NodeLine& node) {
     const std::size_t colon = text.rfind(':', at);
     if (at == Bytes::npos || colon == Bytes::npos) return Error{fmt::format("invalid address '{}'", text)};
     node.address.host = without_brackets(text.substr(0, colon));
-    node.address.port = client::parse_port(text.substr(colon + 1, at - colon - 1)).value_or(0);
+    node.address.port = parse_port(text.substr(colon + 1, at - colon - 1)).value_or(0);
     const Bytes rest = text.substr(at + 1);
     const std::size_t comma = rest.find(',');
-    node.bus_port = client::parse_port(rest.substr(0, comma)).value_or(0);
+    node.bus_port = parse_port(rest.substr(0, comma)).value_or(0);
     if (comma != Bytes::npos) node.hostname = rest.substr(comma + 1, rest.find(',', comma + 1) - comma - 1);
     return {};
 }
@@ -63,8 +63,8 @@ Slots View::assigned_slots() const {
 Result<View> parse_view(Bytes text) {
     View view;
     bool has_self = false;
-    for (const Bytes line : client::split(text, "\r\n")) {
-        const std::vector<Bytes> words = client::split(line, " ");
+    for (const Bytes line : split(text, "\r\n")) {
+        const std::vector<Bytes> words = split(line, " ");
         if (words.size() < 8) return Error{fmt::format("too few fields in '{}'", line)};
         if (has_flag(words[2], "handshake")) continue;
         if (has_flag(words[2], "myself")) {
@@ -78,4 +78,4 @@ Result<View> parse_view(Bytes text) {
     return view;
 }
 
-}  // namespace keel::cluster_tool
+}  // namespace keel::client

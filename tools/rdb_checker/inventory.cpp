@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "tools/check_rdb/inventory.h"
+#include "tools/rdb_checker/inventory.h"
 
 #include <algorithm>
 

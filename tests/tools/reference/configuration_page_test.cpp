@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The configuration reference matches the parameter definitions.
-#include "tools/configuration_page.h"
+#include "tools/reference/configuration_page.h"
 
 #include <catch2/catch.hpp>
 #include <fstream>
@@ -17,7 +17,8 @@ TEST_CASE("configuration reference: matches the parameter definitions") {
     const bool is_current = keel::configuration_page(page) == page;
     REQUIRE(is_current);
     for (const keel::ParameterName& known : keel::parameter_names()) {
-        INFO(known.name << ": add its file of definitions to kSettingsSections in tools/configuration_page.cpp");
+        INFO(known.name
+             << ": add its file of definitions to kSettingsSections in tools/reference/configuration_page.cpp");
         CHECK(page.find('`' + std::string{known.name} + '`', page.find("<!-- Generated")) != std::string::npos);
     }
 }
