@@ -164,6 +164,7 @@ std::string nodes_text(ClusterNode& cluster, const Session& session) {
 
 std::vector<std::string> replica_lines(ClusterNode& cluster, const Node& primary, const Session& session) {
     std::vector<std::string> lines;
+    lines.reserve(primary.replicas.size());
     for (const Node* const replica : primary.replicas) lines.push_back(line_for(cluster, *replica, session));
     return lines;
 }

@@ -13,6 +13,7 @@ namespace keel::sim {
 
 std::vector<ClusterMember*> MigrationScenario::members_of(ClusterWorld& world) {
     std::vector<ClusterMember*> members;
+    members.reserve(world.members_.size());
     for (const auto& one : world.members_) members.push_back(one.get());
     return members;
 }
