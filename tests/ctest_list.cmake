@@ -2,6 +2,7 @@
 # build folder runs that folder's own unit tests and black-box suite.
 #
 # KEEL_TEST_MODE     quick, normal, extended or long; each includes the one before. What extended adds has the label `extended`
+# KEEL_TEST_AREA     an area of areas.txt, to which the unit tests are restricted; empty: all
 # KEEL_PYTHON        the Python that has the distribution's pytest and redis modules
 # KEEL_PEER_SERVER   a redis-server 7.0 to compare with; empty: no comparing
 # KEEL_NEWEST_PEERS  a folder that tools/newest_peers filled; tests with a peer that is not there are skipped
@@ -9,12 +10,15 @@
 # KEEL_TSAN_DIR      the same of the tsan preset, for what threads do
 # KEEL_FUZZ_DIR      the same for the fuzz preset
 set(KEEL_TEST_MODE normal CACHE STRING "how much ctest runs: quick, normal, extended, long")
+set(KEEL_TEST_AREA "" CACHE STRING "the area to which the unit tests are restricted")
 set(KEEL_PYTHON /usr/bin/python3 CACHE FILEPATH "the Python with pytest and redis")
 set(KEEL_PEER_SERVER /usr/bin/redis-server CACHE FILEPATH "the redis-server 7.0 to compare with")
 set(KEEL_NEWEST_PEERS "" CACHE PATH "folder of the newest Redis and Valkey")
 set(KEEL_ASAN_DIR "" CACHE PATH "build folder of the asan preset")
 set(KEEL_TSAN_DIR "" CACHE PATH "build folder of the tsan preset")
 set(KEEL_FUZZ_DIR "" CACHE PATH "build folder of the fuzz preset")
+
+include(ctest_entries.cmake)
 
 string(COMPARE EQUAL ${KEEL_TEST_MODE} long long)
 if(long OR KEEL_TEST_MODE STREQUAL "extended")
@@ -26,7 +30,7 @@ set(pytest ${KEEL_PYTHON} -B -m pytest -q -p no:cacheprovider -rfEs)
 set(core_slots 3)
 # A test that only computes. It runs at a low priority, so that it does not delay the servers of other tests.
 function(add_cpu_test name)
-  add_test(NAME ${name} COMMAND nice ${ARGN})
+  add_entry(${name} nice ${ARGN})
   set_tests_properties(${name} PROPERTIES PROCESSORS ${core_slots})
 endfunction()
 
@@ -34,7 +38,8 @@ set(unit_seed --rng-seed 1)
 if(long)
   set(unit_seed --rng-seed time)
 endif()
-add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed})
+select_unit_tests(unit_selection "${KEEL_TEST_AREA}")
+add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed} ${unit_selection})
 set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800 COST 500)
 # What works with keys, once more with the keys by slot, as in cluster mode (support/keys_with_slots.h).
 add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_seed}
@@ -45,7 +50,7 @@ if(long)
   set_tests_properties(unit.stores.long PROPERTIES LABELS unit TIMEOUT 1800)
 endif()
 if(KEEL_ASAN_DIR)
-  add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed})
+  add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed} ${unit_selection})
   set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan;extended" TIMEOUT 3600 COST 2000)
 endif()
 # A report does not end the program, whose exit status tells of it, nor does the fork of a program with threads.
@@ -297,7 +302,7 @@ function(add_e2e prefix server label)
       set(selection -m "not newest_peers")
     endif()
     string(REGEX REPLACE "^test_" "${prefix}." test ${name})
-    add_test(NAME ${test} COMMAND ${pytest} --durations=3 ${selection} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+    add_entry(${test} ${pytest} --durations=3 ${selection} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
     set_tests_properties(${test} PROPERTIES LABELS "${label}" TIMEOUT 1200
       ENVIRONMENT "KEEL_SERVER=${server};KEEL_PEER_SERVER=${KEEL_PEER_SERVER};PYTHONDONTWRITEBYTECODE=1;${ARGN}")
     if(name IN_LIST e2e_cpu_bound)
@@ -329,12 +334,12 @@ if(KEEL_TSAN_DIR)
 endif()
 # Upper bounds on wall time.
 if(long)
-  add_test(NAME timing COMMAND ${PROJECT_SOURCE_DIR}/tools/bench timing --server $<TARGET_FILE:keel-server> --peer ${KEEL_PEER_SERVER})
+  add_entry(timing ${PROJECT_SOURCE_DIR}/tools/bench timing --server $<TARGET_FILE:keel-server> --peer ${KEEL_PEER_SERVER})
   set_tests_properties(timing PROPERTIES LABELS bench TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endif()
 # kill -9 at random moments, with both snapshot methods: a few times in e2e.append_log, here for long.
 if(long)
-  add_test(NAME crashes COMMAND ${pytest} test_append_log.py -k kill_at_any_moment
+  add_entry(crashes ${pytest} test_append_log.py -k kill_at_any_moment
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(crashes PROPERTIES LABELS e2e TIMEOUT 3600
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_CRASHES=300;PYTHONDONTWRITEBYTECODE=1")
@@ -348,35 +353,35 @@ foreach(tier disk compress)
     set(tier_crashes 100)
     set(tier_crash_tests_${tier} "kill_at_any_moment or after_a_crash")
   endif()
-  add_test(NAME crashes.tier_${tier} COMMAND ${pytest} test_append_log.py -k "${tier_crash_tests_${tier}}"
+  add_entry(crashes.tier_${tier} ${pytest} test_append_log.py -k "${tier_crash_tests_${tier}}"
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(crashes.tier_${tier} PROPERTIES LABELS e2e TIMEOUT 3600
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_TEST_TIER=${tier};KEEL_CRASHES=${tier_crashes}")
 endforeach()
 # Servers killed, stopped and cut off under confirmed writes: four times in e2e.voters, here a hundred times.
 if(long)
-  add_test(NAME voters COMMAND ${pytest} test_voters.py
+  add_entry(voters ${pytest} test_voters.py
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(voters PROPERTIES LABELS e2e TIMEOUT 3600
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_ROUNDS=100;PYTHONDONTWRITEBYTECODE=1")
 endif()
 # The same with Sentinels that find the new primary: once for each mix and fault in e2e.sentinel_failover.
 if(long)
-  add_test(NAME sentinels COMMAND ${pytest} test_sentinel_failover.py -k replaced
+  add_entry(sentinels ${pytest} test_sentinel_failover.py -k replaced
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(sentinels PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_ROUNDS=10;PYTHONDONTWRITEBYTECODE=1")
 endif()
 # Primaries of a cluster fail, also while slots move: once for each fault in e2e.cluster_failover.
 if(long)
-  add_test(NAME clusters COMMAND ${pytest} test_cluster_failover.py -k "replaced or planned or move"
+  add_entry(clusters ${pytest} test_cluster_failover.py -k "replaced or planned or move"
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(clusters PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_ROUNDS=10;PYTHONDONTWRITEBYTECODE=1")
 endif()
 # Faults under writes to a backing store: one seed in e2e.store_faults, here twenty others.
 if(long)
-  add_test(NAME stores COMMAND ${pytest} test_store_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  add_entry(stores ${pytest} test_store_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(stores PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_SEED=2;KEEL_ROUNDS=20")
 endif()
@@ -388,25 +393,25 @@ if(long AND KEEL_PEER_SERVER)
 endif()
 
 # Libraries that are too old are refused when CMake configures.
-add_test(NAME package.old_libraries COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packaging/old_libraries)
+add_entry(package.old_libraries ${CMAKE_CURRENT_SOURCE_DIR}/packaging/old_libraries)
 set_tests_properties(package.old_libraries PROPERTIES LABELS package TIMEOUT 600)
 
 # Installed files, and in the long form the Debian package in a clean root.
 if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
-  add_test(NAME package.installed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packaging/installed ${PROJECT_BINARY_DIR})
+  add_entry(package.installed ${CMAKE_CURRENT_SOURCE_DIR}/packaging/installed ${PROJECT_BINARY_DIR})
   set_tests_properties(package.installed PROPERTIES LABELS package TIMEOUT 600)
   if(TARGET keel-store)
-    add_test(NAME package.store COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packaging/store ${PROJECT_BINARY_DIR})
+    add_entry(package.store ${CMAKE_CURRENT_SOURCE_DIR}/packaging/store ${PROJECT_BINARY_DIR})
     set_tests_properties(package.store PROPERTIES LABELS package TIMEOUT 600)
     set_tests_properties(package.store package.installed PROPERTIES RESOURCE_LOCK install)
   endif()
   if(TARGET keel-backup)
-    add_test(NAME package.backup COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packaging/backup ${PROJECT_BINARY_DIR})
+    add_entry(package.backup ${CMAKE_CURRENT_SOURCE_DIR}/packaging/backup ${PROJECT_BINARY_DIR})
     set_tests_properties(package.backup PROPERTIES LABELS package TIMEOUT 600)
     set_tests_properties(package.backup package.installed PROPERTIES RESOURCE_LOCK install)
   endif()
   if(long)
-    add_test(NAME package.debian COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packaging/debian)
+    add_entry(package.debian ${CMAKE_CURRENT_SOURCE_DIR}/packaging/debian)
     set_tests_properties(package.debian PROPERTIES LABELS package TIMEOUT 1800 SKIP_RETURN_CODE 77)
   endif()
 endif()
@@ -423,12 +428,12 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     set(newest_stream ${stream})
     set(tier_stream ${stream})
   endif()
-  add_test(NAME differential.self_test COMMAND ${differential} --peer ${KEEL_PEER_SERVER} --self-test --seed 14)
+  add_entry(differential.self_test ${differential} --peer ${KEEL_PEER_SERVER} --self-test --seed 14)
   set_tests_properties(differential.self_test PROPERTIES LABELS differential TIMEOUT 1200 PROCESSORS ${core_slots})
   if(TARGET keel-server)
     # A peer of a version that accepted.py knows nothing of fails nothing (77): the test is shown as skipped.
     function(add_differential name peer)
-      add_test(NAME ${name} COMMAND ${differential} --peer ${peer} --server $<TARGET_FILE:keel-server> ${ARGN}
+      add_entry(${name} ${differential} --peer ${peer} --server $<TARGET_FILE:keel-server> ${ARGN}
                --failures ${CMAKE_CURRENT_BINARY_DIR}/${name}_failures)
       set_tests_properties(${name} PROPERTIES LABELS differential TIMEOUT 3600 SKIP_RETURN_CODE 77 PROCESSORS ${core_slots})
     endfunction()
@@ -439,7 +444,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
       if(EXISTS ${KEEL_NEWEST_PEERS}/${program})
         add_differential(${name} ${KEEL_NEWEST_PEERS}/${program} ${newest_stream})
       else()
-        add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} -E echo "${program} is not installed (see tools/newest_peers)")
+        add_entry(${name} ${CMAKE_COMMAND} -E echo "${program} is not installed (see tools/newest_peers)")
         set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "not installed")
       endif()
       set_tests_properties(${name} PROPERTIES LABELS "differential;extended")
@@ -458,7 +463,7 @@ if(extended)
   foreach(file ${replay_files})
     get_filename_component(name ${file} NAME_WE)
     string(REGEX REPLACE "^test_" "replay." name ${name})
-    add_test(NAME ${name} COMMAND ${pytest} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/replay)
+    add_entry(${name} ${pytest} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/replay)
     set_tests_properties(${name} PROPERTIES LABELS "replay;extended" TIMEOUT 3600 PROCESSORS ${core_slots}
       ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_NEWEST_PEERS=${KEEL_NEWEST_PEERS}")
     if(long)
@@ -469,7 +474,7 @@ endif()
 
 # tools/chaos: operator actions and faults on real processes (tests/chaos). Those beyond stage 1 are skipped without root.
 function(add_chaos name selection label slots timeout)
-  add_test(NAME ${name} COMMAND ${pytest} ${selection} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/chaos)
+  add_entry(${name} ${pytest} ${selection} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/chaos)
   set_tests_properties(${name} PROPERTIES LABELS "${label}" PROCESSORS ${slots} TIMEOUT ${timeout}
                        ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER}")
 endfunction()
@@ -503,23 +508,27 @@ if(KEEL_PEER_SERVER AND NOT KEEL_TEST_MODE STREQUAL "quick")
   if(long)
     set(log_rounds 40)
   endif()
-  add_test(NAME log_peer COMMAND ${KEEL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/persistence/aof/peer_test.py
+  add_entry(log_peer ${KEEL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/persistence/aof/peer_test.py
            --program $<TARGET_FILE:keel_log_files> --check $<TARGET_FILE:keel-check-aof> --peer ${KEEL_PEER_SERVER}
            --rounds ${log_rounds})
   set_tests_properties(log_peer PROPERTIES LABELS persistence TIMEOUT 900 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endif()
 
-# Format, linters and types of new code; instructions that a request takes, against a baseline.
+# CI runs the linters and the search for dead code before it builds anything (tools/test --checks).
+if(long)
+  add_entry(check ${PROJECT_SOURCE_DIR}/tools/test --checks)
+  add_entry(analyzer ${PROJECT_SOURCE_DIR}/tools/check --analyzer)
+  set_tests_properties(check analyzer PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
+endif()
+
+# The checks fail for planted findings, and the areas and parts are complete; instructions that a request takes, against a baseline.
 if(extended)
-  add_cpu_test(check ${PROJECT_SOURCE_DIR}/tools/check)
-  set_tests_properties(check PROPERTIES LABELS "check;extended" TIMEOUT 3600 SKIP_RETURN_CODE 77 COST 1500)
-  add_cpu_test(dead_code ${KEEL_PYTHON} ${PROJECT_SOURCE_DIR}/tools/dead_code.py --compiler ${CMAKE_CXX_COMPILER})
-  set_tests_properties(dead_code PROPERTIES LABELS "check;extended" TIMEOUT 3600 COST 500)
-  if(NOT TARGET keel-backup OR NOT TARGET keel-store)
-    set_tests_properties(dead_code PROPERTIES DISABLED ON)  # it needs all programs
-  endif()
+  foreach(name check selection)
+    add_entry(checks.${name} ${pytest} test_${name}.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/checks)
+    set_tests_properties(checks.${name} PROPERTIES LABELS "check;extended" TIMEOUT 1200)
+  endforeach()
   if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
-    add_test(NAME gate COMMAND ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
+    add_entry(gate ${PROJECT_SOURCE_DIR}/tools/bench --gate --server $<TARGET_FILE:keel-server>)
     # Alone: the event loop polls its timers every millisecond, which adds up to 20 instructions to a request in a slow run.
     set_tests_properties(gate PROPERTIES LABELS "bench;extended" TIMEOUT 1800 SKIP_RETURN_CODE 77 RUN_SERIAL ON
                          ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
@@ -544,11 +553,13 @@ if(KEEL_FUZZ_DIR)
       file(MAKE_DIRECTORY ${found})
       set(work -max_total_time=300 -timeout=10 ${found} ${committed})
     endif()
-    add_test(NAME fuzz.${name} COMMAND ${KEEL_FUZZ_DIR}/tests/${name} -print_final_stats=1 -verbosity=0
+    add_entry(fuzz.${name} ${KEEL_FUZZ_DIR}/tests/${name} -print_final_stats=1 -verbosity=0
              -artifact_prefix=${KEEL_FUZZ_DIR}/${name}- ${work})
     set_tests_properties(fuzz.${name} PROPERTIES LABELS "fuzz;extended" TIMEOUT 900 PROCESSORS ${core_slots})
   endforeach()
 elseif(extended)
-  add_test(NAME fuzz COMMAND ${CMAKE_COMMAND} -E echo "clang with libFuzzer is not installed")
+  add_entry(fuzz ${CMAKE_COMMAND} -E echo "clang with libFuzzer is not installed")
   set_tests_properties(fuzz PROPERTIES LABELS "fuzz;extended" SKIP_REGULAR_EXPRESSION "not installed")
 endif()
+
+finish_entries()

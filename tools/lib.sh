@@ -74,17 +74,20 @@ WISHED_NEEDS=(
     "python3-psycopg2 (keel-store) | has_python psycopg2                | python3-psycopg2"
     "sqlite3 (keel-store)      | has_program sqlite3                    | sqlite3"
 )
-# The same for tools/test --extended.
-EXTENDED_NEEDS=(
-    "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
-    "clang-format (checks of new code) | has_program clang-format       | clang-format"
-    "clang-tidy                | has_program clang-tidy                 | clang-tidy"
+# The same for tools/check. Another clang-tidy is installed only where apt lacks version 22.
+CHECK_NEEDS=(
+    "clang-format              | has_program clang-format               | clang-format"
+    "clang-tidy                | has_tidy                               | clang-tidy-22 clang-tidy"
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"
+    "ESLint                    | has_program eslint                     | eslint"
+)
+# The same for tools/test --extended.
+EXTENDED_NEEDS=(
+    "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
     "python3-yaml (Kubernetes manifests) | has_python yaml              | python3-yaml"
     "python3-kubernetes (API types) | has_python kubernetes.client      | python3-kubernetes"
-    "ESLint                    | has_program eslint                     | eslint"
     "Chromium (dashboard test) | has_program chromium                   | chromium"
     "ChromeDriver              | has_program chromedriver               | chromium-driver"
     "python3-selenium          | has_python selenium                    | python3-selenium"
@@ -154,6 +157,7 @@ has_backup_libraries() { pkg-config --exists libcurl 'libzstd >= 1.4.0' pugixml;
 has_store_libraries() { pkg-config --exists 'libpq >= 14' sqlite3; }
 has_compiler() { find_compiler >/dev/null; }
 has_fuzzer()   { find_fuzzer >/dev/null; }
+has_tidy()     { has_program clang-tidy-22 || { has_program clang-tidy && ! apt_knows clang-tidy-22; }; }
 
 # The compiler to build with: $CXX if set, else the first g++ that is version 12 or later.
 find_compiler() {
@@ -216,13 +220,22 @@ apt_update_once() {
     APT_UPDATED=yes
     note "apt-get update"
     as_root apt-get update -qq || note "apt-get update reported errors; going on with the lists there are"
+    [ ${#APT_OFFERS[@]} -eq 0 ] || apt_look_up "${!APT_OFFERS[@]}"
+}
+# One call for many packages, because each takes a second where apt keeps no cache, as in containers.
+declare -A APT_OFFERS=()
+apt_look_up() {   # PACKAGE...
+    local package
+    for package in "$@"; do APT_OFFERS[$package]=no; done
+    for package in $(LC_ALL=C apt-cache policy "$@" 2>/dev/null | awk -F: '/^[^ ]/ { name = $1 } /Candidate: [^(]/ { print name }'); do
+        APT_OFFERS[$package]=yes
+    done
 }
 apt_knows() {   # GROUP ("a&b": every one of them)
-    local package policy
+    local package
     for package in ${1//&/ }; do
-        # Not through a pipe: with pipefail, a reader that leaves early fails the writer.
-        policy=$(apt-cache policy "$package" 2>/dev/null)
-        [[ $policy =~ Candidate:\ [^\(] ]] || return 1
+        [ -n "${APT_OFFERS[$package]:-}" ] || apt_look_up "$package"
+        [ "${APT_OFFERS[$package]}" = yes ] || return 1
     done
 }
 apt_install() { as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >"$APT_LOG" 2>&1; }
@@ -256,6 +269,8 @@ ensure() {
     if ! system_is_known; then explain_unknown "$kind" "${missing[@]}"; return 0; fi
     if [ "$kind" = wished ] && ! can_install; then explain_unknown wished "${missing[@]}"; return 0; fi
     APT_LOG=$(mktemp)
+    # shellcheck disable=SC2046  # one argument for each package
+    apt_look_up $(printf '%s\n' "${missing[@]}" | cut -d'|' -f3 | tr '&' ' ')
     for need in "${missing[@]}"; do first_known "$need" >/dev/null || apt_update_once; done
     for need in "${missing[@]}"; do group=$(first_known "$need") && wanted+=(${group//&/ }); done
     WANTED_PACKAGES="${wanted[*]}"
@@ -304,6 +319,37 @@ build() {
       cmake --build "build/$preset" -j "$KEEL_JOBS" "${targets[@]}"
     ) || die "building the $preset preset failed; the reason stands above."
     report_cache_hits "$KEEL_ROOT/build/$preset/ccache.log"
+}
+
+# --- what the stages of the tests need ---
+install_for_checks() {
+    ensure required "${BUILD_NEEDS[@]}" "python3 of the system | has_python sys | python3"
+    ensure wished "ccache | has_program ccache | ccache" "${BACKUP_NEEDS[@]}" "${STORE_NEEDS[@]}" "${CHECK_NEEDS[@]}"
+}
+install_for_first_stage() {
+    ensure required "${BUILD_NEEDS[@]}" "${TEST_NEEDS[@]}"
+    ensure wished "${BACKUP_NEEDS[@]}" "${STORE_NEEDS[@]}" "${WISHED_NEEDS[@]}"
+    use_prometheus
+    use_postgresql
+}
+install_for_second_stage() { ensure wished "${CHECK_NEEDS[@]}" "${EXTENDED_NEEDS[@]}"; }
+
+# The programs that tests run with sanitizers.
+sanitized_programs() {
+    printf '%s\n' keel-server keel_unit_tests keel-check-aof keel-check-rdb
+    if has_backup_libraries; then echo keel-backup; fi
+    if has_store_libraries; then echo keel-store; fi
+}
+
+# build_with_asan [TARGET...]: those programs and the fuzz targets in build/fuzz; without clang, the programs in build/asan.
+build_with_asan() {
+    local fuzzer targets
+    mapfile -t targets < <(sanitized_programs)
+    if fuzzer=$(find_fuzzer); then
+        CXX=$fuzzer build fuzz -DKEEL_FUZZ_COVERAGE=OFF -- "${targets[@]}" keel_fuzz_targets "$@"
+    else
+        build asan -- "${targets[@]}" "$@"
+    fi
 }
 
 # The statistics log of ccache has a line "# SOURCE" for each compilation, followed by the names of its counters.

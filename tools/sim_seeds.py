@@ -23,7 +23,7 @@ def list_simulations(build: Path, pattern: str) -> dict[str, list[str]]:
         command = test.get("command", [])
         if re.search(pattern, test["name"]) and "--seeds" in command and not {"--without", "--from"} & set(command):
             at = command.index("--seeds")
-            found[test["name"]] = command[:at] + command[at + 2:]
+            found[test["name"]] = command[command.index("nice"):at] + command[at + 2:]
     return found
 
 
