@@ -3,7 +3,7 @@
 // The clients of one simulated server process that ask for a consistency level, a token or MAXAGE. They call
 // repl::Consistency as server/request/consistency_gate.cpp and session_reads.cpp do, and report each reply to the ledger.
 //
-// Checked here, numbered as in docs/testing.md:
+// Checked here, numbered as in README.md:
 //   3. No reply leaves in an epoch that its server has left.
 //   6. A token of confirmed data is not reported lost while the history reaches back to its epoch.
 #pragma once

@@ -8,7 +8,7 @@
 //
 // So the newest version in a server's data, its head, identifies all writes that the server has.
 //
-// Checks, numbered as in docs/testing.md:
+// Checks, numbered as in README.md:
 //   2. A version that a QUORUM or STRONG reply has shown is in the data of every later primary.
 //   3. Before that reply, a majority of the voters has had the version in memory, and for STRONG on disk.
 //   4. Servers at the same epoch and offset have the same head.

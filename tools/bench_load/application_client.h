@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // What the clients that imitate an application share: reproducible keys and values, and the handling of replies.
-// The workloads are described in tools/realistic_speed.py.
+// The workloads are described in tools/benchmarks/realistic_speed.py.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // A preloaded library that records the CPU time of each event-loop iteration of a server's main thread: from the return
-// of epoll_wait to the next call. tools/slice_timer.py compiles it and reads the file that KEEL_SLICE_FILE names:
+// of epoll_wait to the next call. tools/benchmarks/slice_timer.py compiles it and reads the file that KEEL_SLICE_FILE names:
 //
 //     | is_enabled u64 | count u64 | microseconds u32 | microseconds u32 | ...
 //

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Runs operator actions and faults on real servers under client load, and checks the result (docs/testing.md).
+"""Runs operator actions and faults on real servers under client load, and checks the result (tests/chaos/README.md).
 
 A seed selects the topology, the features and the actions. It does not fix the timing, so a failure may need several runs to
 repeat. Exit status: 0 if all seeds pass, 1 if one fails, 77 if root or a program is missing.

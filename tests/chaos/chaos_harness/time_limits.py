@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""How long a shard with a healthy, connected majority may refuse writes, in seconds. docs/testing.md has the same table."""
+"""How long a shard with a healthy, connected majority may refuse writes, in seconds. tests/chaos/README.md has the same table."""
 import enum
 
 from .options import Options
