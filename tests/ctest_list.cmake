@@ -235,7 +235,7 @@ set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 # The black-box suite, one entry per file.
 file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
 # Files that keep a core busy.
-set(e2e_cpu_bound test_busy_scripts test_cluster_clients test_cluster_tools test_hashes test_limits test_memory_kept test_scan
+set(e2e_cpu_bound test_stalls test_busy_scripts test_cluster_clients test_cluster_tools test_hashes test_limits test_memory_kept test_scan
                   test_scripts test_sorted_sets test_unauthenticated test_backup_faults test_backup_moments test_tier)
 # Files that take longest, and therefore start first.
 set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
@@ -245,8 +245,10 @@ set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_clu
 set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
+# Its preloaded library bypasses the interceptor of epoll_wait.
+list(APPEND e2e_without_tsan test_stalls)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
-set(e2e_plain test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
+set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients

@@ -38,7 +38,7 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     }
     // Including the held ones.
     [[nodiscard]] std::size_t size() const noexcept { return Index::size() + (held_ != nullptr ? held_->size() : 0); }
-    [[nodiscard]] bool empty() const noexcept { return size() == 0; }
+    [[nodiscard]] bool empty() const noexcept { return size() == 0; }  // NOLINT(*-size-empty): this is empty()
 
     // The index must not be empty.
     [[nodiscard]] Item* any() { return Index::empty() ? *held_->begin() : Index::front(); }

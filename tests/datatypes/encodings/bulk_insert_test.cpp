@@ -18,6 +18,7 @@ TEST_CASE("bulk insert: the table finds, scans and erases every item") {
     for (const std::size_t count : {0U, 1U, 64U, 65U, 129U, 1000U, 20'000U, 270'000U}) {
         INFO(count << " items");
         std::vector<std::string> items;
+        items.reserve(count);
         for (std::size_t i = 0; i < count; ++i) items.push_back(std::to_string(i));
         keel::Table<BulkTraits> table;
         keel::BulkInsert<BulkTraits> bulk{table};
