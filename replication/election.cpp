@@ -23,6 +23,8 @@ constexpr std::int64_t kEarlyYieldUs = 300'000;
 constexpr std::int64_t kLateYieldUs = 5'000'000;
 // The time that a voter gets to take over from a candidate that could win now.
 constexpr std::int64_t kTakeoverUs = 1'000'000;
+// The time that the other voters get to form a majority without an unreachable one.
+constexpr std::int64_t kPostponedVoteUs = 2'000'000;
 
 }  // namespace
 
@@ -65,7 +67,7 @@ void Election::begin_round() {
     retry_us_ = yielded_us_ = 0;
     ineligible_.clear();
     older_releases_.clear();
-    voted_us_ = heartbeat_us_ = clock_.steady_us();
+    round_began_us_ = voted_us_ = heartbeat_us_ = clock_.steady_us();
     epoch_ = std::max(highest_epoch_, owner_.voted_epoch()) + 1;
     if (state_ != State::pre_vote) {
         state_ = State::candidate;
@@ -169,6 +171,14 @@ void Election::handle_known_primary(const std::string& voter, Bytes words) {
     owner_.follow(*address);
 }
 
+// This server has yielded to the voter, and has received nothing since. Ignoring a vote is as safe as losing it, and the
+// request is repeated.
+bool Election::postpones_vote_of(const std::string& voter) const {
+    const auto found = unreached_.find(voter);
+    return found != unreached_.end() && found->second == owner_.own_vote().end &&
+           clock_.steady_us() - round_began_us_ < kPostponedVoteUs && rules_.avoids_unreachable;
+}
+
 // <epoch> <epoch of its data> <offset> <flags: 1 recovering, 2 modified> <voters>
 void Election::handle_vote(const std::string& voter, Bytes words) {
     std::uint64_t epoch = 0;
@@ -180,7 +190,7 @@ void Election::handle_vote(const std::string& voter, Bytes words) {
     vote.is_recovering = flags != "0" && flags != "2";
     vote.is_modified = flags == "2" || flags == "3";
     auto voters = VoterList::parse(words);
-    if (!is_valid || !voters || !is_candidate() || epoch != epoch_) return;
+    if (!is_valid || !voters || !is_candidate() || epoch != epoch_ || postpones_vote_of(voter)) return;
     if (state_ == State::catching_up) {  // too late to choose the source, but this voter may take over
         votes_.try_emplace(voter, vote);
         return;
@@ -384,7 +394,16 @@ void Election::check_catch_up() {
         const Voter* substitute = find_substitute(own.end);
         const bool is_refused = votes_.at(source_.id).is_modified && now_us - fetched_us_ >= kFetchTimeoutUs / 2;
         if (substitute == nullptr && is_refused) substitute = &source_;
-        if (substitute != nullptr) yield_to(*substitute, "it has newer data, and this server needs a full resync");
+        const bool is_reached =
+            link.is_waiting || link.is_resyncing || link.has_progress || votes_.at(source_.id).is_modified;
+        if (is_reached)
+            unreached_.erase(source_.id);
+        else if (substitute != nullptr && substitute->id == source_.id)
+            unreached_.insert_or_assign(source_.id, own.end);
+        if (substitute != nullptr) {
+            yield_to(*substitute, is_reached ? "it has newer data, and this server needs a full resync"
+                                             : "it has newer data, which this server has not been able to fetch");
+        }
     }
     if (now_us - fetched_us_ < (kFetchTimeoutUs << failed_fetches_)) return;
     failed_fetches_ = std::min(failed_fetches_ + 1, kMaxTimeoutDoublings);

@@ -9,7 +9,8 @@
 // and FAILOVER skip it: a primary that is asked for its vote steps down.
 //
 // A candidate that would delay writes by a full resync yields: it asks a better voter to start an election. It continues its
-// own meanwhile, because that voter may be unable to lead.
+// own meanwhile, because that voter may be unable to lead. A voter that accepts no new connections can win such an
+// election but never gets a majority, so the next election first tries to do without its vote.
 //
 // Invariants:
 //   1. An epoch has at most one primary: a majority has recorded its vote for that server on disk.
@@ -59,6 +60,7 @@ struct VoterRules {
     // Availability.
     bool yields = true;                // a candidate that needs a full resync yields
     bool skips_silent_voter = true;    // ... to a voter that still answers
+    bool avoids_unreachable = true;    // ... and not twice to one that it cannot connect to
     bool hands_over = true;            // a primary whose disk fails hands its role over
     bool ignores_lone_primary = true;  // a primary without a majority does not prevent an election
     bool waits_after_resync = true;    // ... unless a full resync that restores its majority has just ended
@@ -187,6 +189,7 @@ class Election {
     void send_heartbeats();
     void check_catch_up();
     void win();
+    [[nodiscard]] bool postpones_vote_of(const std::string& voter) const;
     void handle_vote(const std::string& voter, Bytes words);
     void handle_rejection(std::uint64_t voted_epoch);
     void handle_known_primary(const std::string& voter, Bytes words);
@@ -205,6 +208,7 @@ class Election {
     std::uint64_t highest_epoch_ = 0;    // that any voter has voted in
     std::map<std::string, Vote> votes_;  // by voter id
     std::map<std::string, std::int64_t> answered_us_;
+    std::int64_t round_began_us_ = 0;
     std::int64_t requested_us_ = 0;
     std::int64_t warned_us_ = 0;
     std::int64_t retry_us_ = 0;     // when the next round begins; 0: this one continues
@@ -216,6 +220,8 @@ class Election {
     std::set<std::string> older_releases_;  // ... because they do not know the request
     int rejections_ = 0;  // each doubles the backoff, which must outgrow the time that a vote takes on a slow disk
     std::int64_t nominated_until_us_ = 0;
+    // Voters to which this server has yielded without reaching them, and where its own data ended then.
+    std::map<std::string, LogEnd> unreached_;
 
     // While catching up.
     Voter source_;

@@ -13,6 +13,9 @@
 
 namespace keel::sim {
 
+// Controls get held faults only with --fault. With this name the seed selects them, as it does in other runs.
+constexpr std::string_view kAnyFault = "any";
+
 class HeldFault {
   public:
     enum class Needs : std::uint8_t {
@@ -55,7 +58,8 @@ class HeldFault {
     explicit HeldFault(Group& group) : group_(group), plan_(group.plan()), limits_(group), clients_(group, faulty_) {}
 
     void run(std::string_view name) {
-        const Kind* const kind = pick_kind([&](const Kind& one) { return name.empty() || one.name == name; });
+        const Kind* const kind =
+            pick_kind([&](const Kind& one) { return name.empty() || name == kAnyFault || one.name == name; });
         if (kind == nullptr) return group_.fail(fmt::format("the fault {} does not apply to this group", name));
         if (!prepare()) return;
         if (kind->needs != Needs::voters) add_complications();
@@ -310,7 +314,8 @@ class HeldFault {
 };
 
 bool is_held_fault(std::string_view name) {
-    return std::ranges::any_of(HeldFault::kinds(), [name](const HeldFault::Kind& kind) { return kind.name == name; });
+    return name == kAnyFault ||
+           std::ranges::any_of(HeldFault::kinds(), [name](const HeldFault::Kind& kind) { return kind.name == name; });
 }
 
 void run_held_fault(Group& group, std::string_view name) { HeldFault{group}.run(name); }

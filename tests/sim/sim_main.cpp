@@ -66,6 +66,7 @@ constexpr Control kControls[] = {
     {"modified-data", &VoterRules::reports_modified},
     {"yield", &VoterRules::yields, nullptr, "unavailable after"},
     {"dead-substitute", &VoterRules::skips_silent_voter, nullptr, "unavailable after"},
+    {"unreachable-voter", &VoterRules::avoids_unreachable, nullptr, "unavailable after"},
     {"handover", &VoterRules::hands_over, nullptr, "unavailable after"},
     {"lone-primary", &VoterRules::ignores_lone_primary, nullptr, "unavailable after"},
     {"abandoned-election", &VoterRules::resumes_own_election, nullptr, "unavailable after"},
