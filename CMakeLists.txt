@@ -176,6 +176,14 @@ function(keel_join_sources target)
   endforeach()
 endfunction()
 
+# Sets the level of some unity files of a target. A source with options of its own would leave its unity file.
+function(keel_set_optimization target level)
+  foreach(group ${ARGN})
+    set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx
+                                PROPERTIES COMPILE_OPTIONS ${level})
+  endforeach()
+endfunction()
+
 # The houses' folders, in their order: each links only to folders on its left (docs/internals/architecture.md).
 set(KEEL_LEFT keel_options)
 foreach(folder protocol conf datatypes persistence replication sentinel cluster server)
@@ -219,10 +227,8 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       # Beast is slow to compile and not on the request path. Alone, it need not be recompiled when server.h changes.
       set_source_files_properties(server/http/http_server_io.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
       if(KEEL_SANITIZE)
-        # Administration. A source with options of its own would leave its unity file, so these are set on the unity files.
-        set(unity ${PROJECT_BINARY_DIR}/CMakeFiles/keel_server.dir/Unity/unity_server)
-        set_source_files_properties(${unity}_commands_cxx.cxx ${unity}_debug_cxx.cxx ${unity}_http_cxx.cxx
-                                    server/http/http_server_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
+        keel_set_optimization(keel_server -O0 server_commands server_debug server_http)  # administration
+        set_source_files_properties(server/http/http_server_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
       endif()
       target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS} ${KEEL_DASHBOARD_SOURCE})
       add_dependencies(keel_server keel_build_facts)

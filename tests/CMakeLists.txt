@@ -29,6 +29,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   target_compile_options(keel_unit_tests PRIVATE -Wno-stringop-overflow -Wno-maybe-uninitialized -Wno-array-bounds)  # GCC bug 105651, too
 endif()
 keel_join_sources(keel_unit_tests)
+# These would run for longer than the optimizer does.
+keel_set_optimization(keel_unit_tests -O1 tests_server_stores_sim tests_datatypes_encodings)
 # Catch2 itself, which nobody debugs: it takes long enough as it is.
 set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -g0)
 

@@ -112,6 +112,11 @@ endforeach()
 # An epoch begins between a voter's handshake and its snapshot.
 add_cpu_test(sim.skipped_epoch $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --sentinels 3 --from 2464 --seeds 1)
 list(APPEND sim_tests sim.skipped_epoch)
+# A primary that refuses new connections has the newest data, and its vote always arrives first.
+set(unreachable_voter $<TARGET_FILE:keel_sim> --voters 3 --steps 1500 --fault any --from 4934 --seeds 1)
+add_cpu_test(sim.voters.unreachable ${unreachable_voter})
+add_cpu_test(sim.without.unreachable-voter ${unreachable_voter} --without unreachable-voter)
+list(APPEND sim_tests sim.voters.unreachable sim.without.unreachable-voter)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
@@ -275,7 +280,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_replication_client_kill test_reserved_connections test_diverged_voters
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_apply_queue test_stranded_clients
-             test_tier_faults test_tier_loading test_tier_persistence)
+             test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
@@ -442,9 +447,24 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     add_differential(differential ${KEEL_PEER_SERVER} ${stream})
     add_differential(differential.tier_disk ${KEEL_PEER_SERVER} ${tier_stream} --tier disk)
     add_differential(differential.tier_compress ${KEEL_PEER_SERVER} ${tier_stream} --tier compress)
+    # Seeds that have found differences: their reduced sequences, and in the long form the whole streams.
+    set(regressions --replay ${CMAKE_CURRENT_SOURCE_DIR}/differential/regressions)
+    set(sort_stream --seed 1 --family sort --replies 100000)
+    add_differential(differential.regressions ${KEEL_PEER_SERVER} ${regressions})
+    if(long)
+      add_differential(differential.seed_15 ${KEEL_PEER_SERVER} --seed 15 --replies 240000)
+      add_differential(differential.seed_21 ${KEEL_PEER_SERVER} --seed 21 --replies 200000 --tier disk)
+      add_differential(differential.sort ${KEEL_PEER_SERVER} ${sort_stream})
+      add_differential(differential.self_test.seed_149949328 ${KEEL_PEER_SERVER} --self-test --seed 149949328)
+    endif()
     function(add_newest_differential name program)
       if(EXISTS ${KEEL_NEWEST_PEERS}/${program})
         add_differential(${name} ${KEEL_NEWEST_PEERS}/${program} ${newest_stream})
+        add_differential(${name}.regressions ${KEEL_NEWEST_PEERS}/${program} ${regressions})
+        set_tests_properties(${name}.regressions PROPERTIES LABELS "differential;extended")
+        if(long)
+          add_differential(${name}.sort ${KEEL_NEWEST_PEERS}/${program} ${sort_stream})
+        endif()
       else()
         add_entry(${name} ${CMAKE_COMMAND} -E echo "${program} is not installed (see tools/newest_peers)")
         set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "not installed")
