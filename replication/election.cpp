@@ -145,8 +145,12 @@ void Election::on_answer(const std::string& voter, Bytes line) {
     if (state_ != State::pre_vote) return;
     if (word == "-LEADS") return handle_known_primary(voter, line);
     if (word != "+WOULD") return;
-    if (const auto voters = VoterList::parse(line)) learn(*voters);
     votes_.try_emplace(voter);
+    if (const auto voters = VoterList::parse(line); voters && voters->place > voters_.place) {
+        learn(*voters);
+        // The majority may now need a new voter, and the next round begins with this server's own list again.
+        if (vote_count() < voters_.majority()) request_votes();
+    }
     evaluate();
 }
 

@@ -116,7 +116,9 @@ list(APPEND sim_tests sim.skipped_epoch)
 set(unreachable_voter $<TARGET_FILE:keel_sim> --voters 3 --steps 1500 --fault any --from 4934 --seeds 1)
 add_cpu_test(sim.voters.unreachable ${unreachable_voter})
 add_cpu_test(sim.without.unreachable-voter ${unreachable_voter} --without unreachable-voter)
-list(APPEND sim_tests sim.voters.unreachable sim.without.unreachable-voter)
+# A pre-vote learns of a sixth voter, without which it has no majority.
+add_cpu_test(sim.voters.longer_list $<TARGET_FILE:keel_sim> --voters 5 --fault refusal --steps 0 --from 289 --seeds 1)
+list(APPEND sim_tests sim.voters.longer_list sim.voters.unreachable sim.without.unreachable-voter)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
