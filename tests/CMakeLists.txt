@@ -29,8 +29,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   target_compile_options(keel_unit_tests PRIVATE -Wno-stringop-overflow -Wno-maybe-uninitialized -Wno-array-bounds)  # GCC bug 105651, too
 endif()
 keel_join_sources(keel_unit_tests)
-# These would run for longer than the optimizer does.
-keel_set_optimization(keel_unit_tests -O1 tests_server_stores_sim tests_datatypes_encodings)
+# At -O0 these would run for about ten minutes, and for much longer with sanitizers.
+keel_set_optimization(keel_unit_tests -O1 tests tests_sim tests_server tests_protocol_base tests_persistence_aof tools_cluster_tool
+                      tests_datatypes_encodings tests_datatypes_keyspace tests_datatypes_zset tests_datatypes_string)
 # Catch2 itself, which nobody debugs: it takes long enough as it is.
 set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -g0)
 
