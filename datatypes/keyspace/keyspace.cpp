@@ -8,6 +8,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/keyspace/key_index.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 
 namespace keel {
 
@@ -39,8 +40,9 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
     }
     const std::uint64_t used = used_memory();
     // While an earlier flush is being freed, it is unknown how much of the used memory is live.
-    if (keyspace.bytes_being_freed() >= used / 2) return std::min(static_cast<std::uint64_t>(own), used);
-    const std::uint64_t live = used - std::min(used, keyspace.views.extra_bytes() + keyspace.bytes_being_freed());
+    const std::uint64_t unfreed = unfreed_bytes;
+    if (unfreed >= used / 2) return std::min(static_cast<std::uint64_t>(own), used);
+    const std::uint64_t live = used - std::min(used, keyspace.views.extra_bytes() + unfreed);
     return static_cast<std::uint64_t>(own / all * static_cast<double>(live));
 }
 
@@ -319,11 +321,16 @@ void Database::clear(bool lazily) {
         });
     };
     const std::size_t keys = doomed->table.size();
-    // An upper bound, since a few keys may hold most of the memory: no other key is evicted until they are freed.
-    if (views_ == nullptr) return home_.lazy_free_.submit(keys, free_all, used_memory());
+    if (views_ == nullptr) {
+        // The evictor gets an upper bound, since a few keys that the sample misses may hold most of the memory.
+        const std::uint64_t used = used_memory();
+        const std::uint64_t estimate = std::min(static_cast<std::uint64_t>(sampled_bytes(doomed->table)), used);
+        return home_.lazy_free_.submit(keys, counted_as_unfreed(estimate, free_all), used);
+    }
     const std::uint64_t retained = estimate_share(doomed->table, home_);
-    views_->detach(doomed->table, retained,
-                   [&lazy_free = home_.lazy_free_, keys, free_all, retained] { lazy_free.submit(keys, free_all, retained); });
+    views_->detach(doomed->table, retained, [&lazy_free = home_.lazy_free_, keys, free_all, retained] {
+        lazy_free.submit(keys, counted_as_unfreed(retained, free_all), retained);
+    });
 }
 
 void Database::expire(const Entry* entry) {

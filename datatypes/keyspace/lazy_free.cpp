@@ -2,6 +2,7 @@
 #include "datatypes/keyspace/lazy_free.h"
 
 #include "datatypes/encodings/small_heap.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 
 namespace keel {
 
@@ -15,8 +16,8 @@ void LazyFree::retire(const ValueRef& value) {
                                                  : type_ops(value.type).free_effort(value) > kEffort;
     if (!much || background_ == nullptr) return free_now(value);
     constexpr std::size_t kSamples = 5;
-    submit(
-        1, [value] { free_now(value); }, type_ops(value.type).memory(value, kSamples));
+    const std::uint64_t bytes = type_ops(value.type).memory(value, kSamples);
+    submit(1, counted_as_unfreed(bytes, [value] { free_now(value); }), bytes);
 }
 
 void LazyFree::submit(std::uint64_t objects, std::function<void()> job, std::uint64_t bytes) {

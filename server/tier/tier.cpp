@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/network.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
 #include "server/core/scheduler.h"
 #include "server/net/poller.h"
@@ -138,7 +139,7 @@ tier::Pressure Tier::pressure() const {
     const bool uses_disk = disk_ && shared_.settings.tier.mode == TierMode::disk;
     tier::Pressure now{
         .max_bytes = signed_bytes(shared_.settings.memory.max_bytes),
-        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), shared_.keyspace.bytes_being_freed())),
+        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), unfreed_bytes)),
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
         .hot_percent = shared_.settings.tier.hot_percent,

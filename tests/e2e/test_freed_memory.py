@@ -6,6 +6,7 @@ Redis frees it at once unless the command says ASYNC or UNLINK, and keel in the 
 import pytest
 
 from keel import info_of, keel_only, wait_for
+from tiers import key, noise, start_limited, wait_until_settled, write
 
 MB = 1 << 20
 POLICIES = ["noeviction", "volatile-lru", "volatile-ttl"]  # no key has a TTL, so the server stays full
@@ -64,3 +65,18 @@ def test_flushdb_of_a_few_large_keys_evicts_nothing_elsewhere(c):
     assert c("CONFIG", "SET", "maxmemory", limit) == "OK"
     replies = c.pipeline([["FLUSHDB"], ["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"], ["SET", "a", 1]])
     assert replies == ["OK"] * 3 and info_of(c, "stats")["evicted_keys"] == "0"
+
+
+@keel_only
+def test_the_tier_cools_values_in_a_script_that_has_flushed_a_database(start):
+    script = """
+        redis.call('SELECT', 1)
+        for i = 1, 100 do redis.call('SET', i, 1) end
+        redis.call('FLUSHDB')
+        redis.call('SELECT', 0)
+        for _, name in ipairs(ARGV) do redis.call('SETRANGE', name, 0, 'x') end
+        return tonumber(string.match(redis.call('INFO', 'memory'), 'used_memory:(%d+)'))"""
+    with start_limited(start, megabytes=12).client() as c:
+        write(c, range(800), lambda number, version: noise(number, version, 40_000))
+        wait_until_settled(c)
+        assert c("EVAL", script, 0, *map(key, range(800))) < int(info_of(c, "memory")["maxmemory"]) + 8 * MB
