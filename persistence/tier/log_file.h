@@ -4,6 +4,7 @@
 // that only this process and its forked children read. After open(), all methods are thread-safe.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -11,6 +12,7 @@
 #include <limits>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "datatypes/cold/cold_value.h"
 #include "persistence/folder_lock.h"
@@ -46,7 +48,23 @@ class Extent {
     std::unique_ptr<char, Free> data_;
 };
 
-// Shows other threads for how long one thread has been in a call to the disk.
+// Measures a wait for the disk. The time between two checks counts as at most a quarter of the limit: the whole process
+// may have been paused, and the call needs time to return after that.
+class WaitTimer {
+  public:
+    explicit WaitTimer(std::int64_t started_ms = 0) : checked_ms_(started_ms) {}
+
+    [[nodiscard]] bool exceeds(std::int64_t limit_ms, std::int64_t now_ms) {
+        waited_ms_ += std::min(now_ms - std::exchange(checked_ms_, now_ms), limit_ms / 4 + 1);
+        return waited_ms_ > limit_ms;
+    }
+
+  private:
+    std::int64_t checked_ms_;
+    std::int64_t waited_ms_ = 0;
+};
+
+// Shows one thread for how long another has been in a call to the disk.
 class CallTimer {
   public:
     class Scope {
@@ -60,7 +78,12 @@ class CallTimer {
         CallTimer& timer_;
     };
 
-    [[nodiscard]] bool exceeds(std::int64_t limit_ms) const { return now_ms() - limit_ms > started_ms_; }
+    [[nodiscard]] bool exceeds(std::int64_t limit_ms) const {
+        const std::int64_t started_ms = started_ms_;
+        if (started_ms == kIdle) return false;
+        if (std::exchange(watched_call_ms_, started_ms) != started_ms) wait_ = WaitTimer{started_ms};
+        return wait_.exceeds(limit_ms, now_ms());
+    }
 
   private:
     static constexpr std::int64_t kIdle = std::numeric_limits<std::int64_t>::max();
@@ -70,6 +93,9 @@ class CallTimer {
     }
 
     std::atomic<std::int64_t> started_ms_ = kIdle;
+    // Of the thread that calls exceeds().
+    mutable std::int64_t watched_call_ms_ = kIdle;
+    mutable WaitTimer wait_;
 };
 
 // DEBUG TIER-FAULT, for reads or for writes.

@@ -13,6 +13,7 @@ Status ScriptHost::admit_write() {
     }
     if (server_.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
     if (const Error* const refusal = server_.append_log.refusal()) return Error{*refusal};
+    // Last, because the caller ignores OOM for a write that needs no memory.
     if (server_.tier && server_.tier->refuses_writers()) return kTierWriteTimeout;
     return {};
 }

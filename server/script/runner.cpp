@@ -265,11 +265,12 @@ Status Runner::check_write(const Call& call) const {
     const bool writes = command.is(Flag::write) || command.is(Flag::may_replicate);
     if (writes && has(flags_, ScriptFlag::no_writes)) return kWriteRefused;
     // What has begun to write goes on: half a script is worse than some more memory.
-    const bool full = over_memory_ && !wrote_ && !has(flags_, ScriptFlag::allow_oom);
-    if (full && command.is(Flag::denyoom)) return errors::kOom;
+    const bool needs_memory = command.is(Flag::denyoom) && !wrote_ && !has(flags_, ScriptFlag::allow_oom);
+    if (over_memory_ && needs_memory) return errors::kOom;
     if (!command.is(Flag::write) || wrote_ || obeys()) return {};
     Status admitted = deps_.host.admit_write();
-    if (!admitted) deps_.host.note_refusal(client_of(session_), admitted.error());
+    if (admitted || (!needs_memory && admitted.error().text().starts_with("OOM "))) return {};
+    deps_.host.note_refusal(client_of(session_), admitted.error());
     return admitted;
 }
 

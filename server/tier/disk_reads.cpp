@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "persistence/tier/timed_read.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -23,9 +22,14 @@ DiskReads::Read::~Read() {
     owner.by_offset_.erase(record.location().offset);
     owner.reserved_bytes_ -= reserved_bytes();
     owner.buffer_bytes_ -= buffer_bytes;
+    // Invariant 3. A weak_ptr keeps the memory of its Read, and nothing leaves the queue while the disk hangs.
+    if (owner.queued_.size() > 2 * owner.by_offset_.size() + ReadRing::kDepth)
+        std::erase_if(owner.queued_, [](const std::weak_ptr<Read>& read) { return read.expired(); });
 }
 
-std::shared_ptr<const KeyLoad> DiskReads::start(cold::View value, Bytes key) {
+std::shared_ptr<const KeyLoad> DiskReads::start(cold::View value, Bytes key) { return find_or_queue(value, key); }
+
+std::shared_ptr<DiskReads::Read> DiskReads::find_or_queue(cold::View value, Bytes key) {
     std::weak_ptr<Read>& known = by_offset_[value.location().offset];
     if (std::shared_ptr<Read> read = known.lock()) return read;
     auto read = std::make_shared<Read>(*this, value, key);
@@ -41,41 +45,48 @@ Result<cold::Ref> DiskReads::get(cold::View value, Bytes key, bool may_time_out)
         if (read->is_done && !read->status) return read->status.error();
         if (read->is_done) return read->blob;
     }
-    if (is_overdue_) take_results();  // the disk may have responded during this command
-    if (is_overdue_ && may_time_out) return cold::read_error(kDiskTimeout);
+    if (may_time_out) return get_with_timeout(value, key);
     ++shared_.counters.blocking_reads;
     const std::int64_t started_us = shared_.clock.steady_us();
-    std::vector<TimedRead> reads;
-    reads.push_back({.extent = Extent{value.location()}});
-    TimedRead read = std::move(read_with_timeout(shared_.storage->shared_file(), std::move(reads)).front());
-    if (read.error == kReadTimedOut) {
-        check_timeout();
-        if (may_time_out) return cold::read_error(kDiskTimeout);
-        read.extent = Extent{value.location()};
-        read.error = shared_.storage->file.read(read.extent);
-    }
-    return decode(read.extent, read.error, value, key, started_us);
+    Extent extent{value.location()};
+    const int error = shared_.storage->file.read(extent);
+    return decode(extent, error, value, key, started_us);
+}
+
+Result<cold::Ref> DiskReads::get_with_timeout(cold::View value, Bytes key) {
+    if (!by_offset_.empty()) shared_.wake();  // the event loop must see the other results that are taken here
+    if (is_overdue_) take_results();          // the disk may have responded during this command
+    if (is_overdue_) return cold::read_error(kDiskTimeout);
+    ++shared_.counters.blocking_reads;
+    const std::shared_ptr<Read> read = find_or_queue(value, key);
+    queued_.push_front(read);  // all clients wait for this one
+    while (!read->is_done && read->status) wait_briefly();
+    if (!read->status) return read->status.error();
+    return read->blob;
 }
 
 void DiskReads::wait_for(const KeyLoad& load) {
     if (!load.is_done) ++shared_.counters.blocking_reads;
-    while (!load.is_done) {
-        submit_queued();
-        if (ring_.in_progress() != 0)
-            ring_.wait(JobSignal::kMaxWaitMs);
-        else
-            shared_.job_signal.wait();
-        take_results();
-        check_timeout();
-    }
+    while (!load.is_done) wait_briefly();
+}
+
+void DiskReads::wait_briefly() {
+    submit_queued();
+    if (ring_.in_progress() != 0)
+        ring_.wait(JobSignal::kMaxWaitMs);
+    else
+        shared_.job_signal.wait();
+    take_results();
+    check_timeout();
 }
 
 void DiskReads::check_timeout() {
     const LogFile& file = shared_.storage->file;
     const std::int64_t now_us = shared_.clock.steady_us();
-    const std::int64_t oldest_us = now_us - file.timeout_ms * 1000;
-    const auto is_late = [oldest_us](const auto& running) { return running.second->submitted_us < oldest_us; };
-    const bool is_overdue = file.abandoned_reads != 0 || std::ranges::any_of(running_, is_late);
+    bool is_overdue = file.abandoned_reads != 0;
+    for (const auto& running : running_) {
+        if (running.second->timer.exceeds(file.timeout_ms, now_us / 1000)) is_overdue = true;
+    }
     if (std::exchange(is_overdue_, is_overdue) == is_overdue) return;
     for (const auto& known : by_offset_) {
         const std::shared_ptr<Read> read = known.second.lock();
@@ -107,15 +118,18 @@ bool DiskReads::take_results() {
 }
 
 void DiskReads::submit_queued() {
-    for (; has_unsubmitted(); queued_.pop_front()) {
-        if (const std::shared_ptr<Read> read = queued_.front().lock()) submit(read);
+    while (has_unsubmitted()) {
+        const std::shared_ptr<Read> read = queued_.front().lock();
+        queued_.pop_front();
+        // A blocking read is queued twice.
+        if (read && !read->is_done && !running_.contains(read->record.location().offset)) submit(read);
     }
     ring_.submit();
 }
 
 void DiskReads::submit(const std::shared_ptr<Read>& read) {
     const cold::Location location = read->record.location();
-    read->submitted_us = shared_.clock.steady_us();
+    read->timer = WaitTimer{shared_.clock.steady_us() / 1000};
     read->extent = Extent{location};
     buffer_bytes_ += read->buffer_bytes = read->extent.size();
     running_.emplace(location.offset, read);

@@ -9,6 +9,7 @@
 //   1. There is at most one read of a record, and its result is kept while it is referenced.
 //   2. While any read has taken longer than tier-timeout, each KeyLoad that is not done has an error as its status. It
 //      still proceeds: a client takes the error, and the replication stream waits for the result.
+//   3. The queue holds at most two entries for each read that is referenced, plus a constant.
 #pragma once
 
 #include <deque>
@@ -58,11 +59,14 @@ class DiskReads {
         const cold::Ref record;
         const std::string key;
         const std::int64_t started_us;
-        std::int64_t submitted_us = 0;
+        WaitTimer timer;  // since it was submitted
         Extent extent;
         cold::Ref blob;
         std::size_t buffer_bytes = 0;
     };
+    [[nodiscard]] std::shared_ptr<Read> find_or_queue(cold::View value, Bytes key);
+    Result<cold::Ref> get_with_timeout(cold::View value, Bytes key);
+    void wait_briefly();
     void submit(const std::shared_ptr<Read>& read);
     void read_on_thread(Read& read);
     [[nodiscard]] Background* least_busy_thread();

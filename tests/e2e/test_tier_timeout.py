@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A hung tier disk gives errors after tier-timeout. It costs no data, and a replica skips no command."""
 import contextlib
+import pathlib
+import time
 
 import pytest
 
 import group
-from keel import both_snapshot_methods, keel_only, plain_only, wait_for
+from keel import both_snapshot_methods, keel_only, plain_only, stopped, wait_for
 from resp import Error
 from slicing import finish_snapshot, load_into, stat
-from tiers import (ROOMY, batches, check, configure, cool_all, fault, held_reads, is_ioerr, key, noise, start_limited, wait_for_limit,
-                   write)
+from tiers import (MB, ROOMY, batches, check, configure, cool_all, fault, held_reads, is_ioerr, key, noise, start_limited,
+                   wait_for_limit, write)
 
 pytestmark = keel_only
 
@@ -78,6 +80,57 @@ def test_clients_that_queue_for_the_read_budget_fail_too(start):
         assert all(CAUSE in client.read() for client in clients)
 
 
+def test_refused_reads_keep_no_memory(start):
+    with start_cold(start, count=700).client() as c, hung(c, "READ-DELAY"):
+        assert is_ioerr(c("MGET", *map(key, range(200))))  # more than are submitted at once
+        before = stat(c, "used_memory")
+        for _ in range(60):
+            assert is_ioerr(c("MGET", *map(key, range(200, 700))))
+        assert stat(c, "used_memory") < before + MB
+
+
+def test_clients_that_are_closed_before_the_limit_keep_no_memory(start):
+    server = start_cold(start, {"maxmemory": "128mb"}, 1600)
+    with server.client() as c, server.client() as first, held_reads(c):
+        first.send("MGET", *map(key, range(1100)))  # takes the whole read budget
+        wait_for(lambda: stat(c, "blocked_clients") == 1)
+        before = stat(c, "used_memory")
+        for _ in range(30):
+            with server.client() as other:
+                client_id = other("CLIENT", "ID")
+                other.send("MGET", *map(key, range(1100, 1600)))
+                wait_for(lambda: stat(c, "blocked_clients") == 2)
+                assert c("CLIENT", "KILL", "ID", client_id) == 1
+            wait_for(lambda: stat(c, "blocked_clients") == 1)
+        assert stat(c, "used_memory") < before + MB
+
+
+def test_blocking_reads_without_io_uring_share_one_thread(start):
+    server = start_cold(start, {"io-uring": "no"})
+    with server.client() as c:
+        assert c("EVAL", "for _, name in ipairs(ARGV) do redis.call('GET', name) end return 1", 0, *map(key, range(10))) == 1
+        assert stat(c, "tier_blocking_reads") == 10
+        assert [name.read_text() for name in pathlib.Path(f"/proc/{server.pid}/task").glob("*/comm")].count("tier_read\n") == 1
+
+
+@pytest.mark.parametrize("calls, command", [
+    ("READ-DELAY", ["MGET", *map(key, range(10))]), ("READ-DELAY", ["EVAL", "return redis.call('GET', ARGV[1])", 0, A]),
+    ("READ-DELAY", ["SAVE"]), ("WRITE-DELAY", ["CONFIG", "SET", "tier-always", "yes"]),
+], ids=["read", "blocking read", "SAVE", "write"])
+def test_a_pause_of_the_process_is_no_timeout(start, calls, command):
+    server = start_cold(start, {"hz": 500})
+    with server.client() as c:
+        write(c, [10])
+        configure(c, "tier-timeout", 2000)
+        with fault(c, calls, 300):
+            c.send(*command)
+            time.sleep(0.1)
+            with stopped(server):
+                time.sleep(2.1)
+            assert not isinstance(c.read(), Error)
+        assert stat(c, "tier_errors") == 0
+
+
 def write_until_refused(c):
     accepted = []
     for batch in batches(range(100_000)):
@@ -106,6 +159,16 @@ def test_writers_are_refused_and_no_key_is_evicted(start, policy):
         write(c, range(200_000, 201_000))
         check(c, accepted)
         assert stat(c, "evicted_keys") == 0
+
+
+def test_scripts_are_refused_as_at_maxmemory(start):
+    with start_limited(start).client() as c, hung(c, "WRITE-DELAY"):
+        accepted = write_until_refused(c)
+        configure(c, "maxmemory", stat(c, "maxmemory") - 500_000)
+        assert c("EVAL", "return redis.call('DEL', KEYS[1])", 1, key(accepted[-1])) == 1
+        assert c("EVAL", "#!lua flags=allow-oom\nreturn redis.call('SET', 'new', 1)", 0) == "OK"
+        for header in ("", "#!lua\n"):
+            assert "tier-timeout" in c("EVAL", header + "return redis.call('SET', 'new', 2)", 0)
 
 
 def test_a_transaction_that_cannot_cool_values_completes(start):
