@@ -18,7 +18,7 @@ from typing import Any, Iterator
 
 import redis  # type: ignore[import]
 
-from gate import free_port
+from benchmarks.ports import free_port
 
 TIMEOUT_SECONDS = 30
 

@@ -93,7 +93,7 @@ std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& f
     return std::vector<TimedRead>(count);
 }
 
-void abandon_reads(std::shared_ptr<const LogFile> file, std::shared_ptr<void> reads) {
+void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads) {
     const BlockedSignals blocked;
     ++file->abandoned_reads;
     try {

@@ -24,6 +24,6 @@ struct TimedRead {
                                                        std::vector<TimedRead> reads);
 
 // Destroys `reads`, whose destructor waits for the disk, on a new thread. They count in LogFile::abandoned_reads.
-void abandon_reads(std::shared_ptr<const LogFile> file, std::shared_ptr<void> reads);
+void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads);
 
 }  // namespace keel::tier

@@ -280,7 +280,7 @@ void HttpServer::Connection::close() {
     state_ = State::closed;
     disconnect();
     error_code ignored;
-    socket_.close(ignored);
+    socket_.close(ignored);  // NOLINT(bugprone-unused-return-value): Asio returns its last argument
     timer_.cancel();
     service_.remove(*this);
 }
@@ -313,11 +313,12 @@ void HttpServer::Service::accept(Acceptor& acceptor) {
         const SocketAddress peer = address_of_peer(accepted);
         asio::ip::tcp::socket socket{context_};
         error_code error;
+        // NOLINTNEXTLINE(bugprone-unused-return-value): Asio returns its last argument
         socket.assign(peer.family() == AF_INET6 ? asio::ip::tcp::v6() : asio::ip::tcp::v4(), accepted, error);
         if (error) {
             ::close(accepted);
         } else {
-            socket.set_option(asio::ip::tcp::no_delay{true}, error);
+            socket.set_option(asio::ip::tcp::no_delay{true}, error);  // NOLINT(bugprone-unused-return-value)
             connections_.emplace_back(std::make_shared<Connection>(*this, std::move(socket), peer))->start();
         }
         accept(acceptor);

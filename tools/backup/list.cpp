@@ -20,6 +20,7 @@ Result<std::vector<std::string>> describe_flushes(Catalog& catalog, const Timeli
     constexpr std::size_t kMaxFlushes = 1000;
     std::vector<std::string> lines;
     std::vector<std::int64_t> chain_ends;
+    chain_ends.reserve(timeline.spans.size());
     for (const Span& span : timeline.spans) chain_ends.push_back(span.last_log.number);
     for (std::int64_t number = timeline.logs.last(); number > 0 && number >= timeline.logs.first();) {
         if (lines.size() >= kMaxFlushes) {
