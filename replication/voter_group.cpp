@@ -369,6 +369,13 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     const bool is_resyncing = link_status().is_resync_advancing() || acks_.is_resyncing(record_.voters);
     if (has_primary || is_resyncing || has_resynced || election_.is_candidate() || waits_for_other(candidate))
         return "-NO";
+    // The candidate waits for this primary's BGSAVE to end, and no other voter could send it a snapshot.
+    const auto is_waiting = [&](const Replica* replica) {
+        return replica->voter == candidate && replica->state == Replica::State::waiting;
+    };
+    if (leading_epoch() != 0 && std::ranges::any_of(replicas_.all(), is_waiting) &&
+        acks_.count(record_.voters, record_.id, epoch_begins(), VoterAcks::Medium::memory) == 0)
+        return "-NO";
     if (!disk_.can_record_vote()) return "-NO";
     return "+WOULD " + record_.voters.text();
 }

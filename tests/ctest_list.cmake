@@ -118,7 +118,9 @@ add_cpu_test(sim.voters.unreachable ${unreachable_voter})
 add_cpu_test(sim.without.unreachable-voter ${unreachable_voter} --without unreachable-voter)
 # A pre-vote learns of a sixth voter, without which it has no majority.
 add_cpu_test(sim.voters.longer_list $<TARGET_FILE:keel_sim> --voters 5 --fault refusal --steps 0 --from 289 --seeds 1)
-list(APPEND sim_tests sim.voters.longer_list sim.voters.unreachable sim.without.unreachable-voter)
+# The only other voter needs a full resync during the primary's BGSAVE, and must not depose it meanwhile.
+add_cpu_test(sim.voters.long_bgsave $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --operators 1 --from 361 --seeds 1)
+list(APPEND sim_tests sim.voters.long_bgsave sim.voters.longer_list sim.voters.unreachable sim.without.unreachable-voter)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)
