@@ -43,6 +43,7 @@ def single_voter(start, config=None):
 def without_quorum_check(primary):
     """The primary no longer notices a lost majority, like one that has just been deposed or has been paused."""
     assert call(primary, "DEBUG", "PAUSE-CRON", 1) == "OK"
+    assert call(primary, "CONFIG", "SET", "shutdown-timeout", 0) == "OK"  # without the cron, a wait for replicas never ends
 
 
 def stats(server):
