@@ -87,8 +87,8 @@ set(sim_tests sim sim.voters sim.voters.disks sim.voters.five sim.sentinels sim.
 # A group that lacks one of its rules has to lose a confirmed write. Where that is rare, the search starts at a seed that once
 # did; an outdated seed only costs time.
 set(from_epochs-compared --from 60)
-set(from_promise-on-disk --from 143)
-set(from_only-keel --from 220)
+set(from_promise-on-disk --from 1140)
+set(from_only-keel --from 290)
 foreach(rule epochs-compared old-primary-cut own-record one-change recovering promise-on-disk only-keel)
   add_cpu_test(sim.without.${rule} $<TARGET_FILE:keel_sim> --voters 3 --seeds 20000 --steps 1500 --without ${rule} ${from_${rule}})
   list(APPEND sim_tests sim.without.${rule})

@@ -73,7 +73,8 @@ def encode(*words):
     """One command as the multibulk request redis clients send."""
     parts = [b"*%d\r\n" % len(words)]
     for word in words:
-        word = to_bytes(word)
+        if type(word) is not bytes:
+            word = word.encode("utf-8", "surrogateescape") if type(word) is str else to_bytes(word)
         parts.append(b"$%d\r\n%s\r\n" % (len(word), word))
     return b"".join(parts)
 
@@ -123,7 +124,7 @@ class Client:
             self.at = 0
         self.socket.settimeout(self.timeout if timeout is None else timeout)
         try:
-            data = self.socket.recv(1 << 18)
+            data = self.socket.recv(1 << 16)  # malloc would map and unmap a larger buffer for each call
         except socket.timeout:
             raise TimeoutError("no reply within %.1f s" % (self.timeout if timeout is None else timeout)) from None
         except (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError) as e:
@@ -152,6 +153,22 @@ class Client:
         return out
 
     def read(self):
+        # A string or integer that has arrived whole needs no further call: tests read millions of them.
+        buffer, at = self.buffer, self.at
+        end = buffer.find(b"\r\n", at)
+        if end > at and self.taken is None:
+            kind = buffer[at]
+            if kind == 36:  # $
+                stop = end + 2 + int(buffer[at + 1:end])
+                if end + 2 <= stop <= len(buffer) - 2:
+                    self.at = stop + 2
+                    return bytes(buffer[end + 2:stop])
+            elif kind == 58:  # :
+                self.at = end + 2
+                return int(buffer[at + 1:end])
+            elif kind == 43:  # +
+                self.at = end + 2
+                return Simple(buffer[at + 1:end].decode("utf-8", "surrogateescape"))
         line = self.line()
         kind, rest = line[:1], line[1:]
         if kind == b"$":

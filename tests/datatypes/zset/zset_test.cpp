@@ -312,9 +312,8 @@ TEST_CASE("zset: a walk over intervals of scores meets whom they hold, in order,
             }
             std::vector<Scored> expected;
             for (const Interval& one : intervals) {
-                for (const Scored& scored : all) {
-                    if (scored.score >= one.from && scored.score < one.until) expected.push_back(scored);
-                }
+                auto scored = std::ranges::lower_bound(all, one.from, {}, &Scored::score);
+                for (; scored != all.end() && scored->score < one.until; ++scored) expected.push_back(*scored);
             }
             if (round % 3 == 0) expected.resize(std::min<std::size_t>(expected.size(), 10));
             std::vector<Scored> met;
