@@ -40,7 +40,7 @@ if(long)
 endif()
 select_unit_tests(unit_selection "${KEEL_TEST_AREA}")
 add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed} ${unit_selection})
-set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800 COST 500)
+set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800)
 # What works with keys, once more with the keys by slot, as in cluster mode (support/keys_with_slots.h).
 add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_seed}
              "compactor*,hash*,key sizes*,keyspace*,memory limit*,prefix report*,snapshot*,sort*,string*,zset*")
@@ -51,7 +51,7 @@ if(long)
 endif()
 if(KEEL_ASAN_DIR)
   add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed} ${unit_selection})
-  set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan;extended" TIMEOUT 3600 COST 2000)
+  set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan;extended" TIMEOUT 3600)
 endif()
 # A report does not end the program, whose exit status tells of it, nor does the fork of a program with threads.
 # A child that slept before its exit would keep the lock of a killed server.
@@ -243,13 +243,6 @@ set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 
 # The black-box suite, one entry per file.
 file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
-# Files that keep a core busy.
-set(e2e_cpu_bound test_stalls test_busy_scripts test_cluster_clients test_cluster_tools test_hashes test_limits test_memory_kept test_scan
-                  test_scripts test_sorted_sets test_unauthenticated test_backup_faults test_backup_moments test_tier)
-# Files that take longest, and therefore start first.
-set(e2e_slow test_append_log test_cluster_clients test_cluster_failover test_cluster_peers test_loading test_memory_kept
-             test_replication_data test_replication_peers test_sentinel_choice test_sentinel_failover
-             test_sentinel_operations test_voters test_voters_membership test_consistency_clients test_store_faults)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
 set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
@@ -316,16 +309,11 @@ function(add_e2e prefix server label)
     add_entry(${test} ${pytest} --durations=3 ${selection} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
     set_tests_properties(${test} PROPERTIES LABELS "${label}" TIMEOUT 1200
       ENVIRONMENT "KEEL_SERVER=${server};KEEL_PEER_SERVER=${KEEL_PEER_SERVER};PYTHONDONTWRITEBYTECODE=1;${ARGN}")
-    if(name IN_LIST e2e_cpu_bound)
-      set_tests_properties(${test} PROPERTIES PROCESSORS ${core_slots})
-    elseif(prefix MATCHES "^(asan|tsan|threads)")
+    if(prefix MATCHES "^(asan|tsan|threads)")
       set_tests_properties(${test} PROPERTIES PROCESSORS 2)
     endif()
     if(name IN_LIST e2e_extended)
       set_tests_properties(${test} PROPERTIES LABELS "${label};extended" PROCESSORS ${core_slots})
-    endif()
-    if(name IN_LIST e2e_slow)
-      set_tests_properties(${test} PROPERTIES COST 1000)
     endif()
   endforeach()
 endfunction()
