@@ -25,10 +25,10 @@ struct Endpoint {
     bool operator==(const Endpoint&) const = default;
 };
 
-// The voter group that a node belongs to. A group that replaces another one continues its epochs.
+// The voter group that a node belongs to. A group that replaces another one is founded in a later epoch.
 struct VoterGroupId {
     std::uint32_t digest = 0;  // of its id; 0: none has formed
-    std::uint32_t epoch = 0;   // of the voter list
+    std::uint32_t epoch = 0;   // in which it was founded; 0: by an older release
 };
 
 struct Node {

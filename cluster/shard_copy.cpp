@@ -21,7 +21,7 @@ bool is_former_voter(const Node& replica, const Node& primary) {
     const VoterGroupId& announced = primary.voter_group;
     if (own.digest == 0 || announced.digest == 0 || own.digest == announced.digest || primary.has_lost_data)
         return false;
-    return primary.is_up() || own.epoch < announced.epoch;
+    return primary.is_up() || own.epoch <= announced.epoch;
 }
 
 }  // namespace

@@ -15,6 +15,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
 #include "protocol/resp/request_writer.h"
+#include "replication/group_id.h"
 #include "replication/node.h"
 #include "replication/stream_reader.h"
 #include "server/cluster/dependencies.h"
@@ -35,7 +36,7 @@ constexpr int kBusDistance = 10000;  // from the client port to the bus port
 
 cluster::VoterGroupId voter_group_id(const repl::VoterList& list) {
     return {.digest = static_cast<std::uint32_t>(profile::digest(list.group)) | 1U,
-            .epoch = static_cast<std::uint32_t>(std::min<std::uint64_t>(list.place.epoch, UINT32_MAX))};
+            .epoch = repl::founding_epoch(list.group)};
 }
 
 }  // namespace

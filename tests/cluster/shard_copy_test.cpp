@@ -34,7 +34,7 @@ TEST_CASE("shard copy: a voter is foreign only if its primary is known to have l
     CHECK(shard.is_foreign());
     shard.primary.is_fail = true;  // it may have formed that group after its last heartbeat
     CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group.epoch = 4;
+    shard.replica.voter_group.epoch = GENERATE(0U, 4U, 5U);
     CHECK(shard.is_foreign());
     shard.primary.has_lost_data = true;
     CHECK_FALSE(shard.is_foreign());

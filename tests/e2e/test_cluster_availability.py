@@ -122,6 +122,49 @@ def test_former_voters_do_not_depose_the_primary_of_a_new_group(start):
     assert increment([primary, *former, *new], slots) == 3
 
 
+def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
+    first, *others, second, survivor = nodes = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    new = [start_node(start, config=VOTERS) for _ in range(2)]
+    join(nodes + new)
+    stop(survivor)
+    for count, successor in enumerate([second, first] * 2, 1):
+        wait_for(lambda node=successor: replication(node).get("master_link_status") == "up", 30)
+        order(successor, "FAILOVER")
+        assert_replaced([successor], slots, count)
+    first_id = id_of(first)
+    last_epoch = view(first)[first_id].epoch
+    wait_for(lambda: all(view(node)[first_id].epoch == last_epoch for node in others), 30)
+    for node in (second, first):
+        stop(node)
+
+    start_again(survivor)
+    survivor_id = id_of(survivor)
+    wait_for(lambda: int(cluster_info(survivor)["cluster_current_epoch"]) >= last_epoch, 30)
+    wait_for(lambda: all(view(node)[survivor_id].flags == {"slave"} and view(node)[survivor_id].is_linked
+                         for node in others + new), 30)
+    assert call(survivor, "CONFIG", "SET", "consistency-voters", 0) == "OK"
+    order(survivor, "FAILOVER", "TAKEOVER")
+    assert call(survivor, "CONFIG", "SET", "consistency-voters", 3) == "OK"
+    wait_for(lambda: all("master" in view(node)[survivor_id].flags for node in new), 30)
+    for node in new:
+        order(node, "REPLICATE", survivor_id)
+    wait_state([survivor, *new], "ready")
+    assert increment([survivor], slots) == 1
+    assert call(survivor, "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"  # marks its next heartbeat
+    wait_for(lambda: all("nofailover" in view(node)[survivor_id].flags for node in others + new), 30)
+
+    def is_decided():
+        return any("a group that its primary has left" in node.log() or not view(node)[survivor_id].slots
+                   for node in others)
+    with stopped(new[0]), stopped(new[1]):
+        stop(survivor)
+        for node in (first, second):
+            start_again(node)
+        wait_for(is_decided, 60, 0.1)
+    assert_replaced(new, slots)
+
+
 @pytest.mark.parametrize("writes, announced", [(1, {}), (0, {}), (0, {"replica-announce-ip": "localhost"})])
 def test_voters_elect_after_all_nodes_crash_and_their_primary_stays_down(start, writes, announced):
     nodes = one_shard_with_voters(start, config={**VOTERS, **announced})
