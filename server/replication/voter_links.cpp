@@ -58,8 +58,9 @@ void VoterLinks::read_answers(repl::VoterGroup& group) {
                     log_warning("Voter {}:{} refuses `masterauth`: {}", connection.address.host,
                                 connection.address.port, line);
             } else {
-                if (!line.starts_with("+SYNCED") && !line.starts_with("+VOTERS"))  // the first of two lines
-                    connection.unanswered = std::max(connection.unanswered - 1, 0);
+                const bool continues =
+                    line.starts_with("+SYNCED") || line.starts_with("+VOTERS") || line.starts_with("+FILE");
+                if (!continues) connection.unanswered = std::max(connection.unanswered - 1, 0);
                 if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) {
                     log_warning("Voter {}:{} refuses to answer: {} (`masterauth`, `masteruser`)",
                                 connection.address.host, connection.address.port, line);
