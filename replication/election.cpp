@@ -25,6 +25,8 @@ constexpr std::int64_t kLateYieldUs = 5'000'000;
 constexpr std::int64_t kTakeoverUs = 1'000'000;
 // The time that the other voters get to form a majority without an unreachable one.
 constexpr std::int64_t kPostponedVoteUs = 2'000'000;
+// How long a candidate that has a majority without its source waits for that source to begin a snapshot.
+constexpr std::int64_t kSnapshotWaitUs = 15'000'000;
 
 }  // namespace
 
@@ -175,8 +177,8 @@ void Election::handle_known_primary(const std::string& voter, Bytes words) {
     owner_.follow(*address);
 }
 
-// This server has yielded to the voter, and has received nothing since. Ignoring a vote is as safe as losing it, and the
-// request is repeated.
+// This server has failed to fetch from the voter, and has received nothing since. Ignoring a vote is as safe as losing
+// it, and the request is repeated.
 bool Election::postpones_vote_of(const std::string& voter) const {
     const auto found = unreached_.find(voter);
     return found != unreached_.end() && found->second == owner_.own_vote().end &&
@@ -194,12 +196,13 @@ void Election::handle_vote(const std::string& voter, Bytes words) {
     vote.is_recovering = flags != "0" && flags != "2";
     vote.is_modified = flags == "2" || flags == "3";
     auto voters = VoterList::parse(words);
-    if (!is_valid || !voters || !is_candidate() || epoch != epoch_ || postpones_vote_of(voter)) return;
+    if (!is_valid || !voters || !is_candidate() || epoch != epoch_) return;
     if (state_ == State::catching_up) {  // too late to choose the source, but this voter may take over
         votes_.try_emplace(voter, vote);
         return;
     }
-    learn(*voters);
+    learn(*voters);  // a majority without a postponed vote may need the voters of its list
+    if (postpones_vote_of(voter)) return;
     // This server has won the epoch before, and was restored from a disk that does not show it.
     if (vote.end.epoch >= epoch_) return handle_rejection(vote.end.epoch);
     votes_.insert_or_assign(voter, vote);
@@ -398,16 +401,29 @@ void Election::check_catch_up() {
         const Voter* substitute = find_substitute(own.end);
         const bool is_refused = votes_.at(source_.id).is_modified && now_us - fetched_us_ >= kFetchTimeoutUs / 2;
         if (substitute == nullptr && is_refused) substitute = &source_;
-        const bool is_reached =
-            link.is_waiting || link.is_resyncing || link.has_progress || votes_.at(source_.id).is_modified;
+        const bool is_reached = link.is_resyncing || link.has_progress || votes_.at(source_.id).is_modified;
         if (is_reached)
             unreached_.erase(source_.id);
         else if (substitute != nullptr && substitute->id == source_.id)
             unreached_.insert_or_assign(source_.id, own.end);
         if (substitute != nullptr) {
-            yield_to(*substitute, is_reached ? "it has newer data, and this server needs a full resync"
-                                             : "it has newer data, which this server has not been able to fetch");
+            yield_to(*substitute, is_reached || link.is_waiting
+                                      ? "it has newer data, and this server needs a full resync"
+                                      : "it has newer data, which this server has not been able to fetch");
         }
+    }
+    // The source may be busy with a long BGSAVE, or unable to fork.
+    if (now_us - waiting_since_us_ >= kSnapshotWaitUs && rules_.avoids_unreachable) {
+        const auto others = std::ranges::count_if(voters_.all, [this](const Voter& voter) {
+            return voter.id != source_.id && is_complete(voter.id) && !votes_.at(voter.id).is_modified;
+        });
+        const bool was_rejected = highest_epoch_ >= epoch_;  // that voter can vote only in another round
+        if (std::cmp_greater_equal(others, voters_.majority()) || was_rejected) {
+            log_warning("The voter with the newest data sends no snapshot: restarting the election");
+            unreached_.insert_or_assign(source_.id, own.end);
+            return begin_round();
+        }
+        if (now_us - requested_us_ >= kResendUs) request_votes();
     }
     if (now_us - fetched_us_ < (kFetchTimeoutUs << failed_fetches_)) return;
     failed_fetches_ = std::min(failed_fetches_ + 1, kMaxTimeoutDoublings);

@@ -9,8 +9,8 @@
 // and FAILOVER skip it: a primary that is asked for its vote steps down.
 //
 // A candidate that would delay writes by a full resync yields: it asks a better voter to start an election. It continues its
-// own meanwhile, because that voter may be unable to lead. A voter that accepts no new connections can win such an
-// election but never gets a majority, so the next election first tries to do without its vote.
+// own meanwhile, because that voter may be unable to lead. A voter that accepts no new connections or sends no snapshot
+// can win such an election but never gets a majority, so the next election first tries to do without its vote.
 //
 // Invariants:
 //   1. An epoch has at most one primary: a majority has recorded its vote for that server on disk.
@@ -220,7 +220,7 @@ class Election {
     std::set<std::string> older_releases_;  // ... because they do not know the request
     int rejections_ = 0;  // each doubles the backoff, which must outgrow the time that a vote takes on a slow disk
     std::int64_t nominated_until_us_ = 0;
-    // Voters to which this server has yielded without reaching them, and where its own data ended then.
+    // Voters from which this server has failed to fetch, and where its own data ended then.
     std::map<std::string, LogEnd> unreached_;
 
     // While catching up.

@@ -373,8 +373,9 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     const auto is_waiting = [&](const Replica* replica) {
         return replica->voter == candidate && replica->state == Replica::State::waiting;
     };
+    const auto is_in_sync = [this](const Voter& voter) { return acks_.find_responsive(voter) != nullptr; };
     if (leading_epoch() != 0 && std::ranges::any_of(replicas_.all(), is_waiting) &&
-        acks_.count(record_.voters, record_.id, epoch_begins(), VoterAcks::Medium::memory) == 0)
+        std::ranges::none_of(record_.voters.all, is_in_sync))
         return "-NO";
     if (!disk_.can_record_vote()) return "-NO";
     return "+WOULD " + record_.voters.text();
@@ -520,7 +521,9 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     greeted_ = *list;
     // A new server is in no list yet. One that is was restored from before it joined, and its data may be unrelated.
     const bool is_restored = list->formed && list->find(record_.id) != nullptr && rules_.detects_foreign_disk;
-    if (!has_list() && !is_restored) adopt(*list);
+    // Data from another group's epochs must be replaced first. With the list, a backup of it would pass for this group's.
+    const bool has_other_epochs = node_.log_end().epoch != 0 && rules_.detects_foreign_disk;
+    if (!has_list() && !is_restored && !has_other_epochs) adopt(*list);
     adopt_greeted_list();
     if (epoch <= record_.epoch) return std::nullopt;
     set_vote(epoch, {});

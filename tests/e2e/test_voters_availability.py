@@ -125,6 +125,47 @@ def test_an_empty_candidate_yields_to_a_voter_that_is_saving(start):
     assert "to become primary instead" in primary.log()
 
 
+def outrun_backlog(primary):
+    """Disconnects the replicas, and writes more than the backlog holds before the primary notices that it is alone."""
+    with primary.client() as c:
+        writes = [["SET", "large", "x" * 1_000_000]] * 4
+        replies = c.pipeline([["DEBUG", "PAUSE-CRON", 1], ["CLIENT", "KILL", "TYPE", "replica"], *writes,
+                              ["DEBUG", "PAUSE-CRON", 0]])
+        assert replies[2:] == ["OK"] * 5
+
+
+def test_a_candidate_does_without_a_source_that_sends_no_snapshot(start):
+    primary, candidate, late = servers = group(start, AOF)
+    serving(servers, "STRONG", "before")
+    together(*servers)
+    configure([primary], NEVER_CANDIDATE)
+    block_snapshots(primary)
+    with stopped(late):
+        with stopped(candidate):
+            outrun_backlog(primary)
+        assert call(candidate, "REPLICAOF", "NO", "ONE") == "OK"
+        wait_for(lambda: state(candidate) == "fetching-data")
+    assert call(serving([candidate, late], "STRONG"), "GET", "before") == b"1"
+
+
+def test_a_voter_that_waits_for_a_snapshot_keeps_its_primary_while_the_third_is_frozen(start):
+    primary, waiting, frozen = servers = group(start, {**AOF, **AUTOMATIC})
+    stop(waiting, signal.SIGTERM)
+    for key in range(4):
+        serving([primary], key=key, value="x" * 1_000_000)
+    block_snapshots(primary)
+    with stopped(frozen):
+        start_again(waiting)
+        wait_for(lambda: primary.info("stats")["sync_full"] == "3")
+        pre_votes = waiting.log().count("Starting a pre-vote")
+        wait_for(lambda: waiting.log().count("Starting a pre-vote") > pre_votes, 40)
+        configure([primary], {"rdb-key-save-delay": 0})
+        time.sleep(1)  # several rounds of the pre-vote
+        assert call(primary, "BGSAVE", "CANCEL") == "Background saving cancelled"
+        assert serving(servers[:2]) is primary
+    assert "Stepping down" not in primary.log()
+
+
 def test_a_primary_that_restarts_ahead_causes_no_full_resync_of_the_majority(start):
     primary, *replicas = servers = group(start, AOF)
     serving(servers, "STRONG", "before")

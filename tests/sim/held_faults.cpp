@@ -23,6 +23,7 @@ class HeldFault {
         minority,   // the group can spare a server. Five voters get two of these faults at once
         successor,  // the same, as the only fault
         voters,     // ... in a group with voters
+        request,    // like `voters`, and only if --fault names it
         data_loss,  // the checks of the plan allow all servers to crash
     };
     struct Kind {
@@ -51,18 +52,20 @@ class HeldFault {
             {"crash-in-failover", &HeldFault::crash_in_failover, Needs::successor},
             {"crash-in-maintenance", &HeldFault::crash_in_maintenance, Needs::voters},
             {"eviction", &HeldFault::evict, Needs::voters},
-            {"voter-count", &HeldFault::change_voter_count, Needs::voters}};
+            {"voter-count", &HeldFault::change_voter_count, Needs::voters},
+            {"no-snapshots", &HeldFault::withhold_snapshots, Needs::request}};
         return kKinds;
     }
 
     explicit HeldFault(Group& group) : group_(group), plan_(group.plan()), limits_(group), clients_(group, faulty_) {}
 
     void run(std::string_view name) {
-        const Kind* const kind =
-            pick_kind([&](const Kind& one) { return name.empty() || name == kAnyFault || one.name == name; });
+        const Kind* const kind = pick_kind([&](const Kind& one) {
+            return one.name == name || (one.needs != Needs::request && (name.empty() || name == kAnyFault));
+        });
         if (kind == nullptr) return group_.fail(fmt::format("the fault {} does not apply to this group", name));
         if (!prepare()) return;
-        if (kind->needs != Needs::voters) add_complications();
+        if (kind->needs != Needs::voters && kind->needs != Needs::request) add_complications();
         std::int64_t limit_ms = inject(*kind, one_in(4) ? pick_replica() : primary_);
         if (plan_.voters >= 5 && kind->needs == Needs::minority && one_in(2)) {
             const Kind* const second = pick_kind([](const Kind& one) { return one.needs == Needs::minority; });
@@ -82,7 +85,7 @@ class HeldFault {
     [[nodiscard]] bool applies(Needs needs) const {
         if (needs == Needs::nothing) return true;
         if (needs == Needs::data_loss) return plan_.disks || !plan_.levels;
-        return plan_.voters > 1 || (plan_.voters == 0 && needs != Needs::voters);
+        return plan_.voters > 1 || (plan_.voters == 0 && needs != Needs::voters && needs != Needs::request);
     }
 
     const Kind* pick_kind(const std::function<bool(const Kind&)>& is_wanted) {
@@ -167,6 +170,8 @@ class HeldFault {
             std::int32_t& voters = one->settings().replication.consistency_voters;
             if (one->alive() && (one->has_evicted() || voters != plan_.voters)) one->shut_down();
             voters = plan_.voters;
+            one->settings().replication.priority = group_.settings.replication.priority;
+            one->set_forks_fail(false);
         }
         group_.end_faults();
         group_.await_convergence(-1);
@@ -218,6 +223,23 @@ class HeldFault {
         group_.stop_server(victim);
         server(victim).start();
         return limits_.closed_ms;
+    }
+
+    // The primary cannot fork, and all replicas fall out of its backlog. Each may yield to it once.
+    std::int64_t withhold_snapshots(int /*victim*/) {
+        faulty_.insert(primary_);
+        is_detectable_ = false;
+        SimServer& primary = server(primary_);
+        if (one_in(2)) primary.settings().replication.priority = 0;
+        primary.set_forks_fail(true);
+        for (int number = 0; number < std::ssize(group_.servers_); ++number) {
+            if (number == primary_) continue;
+            server(number).pause(20);
+            group_.close_wires(number);
+        }
+        const std::uint64_t end = primary.node().history().offset();
+        while (primary.accepts_writes() && primary.node().history().offset() < end + 150'000) primary.write();
+        return plan_.voters * std::max<std::int64_t>(limits_.closed_ms, 20'000);
     }
 
     // ---- Faults of all servers

@@ -638,7 +638,7 @@ void SimServer::psync(Peer& peer, repl::Replica& replica, std::span<const Bytes>
 }
 
 bool SimServer::begin_snapshot(const repl::SnapshotRequest&) {
-    if (sending_ || loaded_us_ != 0 || runs_bgsave() || group_.chance(10)) return false;
+    if (sending_ || loaded_us_ != 0 || runs_bgsave() || forks_fail_ || group_.chance(10)) return false;
     hand_over();
     stream_.reselect();
     const auto here = place();

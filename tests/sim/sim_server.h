@@ -87,6 +87,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     // No snapshot for a replica can begin for this long.
     void begin_bgsave(std::int64_t ms) { bgsave_until_us_ = group_.clock().steady_us() + ms * 1000; }
     [[nodiscard]] bool runs_bgsave() const { return group_.clock().steady_us() < bgsave_until_us_; }
+    void set_forks_fail(bool forks_fail) { forks_fail_ = forks_fail; }
     // For this long, a snapshot is sent at two bytes per second.
     void throttle_snapshots(std::int64_t ms) { throttled_until_us_ = group_.clock().steady_us() + ms * 1000; }
     // A replica with `replica-ignore-maxmemory no` deletes the keys of write_and_wait().
@@ -198,6 +199,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     std::int64_t writes_paused_us_ = 0;  // since when; 0: they are not paused
     Disk disk_ = Disk::healthy;
     std::int64_t bgsave_until_us_ = 0;
+    bool forks_fail_ = false;
     std::int64_t throttled_until_us_ = 0;
     std::int64_t next_piece_us_ = 0;
     bool has_evicted_ = false;
