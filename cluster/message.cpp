@@ -152,7 +152,7 @@ std::string write_ranges(const SlotSet& slots) {
 }
 
 void read_reserved(PacketReader& in, Message& message) {
-    const VoterGroupId voter_group{in.number<std::uint32_t>(), in.number<std::uint32_t>()};
+    const auto voter_group = in.number<std::uint64_t>();
     const auto echoed_digest = in.number<std::uint64_t>();
     const auto id_digest = in.number<std::uint64_t>();
     const auto flags = in.number<std::uint8_t>();
@@ -169,8 +169,7 @@ void read_reserved(PacketReader& in, Message& message) {
 }
 
 void write_reserved(PacketWriter& out, const Message& message) {
-    out.number(message.voter_group.digest);
-    out.number(message.voter_group.epoch);
+    out.number(message.voter_group);
     out.number(message.echoed_digest);
     out.number(message.id_digest);
     out.number(static_cast<std::uint8_t>(

@@ -12,7 +12,7 @@
 //     update                    | epoch u64 | id 40 | slots 2048 |
 //     others                    nothing
 //
-// keel's reserved bytes are | VoterGroupId 2 x u32 | profile digest u64 | digest of node ids u64 | flags u8 | "keel1" |.
+// keel's reserved bytes are | voter group u64 | profile digest u64 | digest of the node ids u64 | flags u8 | "keel1" |.
 // Redis and Valkey leave them zero and ignore them.
 //
 // The compact encoding, version 0x4B01, replaces the header's bitmap of slots with | n u16 | n x (first u16, last u16) |.
@@ -28,7 +28,6 @@
 #include <string>
 #include <vector>
 
-#include "cluster/node.h"
 #include "cluster/slot_set.h"
 #include "protocol/base/result.h"
 
@@ -133,7 +132,7 @@ struct Message {
     bool is_nominated = false;           // keel only: a vote request that replicas answer too (election.h)
     bool lacks_receiver = false;         // keel only: not in the sender's nodes.conf, and not removed on purpose
     std::uint64_t id_digest = 0;         // keel only: Nodes::id_digest() of the sender; 0: unknown
-    VoterGroupId voter_group;            // keel only
+    std::uint64_t voter_group = 0;       // keel only: DataState::voter_group
     std::uint64_t echoed_digest = 0;     // keel only: profile_gossip.h
 
     std::vector<GossipEntry> gossip;

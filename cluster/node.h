@@ -25,12 +25,6 @@ struct Endpoint {
     bool operator==(const Endpoint&) const = default;
 };
 
-// The voter group that a node belongs to. A group that replaces another one is founded in a later epoch.
-struct VoterGroupId {
-    std::uint32_t digest = 0;  // of its id; 0: none has formed
-    std::uint32_t epoch = 0;   // in which it was founded; 0: by an older release
-};
-
 struct Node {
     std::string id;
     std::string shard;  // shared by a primary and its replicas
@@ -69,7 +63,7 @@ struct Node {
     bool is_keel = false;
     bool has_several_databases = false;  // known only of keel nodes
     std::uint64_t id_digest = 0;         // of its node table; 0: unknown
-    VoterGroupId voter_group;            // as last announced
+    std::uint64_t voter_group = 0;       // DataState::voter_group, as last announced
     std::uint64_t first_save = 0;        // Host::save() that adds it to nodes.conf; 0: it was loaded from there
 
     // profile_gossip.h

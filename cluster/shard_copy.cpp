@@ -14,21 +14,15 @@ bool has_announced_shard(const Nodes& nodes, const Node& node) {
     return (node.is_keel || node.is_self) && !nodes.all().contains(node.shard);
 }
 
-// After a recovery from a lost majority, the former voters can still be a majority of the old group. A primary that has failed
-// may also have formed the replica's group after its last heartbeat.
-bool is_former_voter(const Node& replica, const Node& primary) {
-    const VoterGroupId& own = replica.voter_group;
-    const VoterGroupId& announced = primary.voter_group;
-    if (own.digest == 0 || announced.digest == 0 || own.digest == announced.digest || primary.has_lost_data)
-        return false;
-    return primary.is_up() || own.epoch <= announced.epoch;
-}
-
 }  // namespace
 
 const char* find_sign_of_foreign_data(const Nodes& nodes, const Node& replica) {
     const Node& primary = *replica.primary;
-    if (is_former_voter(replica, primary)) return "it is a voter of a group that its primary has left";
+    // After a recovery from a lost majority, the former voters can still be a majority of the old group. Their
+    // epochs do not show which group is the newer one, because they go on electing.
+    if (replica.voter_group != 0 && primary.voter_group != 0 && replica.voter_group != primary.voter_group &&
+        !primary.has_lost_data)
+        return "it is a voter of another group than its primary";
     if (in_one_shard(replica, primary) || !has_announced_shard(nodes, replica) || !has_announced_shard(nodes, primary))
         return nullptr;
     // As in on_new_shard_id(), an id that no other node uses only renames the shard.

@@ -210,7 +210,10 @@ void ThisNode::tick() {
     if (stall_us >= kTickUs) detector_.compensate_stall(stall_us, now);
     ticked_us_ = now;
     std::erase_if(bans_, [now](const auto& ban) { return ban.second.until_us <= now; });
-    nodes_.self().voter_group = host_.data().voter_group;
+    // If this primary fails, the others vote only for members of the group that it announced last.
+    const std::uint64_t voter_group = host_.data().voter_group;
+    if (std::exchange(nodes_.self().voter_group, voter_group) != voter_group && !nodes_.self().is_replica)
+        broadcast_pong(Audience::all);
     maintain_links(now);
     send_pings(now);
     detector_.tick(now);

@@ -9,7 +9,6 @@
 #include "conf/settings/replication.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
-#include "replication/group_id.h"
 
 namespace keel::repl {
 
@@ -104,7 +103,7 @@ void VoterPublisher::maybe_form() {
         deps_.node.raise_epoch(epoch);
         epoch_begins_ = deps_.node.log_end().offset;
     }
-    if (list.group.empty()) list.group = make_group_id(deps_.host.new_id(), deps_.acks.epoch());
+    if (!list.any()) list.group = deps_.host.new_id();  // an empty list may have the id of a dissolved group
     list.place = {deps_.acks.epoch(), list.place.offset + 1};
     list.all = {membership().own_entry()};
     for (const Replica* const replica : others) list.all.push_back({replica->voter, {replica->host, replica->port}});

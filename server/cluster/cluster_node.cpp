@@ -15,7 +15,6 @@
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
 #include "protocol/resp/request_writer.h"
-#include "replication/group_id.h"
 #include "replication/node.h"
 #include "replication/stream_reader.h"
 #include "server/cluster/dependencies.h"
@@ -33,11 +32,6 @@ namespace keel {
 namespace {
 
 constexpr int kBusDistance = 10000;  // from the client port to the bus port
-
-cluster::VoterGroupId voter_group_id(const repl::VoterList& list) {
-    return {.digest = static_cast<std::uint32_t>(profile::digest(list.group)) | 1U,
-            .epoch = repl::founding_epoch(list.group)};
-}
 
 }  // namespace
 
@@ -261,7 +255,7 @@ cluster::DataState ClusterNode::data() const {
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),
             .voter_majority = is_listed ? list.majority() : 0,
-            .voter_group = is_listed && list.formed ? voter_group_id(list) : cluster::VoterGroupId{},
+            .voter_group = is_listed && list.formed ? profile::digest(list.group) : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
             .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,

@@ -206,14 +206,14 @@ TEST_CASE("cluster message: the compact encoding has the same content") {
         Message message = *parse_message(original);
         message.is_keel = message.reads_compact = true;
         message.id_digest = 0x0102030405060708;
-        message.voter_group = {.digest = 7, .epoch = 9};
+        message.voter_group = 7;
         const std::string packet = write_message(message, Encoding::compact);
         CHECK(packet.size() == write_message(message).size() - SlotSet::kBytes + 6);
         const auto again = parse_message(packet);
         REQUIRE(again);
         CHECK(again->reads_compact);
         CHECK(again->id_digest == message.id_digest);
-        CHECK((again->voter_group.digest == 7 && again->voter_group.epoch == 9));
+        CHECK(again->voter_group == 7);
         CHECK(write_message(*again) == write_message(message));
         for (std::size_t length = 8; length < packet.size(); ++length) {
             std::string cut = packet.substr(0, length);

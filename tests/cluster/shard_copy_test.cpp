@@ -24,17 +24,14 @@ struct AnnouncedShard {
     [[nodiscard]] bool is_foreign() const { return find_sign_of_foreign_data(nodes, replica) != nullptr; }
 };
 
-TEST_CASE("shard copy: a voter is foreign only if its primary is known to have left its group") {
+TEST_CASE("shard copy: a voter is foreign if its primary has announced another group") {
     AnnouncedShard shard;
-    shard.primary.voter_group = {.digest = 1, .epoch = 5};
+    shard.primary.is_fail = GENERATE(false, true);
+    shard.primary.voter_group = 1;
     CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group = {.digest = 1, .epoch = 4};
+    shard.replica.voter_group = 1;
     CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group = {.digest = 3, .epoch = 6};
-    CHECK(shard.is_foreign());
-    shard.primary.is_fail = true;  // it may have formed that group after its last heartbeat
-    CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group.epoch = GENERATE(0U, 4U, 5U);
+    shard.replica.voter_group = 3;
     CHECK(shard.is_foreign());
     shard.primary.has_lost_data = true;
     CHECK_FALSE(shard.is_foreign());

@@ -155,7 +155,7 @@ def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
     wait_for(lambda: all("nofailover" in view(node)[survivor_id].flags for node in others + new), 30)
 
     def is_decided():
-        return any("a group that its primary has left" in node.log() or not view(node)[survivor_id].slots
+        return any("another group than its primary" in node.log() or not view(node)[survivor_id].slots
                    for node in others)
     with stopped(new[0]), stopped(new[1]):
         stop(survivor)
@@ -163,6 +163,18 @@ def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
             start_again(node)
         wait_for(is_decided, 60, 0.1)
     assert_replaced(new, slots)
+
+
+def test_a_primary_that_fails_right_after_forming_a_new_group_is_replaced(start):
+    primary, _, _, *replicas = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    assert call(primary, "CONFIG", "SET", "consistency-voters", 0) == "OK"
+    wait_state(replicas, "forming")
+    assert call(primary, "CONFIG", "SET", "consistency-voters", 3) == "OK"
+    wait_state([primary, *replicas], "ready")
+    increment([primary], slots)
+    stop(primary)
+    assert_replaced(replicas, slots)
 
 
 @pytest.mark.parametrize("writes, announced", [(1, {}), (0, {}), (0, {"replica-announce-ip": "localhost"})])

@@ -3,7 +3,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "replication/group_id.h"
 #include "replication/history.h"
 
 namespace keel::repl {
@@ -92,16 +91,6 @@ TEST_CASE("voters: a list names each server once, with an address") {
     }
     CHECK(!VoterList::parse(head + ";" + kA + ",1,h;" + kA + ",2,h"));
     for (const Bytes bad : {"", "1,1", "x,1,,0", "1,1,group,1", "1,1,,2"}) CHECK(!VoterList::parse(bad));
-}
-
-TEST_CASE("voters: a group's id has the epoch of its founding, in a form that older releases accept") {
-    const std::string id = make_group_id(kA, 0x1234);
-    CHECK(is_id(id));
-    CHECK(id != make_group_id(kB, 0x1234));
-    CHECK(founding_epoch(id) == 0x1234);
-    CHECK(founding_epoch(make_group_id(kA, kMaxFoundingEpoch + 1)) == kMaxFoundingEpoch);
-    CHECK(founding_epoch(kA) == 0);
-    CHECK(founding_epoch("") == 0);
 }
 
 TEST_CASE("voters: data of a later epoch is more complete, however short") {
