@@ -181,7 +181,8 @@ void Election::handle_known_primary(const std::string& voter, Bytes words) {
 // it, and the request is repeated.
 bool Election::postpones_vote_of(const std::string& voter) const {
     const auto found = unreached_.find(voter);
-    return found != unreached_.end() && found->second == owner_.own_vote().end &&
+    const bool is_needed = vote_count() + 1 >= voters_.all.size() && count_complete({}) < voters_.majority();
+    return found != unreached_.end() && found->second == owner_.own_vote().end && !is_needed &&
            clock_.steady_us() - round_began_us_ < kPostponedVoteUs && rules_.avoids_unreachable;
 }
 

@@ -36,6 +36,10 @@ std::string request_text(VoterRequest::Kind kind, std::uint64_t epoch, const Vot
     return VoterRequest{kind, epoch, to.id, from, list}.text();
 }
 
+// A server that may have the data of another group stores the list without its place, until its link has come up. It then
+// belongs to the group, but has acknowledged nothing, and its data has no position, also in a backup of that moment.
+bool is_provisional(const VoterList& list) { return list.any() && list.place == LogEnd{}; }
+
 GroupState parse_group_state(Bytes word) {
     for (const GroupState state : {GroupState::ready, GroupState::no_majority, GroupState::resigning}) {
         if (word.size() == 1 && word.front() == static_cast<char>(state)) return state;
@@ -416,7 +420,7 @@ Candidacy VoterGroup::candidacy() const {
 
 // Data without a known position may lack anything.
 Vote VoterGroup::own_vote() const {
-    const LogEnd end = node_.log_end();
+    const LogEnd end = is_provisional(record_.voters) && !link_status().is_up ? LogEnd{} : node_.log_end();
     return {end, is_recovering_ || end == LogEnd{}, node_.is_modified() && rules_.reports_modified};
 }
 
@@ -520,10 +524,15 @@ std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
     catch_up_ = log_end_in(greeting);
     greeted_ = *list;
     // A new server is in no list yet. One that is was restored from before it joined, and its data may be unrelated.
-    const bool is_restored = list->formed && list->find(record_.id) != nullptr && rules_.detects_foreign_disk;
-    // Data from another group's epochs must be replaced first. With the list, a backup of it would pass for this group's.
-    const bool has_other_epochs = node_.log_end().epoch != 0 && rules_.detects_foreign_disk;
-    if (!has_list() && !is_restored && !has_other_epochs) adopt(*list);
+    const bool is_restored = list->formed && list->find(record_.id) != nullptr;
+    const bool may_be_foreign = (is_restored || node_.log_end().epoch != 0) && rules_.detects_foreign_disk;
+    if (!has_list() && may_be_foreign && list->any()) {
+        record_.voters = *list;
+        record_.voters.place = {};
+        file_.save();
+    } else if (!has_list()) {
+        adopt(*list);
+    }
     adopt_greeted_list();
     if (epoch <= record_.epoch) return std::nullopt;
     set_vote(epoch, {});
@@ -552,7 +561,8 @@ void VoterGroup::leave_chain_if_needed() {
 
 // A voter that has a list has all writes from before it. Otherwise two voters could elect a primary that lacks one.
 void VoterGroup::adopt_greeted_list() {
-    if (!greeted_ || node_.log_end() < catch_up_ || (!has_list() && !link_status().is_up)) return;
+    const bool has_position = has_list() && !is_provisional(record_.voters);
+    if (!greeted_ || node_.log_end() < catch_up_ || (!has_position && !link_status().is_up)) return;
     adopt(*greeted_);
     greeted_.reset();
 }

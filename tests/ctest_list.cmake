@@ -122,6 +122,8 @@ add_cpu_test(sim.voters.longer_list $<TARGET_FILE:keel_sim> --voters 5 --fault r
 add_cpu_test(sim.voters.long_bgsave $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --operators 1 --from 361 --seeds 1)
 # The only vote that names the new voter is postponed.
 add_cpu_test(sim.voters.postponed_list $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --from 681 --seeds 1)
+# The other voters are no majority without the postponed vote, as one of them has crashed.
+add_cpu_test(sim.voters.needed_vote $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --operators 1 --from 2311 --seeds 1)
 # A voter is restored from a backup that was taken before its first sync, with data of a later epoch than the group's.
 add_cpu_test(sim.voters.unsynced_backup $<TARGET_FILE:keel_sim> --operators 1 --voters 3 --from 1446 --seeds 1)
 # The primary has the newest data, but cannot send a snapshot.
@@ -129,7 +131,8 @@ set(no_snapshots $<TARGET_FILE:keel_sim> --voters 3 --steps 0 --fault no-snapsho
 add_cpu_test(sim.voters.no_snapshots ${no_snapshots} --seeds ${operator_seeds})
 add_cpu_test(sim.without.snapshot-wait ${no_snapshots} --seeds 100 --without unreachable-voter)
 list(APPEND sim_tests sim.voters.long_bgsave sim.voters.longer_list sim.voters.unreachable sim.without.unreachable-voter
-                      sim.voters.postponed_list sim.voters.unsynced_backup sim.voters.no_snapshots sim.without.snapshot-wait)
+                      sim.voters.postponed_list sim.voters.needed_vote sim.voters.unsynced_backup sim.voters.no_snapshots
+                      sim.without.snapshot-wait)
 # Rules that keep a majority serving, or its data intact, while a fault lasts.
 set(fault_modified-data eviction)
 set(fault_yield restart)

@@ -166,6 +166,29 @@ def test_a_voter_that_waits_for_a_snapshot_keeps_its_primary_while_the_third_is_
     assert "Stepping down" not in primary.log()
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_server_with_later_epochs_of_its_own_is_promoted_before_its_first_sync(start, restarts):
+    primary, *replicas = servers = group(start, AOF)
+    serving(servers, "STRONG", "before")
+    joining = start({**VOTERS, **AOF})
+    for _ in range(5):  # each promotion begins an epoch
+        assert call(joining, "REPLICAOF", "127.0.0.1", free_port()) == "OK"
+        assert call(joining, "REPLICAOF", "NO", "ONE") == "OK"
+    assert call(joining, "SET", "own", 1) == "OK"
+    block_snapshots(primary)
+    assert call(joining, "REPLICAOF", "127.0.0.1", primary.port) == "OK"
+    wait_for(lambda: primary.info("stats")["sync_full"] == "3")
+    voter_file = pathlib.Path(joining.file("dump.rdb.voter"))
+    wait_for(lambda: f",{primary.port}," in voter_file.read_text())
+    stop(primary)
+    if restarts:
+        stop(joining, signal.SIGTERM)
+        start_again(joining, replicaof=address(primary))
+    assert replication(joining)["slave_priority"] == "0"
+    assert call(joining, "REPLICAOF", "NO", "ONE") == "OK"
+    assert call(serving([joining, *replicas], "STRONG"), "MGET", "before", "own") == [b"1", None]
+
+
 def test_a_primary_that_restarts_ahead_causes_no_full_resync_of_the_majority(start):
     primary, *replicas = servers = group(start, AOF)
     serving(servers, "STRONG", "before")
