@@ -59,6 +59,20 @@ def test_a_request_fails_without_an_effect(start, requests):
         assert c("EXISTS", "new") == 0
 
 
+def test_the_default_limit_ends_a_read(start):
+    server = start({"tier-mode": "disk", "tier-max-size": "64mb", "maxmemory": "1gb"})
+    with server.client(timeout=60) as c:
+        write(c, range(10))
+        cool_all(c)
+        assert c("CONFIG", "GET", "tier-timeout") == [b"tier-timeout", b"10000"]
+        with fault(c, "READ-DELAY", 600_000):
+            began = time.monotonic()
+            assert CAUSE in c("GET", A)
+            assert time.monotonic() - began >= 9  # load can only prolong it
+        wait_until_readable(c)
+        check(c, range(10))
+
+
 def test_later_requests_fail_without_a_read(start):
     with start_cold(start, count=300).client() as c:
         with hung(c, "READ-DELAY"):
