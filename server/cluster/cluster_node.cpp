@@ -255,7 +255,7 @@ cluster::DataState ClusterNode::data() const {
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),
             .voter_majority = is_listed ? list.majority() : 0,
-            .voter_group = is_listed && list.formed ? profile::digest(list.group) : 0,
+            .voter_group = voters.has_list() && list.formed ? profile::digest(list.group) : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
             .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,

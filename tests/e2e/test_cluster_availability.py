@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A shard whose voters have a healthy majority accepts writes while the fault lasts."""
+import contextlib
 import pathlib
 import re
 import resource
@@ -122,6 +123,17 @@ def test_former_voters_do_not_depose_the_primary_of_a_new_group(start):
     assert increment([primary, *former, *new], slots) == 3
 
 
+def announce(primary, nodes):
+    """Waits until the nodes have received a new heartbeat of the primary, which a flag marks."""
+    assert call(primary, "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"
+    wait_for(lambda: all("nofailover" in view(node)[id_of(primary)].flags for node in nodes), 30)
+
+
+def has_decided(nodes, failed_id):
+    """A node has denied its vote to a member of another group, or the failed primary has been replaced."""
+    return any("another group than its primary" in node.log() or not view(node)[failed_id].slots for node in nodes)
+
+
 def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
     first, *others, second, survivor = nodes = one_shard_with_voters(start)
     slots = ranges(3)[0]
@@ -151,17 +163,39 @@ def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
         order(node, "REPLICATE", survivor_id)
     wait_state([survivor, *new], "ready")
     assert increment([survivor], slots) == 1
-    assert call(survivor, "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"  # marks its next heartbeat
-    wait_for(lambda: all("nofailover" in view(node)[survivor_id].flags for node in others + new), 30)
+    announce(survivor, others + new)
 
-    def is_decided():
-        return any("another group than its primary" in node.log() or not view(node)[survivor_id].slots
-                   for node in others)
     with stopped(new[0]), stopped(new[1]):
         stop(survivor)
         for node in (first, second):
             start_again(node)
-        wait_for(is_decided, 60, 0.1)
+        wait_for(lambda: has_decided(others, survivor_id), 60, 0.1)
+    assert_replaced(new, slots)
+
+
+def test_a_spare_of_the_old_group_does_not_replace_a_new_group(start):
+    primary, *others, second, third = nodes = one_shard_with_voters(start)
+    slots, primary_id = ranges(3)[0], id_of(primary)
+    spare, *new = [start_node(start, config=VOTERS) for _ in range(3)]
+    join([*nodes, spare, *new])
+    order(spare, "REPLICATE", primary_id)
+    wait_state([spare], "ready")
+    for node in (second, third):
+        assert call(node, "CONFIG", "SET", "cluster-replica-no-failover", "yes") == "OK"
+    with contextlib.ExitStack() as new_frozen:
+        with stopped(second), stopped(third), stopped(spare):
+            assert call(primary, "CLIENT", "KILL", "TYPE", "replica") == 3
+            for voters in (0, 3):
+                assert call(primary, "CONFIG", "SET", "consistency-voters", voters) == "OK"
+            for node in new:
+                order(node, "REPLICATE", primary_id)
+            wait_state([primary, *new], "ready")
+            assert increment([primary], slots) == 1
+            announce(primary, others)
+            for node in new:
+                new_frozen.enter_context(stopped(node))
+            stop(primary)
+        wait_for(lambda: "another group than its primary" in spare.log() or has_decided(others, primary_id), 60, 0.1)
     assert_replaced(new, slots)
 
 
