@@ -287,6 +287,8 @@ void Election::count_votes() {
     const bool skips_crashed = has_complete_majority && reason_ != Reason::requested && rules_.yields;
     const Voter* const source =
         find_newest([&](const std::string& id) { return !skips_crashed || id == own_id || is_complete(id); });
+    // Servers that have not completed their first sync must not replace a missing voter, which has the only copy.
+    if (source == nullptr && voters_.place == LogEnd{} && vote_count() < voters_.all.size()) return;
     const bool has_newest = source == nullptr || source->id == own_id;
     if (defers_to_unmodified(source) || (has_newest && skips_crashed && defers_to_majority())) return;
     if (!has_complete_majority)

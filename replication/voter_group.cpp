@@ -171,6 +171,8 @@ void VoterGroup::on_list(Bytes text) {
         primary_has_voters_ = list->any();
         return;
     }
+    // A partial resync may replay the lists of a previous group.
+    if (is_provisional(record_.voters) && list->group != record_.voters.group) return;
     adopt(*list);
     // The first list: until then epochs had no meaning.
     if (list->place.epoch <= record_.epoch) return;

@@ -2,7 +2,10 @@
 """A healthy majority of voters serves while a fault lasts. Settings have their defaults unless a test needs another value."""
 import contextlib
 import pathlib
+import select
+import shutil
 import signal
+import socket
 import subprocess
 import time
 
@@ -187,6 +190,66 @@ def test_a_server_with_later_epochs_of_its_own_is_promoted_before_its_first_sync
     assert replication(joining)["slave_priority"] == "0"
     assert call(joining, "REPLICAOF", "NO", "ONE") == "OK"
     assert call(serving([joining, *replicas], "STRONG"), "MGET", "before", "own") == [b"1", None]
+
+
+def test_voters_that_were_restored_from_before_they_joined_wait_for_the_only_copy(start, tmp_path):
+    primary, *restored = servers = [start({**VOTERS, **AOF, **AUTOMATIC}) for _ in range(3)]
+    for server in restored:
+        stop(server, signal.SIGTERM)
+        shutil.copytree(server.dir, tmp_path / str(server.port))
+        start_again(server, replicaof=address(primary))
+    ready(servers)
+    serving(servers, "STRONG", "before")
+    block_snapshots(primary)
+    for server in restored:
+        stop(server)
+        shutil.rmtree(server.file("appendonlydir"))
+        shutil.copytree(tmp_path / str(server.port), server.dir, dirs_exist_ok=True)
+        start_again(server, replicaof=address(primary))
+    wait_for(lambda: primary.info("stats")["sync_full"] == "4")
+    stop(primary)
+    wait_for(lambda: any(state(server) == "asking-voters" for server in restored))
+    time.sleep(11)  # longer than an election waits for a missing vote
+    start_again(primary)
+    assert call(serving(servers, "STRONG"), "GET", "before") == b"1"
+
+
+@contextlib.contextmanager
+def relayed(listener, server, limit):
+    """Connects the listener's next client to the server, and passes on only `limit` bytes of the replies."""
+    listener.settimeout(30)
+    with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", server.port)) as upstream:
+        while limit > 0:
+            readable = select.select([client, upstream], [], [], 30)[0]
+            assert readable
+            data = readable[0].recv(min(limit, 65536))
+            assert data
+            (upstream if readable[0] is client else client).sendall(data)
+            limit -= len(data) if readable[0] is upstream else 0
+        yield
+
+
+def test_a_former_voter_does_not_adopt_the_lists_that_its_partial_resync_replays(start):
+    primary, former, lost = servers = group(start, AOF)
+    together(*servers)
+    stop(former, signal.SIGTERM)
+    stop(lost)
+    configure([primary], {"consistency-voters": 0})
+    assert call(primary, "SET", "between", "x" * 500_000) == "OK"
+    configure([primary], VOTERS)
+    new = [start({**VOTERS, **AOF, "replicaof": address(primary)}) for _ in range(2)]
+    ready([primary, *new])
+    serving([primary], "STRONG", "after")
+    pathlib.Path(former.file("dump.rdb.voter")).unlink()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        start_again(former, replicaof=f"127.0.0.1 {listener.getsockname()[1]}")
+        before = int(replication(former)["master_repl_offset"])
+        with relayed(listener, primary, 250_000):
+            wait_for(lambda: int(replication(former)["master_repl_offset"]) > before)
+    stop(primary)
+    assert call(former, "REPLICAOF", "NO", "ONE") == "OK"
+    assert replication(former)["consistency_state"] != "forming"
+    assert call(serving([former, *new], "STRONG"), "GET", "after") == b"1"
 
 
 def test_a_primary_that_restarts_ahead_causes_no_full_resync_of_the_majority(start):
