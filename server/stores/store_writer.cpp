@@ -6,12 +6,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "persistence/tier/log_file.h"
+
 namespace keel::stores {
 
 namespace {
 using Phase = Fence::Phase;
 constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
+constexpr std::int64_t kHungDiskBackoffUs = 500'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
 constexpr std::int64_t kSetAsideUs = 10'000'000;
 
@@ -234,6 +237,10 @@ void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
         };
         if (const Status encoded = encode_all(); !encoded) {
             job.rows.resize(old_size);
+            if (encoded.error().text().ends_with(tier::kDiskTimeout.text)) {  // the value is intact
+                backoff_until_us_ = now_us + kHungDiskBackoffUs;
+                return;
+            }
             write->commit ? give_up(write, encoded.error().text()) : writes_.reject(write, encoded.error().text());
             continue;
         }

@@ -445,6 +445,17 @@ def test_an_unreadable_cold_value_does_not_delete_the_row(start):
     assert all(row == value for batch in store.database.batches for row in batch.values())
 
 
+def test_rows_on_a_hung_tier_disk_are_saved_when_it_recovers(start):
+    store = start_store(start, BEHIND, config={"tier-mode": "disk", "tier-max-size": "32mb", "tier-always": "yes"})
+    set_keys(store, 40, random.randbytes(100000))
+    store.server.wait_until_idle()
+    assert store("DEBUG", "TIER-FAULT", "READ-DELAY", 600_000) == store("CONFIG", "SET", "tier-timeout", 100) == "OK"
+    store.sync(100)
+    assert store.server.info("tier")["tier_errors"] != "0" and len(store.rows) < 40
+    assert store("CONFIG", "SET", "tier-timeout", 600_000) == store("DEBUG", "TIER-FAULT", "RESET") == "OK"
+    assert store.sync() == 0 and len(store.rows) == 40
+
+
 @both_snapshot_methods
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_pending_keys_survive_an_aof_rewrite(start, preamble):
