@@ -2,9 +2,13 @@
 #include "persistence/tier/timed_read.h"
 
 #include <pthread.h>
+#include <unistd.h>
 
+#include <condition_variable>
 #include <csignal>
 #include <ctime>
+#include <deque>
+#include <mutex>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -81,6 +85,67 @@ class ReadThread {
     bool is_running_ = false;
 };
 
+// Destroys abandoned reads. Its thread never ends, because the event loop reads its memory counters at any time.
+class Reaper {
+  public:
+    // A forked child gets its own: it has no thread of its parent, and may have inherited the lock.
+    static Reaper& of_this_process() {
+        static std::atomic<Reaper*> current = nullptr;
+        Reaper* known = current.load();
+        if (known != nullptr && known->pid_ == getpid()) return *known;
+        auto fresh = std::make_unique<Reaper>();
+        return current.compare_exchange_strong(known, fresh.get()) ? *fresh.release() : *known;
+    }
+
+    // Waits for the reads itself if the system has no thread to give.
+    void take(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads) {
+        std::unique_lock lock{mutex_};
+        if (!has_thread_ && !start_thread()) {
+            lock.unlock();
+            return reads.reset();
+        }
+        ++file->abandoned_reads;
+        queue_.push_back({file, std::move(reads)});
+        has_work_.notify_one();
+    }
+
+  private:
+    struct Abandoned {
+        std::shared_ptr<const LogFile> file;
+        std::shared_ptr<void> reads;
+    };
+
+    bool start_thread() {
+        const BlockedSignals blocked;
+        try {
+            std::thread{[this] { run(); }}.detach();
+        } catch (const std::system_error&) {
+            return false;
+        }
+        has_thread_ = true;
+        return true;
+    }
+
+    [[noreturn]] void run() {
+        register_thread_memory();
+        for (;;) {
+            std::unique_lock lock{mutex_};
+            has_work_.wait(lock, [this] { return !queue_.empty(); });
+            Abandoned next = std::move(queue_.front());
+            queue_.pop_front();
+            lock.unlock();
+            next.reads.reset();
+            --next.file->abandoned_reads;
+        }
+    }
+
+    const pid_t pid_ = getpid();
+    std::mutex mutex_;
+    std::condition_variable has_work_;
+    std::deque<Abandoned> queue_;
+    bool has_thread_ = false;
+};
+
 }  // namespace
 
 std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& file, std::vector<TimedRead> reads) {
@@ -94,18 +159,7 @@ std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& f
 }
 
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads) {
-    const BlockedSignals blocked;
-    ++file->abandoned_reads;
-    try {
-        std::thread{[file, reads = std::move(reads)]() mutable {
-            register_thread_memory();
-            reads.reset();
-            unregister_thread_memory();
-            --file->abandoned_reads;
-        }}.detach();
-    } catch (const std::system_error&) {  // no thread: this one has waited in the destructor
-        --file->abandoned_reads;
-    }
+    Reaper::of_this_process().take(file, std::move(reads));
 }
 
 }  // namespace keel::tier

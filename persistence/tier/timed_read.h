@@ -23,7 +23,7 @@ struct TimedRead {
 [[nodiscard]] std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& file,
                                                        std::vector<TimedRead> reads);
 
-// Destroys `reads`, whose destructor waits for the disk, on a new thread. They count in LogFile::abandoned_reads.
+// Destroys `reads`, whose destructor waits for the disk, on another thread. They count in LogFile::abandoned_reads.
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads);
 
 }  // namespace keel::tier
