@@ -156,6 +156,8 @@ bool Group::is_own_primary(const repl::Address& named) const {
     if (lineage_.ids().empty()) return true;
     // A lone server that restarted empty has no history that could be compared.
     if (replicas_.empty() && before_reset_.replicas.empty() && !is_foreign(*primary_)) return true;
+    // A replica's report may be from before another group's server took that address.
+    if (const Instance* const server = server_at(named); server != nullptr && is_foreign(*server)) return false;
     bool is_own = false;
     each([&](const Instance& server) {
         if (server.kind == Instance::Kind::sentinel || is_foreign(server)) return;

@@ -112,6 +112,10 @@ endforeach()
 # An epoch begins between a voter's handshake and its snapshot.
 add_cpu_test(sim.skipped_epoch $<TARGET_FILE:keel_sim> --levels 1 --steps 1500 --voters 3 --sentinels 3 --from 2464 --seeds 1)
 list(APPEND sim_tests sim.skipped_epoch)
+# Another group's primary takes the address of a replica that has a replica of its own.
+add_cpu_test(sim.sentinels.reused_address
+             $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --voters 3 --steps 600 --from 819 --seeds 1)
+list(APPEND sim_tests sim.sentinels.reused_address)
 # A primary that refuses new connections has the newest data, and its vote always arrives first.
 set(unreachable_voter $<TARGET_FILE:keel_sim> --voters 3 --steps 1500 --fault any --from 4934 --seeds 1)
 add_cpu_test(sim.voters.unreachable ${unreachable_voter})
