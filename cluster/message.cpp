@@ -47,7 +47,8 @@ enum class Extension : std::uint16_t {
     client_tls_port,
     slot_query = 0x4B00,  // keel's own
     slot_report,
-    profile
+    profile,
+    voter_groups
 };
 
 constexpr ErrorText kForeign{"not a cluster bus message"};
@@ -244,6 +245,11 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
         case Extension::profile:
             out.profile = in.text(profile::kMaxTextBytes + 1);  // profile::parse() validates it
             break;
+        case Extension::voter_groups:
+            if (data.size() < 3 * sizeof(std::uint64_t)) break;
+            out.own_group_version = in.number<std::uint64_t>();
+            out.primary_group = {.digest = in.number<std::uint64_t>(), .version = in.number<std::uint64_t>()};
+            break;
         default: break;  // of a newer version
     }
 }
@@ -349,6 +355,13 @@ std::string write_extensions(const Extensions& extensions, std::size_t& count) {
     };
     queries(Extension::slot_query, extensions.slot_queries);
     queries(Extension::slot_report, extensions.slot_reports);
+    if (extensions.own_group_version != 0 || extensions.primary_group.version != 0) {
+        PacketWriter data;
+        data.number(extensions.own_group_version);
+        data.number(extensions.primary_group.digest);
+        data.number(extensions.primary_group.version);
+        write_extension(out, Extension::voter_groups, data.written(), count);
+    }
     return std::string{out.written()};
 }
 

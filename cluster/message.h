@@ -28,6 +28,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/node.h"
 #include "cluster/slot_set.h"
 #include "protocol/base/result.h"
 
@@ -105,6 +106,9 @@ struct Extensions {
     std::vector<SlotQuery> slot_queries{};
     std::vector<SlotQuery> slot_reports{};
     std::string profile{};  // keel only: profile_gossip.h
+    // keel only: voter_group_gossip.h
+    std::uint64_t own_group_version = 0;
+    AnnouncedGroup primary_group{};
 };
 
 struct Message {

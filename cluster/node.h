@@ -25,6 +25,14 @@ struct Endpoint {
     bool operator==(const Endpoint&) const = default;
 };
 
+// A node's voter group (voter_group_gossip.h).
+struct AnnouncedGroup {
+    std::uint64_t digest = 0;   // DataState::voter_group
+    std::uint64_t version = 0;  // how often it has changed
+
+    bool operator==(const AnnouncedGroup&) const = default;
+};
+
 struct Node {
     std::string id;
     std::string shard;  // shared by a primary and its replicas
@@ -63,8 +71,8 @@ struct Node {
     bool is_keel = false;
     bool has_several_databases = false;  // known only of keel nodes
     std::uint64_t id_digest = 0;         // of its node table; 0: unknown
-    std::uint64_t voter_group = 0;       // DataState::voter_group, as last announced
     std::uint64_t first_save = 0;        // Host::save() that adds it to nodes.conf; 0: it was loaded from there
+    AnnouncedGroup voter_group;
 
     // profile_gossip.h
     static constexpr std::uint64_t kUnknownProfile = 1;
@@ -119,5 +127,8 @@ struct Node {
         return client_port != 0 ? client_port : at.port;
     }
 };
+
+// Whether nodes.conf has the node's voter group. That of a candidate comes with its vote request.
+[[nodiscard]] inline bool is_voter_group_saved(const Node& node) { return node.is_self || !node.is_replica; }
 
 }  // namespace keel::cluster

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include "cluster/message.h"
@@ -14,6 +15,10 @@
 namespace keel::cluster {
 
 namespace {
+
+// Variables whose names end with a node id.
+constexpr Bytes kGroupVariable{"keelGroup."};
+constexpr Bytes kGroupVersionVariable{"keelGroupVersion."};
 
 std::vector<Bytes> split(Bytes text, Bytes separators) {
     std::vector<Bytes> parts;
@@ -58,6 +63,7 @@ class NodesReader {
 
     const bool tls_;
     SavedNodes out_;
+    std::map<Bytes, AnnouncedGroup> voter_groups_;  // by node id
 };
 
 Status NodesReader::line(Bytes line) {
@@ -96,6 +102,10 @@ Status NodesReader::vars(const std::vector<Bytes>& words) {
             out_.last_vote_epoch = *value;
         else if (equal_nocase(words[i], "keelForeignData"))
             out_.has_foreign_data = *value != 0;
+        else if (words[i].starts_with(kGroupVariable))
+            voter_groups_[words[i].substr(kGroupVariable.size())].digest = *value;
+        else if (words[i].starts_with(kGroupVersionVariable))
+            voter_groups_[words[i].substr(kGroupVersionVariable.size())].version = *value;
         else
             out_.notes.push_back(fmt::format("ignoring the unknown variable '{}'", words[i]));
     }
@@ -192,6 +202,7 @@ Status NodesReader::slots(Bytes word, SavedNode& node) {
 }
 
 Result<SavedNodes> NodesReader::finish() {
+    for (SavedNode& node : out_.nodes) node.voter_group = voter_groups_[node.id];
     const auto selves =
         std::count_if(out_.nodes.begin(), out_.nodes.end(), [](const auto& one) { return one.is_self; });
     if (selves != 1) return Error{fmt::format("expected one node with the flag 'myself', found {}", selves)};
@@ -260,6 +271,16 @@ std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style
         for (const auto& [slot, from] : nodes.arriving()) fmt::format_to(out, " [{}-<-{}]", slot, from->id);
     }
     return fmt::to_string(line);
+}
+
+std::string voter_group_variables(const Nodes& nodes) {
+    std::string text;
+    for (const auto& [id, node] : nodes.all()) {
+        if (node->voter_group == AnnouncedGroup{} || !is_voter_group_saved(*node)) continue;
+        text += fmt::format(" {}{} {} {}{} {}", kGroupVariable, id, node->voter_group.digest, kGroupVersionVariable, id,
+                            node->voter_group.version);
+    }
+    return text;
 }
 
 }  // namespace keel::cluster

@@ -3,7 +3,7 @@
 // nodes.conf, as Redis and Valkey write and read it: a line for each node, then the epochs.
 //
 //     <id> <ip>:<port>@<bus port>,<host name>,<name>=<value>... <flags> <primary or -> <ping sent> <pong received> <epoch> <link> <slots...>
-//     vars currentEpoch 6 lastVoteEpoch 0 [keelForeignData 1]
+//     vars currentEpoch 6 lastVoteEpoch 0 [keelForeignData 1] [keelGroup.<id> <digest> keelGroupVersion.<id> <version>]...
 //
 // CLUSTER NODES shows the same lines without the `name=value` fields, and without the comma if there is no host name.
 //
@@ -36,6 +36,7 @@ struct SavedNode {
     bool has_no_address = false;
     bool no_failover = false;
     SlotSet slots;
+    AnnouncedGroup voter_group;
 };
 
 struct SavedNodes {
@@ -63,5 +64,7 @@ struct LineStyle {
     std::string ip;                    // replaces the node's address unless empty
 };
 [[nodiscard]] std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style);
+// The end of the `vars` line.
+[[nodiscard]] std::string voter_group_variables(const Nodes& nodes);
 
 }  // namespace keel::cluster

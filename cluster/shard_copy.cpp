@@ -14,15 +14,26 @@ bool has_announced_shard(const Nodes& nodes, const Node& node) {
     return (node.is_keel || node.is_self) && !nodes.all().contains(node.shard);
 }
 
+// After a recovery from a lost majority, the former voters can still be a majority of the old group. Their epochs do not
+// show which group is the newer one, because they go on electing. A replica without a voter list would be promoted
+// without fetching the newest data.
+bool is_outside_voter_group(const Node& replica) {
+    const Node& primary = *replica.primary;
+    const std::uint64_t group = primary.voter_group.digest;
+    if (group == 0 || replica.voter_group.digest == group) return false;
+    // Older releases announce neither their group nor a profile digest.
+    if (replica.voter_group.digest == 0 && !replica.is_self && replica.echoed_digest == 0) return false;
+    // Old data is better than none.
+    return !primary.has_lost_data || std::ranges::any_of(primary.replicas, [group](const Node* other) {
+        return other->voter_group.digest == group && other->offset > 0 && other->is_up() && !other->no_failover;
+    });
+}
+
 }  // namespace
 
 const char* find_sign_of_foreign_data(const Nodes& nodes, const Node& replica) {
     const Node& primary = *replica.primary;
-    // After a recovery from a lost majority, the former voters can still be a majority of the old group. Their
-    // epochs do not show which group is the newer one, because they go on electing.
-    if (replica.voter_group != 0 && primary.voter_group != 0 && replica.voter_group != primary.voter_group &&
-        !primary.has_lost_data)
-        return "it is a voter of another group than its primary";
+    if (is_outside_voter_group(replica)) return "it is not in the voter group of its primary";
     if (in_one_shard(replica, primary) || !has_announced_shard(nodes, replica) || !has_announced_shard(nodes, primary))
         return nullptr;
     // As in on_new_shard_id(), an id that no other node uses only renames the shard.

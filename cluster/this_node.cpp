@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/voter_group_gossip.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 
@@ -43,6 +44,7 @@ void ThisNode::restore(const SavedNodes& saved) {
         // The line of a replica has its primary's epoch, which can exceed the one that the replica is elected in.
         node.epoch = one.is_replica && !one.is_self ? 0 : one.epoch;
         node.no_failover = one.no_failover;
+        node.voter_group = one.voter_group;
         node.created_us = now;
         if (node.is_self) continue;
         node.has_no_address = one.has_no_address;
@@ -99,8 +101,8 @@ std::string ThisNode::file_text() const {
     for (const auto& [id, node] : nodes_.all()) {
         if (!node->in_handshake) text.append(line_of(nodes_, *node, style)).push_back('\n');
     }
-    return text + fmt::format("vars currentEpoch {} lastVoteEpoch {}{}\n", epochs_.current(), epochs_.last_vote(),
-                              copy_.is_foreign() ? " keelForeignData 1" : "");
+    return text + fmt::format("vars currentEpoch {} lastVoteEpoch {}{}{}\n", epochs_.current(), epochs_.last_vote(),
+                              copy_.is_foreign() ? " keelForeignData 1" : "", voter_group_variables(nodes_));
 }
 
 std::size_t ThisNode::count_failure_reports(const Node& node) const {
@@ -210,10 +212,7 @@ void ThisNode::tick() {
     if (stall_us >= kTickUs) detector_.compensate_stall(stall_us, now);
     ticked_us_ = now;
     std::erase_if(bans_, [now](const auto& ban) { return ban.second.until_us <= now; });
-    // If this primary fails, the others vote only for members of the group that it announced last.
-    const std::uint64_t voter_group = host_.data().voter_group;
-    if (std::exchange(nodes_.self().voter_group, voter_group) != voter_group && !nodes_.self().is_replica)
-        broadcast_pong(Audience::all);
+    if (!is_silent()) poll_own_voter_group(context_);  // a primary without its data knows nothing of its group
     maintain_links(now);
     send_pings(now);
     detector_.tick(now);

@@ -5,6 +5,7 @@
 
 #include "cluster/profile_gossip.h"
 #include "cluster/this_node.h"
+#include "cluster/voter_group_gossip.h"
 #include "protocol/base/log.h"
 
 namespace keel::cluster {
@@ -210,7 +211,7 @@ Message ThisNode::new_message(Kind kind) const {
     message.is_elected = election_.is_promoting();
     message.is_keel = message.reads_compact = true;
     message.id_digest = nodes_.id_digest();
-    message.voter_group = self.voter_group;
+    message.voter_group = self.voter_group.digest;
     return message;
 }
 
@@ -274,6 +275,7 @@ void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
             extensions.client_tls_port = self.client_tls_port;
         }
         migration_.add_extensions(*to, extensions);
+        if (to->is_keel) add_voter_groups(self, message);
         for (const auto& [id, ban] : bans_) {
             if (ban.is_gossiped && seconds_left(ban) > 0) extensions.forgotten.push_back({id, seconds_left(ban)});
         }

@@ -9,6 +9,7 @@
 
 #include "cluster/profile_gossip.h"
 #include "cluster/this_node.h"
+#include "cluster/voter_group_gossip.h"
 #include "protocol/base/log.h"
 
 namespace keel::cluster {
@@ -170,7 +171,7 @@ void ThisNode::handle_header(Node& sender, const Message& message, std::int64_t 
     if (message.kind == Kind::ping) sender.ping_received_us = now;
     sender.is_keel = message.is_keel;
     sender.id_digest = message.id_digest;
-    sender.voter_group = message.voter_group;
+    handle_voter_groups(context_, sender, message);
     handle_profile(sender, message);
     sender.has_several_databases = message.has_several_databases;
     if (message.is_keel) migration_.handle_extensions(sender, message.extensions);

@@ -243,6 +243,8 @@ cluster::DataState ClusterNode::data() const {
                (voter.address.port == primary->at.port || voter.address.port == primary->at.tls_port);
     };
     const bool is_listed = voters.is_voter();
+    // A replica may have missed that the group has formed.
+    const bool has_group = voters.has_list() && (list.formed || rules_.nodes().self().is_replica);
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
             .is_complete = replicator.has_data(),
@@ -255,7 +257,7 @@ cluster::DataState ClusterNode::data() const {
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),
             .voter_majority = is_listed ? list.majority() : 0,
-            .voter_group = voters.has_list() && list.formed ? profile::digest(list.group) : 0,
+            .voter_group = has_group ? profile::digest(list.group) : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
             .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,

@@ -27,14 +27,22 @@ struct AnnouncedShard {
 TEST_CASE("shard copy: a voter is foreign if its primary has announced another group") {
     AnnouncedShard shard;
     shard.primary.is_fail = GENERATE(false, true);
-    shard.primary.voter_group = 1;
+    shard.primary.voter_group.digest = 1;
+    CHECK_FALSE(shard.is_foreign());  // an older release
+    shard.replica.echoed_digest = Node::kUnknownProfile;
+    CHECK(shard.is_foreign());  // it has no voter list
+    shard.replica.voter_group.digest = 1;
     CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group = 1;
-    CHECK_FALSE(shard.is_foreign());
-    shard.replica.voter_group = 3;
+    shard.replica.voter_group.digest = 3;
     CHECK(shard.is_foreign());
     shard.primary.has_lost_data = true;
     CHECK_FALSE(shard.is_foreign());
+    Node& member = shard.nodes.add(std::string(kIdChars, '3'));
+    shard.nodes.make_replica(member, &shard.primary);
+    member.voter_group.digest = 1;
+    CHECK_FALSE(shard.is_foreign());  // the member has no data either
+    member.offset = 1;
+    CHECK(shard.is_foreign());
 }
 
 TEST_CASE("shard copy: a replica is foreign only if its primary has the id of another existing shard") {

@@ -973,3 +973,50 @@ TEST_CASE("cluster node: a voter that is absent in its promotion waits for updat
     pair.pass(1200);
     CHECK(pair.node.nodes().self().is_voting_primary());
 }
+
+TEST_CASE("cluster node: a primary announces a new voter group in the same tick") {
+    Pair pair;
+    const LinkId link = pair.host.last;
+    pair.node.on_connected(link, "10.0.0.1");
+    Message pong = pair.message(Kind::pong);
+    pong.is_keel = true;
+    REQUIRE(pair.hear(link, pong));
+    pair.host.sent.clear();
+    pair.host.state.voter_group = 7;
+    pair.node.tick();
+    const auto has_group = [](const std::string& packet) {
+        const Message message = *parse_message(packet);
+        return message.kind == Kind::pong && message.voter_group == 7 && message.extensions.own_group_version == 1;
+    };
+    CHECK(std::ranges::any_of(pair.host.sent[link], has_group));
+}
+
+TEST_CASE("cluster node: a replica passes on the voter group of its primary, and nodes.conf keeps it") {
+    constexpr std::uint64_t kDigest = 0xFEDCBA9876543210;
+    Pair pair{kThird + " 10.0.0.3:1@2,,tls-port=0 slave " + kOther + " 0 0 2 connected\nvars keelGroup." + kOther +
+              " 5 keelGroupVersion." + kOther + " 2\n"};
+    const AnnouncedGroup saved_group{.digest = 5, .version = 2};
+    REQUIRE(pair.other().voter_group == saved_group);
+    pair.node.on_accepted(1, "10.0.0.3", "10.0.0.1");
+    Message ping = pair.message(Kind::ping, kThird);
+    ping.primary = kOther;
+    ping.is_keel = ping.sends_extensions = true;
+    const std::uint64_t version = GENERATE(1U, 2U, 3U);
+    ping.extensions.primary_group = {.digest = kDigest, .version = version};
+    REQUIRE(pair.hear(1, ping));
+    const AnnouncedGroup expected = version > 2 ? ping.extensions.primary_group : saved_group;
+    CHECK(pair.other().voter_group == expected);
+    const auto saved = read_nodes(pair.node.file_text(), false);
+    REQUIRE(saved);
+    CHECK(saved->notes.empty());
+    CHECK(std::ranges::find(saved->nodes, kOther, &SavedNode::id)->voter_group == expected);
+
+    // The primary itself is believed with any version: its files may have been restored.
+    pair.node.on_accepted(2, "10.0.0.2", "10.0.0.1");
+    Message own = pair.message(Kind::ping);
+    own.is_keel = own.sends_extensions = true;
+    own.voter_group = 4;
+    own.extensions.own_group_version = 1;
+    REQUIRE(pair.hear(2, own));
+    CHECK(pair.other().voter_group == AnnouncedGroup{.digest = 4, .version = 1});
+}

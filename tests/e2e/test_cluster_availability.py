@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import resource
+import signal
 
 import pytest
 
@@ -131,10 +132,11 @@ def announce(primary, nodes):
 
 def has_decided(nodes, failed_id):
     """A node has denied its vote to a member of another group, or the failed primary has been replaced."""
-    return any("another group than its primary" in node.log() or not view(node)[failed_id].slots for node in nodes)
+    return any("not in the voter group" in node.log() or not view(node)[failed_id].slots for node in nodes)
 
 
-def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
+@pytest.mark.parametrize("others_restart", [False, True])
+def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start, others_restart):
     first, *others, second, survivor = nodes = one_shard_with_voters(start)
     slots = ranges(3)[0]
     new = [start_node(start, config=VOTERS) for _ in range(2)]
@@ -167,6 +169,9 @@ def test_former_voters_with_later_epochs_do_not_replace_a_new_group(start):
 
     with stopped(new[0]), stopped(new[1]):
         stop(survivor)
+        for node in others if others_restart else []:
+            stop(node, signal.SIGTERM)
+            start_again(node)
         for node in (first, second):
             start_again(node)
         wait_for(lambda: has_decided(others, survivor_id), 60, 0.1)
@@ -195,20 +200,49 @@ def test_a_spare_of_the_old_group_does_not_replace_a_new_group(start):
             for node in new:
                 new_frozen.enter_context(stopped(node))
             stop(primary)
-        wait_for(lambda: "another group than its primary" in spare.log() or has_decided(others, primary_id), 60, 0.1)
+        wait_for(lambda: "not in the voter group" in spare.log() or has_decided(others, primary_id), 60, 0.1)
     assert_replaced(new, slots)
 
 
 def test_a_primary_that_fails_right_after_forming_a_new_group_is_replaced(start):
-    primary, _, _, *replicas = one_shard_with_voters(start)
+    """The other primary is down meanwhile, and learns of the group from the replicas."""
+    primary, _, absent, *replicas = one_shard_with_voters(start)
     slots = ranges(3)[0]
+    wait_for(lambda: f"keelGroup.{id_of(primary)}" in pathlib.Path(absent.file("nodes.conf")).read_text())
+    stop(absent)
     assert call(primary, "CONFIG", "SET", "consistency-voters", 0) == "OK"
     wait_state(replicas, "forming")
     assert call(primary, "CONFIG", "SET", "consistency-voters", 3) == "OK"
-    wait_state([primary, *replicas], "ready")
+    wait_for(lambda: all(replication(node)["consistency_state"] in ("ready", "degraded") for node in [primary, *replicas]), 30)
+    assert call(primary, "CONFIG", "SET", "cluster-require-full-coverage", "no") == "OK"
     increment([primary], slots)
     stop(primary)
+    start_again(absent)
     assert_replaced(replicas, slots)
+
+
+def test_a_replica_that_has_missed_the_forming_of_the_group_does_not_replace_it(start):
+    primary, *others, stale, first, second = nodes = [start_node(start, config={"appendonly": "yes"}) for _ in range(6)]
+    form(nodes[:3])
+    join(nodes)
+    slots, primary_id = ranges(3)[0], id_of(primary)
+    for replica in nodes[3:]:
+        order(replica, "REPLICATE", primary_id)
+    agreed(nodes)
+    wait_for(lambda: all(replication(node)["master_link_status"] == "up" for node in nodes[3:]), 30)
+    with contextlib.ExitStack() as voters_frozen:
+        with stopped(stale):
+            assert call(primary, "CLIENT", "KILL", "TYPE", "replica") == 3
+            for node in (primary, first, second):
+                assert call(node, "CONFIG", "SET", "consistency-voters", 3) == "OK"
+            wait_state([primary, first, second], "ready")
+            assert increment([primary], slots) == 1
+            announce(primary, others)
+            for node in (first, second):
+                voters_frozen.enter_context(stopped(node))
+            stop(primary)
+        wait_for(lambda: has_decided([stale, *others], primary_id), 60, 0.1)
+    assert_replaced([first, second], slots)
 
 
 @pytest.mark.parametrize("writes, announced", [(1, {}), (0, {}), (0, {"replica-announce-ip": "localhost"})])
