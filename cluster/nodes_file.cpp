@@ -276,7 +276,7 @@ std::string line_of(const Nodes& nodes, const Node& node, const LineStyle& style
 std::string voter_group_variables(const Nodes& nodes) {
     std::string text;
     for (const auto& [id, node] : nodes.all()) {
-        if (node->voter_group == AnnouncedGroup{} || !is_voter_group_saved(*node)) continue;
+        if (node->voter_group.version == 0 || !is_voter_group_saved(*node)) continue;
         text += fmt::format(" {}{} {} {}{} {}", kGroupVariable, id, node->voter_group.digest, kGroupVersionVariable, id,
                             node->voter_group.version);
     }

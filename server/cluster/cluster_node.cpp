@@ -243,8 +243,8 @@ cluster::DataState ClusterNode::data() const {
                (voter.address.port == primary->at.port || voter.address.port == primary->at.tls_port);
     };
     const bool is_listed = voters.is_voter();
-    // A replica may have missed that the group has formed.
-    const bool has_group = voters.has_list() && (list.formed || rules_.nodes().self().is_replica);
+    // A replica may have missed that the group has formed, or have learned before the cluster that it was dissolved.
+    const bool has_group = rules_.nodes().self().is_replica ? !list.group.empty() : voters.has_list() && list.formed;
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
             .is_complete = replicator.has_data(),

@@ -43,6 +43,8 @@ TEST_CASE("shard copy: a voter is foreign if its primary has announced another g
     CHECK_FALSE(shard.is_foreign());  // the member has no data either
     member.offset = 1;
     CHECK(shard.is_foreign());
+    member.elected_us = 1;
+    CHECK_FALSE(shard.is_foreign());
 }
 
 TEST_CASE("shard copy: a replica is foreign only if its primary has the id of another existing shard") {

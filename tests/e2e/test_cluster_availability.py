@@ -221,6 +221,20 @@ def test_a_primary_that_fails_right_after_forming_a_new_group_is_replaced(start)
     assert_replaced(replicas, slots)
 
 
+def test_a_primary_that_fails_right_after_dissolving_its_group_is_replaced(start):
+    """Its replicas learn of that from the replication stream, before the next tick tells the other nodes."""
+    primary, *others, first, second = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    increment([primary], slots)
+    announce(primary, others)
+    with primary.client() as c:
+        assert c("DEBUG", "PAUSE-CRON", 1) == c("CONFIG", "SET", "consistency-voters", 0) == "OK"
+    wait_state([first, second], "forming")
+    stop(primary)
+    successor = wait_for(lambda: primary_of([first, second], slots[0]), 40, 0.1, "a new primary")
+    wait_for(lambda: call(successor, "GET", key_in(slots)) == b"1")
+
+
 def test_a_replica_that_has_missed_the_forming_of_the_group_does_not_replace_it(start):
     primary, *others, stale, first, second = nodes = [start_node(start, config={"appendonly": "yes"}) for _ in range(6)]
     form(nodes[:3])
