@@ -52,6 +52,14 @@ void die_with(pid_t parent) {
     if (getppid() != parent) _exit(1);  // it died before the line above
 }
 
+// Unlike fstat(), this does not ask a FUSE or network file system, which may hang.
+mode_t file_type(int descriptor) {
+    struct statx cached {};
+    if (statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &cached) == 0) return cached.stx_mode;
+    struct stat plain {};  // some containers refuse statx()
+    return fstat(descriptor, &plain) == 0 ? plain.st_mode : 0;
+}
+
 // A connection that the parent closes would stay open for as long as the child has it too, and a folder stay locked
 // (folder_lock.h). The standard streams stay, sockets too: that is where systemd and many programs read the log.
 //
@@ -64,10 +72,9 @@ void give_up_sockets_and_folders() {
     std::vector<int> shared;
     while (const dirent* entry = readdir(folder)) {
         const auto number = parse_integer(entry->d_name);
-        struct stat facts {};
         if (!number || *number <= STDERR_FILENO || *number == dirfd(folder)) continue;
-        if (fstat(static_cast<int>(*number), &facts) != 0) continue;
-        if (S_ISSOCK(facts.st_mode) || S_ISDIR(facts.st_mode)) shared.push_back(static_cast<int>(*number));
+        const mode_t type = file_type(static_cast<int>(*number));
+        if (S_ISSOCK(type) || S_ISDIR(type)) shared.push_back(static_cast<int>(*number));
     }
     closedir(folder);
     const int useless = ::open("/", O_PATH | O_CLOEXEC);

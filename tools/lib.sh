@@ -66,6 +66,7 @@ TEST_NEEDS=(
 WISHED_NEEDS=(
     "ccache (quicker rebuilds) | has_program ccache                     | ccache"
     "strace (delays of the disk) | has_program strace                    | strace"
+    "bindfs (a disk that hangs) | has_program bindfs                     | bindfs"
     "Node.js and npm (ioredis) | has_npm                                | nodejs&npm"
     "iproute2 (network namespaces, health check) | has_program ss       | iproute2"
     "logrotate                 | has_program /usr/sbin/logrotate        | logrotate"

@@ -13,6 +13,7 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
 #include "persistence/forkless/recorder.h"
+#include "persistence/tier/timed_read.h"
 #include "protocol/base/background.h"
 #include "protocol/base/log.h"
 
@@ -29,12 +30,13 @@ struct ForklessSource::Job {
     [[nodiscard]] bool has_ended(std::chrono::seconds patience = {}) const {
         return succeeded.wait_for(patience) == std::future_status::ready;
     }
+    [[nodiscard]] bool can_be_joined() const { return has_ended() && !tier::has_abandoned_reads(); }
 
     forkless::TapeStream stream;
     const std::uint64_t limit_bytes;
     std::optional<forkless::Recorder> recorder;  // until the snapshot fails or is stopped
     std::string failure_text;
-    std::future<bool> succeeded;
+    std::shared_future<bool> succeeded;
     std::uint64_t progress = 0;
     std::int64_t progress_us = 0;
     bool has_work = true;
@@ -50,7 +52,7 @@ ForklessSource::~ForklessSource() {
     stop(last_id_);
     static_cast<void>(wait(last_id_));
     for (std::unique_ptr<Job>& job : abandoned_) {
-        if (!job->has_ended()) std::ignore = job.release();  // its thread ends with the process
+        if (!job->can_be_joined()) std::ignore = job.release();  // its thread ends with the process
     }
 }
 
@@ -63,7 +65,7 @@ std::uint64_t ForklessSource::buffer_limit_bytes() const {
 }
 
 Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const SnapshotTask& task) {
-    std::erase_if(abandoned_, [](const std::unique_ptr<Job>& job) { return job->has_ended(); });
+    std::erase_if(abandoned_, [](const std::unique_ptr<Job>& job) { return job->can_be_joined(); });
     const std::uint64_t limit_bytes = buffer_limit_bytes();
     rdb::SnapshotPlan plan = rdb::plan_snapshot(content);
     plan.options.max_squeezed_bytes = limit_bytes;
@@ -155,7 +157,7 @@ SnapshotSource::End ForklessSource::end() {
     job->stream.abort(kCancelled);
     job->recorder.reset();
     if (has_ended && job->succeeded.get()) result.outcome = Outcome::good;
-    if (!has_ended) abandoned_.push_back(std::move(job));
+    if (!job->can_be_joined()) abandoned_.push_back(std::move(job));
     return result;
 }
 

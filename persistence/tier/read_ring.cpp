@@ -3,10 +3,25 @@
 
 #include <liburing.h>
 #include <poll.h>
+#include <sys/uio.h>
+
+#include <cerrno>
 
 #include "protocol/base/check.h"
 
 namespace keel::tier {
+
+namespace {
+
+// Whether the file system can start a read without blocking. This one is far beyond the end, and reaches no disk.
+bool supports_nowait(int descriptor) {
+    constexpr off_t kBeyondEnd = off_t{1} << 60;
+    char byte = 0;
+    const iovec buffer{.iov_base = &byte, .iov_len = 1};
+    return ::preadv2(descriptor, &buffer, 1, kBeyondEnd, RWF_NOWAIT) >= 0 || errno != EOPNOTSUPP;
+}
+
+}  // namespace
 
 ReadRing::ReadRing(const LogFile& file) : file_(file), ring_(std::make_unique<io_uring>()) {
     if (!file.allows_io_uring || io_uring_queue_init(kDepth, ring_.get(), 0) != 0) ring_.reset();
@@ -27,6 +42,9 @@ void ReadRing::add(Extent& extent, std::uint64_t id) {
     ++in_progress_;
     io_uring_sqe* const request = io_uring_get_sqe(ring_.get());
     io_uring_prep_read(request, file_.descriptor(), extent.data(), extent.size(), extent.offset());
+    // On FUSE, for example, the submission itself would wait for the file system.
+    if (!request_flags_) request_flags_ = supports_nowait(file_.descriptor()) ? 0U : unsigned{IOSQE_ASYNC};
+    io_uring_sqe_set_flags(request, *request_flags_);
     io_uring_sqe_set_data64(request, id);
 }
 

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "persistence/tier/log_file.h"
 
@@ -46,6 +47,7 @@ class ReadRing {
     const LogFile& file_;
     std::unique_ptr<io_uring> ring_;
     unsigned in_progress_ = 0;
+    std::optional<unsigned> request_flags_;  // set at the first read, when the file is open
 };
 
 }  // namespace keel::tier

@@ -105,9 +105,11 @@ class Reaper {
             return reads.reset();
         }
         ++file->abandoned_reads;
+        ++pending_;
         queue_.push_back({file, std::move(reads)});
         has_work_.notify_one();
     }
+    [[nodiscard]] bool is_busy() const { return pending_ != 0; }
 
   private:
     struct Abandoned {
@@ -136,6 +138,7 @@ class Reaper {
             lock.unlock();
             next.reads.reset();
             --next.file->abandoned_reads;
+            --pending_;
         }
     }
 
@@ -143,6 +146,7 @@ class Reaper {
     std::mutex mutex_;
     std::condition_variable has_work_;
     std::deque<Abandoned> queue_;
+    std::atomic<int> pending_ = 0;
     bool has_thread_ = false;
 };
 
@@ -161,5 +165,7 @@ std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& f
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads) {
     Reaper::of_this_process().take(file, std::move(reads));
 }
+
+bool has_abandoned_reads() { return Reaper::of_this_process().is_busy(); }
 
 }  // namespace keel::tier

@@ -6,6 +6,7 @@
 
     Journal()               stdout and stderr are one socket, as systemd and Node's child_process give them
     SmallDisk(megabytes)    the server's folder is a file system of its own: for full disks
+    FreezableDisk(name)     a subdirectory whose calls hang in the kernel while .process is stopped
     MemoryLimit(megabytes)  a cgroup; .peak() in bytes, .killed() counts what the kernel killed in it;
                             .used() in bytes, .lower_to(bytes) lowers the limit
     ReadOnlyRoot()          nothing can be written to but the server's folder
@@ -191,6 +192,32 @@ class SmallDisk(Surrounding):
 
     @staticmethod
     def _unmount(path):
+        _check(_libc.umount2(os.fsencode(path), MNT_DETACH))
+
+
+class FreezableDisk(Surrounding):
+    """A subdirectory of the server's directory is a FUSE mount. While `process` is stopped, calls hang in the kernel."""
+
+    def __init__(self, name):
+        self.name = name
+
+    def prepare(self, server):
+        if not shutil.which("bindfs") or not os.access("/dev/fuse", os.W_OK):
+            pytest.skip("a FUSE file system is not possible here: it needs bindfs and /dev/fuse")
+        _skip_unless_allowed("a file system of the test's own", _enter_own_mounts)
+        _enter_own_mounts()
+        path, backing = server.file(self.name), server.file(self.name + ".backing")
+        os.mkdir(path)
+        os.mkdir(backing)
+        self.process = subprocess.Popen(["bindfs", "-f", backing, path])
+        wait_for(lambda: os.path.ismount(path) or self.process.poll() is not None)
+        if self.process.poll() is not None:
+            pytest.skip("a FUSE file system is not possible here: bindfs has failed")
+        server.at_end(self._unmount, path)
+
+    def _unmount(self, path):
+        self.process.kill()
+        self.process.wait()
         _check(_libc.umount2(os.fsencode(path), MNT_DETACH))
 
 

@@ -2,6 +2,7 @@
 """A hung tier disk gives errors after tier-timeout. It costs no data, and a replica skips no command."""
 import contextlib
 import pathlib
+import signal
 import time
 
 import pytest
@@ -10,6 +11,7 @@ import group
 from keel import both_snapshot_methods, keel_only, plain_only, stopped, wait_for
 from resp import Error
 from slicing import finish_snapshot, load_into, stat
+from surroundings import FreezableDisk
 from tiers import (MB, ROOMY, batches, check, configure, cool_all, fault, held_reads, is_ioerr, key, noise, start_limited,
                    wait_for_limit, write)
 
@@ -221,6 +223,31 @@ def test_a_snapshot_fails_and_keeps_the_previous_file(start, server, command):
             cold.wait_log(CAUSE)
         assert load_into(server, cold.file("dump.rdb")) == saved
         wait_for(lambda: c("SAVE") == "OK")
+
+
+@both_snapshot_methods
+@pytest.mark.parametrize("command", ["GET " + A, "SAVE", "BGSAVE", "BGREWRITEAOF"])
+def test_a_file_system_that_hangs_does_not_stop_the_server(start, command):
+    """Injected faults bypass io_uring. A thread whose reads hang there cannot even exit."""
+    disk = FreezableDisk("tier")
+    server = start(ROOMY, surroundings=[disk])
+    with server.client() as c:
+        write(c, range(10), noise)
+        cool_all(c)
+        configure(c, "tier-timeout", 100)
+        disk.process.send_signal(signal.SIGSTOP)
+        try:
+            for _ in range(2):
+                c(*command.split())
+                server.wait_log("tier-timeout")
+                time.sleep(0.5)  # for the end of a background job
+                assert c("PING") == "PONG"
+            configure(c, "tier-timeout", ROOMY["tier-timeout"])
+        finally:
+            disk.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: c("SAVE") == "OK")
+        wait_until_readable(c)
+        check(c, range(10), noise)
 
 
 def test_shutdown_without_a_snapshot_does_not_wait(start):
