@@ -129,8 +129,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
     if (primary.is_up() && is_backing_off(now))
         return "it could not sync with the last primaries either, and delays the next failover. Check its replication "
                "link";
-    // Voters can need 10 s and a fetch to elect the winner. A nomination that lasts shows that it is stuck or has yielded.
-    constexpr std::int64_t kVoterElectionUs = 15'000'000;
+    // A nomination that lasts shows that the winner is stuck or has yielded.
     const std::int64_t promotion_us =
         is_nominated_ ? kNominationLapseUs
                       : std::max(cx_.election_timeout_us(), cx_.host.data().is_voter ? kVoterElectionUs : 0);

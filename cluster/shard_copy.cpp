@@ -23,10 +23,11 @@ bool is_outside_voter_group(const Node& replica) {
     if (group == 0 || replica.voter_group.digest == group) return false;
     // Older releases announce neither their group nor a profile digest.
     if (replica.voter_group.digest == 0 && !replica.is_self && replica.echoed_digest == 0) return false;
-    // Old data is better than none. A member that has won and is still a replica may never get its majority.
+    // Old data is better than none. A member that is still a replica long after it has won may never get its majority.
     return !primary.has_lost_data || std::ranges::any_of(primary.replicas, [group](const Node* other) {
+        const bool is_stuck = other->elected_us != 0 && other->data_received_us - other->elected_us > kVoterElectionUs;
         return other->voter_group.digest == group && other->offset > 0 && other->is_up() && !other->no_failover &&
-               other->elected_us == 0;
+               !is_stuck;
     });
 }
 

@@ -22,6 +22,9 @@
 
 namespace keel::cluster {
 
+// Voters can need 10 s and a fetch to elect the winner of the cluster's election.
+inline constexpr std::int64_t kVoterElectionUs = 15'000'000;
+
 // Why the announcements of a replica and of its primary show that the replica's data is not the shard's; null if they do not.
 // The replica may not know it: it has missed what happened to its primary.
 [[nodiscard]] const char* find_sign_of_foreign_data(const Nodes& nodes, const Node& replica);

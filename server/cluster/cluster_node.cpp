@@ -243,12 +243,14 @@ cluster::DataState ClusterNode::data() const {
                (voter.address.port == primary->at.port || voter.address.port == primary->at.tls_port);
     };
     const bool is_listed = voters.is_voter();
-    // A replica may have missed that the group has formed, or have learned before the cluster that it was dissolved.
-    const bool has_group = rules_.nodes().self().is_replica ? !list.group.empty() : voters.has_list() && list.formed;
+    const bool has_synced = !primary_id_.empty() && replicator.follows() && link.was_up();
+    // A replica may have missed that the group has formed, or know before the cluster that its primary has dissolved it.
+    const bool has_group = rules_.nodes().self().is_replica ? voters.has_list() || (has_synced && !list.group.empty())
+                                                            : voters.has_list() && list.formed;
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
             .is_complete = replicator.has_data(),
-            .has_synced = !primary_id_.empty() && replicator.follows() && link.was_up(),
+            .has_synced = has_synced,
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),
             .is_voter = voters.active(),

@@ -44,6 +44,9 @@ TEST_CASE("shard copy: a voter is foreign if its primary has announced another g
     member.offset = 1;
     CHECK(shard.is_foreign());
     member.elected_us = 1;
+    member.data_received_us = kVoterElectionUs;
+    CHECK(shard.is_foreign());  // its promotion may still finish
+    member.data_received_us = 2 * kVoterElectionUs;
     CHECK_FALSE(shard.is_foreign());
 }
 
