@@ -217,7 +217,6 @@ bool Shutdown::finish() {
     server_.audit.record_stop();
     server_.clients.drain(kLastWordsUs);
     server_.background.drain();
-    if (server_.tier) server_.tier->file().unlink();
     if (server_.stores) server_.stores->log_unsaved_keys();
     if (server_.sentinel) server_.sentinel->end();
     if (!pid_file_.empty()) {
@@ -226,6 +225,7 @@ bool Shutdown::finish() {
     }
     server_.replicator.end();
     log_warning("keel is now ready to exit, bye bye...");
+    if (server_.tier) server_.tier->file().unlink();  // last: its file system may hang
     return whole;
 }
 

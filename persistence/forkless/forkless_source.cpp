@@ -30,7 +30,9 @@ struct ForklessSource::Job {
     [[nodiscard]] bool has_ended(std::chrono::seconds patience = {}) const {
         return succeeded.wait_for(patience) == std::future_status::ready;
     }
-    [[nodiscard]] bool can_be_joined() const { return has_ended() && !tier::has_abandoned_reads(); }
+    [[nodiscard]] bool can_be_joined() const {
+        return has_ended() && !(has_abandoned_reads && tier::has_abandoned_reads());
+    }
 
     forkless::TapeStream stream;
     const std::uint64_t limit_bytes;
@@ -42,6 +44,7 @@ struct ForklessSource::Job {
     bool has_work = true;
     bool is_stopped = false;
     bool is_stalled = false;
+    bool has_abandoned_reads = false;      // set by the thread before it ends
     Background thread{[] {}, "snapshot"};  // last: its destructor waits for the sink
 };
 
@@ -77,13 +80,14 @@ Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const Sna
     std::promise<bool> result;
     job->succeeded = result.get_future();
     const int id = --last_id_;
-    job->thread.submit([own = task, id, &stream = job->stream, result = std::move(result)]() mutable {
+    job->thread.submit([own = task, id, &job = *job, result = std::move(result)]() mutable {
         own.in_thread();
-        const Status done = own.sink(id, stream);
+        const Status done = own.sink(id, job.stream);
         const bool is_known = !done && (done.error().is(kCancelled) || done.error().is(kAlreadyLogged));
         if (!done && !is_known && !own.failure_text.empty())
             log_warning("{}: {}", own.failure_text, done.error().text());
         own = {};  // closes what the sink owns
+        job.has_abandoned_reads = tier::has_this_thread_abandoned_reads();
         result.set_value(done.has_value());
     });
     figures_ = {.told_us = job->progress_us};

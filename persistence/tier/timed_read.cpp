@@ -150,6 +150,8 @@ class Reaper {
     bool has_thread_ = false;
 };
 
+thread_local bool t_has_abandoned_reads = false;
+
 }  // namespace
 
 std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& file, std::vector<TimedRead> reads) {
@@ -163,8 +165,11 @@ std::vector<TimedRead> read_with_timeout(const std::shared_ptr<const LogFile>& f
 }
 
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads) {
+    t_has_abandoned_reads = true;
     Reaper::of_this_process().take(file, std::move(reads));
 }
+
+bool has_this_thread_abandoned_reads() { return t_has_abandoned_reads; }
 
 bool has_abandoned_reads() { return Reaper::of_this_process().is_busy(); }
 

@@ -25,7 +25,8 @@ struct TimedRead {
 
 // Destroys `reads`, whose destructor waits for the disk, on another thread. They count in LogFile::abandoned_reads.
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads);
-// Of any file. A thread that has submitted such reads to an io_uring may be unable to exit, and must not be joined.
+// A thread whose reads were abandoned in an io_uring may be unable to exit. Join it only once none is left, of any file.
+[[nodiscard]] bool has_this_thread_abandoned_reads();
 [[nodiscard]] bool has_abandoned_reads();
 
 }  // namespace keel::tier

@@ -42,7 +42,7 @@ import threading
 
 import pytest
 
-from keel import wait_for
+from keel import _die_with_parent, wait_for
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -202,14 +202,16 @@ class FreezableDisk(Surrounding):
         self.name = name
 
     def prepare(self, server):
-        if not shutil.which("bindfs") or not os.access("/dev/fuse", os.W_OK):
-            pytest.skip("a FUSE file system is not possible here: it needs bindfs and /dev/fuse")
+        if not shutil.which("bindfs"):
+            pytest.skip("bindfs is not installed")
+        if not os.access("/dev/fuse", os.W_OK):
+            pytest.skip("a FUSE file system is not possible here: no access to /dev/fuse")
         _skip_unless_allowed("a file system of the test's own", _enter_own_mounts)
         _enter_own_mounts()
         path, backing = server.file(self.name), server.file(self.name + ".backing")
         os.mkdir(path)
         os.mkdir(backing)
-        self.process = subprocess.Popen(["bindfs", "-f", backing, path])
+        self.process = subprocess.Popen(["bindfs", "-f", backing, path], preexec_fn=_die_with_parent)
         wait_for(lambda: os.path.ismount(path) or self.process.poll() is not None)
         if self.process.poll() is not None:
             pytest.skip("a FUSE file system is not possible here: bindfs has failed")

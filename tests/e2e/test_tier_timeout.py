@@ -2,7 +2,6 @@
 """A hung tier disk gives errors after tier-timeout. It costs no data, and a replica skips no command."""
 import contextlib
 import pathlib
-import signal
 import time
 
 import pytest
@@ -36,6 +35,10 @@ def start_cold(start, config=None, count=10, value=noise):
         write(c, range(count), value)
         cool_all(c)
     return server
+
+
+def count_threads(server, name):
+    return [one.read_text() for one in pathlib.Path(f"/proc/{server.pid}/task").glob("*/comm")].count(name + "\n")
 
 
 def wait_until_readable(c):
@@ -126,7 +129,7 @@ def test_blocking_reads_without_io_uring_share_one_thread(start):
     with server.client() as c:
         assert c("EVAL", "for _, name in ipairs(ARGV) do redis.call('GET', name) end return 1", 0, *map(key, range(10))) == 1
         assert stat(c, "tier_blocking_reads") == 10
-        assert [name.read_text() for name in pathlib.Path(f"/proc/{server.pid}/task").glob("*/comm")].count("tier_read\n") == 1
+        assert count_threads(server, "tier_read") == 1
 
 
 @pytest.mark.parametrize("calls, command", [
@@ -225,29 +228,46 @@ def test_a_snapshot_fails_and_keeps_the_previous_file(start, server, command):
         wait_for(lambda: c("SAVE") == "OK")
 
 
-@both_snapshot_methods
-@pytest.mark.parametrize("command", ["GET " + A, "SAVE", "BGSAVE", "BGREWRITEAOF"])
-def test_a_file_system_that_hangs_does_not_stop_the_server(start, command):
-    """Injected faults bypass io_uring. A thread whose reads hang there cannot even exit."""
+@contextlib.contextmanager
+def frozen_file_system(start, config=None):
+    """Injected faults bypass io_uring, and block no call but reads and writes."""
     disk = FreezableDisk("tier")
-    server = start(ROOMY, surroundings=[disk])
+    server = start({**ROOMY, **(config or {})}, surroundings=[disk])
     with server.client() as c:
         write(c, range(10), noise)
         cool_all(c)
         configure(c, "tier-timeout", 100)
-        disk.process.send_signal(signal.SIGSTOP)
-        try:
-            for _ in range(2):
-                c(*command.split())
-                server.wait_log("tier-timeout")
-                time.sleep(0.5)  # for the end of a background job
-                assert c("PING") == "PONG"
-            configure(c, "tier-timeout", ROOMY["tier-timeout"])
-        finally:
-            disk.process.send_signal(signal.SIGCONT)
+        with stopped(disk.process):
+            yield server, c
+
+
+@both_snapshot_methods
+@pytest.mark.parametrize("command", ["GET " + A, "SAVE", "BGSAVE"])
+def test_a_frozen_file_system_fails_reads_and_loses_nothing(start, command):
+    with frozen_file_system(start) as (server, c):
+        assert isinstance(c(*command.split()), Error) == (command != "BGSAVE")
+        server.wait_log("tier-timeout")
+        configure(c, "tier-timeout", ROOMY["tier-timeout"])
+    with server.client() as c:
         wait_for(lambda: c("SAVE") == "OK")
         wait_until_readable(c)
         check(c, range(10), noise)
+
+
+def test_snapshots_on_a_frozen_file_system_end_and_keep_one_thread(start):
+    """A thread whose reads hang in io_uring cannot exit."""
+    with frozen_file_system(start, {"snapshot-method": "forkless"}) as (server, c):
+        for _ in range(5):
+            assert not isinstance(c("BGSAVE"), Error)
+            assert finish_snapshot(c)["rdb_last_bgsave_status"] == "err"
+        assert count_threads(server, "snapshot") <= 2  # one of them is the Reaper, which inherits the name
+
+
+def test_shutdown_on_a_frozen_file_system_does_all_but_exit(start):
+    with frozen_file_system(start) as (server, c):
+        c.send("SHUTDOWN", "NOSAVE")
+        server.wait_log("ready to exit")
+    assert server.wait_exit() == 0
 
 
 def test_shutdown_without_a_snapshot_does_not_wait(start):
