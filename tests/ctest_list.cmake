@@ -59,7 +59,7 @@ set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_seed}
-               "background*,backup*,block*,child process*,cpu lists*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*")
+               "background*,backup*,block*,child process*,cpu lists*,followed file*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*,tier storage*")
   set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
 

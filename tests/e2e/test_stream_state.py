@@ -9,7 +9,7 @@ import pytest
 import peers
 from aof import again, crash, rewritten
 from group import linked, position, primary, replica_of, syncs
-from keel import keel_only, wait_for
+from keel import keel_only, plain_only, wait_for
 from resp import Error, encode
 from test_blocking import waiting
 
@@ -135,6 +135,7 @@ def test_released_entries_are_claimable_after_one_sync_in_an_older_format(start,
         assert [(row[0], row[3]) for row in run(replica, f"XPENDING {key} g IDLE {HOUR_MS} - + 9")] == sorted(RELEASED)
 
 
+@plain_only
 @pytest.mark.parametrize("idmp, header", [(False, b"REDIS0010"), (True, b"REDIS0013")])
 def test_a_keel_replica_without_xnack_gets_an_older_format(start, idmp, header):
     source = primary(start)
