@@ -28,8 +28,7 @@ struct DataState {
     bool bypasses_voters = false;     // its primary has voters, but this replica has `consistency-voters 0`
     // Of the voter list that has this node. After a change of shard, that is the old list until the next sync.
     std::size_t voter_majority = 0;  // 0: this node is in no list
-    std::uint64_t voter_group =
-        0;  // the digest of its group's id; 0: no list, or a primary whose group has yet to form
+    std::uint64_t voter_group = 0;   // the digest of its group's id; 0: no list, or it leads an unformed group
     bool is_primary_listed = false;  // the list has the address of this replica's primary
     bool is_nominated = false;       // a majority has no primary, or the primary cannot serve and asks for a successor
     bool is_unfit_voter = false;     // its promotion would not finish: its disk fails, or its data was modified locally

@@ -3,7 +3,8 @@
 // nodes.conf, as Redis and Valkey write and read it: a line for each node, then the epochs.
 //
 //     <id> <ip>:<port>@<bus port>,<host name>,<name>=<value>... <flags> <primary or -> <ping sent> <pong received> <epoch> <link> <slots...>
-//     vars currentEpoch 6 lastVoteEpoch 0 [keelForeignData 1] [keelGroup.<id> <digest> keelGroupVersion.<id> <version>]...
+//     vars currentEpoch 6 lastVoteEpoch 0 [keelForeignData 1]
+//          [keelGroup.<id> <digest> keelGroupVersion.<id> <version>]...       (on the same line)
 //
 // CLUSTER NODES shows the same lines without the `name=value` fields, and without the comma if there is no host name.
 //

@@ -14,9 +14,9 @@ bool has_announced_shard(const Nodes& nodes, const Node& node) {
     return (node.is_keel || node.is_self) && !nodes.all().contains(node.shard);
 }
 
-// After a recovery from a lost majority, the former voters can still be a majority of the old group. Their epochs do not
-// show which group is the newer one, because they go on electing. A replica without a voter list would be promoted
-// without fetching the newest data.
+// After a recovery from a lost majority, the former voters can still be a majority of the old group. Their epochs do
+// not show which group is the newer one, because they continue to elect. A replica without a voter list would be
+// promoted without fetching the newest data.
 bool is_outside_voter_group(const Node& replica) {
     const Node& primary = *replica.primary;
     const std::uint64_t group = primary.voter_group.digest;

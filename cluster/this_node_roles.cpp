@@ -143,7 +143,9 @@ void ThisNode::poll_silence(std::int64_t now) {
         awaits_replica = awaits_replica || (is_unheard && (is_early || (is_running && replica->failures == 0)));
     }
     self.has_lost_data = is_behind;
-    if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us()) {
+    // If the voters do not elect the first winner, another replica has its turn only after that long.
+    const std::int64_t stuck_us = self.voter_group.digest != 0 ? kVoterElectionUs : 0;
+    if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us() + stuck_us) {
         log_warning("No replica with data has taken over: this primary serves its slots with an empty dataset");
         end_silence();
         return config_changed();

@@ -25,7 +25,7 @@ struct TimedRead {
 
 // Destroys `reads`, whose destructor waits for the disk, on another thread. They count in LogFile::abandoned_reads.
 void abandon_reads(const std::shared_ptr<const LogFile>& file, std::shared_ptr<void> reads);
-// A thread whose reads were abandoned in an io_uring may be unable to exit. Join it only once none is left, of any file.
+// A thread whose reads were abandoned in an io_uring may be unable to exit. Join it only once none is left.
 [[nodiscard]] bool has_this_thread_abandoned_reads();
 [[nodiscard]] bool has_abandoned_reads();
 

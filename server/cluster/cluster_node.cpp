@@ -244,7 +244,7 @@ cluster::DataState ClusterNode::data() const {
     };
     const bool is_listed = voters.is_voter();
     const bool has_synced = !primary_id_.empty() && replicator.follows() && link.was_up();
-    // A replica may have missed that the group has formed, or know before the cluster that its primary has dissolved it.
+    // A replica may have missed that the group has formed, or know before the cluster that it was dissolved.
     const bool has_group = rules_.nodes().self().is_replica ? voters.has_list() || (has_synced && !list.group.empty())
                                                             : voters.has_list() && list.formed;
     return {.offset = replicator.node().history().offset(),

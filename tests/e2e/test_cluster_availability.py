@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import resource
+import shutil
 import signal
 
 import pytest
@@ -233,6 +234,21 @@ def test_a_primary_that_fails_right_after_dissolving_its_group_is_replaced(start
     stop(primary)
     successor = wait_for(lambda: primary_of([first, second], slots[0]), 40, 0.1, "a new primary")
     wait_for(lambda: call(successor, "GET", key_in(slots)) == b"1")
+
+
+def test_an_empty_primary_waits_for_a_replica_without_a_voter_file_if_no_voter_can_win(start):
+    primary, _, _, _, restored = one_shard_with_voters(start)
+    slots = ranges(3)[0]
+    increment([primary], slots)
+    wait_for(lambda: call(restored, "DBSIZE") == 1)
+    stop(restored, signal.SIGTERM)
+    stop(primary)
+    shutil.rmtree(primary.file("appendonlydir"))
+    for node in (restored, primary):
+        pathlib.Path(node.file("dump.rdb.voter")).unlink()
+    for node in (restored, primary):
+        start_again(node)
+    assert_replaced([restored], slots)
 
 
 def test_a_replica_that_has_missed_the_forming_of_the_group_does_not_replace_it(start):
