@@ -322,7 +322,8 @@ void ClusterMember::copy_data() {
         full_copy_us_ = 0;
     }
     has_synced_ = is_link_up_ = true;
-    data_shard_ = self().shard;
+    // A replica can sync before it learns the shard id, and uses its primary's node id until then.
+    data_shard_ = self().shard == primary_id_ ? from->self().shard : self().shard;
     copied_us_ = clock_.steady_us();
     if (world_.random().below(4) == 0) return;
     for (std::size_t i = data_.log.size(); i < from->data_.log.size(); ++i) data_.add(from->data_.log[i]);
