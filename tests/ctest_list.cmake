@@ -203,7 +203,9 @@ endforeach()
 set(shards_of_three $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 --nodes 9 --replicas 2)
 add_cpu_test(sim.cluster.voters_0.unknown_shard ${shards_of_three} --voters 0 --from 1037 --seeds 1)
 add_cpu_test(sim.cluster.voters_1.unknown_shard ${shards_of_three} --voters 1 --from 1112 --seeds 1)
-list(APPEND sim_tests sim.cluster.voters_0.unknown_shard sim.cluster.voters_1.unknown_shard)
+# It never learns it.
+add_cpu_test(sim.cluster.nine.unknown_shard $<TARGET_FILE:keel_cluster_sim> --nodes 9 --from 2731 --seeds 1)
+list(APPEND sim_tests sim.cluster.voters_0.unknown_shard sim.cluster.voters_1.unknown_shard sim.cluster.nine.unknown_shard)
 # 10 of 30 primaries die at once on a busy machine.
 math(EXPR mass_seeds "1 + ${sim_seeds} / 2000")
 add_cpu_test(sim.cluster.mass_failure $<TARGET_FILE:keel_cluster_sim> --mass 1 --busy 1 --nodes 60 --timeout 15000 --steps 1

@@ -97,6 +97,8 @@ void ClusterMember::step() {
     if (!runs()) return;
     log_role(static_cast<char>('0' + number));
     write_file();
+    // A replica can sync before it learns the shard id, and uses its primary's node id until then.
+    if (has_synced_ && data_shard_ == primary_id_) data_shard_ = self().shard;
     copy_data();
     finish_promotion();
     if (world_.plan().has_voters && needs_new_primary()) nominated_until_us_ = world_.now_us() + 2 * kSecondUs;
@@ -322,8 +324,7 @@ void ClusterMember::copy_data() {
         full_copy_us_ = 0;
     }
     has_synced_ = is_link_up_ = true;
-    // A replica can sync before it learns the shard id, and uses its primary's node id until then.
-    data_shard_ = self().shard == primary_id_ ? from->self().shard : self().shard;
+    data_shard_ = self().shard;
     copied_us_ = clock_.steady_us();
     if (world_.random().below(4) == 0) return;
     for (std::size_t i = data_.log.size(); i < from->data_.log.size(); ++i) data_.add(from->data_.log[i]);
