@@ -135,16 +135,20 @@ void ThisNode::poll_silence(std::int64_t now) {
     const bool is_early = now - silent_since_us_ < kStartDelayUs;  // it could not serve yet anyway
     bool is_behind = false;
     bool awaits_replica = false;
+    std::int64_t voters_with_data = 0;
     for (const Node* const replica : possible_successors(nodes_)) {
         // The FAIL flag may come from nodes.conf, and is cleared only by a PONG.
         const bool is_unheard = replica->data_received_us == 0;
         const bool is_running = replica->is_up() || (!is_unheard && now - replica->data_received_us <= timeout_us());
-        is_behind = is_behind || (is_running && replica->offset > offset);
+        const bool is_ahead = is_running && replica->offset > offset;
+        is_behind = is_behind || is_ahead;
+        if (is_ahead && replica->voter_group.digest != 0) ++voters_with_data;
         awaits_replica = awaits_replica || (is_unheard && (is_early || (is_running && replica->failures == 0)));
     }
     self.has_lost_data = is_behind;
-    // If the voters do not elect the first winner, another replica has its turn only after that long.
-    const std::int64_t stuck_us = self.voter_group.digest != 0 ? kVoterElectionUs : 0;
+    // Each voter can win and then fail to get its majority. The next replica has its turn only after that.
+    const std::int64_t stuck_us =
+        kVoterElectionUs * std::max<std::int64_t>(voters_with_data, self.voter_group.digest != 0 ? 1 : 0);
     if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us() + stuck_us) {
         log_warning("No replica with data has taken over: this primary serves its slots with an empty dataset");
         end_silence();

@@ -45,8 +45,9 @@ def prepare(nodes, voters):
 
 
 def one_shard_with_voters(start, cable=lambda: None, config=VOTERS):
-    """Three primaries, and the two replicas of the first."""
-    nodes = [start_node(start, config={} if i in (1, 2) else config, cable=cable()) for i in range(5)]
+    """Three primaries, and the replicas of the first: one for each other voter."""
+    count = 2 + config["consistency-voters"]
+    nodes = [start_node(start, config={} if i in (1, 2) else config, cable=cable()) for i in range(count)]
     form(nodes[:3])
     join(nodes)
     for replica in nodes[3:]:
@@ -236,19 +237,32 @@ def test_a_primary_that_fails_right_after_dissolving_its_group_is_replaced(start
     wait_for(lambda: call(successor, "GET", key_in(slots)) == b"1")
 
 
-def test_an_empty_primary_waits_for_a_replica_without_a_voter_file_if_no_voter_can_win(start):
-    primary, _, _, _, restored = one_shard_with_voters(start)
+@pytest.mark.parametrize("voters, keeps_group", [(3, True), (3, False), (5, True)])
+def test_an_empty_primary_waits_for_a_replica_without_a_voter_file_if_no_voter_can_win(start, voters, keeps_group):
+    primary, _, _, *replicas = one_shard_with_voters(start, config={**VOTERS, "consistency-voters": voters})
+    restored = replicas[voters // 2:]
     slots = ranges(3)[0]
     increment([primary], slots)
-    wait_for(lambda: call(restored, "DBSIZE") == 1)
-    stop(restored, signal.SIGTERM)
+    wait_for(lambda: all(call(replica, "DBSIZE") == 1 for replica in replicas))
+    for node in restored:
+        stop(node, signal.SIGTERM)
+    with primary.client() as c:  # the other replicas have greater offsets, and win first
+        c("SET", key_in(slots, "other"), 1)
+        assert c("WAIT", voters // 2, 0) >= voters // 2
     stop(primary)
     shutil.rmtree(primary.file("appendonlydir"))
-    for node in (restored, primary):
+    if not keeps_group:  # like a file that was filled from CLUSTER NODES
+        nodes_conf = pathlib.Path(primary.file("nodes.conf"))
+        text, count = re.subn(r" keelGroup\S+ \d+", "", nodes_conf.read_text())
+        assert count > 0
+        nodes_conf.write_text(text)
+    for node in (restored[0], primary):
         pathlib.Path(node.file("dump.rdb.voter")).unlink()
-    for node in (restored, primary):
         start_again(node)
-    assert_replaced([restored], slots)
+    wait_for(lambda: primary_of(restored[:1], slots[0]), 60, 0.1, "a new primary")
+    wait_for(lambda: call(restored[0], "GET", key_in(slots)) == b"1")
+    if voters == 3:
+        assert_replaced(restored, slots)
 
 
 def test_a_replica_that_has_missed_the_forming_of_the_group_does_not_replace_it(start):
