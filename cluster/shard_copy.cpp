@@ -64,15 +64,27 @@ void ShardCopy::on_demoted(bool was_paused, std::int64_t now) {
 // replica. An unused id only renames the shard.
 void ShardCopy::on_new_shard_id() {
     const Node& primary = cx_.nodes.leader();
-    if (cx_.nodes.self().shard == primary.id) return;  // a placeholder until the first announcement
+    const bool is_first_id = cx_.nodes.self().shard == primary.id;  // a placeholder until the first announcement
     const auto has_id = [&](const Node* node) { return node != &primary && in_one_shard(*node, primary); };
-    if (std::ranges::none_of(cx_.nodes.others(), has_id)) return;
+    const bool has_moved =
+        is_first_id ? other_shards_.contains(primary.shard) : std::ranges::any_of(cx_.nodes.others(), has_id);
+    if (!has_moved) return;
     on_shard_left();
     cx_.host.resync_with(primary);
 }
 
 void ShardCopy::on_shard_left() {
     state_ = cx_.host.data().offset > 0 && cx_.host.safeguards().records_foreign_data ? State::foreign : State::none;
+    other_shards_.clear();
+}
+
+void ShardCopy::note_other_shards() {
+    other_shards_.clear();
+    const Node& primary = cx_.nodes.leader();
+    if (cx_.nodes.self().shard != primary.id) return;
+    for (const Node* const node : cx_.nodes.others()) {
+        if (node != &primary && node->is_voting_primary() && node->is_up()) other_shards_.insert(node->shard);
+    }
 }
 
 void ShardCopy::update(std::int64_t now) {
@@ -81,6 +93,7 @@ void ShardCopy::update(std::int64_t now) {
     if (!data.has_synced) return;
     const std::int64_t current_us = data.is_link_up ? now : data.link_down_us;
     current_us_ = state_ == State::dated ? std::max(current_us_, current_us) : current_us;
+    if (state_ != State::dated) note_other_shards();
     const bool was_foreign = is_foreign();
     state_ = State::dated;
     if (was_foreign) cx_.host.save();

@@ -17,6 +17,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <string>
 
 #include "cluster/node_context.h"
 
@@ -36,7 +38,7 @@ class ShardCopy {
     // A replica has loaded its files.
     void on_loaded();
     void on_demoted(bool was_paused, std::int64_t now);
-    // The primary has announced another shard id, which this replica is about to adopt.
+    // The primary has another shard id, which this replica is about to adopt.
     void on_new_shard_id();
     void on_shard_left();
     void discard() { state_ = State::none; }
@@ -61,9 +63,13 @@ class ShardCopy {
   private:
     enum class State : std::uint8_t { none, foreign, doubtful, undated, dated };
 
+    void note_other_shards();
+
     const NodeContext& cx_;
     State state_ = State::none;
     std::int64_t current_us_ = 0;
+    // For a copy that was made before the shard id was known: the shards that other primaries were serving then.
+    std::set<std::string> other_shards_;
 };
 
 }  // namespace keel::cluster

@@ -352,7 +352,9 @@ void ThisNode::handle_extensions(Node& sender, const Message& message, std::int6
     if (primary != nullptr && sender.primary == primary && primary->shard == primary->id && !primary->is_replica &&
         (primary->is_keel || primary->data_received_us == 0) && sender.is_keel && !in_one_shard(sender, *primary) &&
         !extensions.shard.empty()) {
-        nodes_.self().shard = primary->shard = sender.shard;
+        primary->shard = sender.shard;
+        if (!election_.is_promoting()) copy_.on_new_shard_id();
+        nodes_.self().shard = sender.shard;
         config_changed();
     }
     sender.client_ipv4 = extensions.client_ipv4;
