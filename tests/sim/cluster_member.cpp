@@ -97,8 +97,6 @@ void ClusterMember::step() {
     if (!runs()) return;
     log_role(static_cast<char>('0' + number));
     write_file();
-    // A replica can sync before it learns the shard id, and uses its primary's node id until then.
-    if (has_synced_ && data_shard_ == primary_id_) data_shard_ = self().shard;
     copy_data();
     finish_promotion();
     if (world_.plan().has_voters && needs_new_primary()) nominated_until_us_ = world_.now_us() + 2 * kSecondUs;
@@ -218,10 +216,19 @@ ClusterMember* ClusterMember::find_primary() {
 
 void ClusterMember::allow_any_data(std::int64_t us) { any_data_until_us_ = world_.now_us() + us; }
 
+bool ClusterMember::has_data_of_shard() const {
+    if (data_shard_ == self().shard) return true;
+    if (data_shard_.empty() || self().shard != primary_id_) return false;
+    // It has never learned the shard id. Its data is foreign if its primary holds that of another shard by now.
+    return std::ranges::none_of(world_.members(), [this](const auto& other) {
+        return other->id() == primary_id_ && !other->data_shard_.empty() && other->data_shard_ != data_shard_;
+    });
+}
+
 void ClusterMember::promote() {
     if (primary_id_.empty()) return;
     world_.trace(fmt::format("{} becomes primary with {} writes", number, data_.log.size()));
-    led_without_data_ = (is_loading_ || data_shard_ != self().shard) && world_.now_us() > any_data_until_us_ &&
+    led_without_data_ = (is_loading_ || !has_data_of_shard()) && world_.now_us() > any_data_until_us_ &&
                         world_.settings.replica_validity_factor != 0;
     primary_id_.clear();
     has_synced_ = is_link_up_ = is_loading_ = false;
@@ -324,7 +331,8 @@ void ClusterMember::copy_data() {
         full_copy_us_ = 0;
     }
     has_synced_ = is_link_up_ = true;
-    data_shard_ = self().shard;
+    // A replica can sync before it learns the shard id, and uses its primary's node id until then.
+    data_shard_ = self().shard == primary_id_ ? from->self().shard : self().shard;
     copied_us_ = clock_.steady_us();
     if (world_.random().below(4) == 0) return;
     for (std::size_t i = data_.log.size(); i < from->data_.log.size(); ++i) data_.add(from->data_.log[i]);

@@ -144,6 +144,7 @@ class ClusterMember : public cluster::Host {
     [[nodiscard]] virtual bool shares_voters_with(const ClusterMember& other) const;
     // By the client port, in both directions.
     [[nodiscard]] virtual bool is_connected_to(const ClusterMember& other) const;
+    [[nodiscard]] bool has_data_of_shard() const;
     [[nodiscard]] bool needs_new_primary();
     virtual void copy_data();
     virtual void finish_promotion();
