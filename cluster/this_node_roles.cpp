@@ -211,7 +211,7 @@ void ThisNode::avoid_chained_replication(std::int64_t now) {
 }
 
 // Among the replicas of the primaries with the most replicas, the one with the lowest id migrates. A voter stays, because
-// its group needs it for a majority.
+// its group needs it for a majority. So does a replica that is replacing its primary.
 void ThisNode::migrate_to_orphaned_primary(std::int64_t now) {
     const Node& self = nodes_.self();
     if (!settings_.allow_replica_migration || !is_up_ || self.primary == nullptr || host_.data().is_voter) return;
@@ -236,6 +236,7 @@ void ThisNode::migrate_to_orphaned_primary(std::int64_t now) {
     const std::size_t own = count_up(*self.primary);
     const auto barrier = static_cast<std::size_t>(settings_.migration_barrier);
     if (orphan == nullptr || own < max_replicas || own < 2 || own <= barrier) return;
+    if (manual_failover_.is_active() || election_.is_active()) return;
     // The only replica with the data stays until another one has synced.
     const auto has_data = [](const Node* one) { return !one->is_self && one->is_up() && one->offset > 0; };
     if (copy_.offset() > 0 && std::ranges::none_of(self.primary->replicas, has_data)) return;

@@ -135,6 +135,30 @@ TEST_CASE("cluster node: of two nodes that are replicas of each other, the one w
     CHECK(pair.node.nodes().self().is_replica == (pong.offset > 10));
 }
 
+TEST_CASE("cluster node: a replica does not migrate to an orphaned primary during its manual failover") {
+    Pair pair{kThird + " 10.0.0.3:1@2 master - 0 0 1 connected\n" + std::string(kIdChars, 'd') +
+              " 10.0.0.4:1@2 slave " + kOther + " 0 0 2 connected\n"};
+    pair.settings.node_timeout_ms = 60'000;  // no node gets the PFAIL flag
+    Message claim = pair.message(Kind::ping, kThird);
+    claim.slots = pair.node.nodes().self().slots;
+    claim.epoch = 1;
+    claim.flags |= wire::kHadReplicas;
+    pair.follow_other();
+    pair.host.state.has_synced = pair.host.state.is_link_up = true;
+    pair.node.on_connected(pair.other().link, "10.0.0.1");
+    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+    pair.node.on_accepted(2, "10.0.0.3", "10.0.0.1");
+    REQUIRE(pair.hear(1, pair.message(Kind::ping)));
+    REQUIRE(pair.hear(2, claim));
+    pair.pass(4500);  // of the 5 s after which it would migrate
+
+    REQUIRE(pair.node.fail_over(ThisNode::FailoverKind::coordinated));
+    pair.pass(2000);
+    CHECK(pair.host.followed == kOther);
+    pair.pass(4000);  // the failover times out
+    CHECK(pair.host.followed == kThird);
+}
+
 TEST_CASE("cluster node: a copy made before the shard id was known is foreign if the primary joins another shard") {
     const std::string sibling(kIdChars, 'd');
     const std::string other_shard(kIdChars, '1');
