@@ -69,7 +69,7 @@ std::size_t Heartbeats::healthy_gossip_count(const Node* to) const {
     return std::clamp(cx_.nodes.size() * static_cast<std::size_t>(cx_.settings.gossip_percent) / 100, kMin, kMax);
 }
 
-std::vector<const Node*> Heartbeats::pick_gossip(const Node* to) {
+std::vector<const Node*> Heartbeats::pick_gossip(const Node* to, std::int64_t now) {
     const std::size_t healthy = healthy_gossip_count(to);
     std::vector<const Node*> picked;
     picked.reserve(healthy + cx_.nodes.pfail().size());
@@ -81,9 +81,18 @@ std::vector<const Node*> Heartbeats::pick_gossip(const Node* to) {
             if (&node != to && !node.in_handshake && !node.needs_meet && is_eligible(node)) picked.push_back(&node);
         }
     };
-    sample(cx_.nodes.others(), healthy, [](const Node& node) {
+    const auto is_healthy = [](const Node& node) {
         const bool has_address = !node.has_no_address && !node.at.ip.empty();
         return !node.is_pfail && has_address && (node.link != 0 || node.slot_count > 0);
+    };
+    // With random entries alone, the last nodes of a large cluster would wait long for the news of a node that has joined.
+    const std::int64_t recent_us = now - cx_.node_timeout_us();
+    if (!is_small_cluster() && to != nullptr && to->id_digest != cx_.nodes.id_digest() && ids_changed_us_ > recent_us)
+        sample(cx_.nodes.others(), healthy / 2,
+               [&](const Node& node) { return node.created_us > recent_us && is_healthy(node); });
+    const auto recent = std::ssize(picked);
+    sample(cx_.nodes.others(), healthy - picked.size(), [&](const Node& node) {
+        return is_healthy(node) && std::count(picked.begin(), picked.begin() + recent, &node) == 0;
     });
     constexpr std::size_t kMaxPfail = 400;
     sample(cx_.nodes.pfail(), kMaxPfail, [](const Node& /*node*/) { return true; });

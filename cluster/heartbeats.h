@@ -15,6 +15,7 @@
 //   1. A node that falls silent is pinged within one interval. Unlike in Redis, gossip about it never postpones that.
 //   2. The outbound link to each node is used within two intervals, whatever that node sends.
 //   3. A heartbeat names all nodes with the PFAIL flag, up to 400, and at most 100 others.
+//   4. Beyond 16 nodes, a heartbeat to a node with another node table names a node that was added within T, if there is one.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +38,7 @@ class Heartbeats {
     void on_ping_sent(std::int64_t now);
 
     // `to`: null for an unknown node.
-    [[nodiscard]] std::vector<const Node*> pick_gossip(const Node* to);
+    [[nodiscard]] std::vector<const Node*> pick_gossip(const Node* to, std::int64_t now);
 
   private:
     [[nodiscard]] bool is_small_cluster() const;

@@ -231,7 +231,7 @@ GossipEntry ThisNode::gossip_entry(const Node& node) const {
 }
 
 void ThisNode::add_gossip(Message& message, const Node* to) {
-    const std::vector<const Node*> picked = heartbeats_.pick_gossip(to);
+    const std::vector<const Node*> picked = heartbeats_.pick_gossip(to, clock_.steady_us());
     message.gossip.reserve(picked.size());
     for (const Node* const node : picked) message.gossip.push_back(gossip_entry(*node));
 }

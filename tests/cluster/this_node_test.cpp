@@ -199,6 +199,21 @@ TEST_CASE("cluster node: a node that knows the same nodes gets little gossip") {
     CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest()) == 18);  // all have the PFAIL flag
 }
 
+TEST_CASE("cluster node: in a large cluster, a node with another node table hears of a new node in each heartbeat") {
+    LargeCluster cluster;
+    cluster.settings.node_timeout_ms = 60'000;  // no node gets the PFAIL flag
+    for (Node* const node : cluster.node.nodes().others()) node->created_us -= 60'000'000;
+    Message ping = cluster.message(Kind::ping);
+    ping.gossip.push_back({.id = kThird, .ip = "10.0.0.3", .port = 1, .bus_port = 2, .flags = wire::kPrimary});
+    REQUIRE(cluster.hear(1, ping));
+    cluster.pass(100);
+    for (int i = 0; i < 10; ++i) {
+        REQUIRE(cluster.gossip_in_reply(1) == 3);
+        const auto gossip = parse_message(cluster.host.sent[1].back())->gossip;
+        CHECK(std::ranges::count(gossip, kThird, &GossipEntry::id) == 1);
+    }
+}
+
 TEST_CASE("cluster node: many MEETs at once are all accepted, and served 20 at a time") {
     Pair pair;
     constexpr LinkId kSenders = 50;
