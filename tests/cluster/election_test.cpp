@@ -19,10 +19,10 @@ TEST_CASE("cluster node: a won election is finished though the old primary moves
     Message vote = pair.message(Kind::vote);
     vote.current_epoch = pair.node.current_epoch();
     REQUIRE(pair.hear(1, vote));
-    pair.host.followed = "nobody, soon";
+    pair.host.followed = "promotion in progress";
     REQUIRE(pair.hear(1, pair.message(Kind::ping)));
     CHECK(pair.other().at.ip == "10.0.0.9");
-    CHECK(pair.host.followed == "nobody, soon");
+    CHECK(pair.host.followed == "promotion in progress");
     pair.host.followed.clear();
     pair.pass(100);
     CHECK(pair.node.nodes().self().slot_count == kSlotCount - 100);

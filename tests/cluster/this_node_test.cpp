@@ -199,7 +199,7 @@ TEST_CASE("cluster node: a node that knows the same nodes gets little gossip") {
     CHECK(cluster.gossip_in_reply(cluster.node.nodes().id_digest()) == 18);  // all have the PFAIL flag
 }
 
-TEST_CASE("cluster node: in a large cluster, a node with another node table hears of a new node in each heartbeat") {
+TEST_CASE("cluster node: in a large cluster, each heartbeat to a node with another id digest names a new node") {
     LargeCluster cluster;
     cluster.settings.node_timeout_ms = 60'000;  // no node gets the PFAIL flag
     for (Node* const node : cluster.node.nodes().others()) node->created_us -= 60'000'000;
