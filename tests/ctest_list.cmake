@@ -34,23 +34,24 @@ function(add_cpu_test name)
   set_tests_properties(${name} PROPERTIES PROCESSORS ${core_slots})
 endfunction()
 
-set(unit_seed --rng-seed 1)
+set(unit_seed 1)
 if(long)
-  set(unit_seed --rng-seed time)
+  set(unit_seed time)
 endif()
+set(unit_options --rng-seed ${unit_seed} --min-duration 2)
 select_unit_tests(unit_selection "${KEEL_TEST_AREA}")
-add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_seed} ${unit_selection})
+add_cpu_test(unit $<TARGET_FILE:keel_unit_tests> ${unit_options} ${unit_selection})
 set_tests_properties(unit PROPERTIES LABELS unit TIMEOUT 1800)
 # What works with keys, once more with the keys by slot, as in cluster mode (support/keys_with_slots.h).
-add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_seed}
+add_cpu_test(unit.slots $<TARGET_FILE:keel_unit_tests> ${unit_options}
              "compactor*,hash*,key sizes*,keyspace*,memory limit*,prefix report*,snapshot*,sort*,string*,zset*")
 set_tests_properties(unit.slots PROPERTIES LABELS unit TIMEOUT 1800 ENVIRONMENT "KEEL_TEST_SLOTS=1")
 if(long)
-  add_cpu_test(unit.stores.long $<TARGET_FILE:keel_unit_tests> ${unit_seed} "[store-seeds]")
+  add_cpu_test(unit.stores.long $<TARGET_FILE:keel_unit_tests> ${unit_options} "[store-seeds]")
   set_tests_properties(unit.stores.long PROPERTIES LABELS unit TIMEOUT 1800)
 endif()
 if(KEEL_ASAN_DIR)
-  add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_seed} ${unit_selection})
+  add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_options} ${unit_selection})
   set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan;extended" TIMEOUT 3600)
 endif()
 # A report does not end the program, whose exit status tells of it, nor does the fork of a program with threads.
@@ -58,7 +59,7 @@ endif()
 set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=0:second_deadlock_stack=1")
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
-  add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_seed}
+  add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_options}
                "background*,backup*,block*,child process*,cpu lists*,followed file*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*,tier storage*")
   set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
