@@ -21,6 +21,7 @@
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
 #include "persistence/file_system.h"
+#include "persistence/held_locks.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 
@@ -46,7 +47,11 @@ void on_orphaned(int) {
 }
 
 void die_with(pid_t parent) {
+#if defined(__SANITIZE_THREAD__)
+    constexpr int kOrphaned = SIGKILL;  // ThreadSanitizer runs no signal handler in the child of a program with threads
+#else
     constexpr int kOrphaned = SIGUSR2;
+#endif
     std::signal(kOrphaned, on_orphaned);
     prctl(PR_SET_PDEATHSIG, kOrphaned);
     if (getppid() != parent) _exit(1);  // it died before the line above
@@ -66,10 +71,10 @@ mode_t file_type(int descriptor) {
 // Each number stays taken, by a descriptor that can be neither read nor written. Were it free, the next file that the
 // child opens would get it, and what still uses the number (libc's syslog keeps that of its socket) would write into
 // that file or close it.
-void give_up_sockets_and_folders() {
+void give_up_sockets_and_locks() {
     DIR* folder = opendir("/proc/self/fd");
     if (folder == nullptr) return;
-    std::vector<int> shared;
+    std::vector<int> shared = held_lock_descriptors();
     while (const dirent* entry = readdir(folder)) {
         const auto number = parse_integer(entry->d_name);
         if (!number || *number <= STDERR_FILENO || *number == dirfd(folder)) continue;
@@ -86,7 +91,7 @@ void give_up_sockets_and_folders() {
 void become_child(pid_t parent) {
     default_signals();
     die_with(parent);
-    give_up_sockets_and_folders();
+    give_up_sockets_and_locks();
     log_role('C');
 }
 

@@ -10,6 +10,8 @@
 #include <cstring>
 #include <ctime>
 
+#include "persistence/held_locks.h"
+
 namespace keel {
 
 LockOutcome lock_descriptor(int fd, Patience patience, std::string& reason, Sharing sharing) {
@@ -43,7 +45,10 @@ LockOutcome FileLock::take(const std::string& path, Patience patience, Sharing s
             return LockOutcome::no_file;
         }
         const LockOutcome outcome = lock_descriptor(fd_, patience, reason_, sharing);
-        if (outcome == LockOutcome::taken && is_named()) return outcome;
+        if (outcome == LockOutcome::taken && is_named()) {
+            held_lock_descriptors().push_back(fd_);
+            return outcome;
+        }
         if (outcome == LockOutcome::unsupported) unlink(path.c_str());
         close(fd_);
         fd_ = -1;
@@ -63,6 +68,7 @@ void FileLock::release() {
     const bool last = sharing_ == Sharing::alone || flock(fd_, LOCK_EX | LOCK_NB) == 0;
     if (last && is_named()) unlink(path_.c_str());
     flock(fd_, LOCK_UN);  // for a child, too, that still has it
+    std::erase(held_lock_descriptors(), fd_);
     close(fd_);
     fd_ = -1;
 }

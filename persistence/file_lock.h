@@ -6,7 +6,7 @@
 //
 //     take:  open or make ─> flock ─> does the name still stand for this very file? no: another one removed it, again
 //
-// A forked child keeps the descriptor, and with it the lock, for as long as it runs.
+// One thread takes and releases it. A forked child closes its descriptor (held_locks.h).
 #pragma once
 
 #include <string>

@@ -66,15 +66,15 @@ PEER = os.environ.get("KEEL_PEER_SERVER") or shutil.which("redis-server") or ""
 PEER_IS_7_0 = os.path.exists(PEER) and " v=7.0." in _version_line(PEER)
 
 
-def _sanitized():
+def _has_symbol(name):
     if not BINARY:
         return False
     with open(BINARY, "rb") as f:
-        program = f.read()
-        return b"__asan_init" in program or b"__tsan_init" in program
+        return name in f.read()
 
 
-SANITIZED = _sanitized()
+THREAD_SANITIZED = _has_symbol(b"__tsan_init")
+SANITIZED = THREAD_SANITIZED or _has_symbol(b"__asan_init")
 PATIENCE = 4 if SANITIZED else 1  # what times are multiplied with where a slower build may take longer
 # `tools/bench timing` sets this on an idle machine. Only then does a slow result fail a test.
 TIMING = "KEEL_TEST_TIMING" in os.environ

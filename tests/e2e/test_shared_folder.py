@@ -5,6 +5,7 @@ import errno
 import fcntl
 import glob
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -139,6 +140,27 @@ def saving_child(server, c):
 
 
 @fork_only
+@pytest.mark.parametrize("config", [SAVES, {"appendonly": "yes"}, {"cluster-enabled": "yes"}], ids=["rdb", "aof", "cluster"])
+def test_a_child_that_outlasts_its_killed_server_holds_no_lock(start, config):
+    """The stopped child stands for one that waits for the disk."""
+    server = start(dict(config, **{"rdb-key-save-delay": "1000000"}))
+    with server.client() as c:
+        child = int(os.path.basename(saving_child(server, c)[0])[5:-4])
+    handle = os.pidfd_open(child)
+    signal.pidfd_send_signal(handle, signal.SIGSTOP)
+    try:
+        wait_for(lambda: "T (stopped)" in pathlib.Path("/proc/%d/status" % child).read_text())
+        server.kill(signal.SIGKILL)
+        server.wait_exit()
+        again(server)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(handle, signal.SIGKILL)
+        os.close(handle)
+
+
+@fork_only
+@pytest.mark.skipif(keel.THREAD_SANITIZED, reason="the sanitizer runs no signal handler in a forked child")
 def test_a_child_that_loses_its_server_removes_its_file(start):
     server = start({"rdb-key-save-delay": "1000000"})
     with server.client() as c:
