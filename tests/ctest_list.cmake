@@ -333,6 +333,10 @@ function(add_e2e prefix server label)
     add_entry(${test} ${pytest} --durations=3 ${selection} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
     set_tests_properties(${test} PROPERTIES LABELS "${label}" TIMEOUT 1200
       ENVIRONMENT "KEEL_SERVER=${server};KEEL_PEER_SERVER=${KEEL_PEER_SERVER};PYTHONDONTWRITEBYTECODE=1;${ARGN}")
+    # ThreadSanitizer ends a forked child that starts a thread, as one does to read from the tier.
+    if(prefix STREQUAL "tsan.e2e" AND name MATCHES "^test_tier")
+      set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT KEEL_TEST_SNAPSHOT_METHOD=forkless)
+    endif()
     if(prefix MATCHES "^(asan|tsan|threads)")
       set_tests_properties(${test} PROPERTIES PROCESSORS 2)
     endif()

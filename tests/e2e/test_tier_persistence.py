@@ -11,7 +11,7 @@ import group
 import levels
 import migrations
 import slot_migrations
-from keel import SEED, both_snapshot_methods, keel_only, plain_only, wait_for
+from keel import SEED, both_snapshot_methods, fork_only, keel_only, plain_only, wait_for
 from resp import Client
 from slicing import HOLD_US, finish_snapshot, load_into, set_delay, stat, wait_for_blocked
 from slot_migrations import SLOT
@@ -125,7 +125,8 @@ def test_an_aof_rewrite_and_a_restart(start, preamble):
         check(c, NUMBERS, lambda n, _: noise(n) + (b"x" if n < 300 else b""))
 
 
-@pytest.mark.parametrize("method, load, ignores_maxmemory", [("fork", "disabled", "yes"), ("forkless", "swapdb", "no")])
+@pytest.mark.parametrize("method, load, ignores_maxmemory", [pytest.param("fork", "disabled", "yes", marks=fork_only),
+                                                             ("forkless", "swapdb", "no")])
 def test_replicas_have_their_own_tiers(start, method, load, ignores_maxmemory):
     primary = start_limited(start, {"snapshot-method": method})
     replica = start_limited(start, {"repl-diskless-load": load, "replica-ignore-maxmemory": ignores_maxmemory})

@@ -286,7 +286,8 @@ def test_a_listener_that_does_not_read_is_ended_in_the_middle_of_a_script(start)
     with server.client(timeout=60) as c:
         t = broadcast(server)
         before = most_resident_mb()
-        c("EVAL", "for i = 1, 500000 do redis.call('set', ('x'):rep(100) .. i, '') redis.call('del', ('x'):rep(100) .. i) end", "0")
+        c("EVAL", "for i = 1, ARGV[1] do redis.call('set', ('x'):rep(100) .. i, '') redis.call('del', ('x'):rep(100) .. i) end", 0,
+          50_000 if SANITIZED else 500_000)  # the larger number is for the bound on memory
         assert info_of(c, "clients")["tracking_clients"] == "0"
         if not SANITIZED:
             assert most_resident_mb() - before < 60

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import hashlib
+import itertools
 import json
 import os
 
@@ -50,16 +51,19 @@ def check(c, numbers, value=noise, version=0):
 
 
 def write_until_oom(c, value=noise):
-    """Returns the numbers of the keys that were accepted."""
+    """Returns the numbers of the keys that were accepted. The last writes are single, and fill the room of the pipeline's buffer."""
     accepted = []
-    for batch in batches(range(100_000)):
-        replies = c.pipeline(["SET", key(n), value(n)] for n in batch)
-        accepted += [n for n, reply in zip(batch, replies) if reply == "OK"]
-        errors = {reply.code for reply in replies if reply != "OK"}
-        if errors:
-            assert errors == {"OOM"}
-            return accepted
-    raise AssertionError("no write was refused")
+    numbers = iter(range(100_000))
+    for batch_size in (25, 1):
+        errors = set()
+        while not errors:
+            batch = list(itertools.islice(numbers, batch_size))
+            assert batch, "no write was refused"
+            replies = c.pipeline(["SET", key(n), value(n)] for n in batch)
+            accepted += [n for n, reply in zip(batch, replies) if reply == "OK"]
+            errors = {reply.code for reply in replies if reply != "OK"}
+        assert errors == {"OOM"}
+    return accepted
 
 
 def configure(c, *pairs):
