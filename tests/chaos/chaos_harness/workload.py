@@ -119,7 +119,8 @@ class Workload:
             if self._pace:
                 self._pace.speed_up()
             self.check_errors()
-            stuck = [driver.last_error for driver, goal in goals.items() if driver.successes < goal]
+            stuck = [f"{driver.last_error}; {goal - driver.successes} of {writes} writes are missing"
+                     for driver, goal in goals.items() if driver.successes < goal]
             return f"a client cannot write: {stuck[0]}" if stuck else None
         require(Check.CLIENTS, problem)
 
