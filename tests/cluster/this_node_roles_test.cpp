@@ -135,27 +135,57 @@ TEST_CASE("cluster node: of two nodes that are replicas of each other, the one w
     CHECK(pair.node.nodes().self().is_replica == (pong.offset > 10));
 }
 
-TEST_CASE("cluster node: a replica does not migrate to an orphaned primary during its manual failover") {
-    Pair pair{kThird + " 10.0.0.3:1@2 master - 0 0 1 connected\n" + std::string(kIdChars, 'd') +
-              " 10.0.0.4:1@2 slave " + kOther + " 0 0 2 connected\n"};
-    pair.settings.node_timeout_ms = 60'000;  // no node gets the PFAIL flag
-    Message claim = pair.message(Kind::ping, kThird);
-    claim.slots = pair.node.nodes().self().slots;
-    claim.epoch = 1;
-    claim.flags |= wire::kHadReplicas;
-    pair.follow_other();
-    pair.host.state.has_synced = pair.host.state.is_link_up = true;
-    pair.node.on_connected(pair.other().link, "10.0.0.1");
-    pair.node.on_accepted(1, "10.0.0.2", "10.0.0.1");
-    pair.node.on_accepted(2, "10.0.0.3", "10.0.0.1");
-    REQUIRE(pair.hear(1, pair.message(Kind::ping)));
-    REQUIRE(pair.hear(2, claim));
-    pair.pass(4500);  // of the 5 s after which it would migrate
+// A replica of kOther, one of two, that will migrate to the orphaned kThird in half a second. kFourth is a third primary.
+struct MigratingReplica : Pair {
+    static inline const std::string kFourth = std::string(kIdChars, 'e');
 
+    MigratingReplica()
+        : Pair(kThird + " 10.0.0.3:1@2 master - 0 0 1 connected\n" + std::string(kIdChars, 'd') +
+               " 10.0.0.4:1@2 slave " + kOther + " 0 0 2 connected\n" + kFourth +
+               " 10.0.0.5:1@2 master - 0 0 3 connected\n") {
+        settings.node_timeout_ms = 60'000;  // no node gets the PFAIL flag
+        settings.require_full_coverage = false;
+        follow_other();
+        host.state.has_synced = host.state.is_link_up = true;
+        node.on_connected(other().link, "10.0.0.1");
+        node.on_accepted(1, "10.0.0.2", "10.0.0.1");
+        node.on_accepted(2, "10.0.0.3", "10.0.0.1");
+        node.on_accepted(3, "10.0.0.5", "10.0.0.1");
+        REQUIRE(hear(1, message(Kind::ping)));
+        Message orphan = claim(kThird, 0, 1);
+        orphan.flags |= wire::kHadReplicas;
+        REQUIRE(hear(2, orphan));
+        REQUIRE(hear(3, claim(kFourth, 1, 3)));
+        pass(4500);
+    }
+    [[nodiscard]] Message claim(const std::string& sender, unsigned slot, std::uint64_t epoch) const {
+        Message ping = message(Kind::ping, sender);
+        ping.slots = {};
+        ping.slots.set(slot);
+        ping.epoch = epoch;
+        ping.current_epoch = 3;
+        return ping;
+    }
+};
+
+TEST_CASE("cluster node: a replica does not migrate to an orphaned primary during its manual failover") {
+    MigratingReplica pair;
     REQUIRE(pair.node.fail_over(ThisNode::FailoverKind::coordinated));
     pair.pass(2000);
     CHECK(pair.host.followed == kOther);
     pair.pass(4000);  // the failover times out
+    CHECK(pair.host.followed == kThird);
+}
+
+TEST_CASE("cluster node: a replica does not migrate to an orphaned primary during its election") {
+    MigratingReplica pair;
+    Message failure = pair.message(Kind::fail, kThird);
+    failure.subject = kOther;
+    REQUIRE(pair.hear(2, failure));
+    pair.pass(2000);
+    CHECK(pair.host.followed == kOther);
+    pair.settings.replica_no_failover = true;  // ends the election
+    pair.pass(2000);
     CHECK(pair.host.followed == kThird);
 }
 
