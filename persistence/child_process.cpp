@@ -47,7 +47,7 @@ void on_orphaned(int) {
 }
 
 void die_with(pid_t parent) {
-#if defined(__SANITIZE_THREAD__)
+#if defined(KEEL_THREAD_SANITIZED)
     constexpr int kOrphaned = SIGKILL;  // ThreadSanitizer runs no signal handler in the child of a program with threads
 #else
     constexpr int kOrphaned = SIGUSR2;
@@ -72,16 +72,16 @@ mode_t file_type(int descriptor) {
 // child opens would get it, and what still uses the number (libc's syslog keeps that of its socket) would write into
 // that file or close it.
 void give_up_sockets_and_locks() {
-    DIR* folder = opendir("/proc/self/fd");
-    if (folder == nullptr) return;
     std::vector<int> shared = held_lock_descriptors();
-    while (const dirent* entry = readdir(folder)) {
-        const auto number = parse_integer(entry->d_name);
-        if (!number || *number <= STDERR_FILENO || *number == dirfd(folder)) continue;
-        const mode_t type = file_type(static_cast<int>(*number));
-        if (S_ISSOCK(type) || S_ISDIR(type)) shared.push_back(static_cast<int>(*number));
+    if (DIR* const folder = opendir("/proc/self/fd")) {
+        while (const dirent* entry = readdir(folder)) {
+            const auto number = parse_integer(entry->d_name);
+            if (!number || *number <= STDERR_FILENO || *number == dirfd(folder)) continue;
+            const mode_t type = file_type(static_cast<int>(*number));
+            if (S_ISSOCK(type) || S_ISDIR(type)) shared.push_back(static_cast<int>(*number));
+        }
+        closedir(folder);
     }
-    closedir(folder);
     const int useless = ::open("/", O_PATH | O_CLOEXEC);
     for (const int descriptor : shared) {
         if (useless == -1 || dup3(useless, descriptor, O_CLOEXEC) == -1) ::close(descriptor);

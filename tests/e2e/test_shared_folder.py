@@ -142,7 +142,7 @@ def saving_child(server, c):
 @fork_only
 @pytest.mark.parametrize("config", [SAVES, {"appendonly": "yes"}, {"cluster-enabled": "yes"}], ids=["rdb", "aof", "cluster"])
 def test_a_child_that_outlasts_its_killed_server_holds_no_lock(start, config):
-    """The stopped child stands for one that waits for the disk."""
+    """The stopped child stands for one that waits for the disk. The AOF's lock is on its directory, the others are files."""
     server = start(dict(config, **{"rdb-key-save-delay": "1000000"}))
     with server.client() as c:
         child = int(os.path.basename(saving_child(server, c)[0])[5:-4])
