@@ -54,10 +54,15 @@ std::string any_text(Random& random, Bytes letters, std::size_t most) {
 TEST_CASE("patterns: what matches, what is captured and which error comes is as in Lua's own library") {
     const State peer{luaL_newstate(), &lua_close};
     luaL_openlibs(peer.get());
+    lua_settop(peer.get(), 0);
     Vm vm;
     const std::uint64_t seed = GENERATE(std::uint64_t{1}, std::uint64_t{2}, std::uint64_t{3});
     CAPTURE(seed);
     Random random{seed};
+    REQUIRE(luaL_loadbuffer(peer.get(), kCall, sizeof kCall - 1, "=call") == 0);
+    std::string error;
+    const int call = vm.compile(kCall, "=call", error);
+    REQUIRE(call != LUA_NOREF);
     const std::vector<std::string> names = {"find", "match", "gmatch", "gfind", "gsub"};
     const std::vector<std::string> more = {"", "<%1%0>", "%2x%", "7", "%9"};
     for (int i = 0; i < 40'000; ++i) {
@@ -68,16 +73,16 @@ TEST_CASE("patterns: what matches, what is captured and which error comes is as 
                                  : name[0] == 'g' ? ""
                                  : i % 3 == 0     ? "-2"
                                                   : "";
-        luaL_loadbuffer(peer.get(), kCall, sizeof kCall - 1, "=call");
+        lua_pushvalue(peer.get(), 1);
         const std::string expected = told(peer.get(), name, subject, pattern, last);
-        std::string got, error;
+        std::string got;
         const bool whole = vm.protect(
             [&](lua_State* lua) {
-                load_text(lua, kCall, "=call");
+                lua_rawgeti(lua, LUA_REGISTRYINDEX, call);
                 got = told(lua, name, subject, pattern, last);
             },
             error);
-        lua_settop(peer.get(), 0);
+        lua_settop(peer.get(), 1);
         INFO(name << " '" << subject << "' '" << pattern << "' " << last);
         REQUIRE(whole);
         REQUIRE(got == expected);

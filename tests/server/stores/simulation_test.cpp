@@ -95,6 +95,7 @@ struct Control {
     Rule rule;
     StoreMode mode = kBehind;
     std::uint8_t shards = 1;
+    std::uint64_t first_seed = 1;  // of the search, where the violation is rare; an outdated one only costs time
 };
 
 constexpr Control kControls[] = {
@@ -110,9 +111,10 @@ constexpr Control kControls[] = {
     {"5: the database ignores the batch number", kUndoneWrite, Rule::batch_needs_higher_number},
     {"5: an idle holder does not read the row", kTwoHolders, Rule::fence_checked},
     {"6: a refused server takes the fence without the operator", kUndoneWrite, Rule::fence_needs_history},
-    {"6: a write-through successor saves its pending keys", kRefusedWriteSaved, Rule::write_through_drops, kThrough},
+    {"6: a write-through successor saves its pending keys", kRefusedWriteSaved, Rule::write_through_drops, kThrough, 1,
+     217},
     {"6: TAKEOVER keeps the replication id", kUndoneWrite, Rule::takeover_changes_id},
-    {"6: the id is not fsynced before the claim", kNeedlessRefusal, Rule::durable_id},
+    {"6: the id is not fsynced before the claim", kNeedlessRefusal, Rule::durable_id, kBehind, 1, 88},
     {"7: keys stay fresh on a new holder", kWrongCopy, Rule::stale_after_claim},
     {"7: keys stay fresh after a lost LISTEN", kWrongCopy, Rule::stale_after_lost_listen},
     {"8: a failed job is retried at once", kRetryStorm, Rule::backoff},
@@ -124,9 +126,9 @@ constexpr Control kControls[] = {
     {"MIGRATE does not wait for the save", kLostWrite, Rule::migrate_waits, kBehind, 2},
     {"the router ignores markers", kDeletedRowReturned, Rule::router_sees_markers, kBehind, 2},
     {"the handover does not wait for the saves", kLostWrite, Rule::handover_waits, kBehind, 2},
-    {"keys stay fresh after the handover", kWrongCopy, Rule::stale_after_handover, kThrough, 2},
-    {"keys of another shard's slot are saved", kUndoneWrite, Rule::foreign_not_saved, kBehind, 2},
-    {"a deposed cluster primary takes the fence back", kWrongCopy, Rule::config_epoch, kThrough, 2},
+    {"keys stay fresh after the handover", kWrongCopy, Rule::stale_after_handover, kThrough, 2, 82},
+    {"keys of another shard's slot are saved", kUndoneWrite, Rule::foreign_not_saved, kBehind, 2, 384},
+    {"a deposed cluster primary takes the fence back", kWrongCopy, Rule::config_epoch, kThrough, 2, 42},
 };
 
 TEST_CASE("store simulation: each disabled rule causes its violation") {
@@ -136,7 +138,7 @@ TEST_CASE("store simulation: each disabled rule causes its violation") {
         const auto violation = [&control](std::uint64_t seed, Rule disabled) {
             return World{{seed, control.mode, control.shards, disabled}}.simulate().violation;
         };
-        std::uint64_t seed = 1;
+        std::uint64_t seed = control.first_seed;
         while (seed < kMaxSeed && violation(seed, control.rule) != control.violation) ++seed;
         CHECK(seed < kMaxSeed);
         CHECK(violation(seed, Rule::none).empty());
