@@ -218,9 +218,9 @@ def made_up_cursor(words, ours, theirs):
 
 
 ACCEPTED = [
-    Accepted("a size of 2^64 in struct", "redis 7.0 takes the text behind 'c0' as empty when the size before it does not fit; here it is too short",
+    Accepted("a size of 2^64 in struct", "the peers take the text behind 'c0' as empty when the size before it does not fit; here it is too short",
              lambda words, ours, theirs: command(words).startswith(b"EVAL") and len(words) > 1 and b"struct.unpack" in words[1] and b"c0" in words[1]
-             and isinstance(ours, list) and b"data string too short" in ours[-1]),
+             and isinstance(ours, list) and b"data string too short" in ours[-1], EVERY),
     Accepted("a double has the fewest digits that read back", "as in Redis 8 and Valkey 8: 2.3; 7.0 says 2.2999999999999998, Valkey so of positions", same_numbers, EVERY),
     Accepted("ZRANDMEMBER of all members", "the order is unspecified; 7.0 also has its own digits, as above",
              all_members_with_scores, EVERY),

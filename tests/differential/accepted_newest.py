@@ -12,6 +12,7 @@ REDIS = ("redis 7.0", "redis 8.0", "redis 8.8")
 NEWEST = ("redis 8.0", "redis 8.8", "valkey 9.1")
 REDIS_8_8 = ("redis 8.8",)
 VALKEY = ("valkey 9.1",)
+FAILED_RELOAD = "the peer cannot load its own RDB file"
 
 
 def without_texts(reply, of_script):
@@ -113,6 +114,12 @@ def triggers_peer_fault(peer, words):
     if name == b"LSET":  # only 32 bits of the index are used
         return peer in NEWEST and len(words) > 2 and len(words[2].lstrip(b"-")) >= 10
     return name == b"ZRANGESTORE" and peer in NEWEST and negative_offset(words, 0, None)
+
+
+def peer_failed_to_reload(words, ours, theirs):
+    """Redis 8.8 does that with seed 1393098961."""
+    is_reload = command(words) == b"DEBUG" and sub(words) == b"RELOAD"
+    return is_reload and ours == "OK" and isinstance(theirs, Error) and "trying to load the RDB dump" in theirs
 
 
 def parts_ways(peer, words):

@@ -13,7 +13,7 @@ import json
 import os
 
 from accepted import clear_negative_zeros
-from accepted_newest import accepted_by, parts_ways
+from accepted_newest import FAILED_RELOAD, accepted_by, parts_ways, peer_failed_to_reload
 from compare import exact, near
 from generate import falls_due_soon, settled_size
 from resp import Closed, Error
@@ -194,6 +194,9 @@ class Stream:
                 return False
             if found:
                 index, ours, theirs = found
+                if peer_failed_to_reload(steps[index].words, ours, theirs):  # its data is incomplete until the next epoch
+                    self.pair.used[FAILED_RELOAD] = self.pair.used.get(FAILED_RELOAD, 0) + 1
+                    return True
                 history += [(resp, s) for s in steps[: index + 1]]
                 self.narrow(Difference("reply", steps[index].words, ours, theirs, history))
                 return False
