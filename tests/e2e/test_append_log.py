@@ -934,6 +934,8 @@ def test_a_copy_of_the_folder_while_clients_write(start):
 def check_tier_is_used(c):
     """With KEEL_TEST_TIER, all values are cold again after a crash."""
     if keel.TIER:
+        # The values of a replayed FLUSHALL count until they are freed.
+        wait_for(lambda: keel.info_of(c, "memory")["lazyfree_pending_objects"] == "0", what="the end of lazy freeing")
         info = keel.info_of(c, "tier")
         counts = ["tier_disk_keys"] if keel.TIER == "disk" else ["tier_compressed_keys", "tier_uncompressed_keys"]
         assert sum(int(info[name]) for name in counts) == c("DBSIZE") > 0
