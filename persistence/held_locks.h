@@ -7,7 +7,7 @@ namespace keel {
 
 // The descriptors of the calling thread's FileLocks, which a child that it forks closes. A child can outlast a killed
 // server while it waits for the disk or frees its memory, and its copies of the locks would prevent the restart.
-// As in Redis, a rename of its snapshot that has begun still completes. Once it has looked up the paths, it holds the
+// A rename of its snapshot that has begun still completes. Once it has looked up the paths, it holds the
 // kernel's lock of the directory, so the next server's saves come later.
 inline std::vector<int>& held_lock_descriptors() {
     thread_local std::vector<int> descriptors;
