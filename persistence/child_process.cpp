@@ -46,12 +46,13 @@ void on_orphaned(int) {
     _exit(1);
 }
 
-void die_with(pid_t parent) {
 #if defined(KEEL_THREAD_SANITIZED)
-    constexpr int kOrphaned = SIGKILL;  // ThreadSanitizer runs no signal handler in the child of a program with threads
+constexpr int kOrphaned = SIGKILL;  // ThreadSanitizer runs no signal handler in the child of a program with threads
 #else
-    constexpr int kOrphaned = SIGUSR2;
+constexpr int kOrphaned = SIGUSR2;
 #endif
+
+void die_with(pid_t parent) {
     std::signal(kOrphaned, on_orphaned);
     prctl(PR_SET_PDEATHSIG, kOrphaned);
     if (getppid() != parent) _exit(1);  // it died before the line above
@@ -173,6 +174,16 @@ std::optional<ChildProcess::End> ChildProcess::wait() {
 void remove_if_orphaned(const std::string& path) {
     if (path.size() >= g_unfinished.size()) return;
     std::memcpy(g_unfinished.data(), path.c_str(), path.size() + 1);
+}
+
+bool is_blocked_orphan(pid_t pid) {
+    std::FILE* file = std::fopen(fmt::format("/proc/{}/status", pid).c_str(), "re");
+    if (file == nullptr) return false;
+    char line[256];
+    unsigned long long pending = 0;
+    while (std::fgets(line, sizeof(line), file) != nullptr && std::sscanf(line, "ShdPnd: %llx", &pending) != 1) {}
+    std::fclose(file);
+    return ((pending >> (kOrphaned - 1)) & 1) != 0;
 }
 
 bool ChildProcess::read_bytes(void* to, std::size_t size) {

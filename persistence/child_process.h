@@ -75,6 +75,9 @@ class ChildProcess {
 // lives removes it itself.)
 void remove_if_orphaned(const std::string& path);
 
+// Whether the process has not yet handled the signal for its parent's death, because it is inside a system call.
+[[nodiscard]] bool is_blocked_orphan(pid_t pid);
+
 // Bytes that this process shares with nobody: in a child, what was copied since the fork. 0 if that cannot be told.
 // O(memory) in the kernel.
 [[nodiscard]] std::uint64_t private_bytes();

@@ -14,6 +14,7 @@
 #include <span>
 
 #include "conf/settings/snapshot.h"
+#include "persistence/child_process.h"
 #include "persistence/file_lock.h"
 #include "persistence/rdb/format.h"
 #include "persistence/task_id.h"
@@ -129,10 +130,12 @@ void remove_left_over_snapshots(FileSystem& files, const std::string& snapshot) 
         name.remove_suffix(std::min(name.size(), kEnding.size()));
         const auto pid = pid_in_file_label(name);
         if (!pid || *pid <= 0 || *pid > kMostPid) continue;
+        // Its signal handler would remove the file, but a pending rename would first replace our newer snapshots.
+        const bool of_orphan = !received && is_blocked_orphan(static_cast<pid_t>(*pid));
         // In a container numbers are few: that of an earlier life may be ours.
-        if (*pid != getpid() && runs(files, static_cast<pid_t>(*pid))) continue;
+        if (!of_orphan && *pid != getpid() && runs(files, static_cast<pid_t>(*pid))) continue;
         if (FileLock::held_alone(path)) continue;  // by a process of another container
-        if (!received && is_whole(files, path)) {
+        if (!of_orphan && !received && is_whole(files, path)) {
             log_notice("{} looks like a file that a save left, but is a whole snapshot: it stays", path);
             continue;
         }

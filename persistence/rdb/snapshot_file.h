@@ -36,7 +36,7 @@ Result<std::uint64_t> write_snapshot_file(AppendFile& file, SnapshotStream& stre
 [[nodiscard]] std::string temporary_of_replica(const std::string& folder, int pid);
 
 // Removes what saves left in the folder of `path`, the snapshot itself, that did not come to their end: the process was killed, or the machine stopped.
-// Those of processes that run are left alone.
+// Those of processes that run are left alone, except those of a killed server's child.
 void remove_left_over_snapshots(FileSystem& files, const std::string& path);
 
 // Tells a snapshot from every other one: its size, beginning (when it was made) and end (the checksum).

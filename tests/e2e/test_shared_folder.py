@@ -17,6 +17,7 @@ from aof import again
 from keel import fork_only, free_port, keel_only, wait_for
 from resp import Client, Error
 from surroundings import Refused
+from tracing import needs_strace, wait_until_traced
 
 pytestmark = keel_only
 SAVES = {"save": "3600 1000000"}
@@ -168,6 +169,38 @@ def test_a_child_that_loses_its_server_removes_its_file(start):
     server.kill(signal.SIGKILL)
     server.wait_exit()
     wait_for(lambda: not glob.glob(server.file("temp-*.rdb")), what="the end of the child")
+
+
+@fork_only
+@pytest.mark.skipif(keel.THREAD_SANITIZED, reason="the sanitizer runs no signal handler in a forked child")
+@pytest.mark.parametrize("config", [SAVES, {"save": '""'}], ids=["save points", "none"])
+def test_the_late_rename_of_an_orphan_replaces_no_newer_snapshot(start, config, tmp_path):
+    """strace holds the child inside rename(), where no signal handler runs, as a slow network file system can."""
+    strace, trace = needs_strace(), tmp_path / "trace"
+    server = start(config)
+    tracer = subprocess.Popen([strace, "-f", "-e", "trace=/^rename", "-e", "inject=/^rename:delay_enter=600s", "-o", trace,
+                               "-p", str(server.pid)], stderr=subprocess.DEVNULL)
+    try:
+        wait_until_traced(server)
+        with server.client() as c:
+            c("SET", "k", "old")
+            orphans_file = saving_child(server, c)[0]
+        wait_for(lambda: "rename" in trace.read_text())
+        server.kill(signal.SIGKILL)
+        server.wait_exit()
+        again(server)
+        with server.client() as c:
+            c("SET", "k", "new")
+            assert c("SAVE") == "OK"
+    finally:
+        tracer.kill()
+        tracer.wait()
+    wait_for(lambda: not os.path.exists(orphans_file))
+    server.kill(signal.SIGKILL)
+    server.wait_exit()
+    again(server)
+    with server.client() as c:
+        assert c("GET", "k") == b"new"
 
 
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
