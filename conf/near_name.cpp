@@ -40,6 +40,7 @@ Bytes near_name(Bytes name) {
     std::size_t best = std::min(kMostEdits, wanted.size() / 4) + 1;
     Bytes found;
     const auto look_at = [&](Bytes known) {
+        if (std::max(wanted.size(), known.size()) - std::min(wanted.size(), known.size()) >= best) return;
         const std::size_t edits = distance(wanted, known);
         if (edits >= best) return;
         best = edits;

@@ -33,6 +33,23 @@ void words_read_back(Bytes text) {
     KEEL_CHECK(again == words);
 }
 
+// A line that starts with a byte above 127 has the number of a setting in its first two bytes. Mutations alone rarely
+// produce a name, and would leave most parsers of values untested.
+std::string with_names(Bytes text) {
+    std::string out;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto byte = static_cast<unsigned char>(text[at]);
+        if (byte < 128 || at + 1 == text.size() || !(out.empty() || out.back() == '\n')) {
+            out += text[at];
+            continue;
+        }
+        const std::size_t number = (byte - 128U) * 256U + static_cast<unsigned char>(text[++at]);
+        out += parameters()[number % parameters().size()].name();
+        out += ' ';
+    }
+    return out;
+}
+
 void survives_rewrite(Bytes text) {
     FakeMachine machine;
     machine.files["/srv/a.conf"] = std::string{text};
@@ -54,6 +71,6 @@ void survives_rewrite(Bytes text) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     const Bytes text{reinterpret_cast<const char*>(data), size};
     words_read_back(text);
-    survives_rewrite(text);
+    survives_rewrite(with_names(text));
     return 0;
 }
