@@ -95,7 +95,9 @@ endif()
 # Levels for code that need not be fast, to save build time. A target links them after keel_options, because an option of the
 # target itself would come before the -O3 or -O1 of keel_options and have no effect.
 add_library(keel_unoptimized INTERFACE)
-target_compile_options(keel_unoptimized INTERFACE -O0)
+if(NOT (KEEL_FUZZ AND KEEL_FUZZ_COVERAGE))  # a fuzzer tries half as many inputs at -O0
+  target_compile_options(keel_unoptimized INTERFACE -O0)
+endif()
 add_library(keel_unoptimized_if_sanitized INTERFACE)
 if(KEEL_SANITIZE)
   target_link_libraries(keel_unoptimized_if_sanitized INTERFACE keel_unoptimized)

@@ -101,7 +101,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (const bool adopting : {false, true}) {
         Listener cut{limits, adopting};
         for (std::size_t at = 0, i = 0; at < input.size(); ++i) {
-            const std::size_t piece = 1 + sizes[i % 8];
+            // Each piece moves the buffer, so small pieces throughout a long input would take quadratic time.
+            const std::size_t piece = 1 + sizes[i % 8] + (i < 256 ? 0 : at / 8);
             cut.arrive(input.substr(at, piece));
             at += piece;
         }
