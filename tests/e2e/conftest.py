@@ -79,6 +79,22 @@ def private_network():
         yield
 
 
+_factories = []  # the lists of servers of the fixtures that are in use
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    """Adds the end of each server's log to a failure, before the fixtures remove the files."""
+    report = (yield).get_result()
+    if not report.failed or report.when != "call":
+        return
+    servers = [s for started in _factories for s in started]
+    servers += [item.funcargs["_module_server"]] if "_module_server" in item.funcargs else []
+    for s in servers[-8:]:
+        with contextlib.suppress(OSError):
+            report.sections.append(("log of the server on port %s" % s.port, s.log()[-4000:]))
+
+
 def _factory():
     servers = []
 
@@ -86,7 +102,9 @@ def _factory():
         servers.append(keel.Server(*args, **kwargs))
         return servers[-1]
 
+    _factories.append(servers)
     yield factory
+    _factories[:] = [other for other in _factories if other is not servers]
     wrong = [w for w in (s.stop() for s in servers) if w]
     assert not wrong, "\n".join(wrong)
 
