@@ -21,7 +21,7 @@ import tty
 
 import pytest
 
-from keel import PATIENCE, ROOT
+from keel import PATIENCE, ROOT, SANITIZED
 from surroundings import CLONE_NEWNET, _enable_loopback, _enter_namespace, _skip_unless_allowed
 
 FENCE = re.compile(r"^( *)```(\w*)\n(.*?)^ *```$", re.M | re.S)
@@ -98,6 +98,8 @@ class Shell:
     """A bash in `directory`, with `programs` first in its PATH."""
 
     UNSHARE = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
+    if SANITIZED:
+        UNSHARE.append("--mount-proc")  # LeakSanitizer looks for its own PID there
 
     def __init__(self, directory, programs):
         _skip_unless_allowed("a network namespace", _isolate)

@@ -137,7 +137,7 @@ def test_writes_wait_for_room_and_others_do_not(start):
     assert int(info["used_memory"]) > int(info["maxmemory"]) and int(info["current_eviction_exceeded_time"]) >= 0
     assert value is None
     assert writer.read() == "OK"
-    assert int(info_of(reader)["current_eviction_exceeded_time"]) == 0
+    wait_for(lambda: int(info_of(reader)["current_eviction_exceeded_time"]) == 0)  # the write may exceed the limit again
     assert int(info_of(reader)["total_eviction_exceeded_time"]) > 0
     assert reader("GET", "new") == b"value"
 

@@ -86,15 +86,19 @@ def test_keel_between_two_others(start, peer):
 @pytest.mark.parametrize("peer", PEERS)
 def test_a_replaced_primary_follows_without_a_snapshot(start, peer):
     """Roles change twice, and each time only the stream goes on."""
-    old = primary(start, binary=program(peer))
+    # A PING or an expiry on the old primary, between the two REPLICAOF, would rightly cause a full resync.
+    no_pings = {"repl-ping-replica-period": 3600}
+    old = primary(start, no_pings, binary=program(peer))
     fill(old)
-    new = replica_of(start, old)
+    new = replica_of(start, old, no_pings)
     together(old, new)
     for leader, follower in ((new, old), (old, new)):
         with leader.client() as c, follower.client() as d:
             assert c("REPLICAOF", "NO", "ONE") == "OK"
             assert d("REPLICAOF", "127.0.0.1", leader.port) == "OK"
         write_some(leader)
+        with leader.client() as c:
+            wait_for(lambda: not c("EXISTS", "short"))
         together(leader, follower)
         assert syncs(leader)[0] == (1 if leader is old else 0) and syncs(leader)[1] >= 1
 
