@@ -32,6 +32,13 @@ keel_join_sources(keel_unit_tests)
 # At -O0 these would run for about ten minutes, and for much longer with sanitizers.
 keel_set_optimization(keel_unit_tests -O1 tests tests_sim tests_server tests_protocol_base tests_persistence_aof tools_cluster_tool
                       tests_datatypes_encodings tests_datatypes_keyspace tests_datatypes_zset tests_datatypes_string)
+# The linker keeps the first copy of an inline function. Link options precede the objects, so this selects the product's
+# optimized copies instead of the tests' unoptimized ones, with which some tests take four times as long.
+if(KEEL_SANITIZE)
+  set(product protocol datatypes persistence replication sentinel cluster server)
+  list(TRANSFORM product REPLACE ".+" "$<TARGET_FILE:keel_\\0>")
+  target_link_options(keel_unit_tests PRIVATE LINKER:--whole-archive ${product} LINKER:--no-whole-archive)
+endif()
 # Catch2 itself, which nobody debugs: it takes long enough as it is.
 set_source_files_properties(unit_main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -g0)
 
