@@ -56,9 +56,12 @@ bool FullSync::has_data() const {
     return false;
 }
 
-// A snapshot is here as a whole, or being tried, and not wanted any more.
 void FullSync::keep_old_data() {
-    if (loads_ || node_.link().state() != repl::ReplicaLink::State::loading || !has_data()) return;
+    if (has_data()) abandon();
+}
+
+void FullSync::abandon() {
+    if (loads_ || node_.link().state() != repl::ReplicaLink::State::loading) return;
     trial_.stop();
     receiver_.discard();
     stored_.reset();

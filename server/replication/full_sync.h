@@ -45,7 +45,9 @@ class FullSync {
     void finish();
     // Once per event-loop iteration. Returns true if there is more to do at once.
     bool work();
-    // Before a role change: abandons a snapshot whose loading has not begun, if there is data to keep.
+    // Discards a snapshot that has arrived, unless its loading has begun.
+    void abandon();
+    // Before a role change: the same, if there is data to keep.
     void keep_old_data();
     // Ends the child process and removes the received file.
     void stop();

@@ -363,7 +363,7 @@ Status Replicator::leave_group() {
         KEEL_TRY(parts_->voters.reset_identity());
         look_at_settings();
     }
-    parts_->full_sync.keep_old_data();
+    parts_->full_sync.abandon();
     parts_->node.link().stop();
     return {};
 }

@@ -2,10 +2,14 @@
 """Removing a replica from a cluster empties that node and no other."""
 import pathlib
 import signal
+import subprocess
 
-from clusters import agreed, ask, at, cli, cluster, fill, id_of, missing, order, view
+import pytest
+
+from clusters import agreed, ask, at, cli, cluster, fill, id_of, know_each_other, missing, order, start_node, view
 from group import replication, restarted, together
 from keel import keel_only, plain_only, wait_for
+from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
 
@@ -47,6 +51,29 @@ def test_a_reset_replica_restarts_from_its_aof(start):
     assert restarted(replica).info("keyspace") == {}
     aof = b"".join(file.read_bytes() for file in pathlib.Path(replica.dir).glob("appendonlydir/*.incr.aof"))
     assert b"FLUSHALL" in aof and b"RESET" not in aof
+
+
+@pytest.mark.parametrize("command", ["RESET", "REPLICATE NO ONE"])
+def test_a_snapshot_that_has_arrived_is_not_loaded_after_the_replica_has_left(start, command, tmp_path):
+    """strace delays the fsync of the received file, which precedes the loading."""
+    strace, trace = needs_strace(), tmp_path / "trace"
+    (primary,), replica = cluster(start, 1), start_node(start)
+    fill([primary])
+    order(primary, "MEET", "127.0.0.1", replica.port)
+    know_each_other([primary, replica])
+    received = pathlib.Path(replica.file("temp-sync-%d.rdb" % replica.pid))
+    tracer = subprocess.Popen([strace, "-f", "-P", received, "-e", "trace=/sync$", "-e", "inject=/sync$:delay_enter=600s",
+                               "-o", trace, "-p", str(replica.pid)], stderr=subprocess.DEVNULL)
+    try:
+        wait_until_traced(replica)
+        order(replica, "REPLICATE", id_of(primary))
+        wait_for(lambda: "sync(" in trace.read_text())
+        order(replica, *command.split())
+    finally:
+        tracer.kill()
+        tracer.wait()
+    wait_for(lambda: not received.exists() and replication(replica)["role"] == "master")
+    assert replica.info("keyspace") == {}
 
 
 def test_a_node_that_leaves_its_shard_takes_a_new_shard_id(start):
