@@ -64,6 +64,7 @@ void ReplicaLink::follow(const Address& primary, bool takes_over) {
     is_enabled_ = true;
     has_primary_data_ = false;
     was_up_ = false;
+    is_load_inherited_ = loads;
     keeps_since_us_ = 0;
     full_failures_ = rejections_ = 0;
     backoff_until_us_ = 0;
@@ -113,7 +114,7 @@ void ReplicaLink::retry_in(std::int64_t us) {
 
 void ReplicaLink::go_idle(std::int64_t retry_in_us) {
     state_ = State::idle;
-    connected_ = awaits_stream_ = false;
+    connected_ = awaits_stream_ = is_load_inherited_ = false;
     end_second();
     expected_.clear();
     forget_stored();
@@ -592,8 +593,7 @@ void ReplicaLink::on_loaded(const Status& loaded, int db) {
 void ReplicaLink::begin_streaming(int db) {
     KEEL_CHECK(state_ == State::asking || state_ == State::loading);
     state_ = State::streaming;
-    has_primary_data_ = true;
-    was_up_ = true;
+    has_primary_data_ = was_up_ = !is_load_inherited_;
     keeps_since_us_ = 0;
     if (const auto position = owner_.position()) last_primary_replid_ = position->id;
     last_error_.clear();

@@ -286,6 +286,7 @@ class ReplicaLink {
     std::string denial_;               // ... or why it did not
     bool has_primary_data_ = false;    // the data is of this primary
     bool was_up_ = false;              // since follow()
+    bool is_load_inherited_ = false;   // the snapshot that is loading came before follow()
     std::string last_primary_replid_;  // of the history that it last followed
     std::string began_empty_;          // the id of its history, if that began without data
     std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not

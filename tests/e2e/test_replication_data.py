@@ -391,3 +391,14 @@ def test_a_primary_that_restarts_without_data(start, promoted):
         else:
             linked(second)
             assert d("GET", "k") is None and d("GET", "new") == b"1"
+
+
+def test_a_snapshot_of_the_former_primary_does_not_count_as_a_sync_with_the_new_one(start):
+    """Otherwise the replica would believe that its new primary has lost the data, and refuse to sync."""
+    former, empty = primary(start), primary(start)
+    with former.client() as c:
+        c("DEBUG", "POPULATE", 20_000, "key", 100)
+    replica = replica_of(start, former, {"key-load-delay": 100, "replica-keep-data-time": 3600})
+    wait_for(lambda: int(replica.info("persistence")["loading"]) == 1, pause=0.005)
+    assert follow(replica, empty) == "OK"
+    together(empty, replica)
