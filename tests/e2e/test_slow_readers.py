@@ -91,8 +91,8 @@ CHANGES = {
 }
 
 
-def waiting_bytes(c):
-    return sum(int(n) for n in re.findall(rb" omem=(\d+)", c("CLIENT", "LIST")))
+def waiting_clients(c):
+    return sum(int(n) > 1_000_000 for n in re.findall(rb" omem=(\d+)", c("CLIENT", "LIST")))
 
 
 def read_all(s, count):
@@ -113,7 +113,7 @@ def test_a_value_on_its_way_stays_as_it_was_asked_for(server, c, how):
     with server.connect(receive_buffer=65536) as s, server.connect(receive_buffer=65536) as t:
         s.sendall(encode("MGET", "v", "v") + encode("PING"))
         t.sendall(encode("MGET", "v", "none"))
-        wait_for(lambda: waiting_bytes(c) > 2 * SIZE, what="both to wait for room")
+        wait_for(lambda: waiting_clients(c) == 2, what="both to wait for room")
         for change in changes:
             c(*change)
         assert c("GET", "v") == expected(old)
@@ -134,7 +134,7 @@ def test_a_large_value_is_there_once_however_many_read_it(server, c):
         sockets = [stack.enter_context(server.connect()) for _ in range(readers)]
         for s in sockets:
             s.sendall(encode("GET", "v"))
-        wait_for(lambda: waiting_bytes(c) > readers * size // 2, what="all to be answered")
+        wait_for(lambda: waiting_clients(c) == readers, what="all to be answered")
         assert used() - before < size
         assert c("DEL", "v") == 1
         for s in sockets:
