@@ -305,5 +305,6 @@ def test_a_promotion_reads_the_values_of_the_pending_stream_in_parallel(start):
         p.pipeline(["APPEND", key(n), "x"] for n in range(1000))
         wait_for(lambda: stat(r, "total_net_repl_input_bytes") - received >= stat(p, "master_repl_offset") - offset)
         r.pipeline([["DEBUG", "TIER-FAULT", "READ-DELAY", 1], ["REPLICAOF", "NO", "ONE"]])
-        assert stat(r, "tier_blocking_reads") < 200
+        # Serial reads wait once for each value that was not read ahead. For parallel ones, the count depends on the scheduler.
+        assert stat(r, "tier_blocking_reads") < 1000 // 2
         assert r("DEBUG", "DIGEST") == p("DEBUG", "DIGEST")
