@@ -181,7 +181,8 @@ bool is_blocked_orphan(pid_t pid) {
     if (file == nullptr) return false;
     char line[256];
     unsigned long long pending = 0;
-    while (std::fgets(line, sizeof(line), file) != nullptr && std::sscanf(line, "ShdPnd: %llx", &pending) != 1) {}
+    while (std::fgets(line, sizeof(line), file) != nullptr && std::sscanf(line, "ShdPnd: %llx", &pending) != 1) {
+    }
     std::fclose(file);
     return ((pending >> (kOrphaned - 1)) & 1) != 0;
 }
