@@ -18,6 +18,7 @@ struct DataState {
     std::uint64_t offset = 0;  // replication offset
     bool is_empty = true;
     bool is_complete = true;  // false while a full sync replaces the dataset, and after one has failed
+    bool is_loading = false;  // a snapshot has arrived, and will be stored even if the primary changes
     bool has_synced = false;  // with the primary of the last replicate_from()
     bool is_link_up = false;
     std::int64_t link_down_us = 0;    // when the link went down, by the steady clock

@@ -74,7 +74,9 @@ void ShardCopy::on_new_shard_id() {
 }
 
 void ShardCopy::on_shard_left() {
-    state_ = cx_.host.data().offset > 0 && cx_.host.safeguards().records_foreign_data ? State::foreign : State::none;
+    const DataState data = cx_.host.data();
+    const bool has_data = data.offset > 0 || data.is_loading;
+    state_ = has_data && cx_.host.safeguards().records_foreign_data ? State::foreign : State::none;
     other_shards_.clear();
 }
 

@@ -5,7 +5,7 @@
 //     none ─ syncs with its primary ─────────────────────> dated
 //     none ─ starts with keys in the slots of its shard ─> undated ─ syncs ─> dated
 //     primary ─ demoted within its shard ────────────────> undated; dated if its writes were paused for the failover
-//     any ─ moves to another shard ──────────────────────> foreign, which is like none; none if its offset is 0
+//     any ─ moves to another shard ──────────────────────> foreign, which is like none; none if it never had data
 //
 // A new primary within the shard changes nothing: the copy is as recent as before. A replica also moves to
 // another shard when its primary does. Offsets of different shards are not comparable.

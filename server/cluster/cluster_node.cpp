@@ -250,6 +250,7 @@ cluster::DataState ClusterNode::data() const {
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
             .is_complete = replicator.has_data(),
+            .is_loading = link.state() == repl::ReplicaLink::State::loading,
             .has_synced = has_synced,
             .is_link_up = link.up(),
             .link_down_us = link.down_since_us(),

@@ -119,3 +119,51 @@ def test_a_replica_migrates_to_a_promoted_node(start):
     _, primary, _, first, promoted, _, second = cluster(start, 3, 4)
     stop(primary)
     wait_for(lambda: any(view(node)[id_of(node)].primary == id_of(promoted) for node in (first, second)), 30, 0.2)
+
+
+def drain_while_a_replica_loads(start, config=None):
+    """Returns a primary, its replica, and a new replica of it that holds the snapshot of a drained shard."""
+    nodes = target, good, drained, _ = four_shards(start, config)
+    late = start_node(start, config=config)
+    assert call(late, "CONFIG", "SET", "key-load-delay", 1000) == "OK"
+    assert call(drained, "CONFIG", "SET", "rdbcompression", "no") == "OK"  # so that a slice of the load has few keys
+    assert call(drained, "DEBUG", "POPULATE", 4000, "{d}", 1000) == "OK"
+    for _ in range(8):  # keeps its offset ahead of the target's, which imports these keys
+        assert call(drained, "SET", "d", "x" * 1_000_000) == "OK"
+    assert call(drained, "SET", "d", 1) == "OK"
+    for node in nodes:
+        order(node, "MEET", "127.0.0.1", late.port)
+    wait_for(lambda: sum(bool(line.slots) for line in view(late).values()) == 4, 30)
+    set_sync_delay(target, 1000)
+    order(late, "REPLICATE", id_of(drained))
+    late.wait_log("Loading DB in memory")
+    with stopped(late):
+        assert call(drained, "CLIENT", "KILL", "TYPE", "replica") == 2
+        drain(drained, target)
+        wait_for_replica(drained, target)
+    wait_for_replica(late, target)
+    wait_for(lambda: call(late, "DBSIZE") == 4001)
+    return target, good, late
+
+
+def test_a_replica_that_changes_its_shard_while_loading_does_not_stand_for_election(start):
+    """The snapshot is the former primary's, so it does not count as a sync with the new one."""
+    target, good, late = drain_while_a_replica_loads(start)
+    with stopped(good):
+        stop(target)
+        wait_for(lambda: "not completed its first sync" in late.log() or primary_of([late], slot_of("a")), 60, 0.1)
+        assert "Starting a failover election" not in late.log()
+    with wait_for(lambda: primary_of([good, late], slot_of("a")), 60, 0.1).client() as c:
+        assert c("CLUSTER", "COUNTKEYSINSLOT", slot_of("a")) == KEYS
+
+
+def test_a_replica_that_changed_its_shard_while_loading_is_not_elected_after_a_restart(start):
+    target, good, late = drain_while_a_replica_loads(start, {"cluster-replica-validity-factor": 0, "save": "3600 1"})
+    order(late, "SAVECONFIG")
+    stop(late)
+    assert call(start_again(late), "DBSIZE") == 4001
+    with target.client() as c:
+        assert c.pipeline([["SET", "{a}0", 1], ["WAIT", 1, 0]]) == ["OK", 1]
+    late_offset, good_offset = (int(node.info("replication")["master_repl_offset"]) for node in (late, good))
+    assert late_offset > good_offset
+    assert keys_after_failover(target, [good, late]) == KEYS
