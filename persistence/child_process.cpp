@@ -74,14 +74,21 @@ mode_t file_type(int descriptor) {
 // that file or close it.
 void give_up_sockets_and_locks() {
     std::vector<int> shared = held_lock_descriptors();
+    const auto note_if_shared = [&shared](int number) {
+        const mode_t type = file_type(number);
+        if (S_ISSOCK(type) || S_ISDIR(type)) shared.push_back(number);
+    };
     if (DIR* const folder = opendir("/proc/self/fd")) {
         while (const dirent* entry = readdir(folder)) {
             const auto number = parse_integer(entry->d_name);
             if (!number || *number <= STDERR_FILENO || *number == dirfd(folder)) continue;
-            const mode_t type = file_type(static_cast<int>(*number));
-            if (S_ISSOCK(type) || S_ISDIR(type)) shared.push_back(static_cast<int>(*number));
+            note_if_shared(static_cast<int>(*number));
         }
         closedir(folder);
+    } else {
+        // The limit on open files can be a billion. Listening sockets are opened early and have low numbers.
+        constexpr int kSearchedDescriptors = 65536;
+        for (int number = STDERR_FILENO + 1; number < kSearchedDescriptors; ++number) note_if_shared(number);
     }
     const int useless = ::open("/", O_PATH | O_CLOEXEC);
     for (const int descriptor : shared) {

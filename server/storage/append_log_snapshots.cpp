@@ -135,8 +135,9 @@ namespace {
 void record_newer_snapshot(const aof::Folder& there, bool has_lock, std::uint64_t fingerprint) {
     if (!there.files().exists(there.manifest_path()).value_or(false)) return;
     FolderLock lock;
-    if (!has_lock && !lock.take(there.path(), Patience::none)) return;  // the log is another server's
-    if (const Status noted = there.note_snapshot({.fingerprint = fingerprint, .has = Has::more}); !noted) {
+    Status noted = has_lock ? Status{} : lock.take(there.path(), Patience::none);
+    if (noted) noted = there.note_snapshot({.fingerprint = fingerprint, .has = Has::more});
+    if (!noted) {
         log_warning(
             "Can't record in the manifest of the disabled AOF that the snapshot is newer. A start with `appendonly "
             "yes` would load the older AOF: {}",

@@ -12,6 +12,7 @@
     ReadOnlyRoot()          nothing can be written to but the server's folder
     Clock()                 .jump(seconds) moves the wall clock of the running server; the monotonic clock stays
     Hosts(text)             the server sees this /etc/hosts
+    NoProc()                /proc is empty
     OwnNetwork()            no network but a loopback interface of its own; clients come through a unix socket
     Refused(call, errno)    a system call fails with this errno: no_ipv6() and no_io_uring() are of this kind
     SigchldIgnored()        started by a program that ignores SIGCHLD
@@ -268,6 +269,19 @@ class Hosts(Surrounding):
         _enter_namespace(CLONE_NEWNS)
         _mount(self.file, "/etc/hosts", None, MS_BIND)
         _mount(self.nsswitch, "/etc/nsswitch.conf", None, MS_BIND)
+
+
+class NoProc(Surrounding):
+    """An empty /proc, as in a chroot."""
+
+    rank = 15  # before ReadOnlyRoot
+
+    def prepare(self, server):
+        _skip_unless_allowed("hiding /proc", self.in_child)
+
+    def in_child(self):
+        _enter_namespace(CLONE_NEWNS)
+        _mount("none", "/proc", "tmpfs", 0)
 
 
 class OwnNetwork(Surrounding):

@@ -16,7 +16,7 @@ import keel
 from aof import again
 from keel import fork_only, free_port, keel_only, wait_for
 from resp import Client, Error
-from surroundings import Refused
+from surroundings import NoProc, Refused
 from tracing import needs_strace, wait_until_traced
 
 pytestmark = keel_only
@@ -142,9 +142,12 @@ def saving_child(server, c):
 
 @fork_only
 @pytest.mark.parametrize("config", [SAVES, {"appendonly": "yes"}, {"cluster-enabled": "yes"}], ids=["rdb", "aof", "cluster"])
-def test_a_child_that_outlasts_its_killed_server_holds_no_lock(start, config):
+@pytest.mark.parametrize("has_proc", [True, False])
+def test_a_child_that_outlasts_its_killed_server_holds_no_lock(start, config, has_proc):
     """The stopped child stands for one that waits for the disk. The AOF's lock is on its directory, the others are files."""
-    server = start(dict(config, **{"rdb-key-save-delay": "1000000"}))
+    if keel.SANITIZED and not has_proc:
+        pytest.skip("the sanitizers need /proc")
+    server = start(dict(config, **{"rdb-key-save-delay": "1000000"}), surroundings=[] if has_proc else [NoProc()])
     with server.client() as c:
         child = int(os.path.basename(saving_child(server, c)[0])[5:-4])
     handle = os.pidfd_open(child)
@@ -200,6 +203,23 @@ def test_the_late_rename_of_an_orphan_replaces_no_newer_snapshot(start, config, 
     server.wait_exit()
     again(server)
     with server.client() as c:
+        assert c("GET", "k") == b"new"
+
+
+def test_a_save_warns_if_the_directory_of_the_disabled_aof_is_locked(start):
+    """An orphaned child can hold that lock. The next save makes up for the missing record."""
+    server = start({"appendonly": "yes"})
+    with server.client() as c:
+        assert c.pipeline([["SET", "k", "old"], ["CONFIG", "SET", "appendonly", "no"], ["SET", "k", "new"]]) == ["OK"] * 3
+        directory = os.open(server.file("appendonlydir"), os.O_RDONLY)
+        fcntl.flock(directory, fcntl.LOCK_EX)
+        assert c("SAVE") == "OK"
+        os.close(directory)
+        server.wait_log("Can't record in the manifest of the disabled AOF")
+        assert c("SAVE") == "OK"
+    server.kill(signal.SIGKILL)
+    server.wait_exit()
+    with again(server).client() as c:
         assert c("GET", "k") == b"new"
 
 
