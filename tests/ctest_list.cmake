@@ -215,7 +215,13 @@ list(APPEND sim_tests sim.cluster.mass_failure)
 # More than 16 nodes ping in turn, and more than 100 less often: cluster/heartbeats.h.
 math(EXPR large_seeds "1 + ${sim_seeds} / 200")
 add_cpu_test(sim.cluster.large $<TARGET_FILE:keel_cluster_sim> --nodes 20 --seeds ${large_seeds})
-add_cpu_test(sim.cluster.large.single_faults $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 --nodes 20 --seeds ${large_seeds})
+set(large_single_faults $<TARGET_FILE:keel_cluster_sim> --single 1 --steps 10 --nodes 20)
+add_cpu_test(sim.cluster.large.single_faults ${large_single_faults} --seeds ${large_seeds})
+# Random gossip would miss a new node.
+add_cpu_test(sim.cluster.large.new_node ${large_single_faults} --from 537 --seeds 1)
+# A primary loses its last replica during another shard's manual failover.
+add_cpu_test(sim.cluster.large.orphaned_primary ${large_single_faults} --from 714 --seeds 1)
+list(APPEND sim_tests sim.cluster.large.new_node sim.cluster.large.orphaned_primary)
 add_cpu_test(sim.cluster.scale $<TARGET_FILE:keel_cluster_scale> --nodes 104 --freeze 1 --max-idle-bytes 12000
              --max-recovery-ms 24000)
 list(APPEND sim_tests sim.cluster.large sim.cluster.large.single_faults sim.cluster.scale)
