@@ -104,6 +104,7 @@ def test_uploads_resume_after_an_outage_that_filled_the_spool_disk(start, archiv
     archive.check(moment)
 
 
+@keel.keel_only
 @pytest.mark.parametrize("persistence", [{"save": "3600 1"}, {"appendonly": "yes"}])
 def test_a_stalled_snapshot_does_not_keep_the_server_from_saving(start, persistence):
     server = start(dict(SERVER_CONFIG, rdbcompression="no", **persistence))

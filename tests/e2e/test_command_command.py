@@ -145,6 +145,7 @@ def test_newer_string_commands_are_there(c):
     assert {b"msetex", b"delifeq", b"lcs", b"getex", b"getdel", b"substr"} <= names
 
 
+@keel_only  # Redis 7.0 lists them as two arguments
 def test_one_of_store_and_storedist(c):
     flat = c("COMMAND", "DOCS", "georadius")[1]
     last = dict(zip(flat[::2], flat[1::2]))[b"arguments"][-1]

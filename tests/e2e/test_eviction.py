@@ -154,6 +154,7 @@ def test_keys_in_use_outlive_a_switch_to_lfu(c):
     assert c("OBJECT", "FREQ", "used") >= c("OBJECT", "FREQ", "new")
 
 
+@keel_only  # without maxmemory, Redis shares small integers and their counters
 def test_writes_in_place_count_as_use(c):
     c("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0")
     c.pipeline([("INCR", "n")] * 50 + [("SET", "s", "v%d" % (i % 10)) for i in range(50)] + [("SETBIT", "b", 1, i % 2) for i in range(50)])

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from keel import keel_only, wait_for
+from keel import IS_PEER, keel_only, wait_for
 from resp import Closed, Error, encode
 
 KEYS = 5000
@@ -47,6 +47,8 @@ def all_there(server):
 
 @pytest.mark.parametrize("kind", ["rdb", "base", "commands"])
 def test_clients_hear_that_data_is_loaded(start, kind):
+    if IS_PEER and kind == "commands":
+        pytest.skip("Redis serves clients only once per 1024 commands of an AOF")
     server = stopped(start, kind)
     server.start("loading")
     with server.client() as c, server.client() as other:

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from keel import PATIENCE, keel_only, one_thread_only, stopped, wait_for
+from keel import PATIENCE, keel_only, one_thread_only, plain_only, stopped, wait_for
 from resp import Closed, Error, encode
 
 pytestmark = keel_only
@@ -228,6 +228,7 @@ def test_turned_off_and_on_while_it_runs(server):
     assert clients[0]("GET", "n") == b"40"
 
 
+@plain_only  # a stopped server cannot complete a handshake
 def test_connections_in_the_listen_backlog_are_accepted_while_a_script_runs(server):
     """More of them than max-new-connections-per-cycle, and no later connection that would wake the listener."""
     busy, = connected(server, 1)

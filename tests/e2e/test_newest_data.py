@@ -9,7 +9,7 @@ import signal
 import pytest
 
 import keel
-from aof import FOLDER, MANIFEST, again, digest, log_of, persistence
+from aof import FOLDER, MANIFEST, again, digest, log_of, persistence, rewritten
 from keel import both_snapshot_methods, keel_only, wait_for
 from surroundings import Refused
 
@@ -237,7 +237,7 @@ def test_kills_leave_no_copies_of_its_own_snapshots(start):
     for round in range(3):
         with server.client() as c:
             c("DEBUG", "POPULATE", "3000"), c("SET", "round", round)
-            wait_for(lambda: persistence(server)["aof_rewrite_in_progress"] == "0")  # the start may have begun one
+            rewritten(server)  # DEBUG POPULATE schedules a rewrite
             bgsave(server, c)
             c("CONFIG", "SET", "rdb-key-save-delay", "1000")
             c("BGREWRITEAOF")  # or one began by itself

@@ -135,7 +135,10 @@ def test_a_file_system_without_locks_is_named(start):
 
 
 def saving_child(server, c):
-    c("DEBUG", "POPULATE", "10")
+    if server.info("persistence")["aof_enabled"] == "1":  # DEBUG POPULATE would schedule a rewrite
+        assert set(c.pipeline(["SET", "key:%d" % n, n] for n in range(10))) == {"OK"}
+    else:
+        c("DEBUG", "POPULATE", "10")
     assert c("BGSAVE") == "Background saving started"
     return wait_for(lambda: glob.glob(server.file("temp-*.rdb")))
 
