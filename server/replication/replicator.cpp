@@ -13,6 +13,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/aof/place_line.h"
 #include "persistence/snapshot_source.h"
+#include "protocol/base/check.h"
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -117,6 +118,8 @@ Status Replicator::begin() {
         parts.node.link().note_data_from_primary();
     } else if (parts.node.voters().has_list()) {
         asks_again_ = role_.is_replica = parts.deps.keyspace.is_replica = true;
+        role_.feeds_replicas = false;  // until it is elected
+        parts.deps.stream.look_for_readers();
         parts.node.resume_as_primary();
     } else if (!parts.full_sync.has_data()) {
         parts.node.note_empty_start();
@@ -248,7 +251,10 @@ void Replicator::stream_switched(bool on) {
         parts_->node.end_history();
 }
 
-void Replicator::append(Bytes bytes) { parts_->node.append(bytes); }
+void Replicator::append(Bytes bytes) {
+    KEEL_CHECK(!parts_->node.follows());
+    parts_->node.append(bytes);
+}
 
 void Replicator::break_history() {
     parts_->node.break_history();

@@ -138,6 +138,8 @@ void CommandStream::hand_over_all() {
 }
 
 void CommandStream::tell_replicas(Bytes command) {
+    // A replica's offset is a position in its primary's stream. Bytes of its own would pass for newer data.
+    if (deps_.role.is_replica) return;
     hand_over();
     deps_.replication.append(command);
     handed_over_ += command.size();

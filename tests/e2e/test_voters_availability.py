@@ -78,6 +78,33 @@ def test_all_restart_and_the_first_primary_lacks_a_write(start):
     ready(servers)
 
 
+@pytest.mark.parametrize("is_in_transaction", [False, True])
+def test_messages_to_a_restarted_primary_do_not_outweigh_a_confirmed_write(start, is_in_transaction):
+    """Sentinels publish to it while it waits for votes. STRONG does not need the primary's own disk."""
+    primary, *others = servers = group(start, AOF)
+    aof, = pathlib.Path(primary.file("appendonlydir")).glob("*.incr.aof")
+    serving([primary], "STRONG", "first")
+    wait_for(lambda: b"first" in aof.read_bytes())
+    older_aof = aof.read_bytes()
+    serving([primary], "STRONG", "confirmed")
+    with primary.client() as c:
+        assert c.pipeline([["SET", "last", 1], ["WAITAOF", 0, 2, 0]])[1][1] == 2
+    for server in servers:
+        stop(server)
+    aof.write_bytes(older_aof)
+    start_again(primary)
+    wait_for(lambda: primary.log().count("Ready to accept connections tcp") == 2)
+    offset = replication(primary)["master_repl_offset"]
+    message = ["PUBLISH", "channel", "x" * 10_000]
+    with primary.client() as c:
+        assert c.pipeline([["MULTI"], message, ["EXEC"]] if is_in_transaction else [message])[-1] in (0, [0])
+    offset_after_message = replication(primary)["master_repl_offset"]
+    for server in others:
+        start_again(server)
+    assert call(serving(servers, "STRONG"), "GET", "confirmed") == b"1"
+    assert offset_after_message == offset
+
+
 def test_the_only_candidate_is_behind_the_backlog(start):
     primary, behind, current = servers = group(start, AOF, third=NEVER_CANDIDATE)
     stop(behind, signal.SIGTERM)
