@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <charconv>
 
 namespace keel::aof {
@@ -25,6 +26,12 @@ std::string place_line(const StreamPlace& place) {
 
 std::string skip_line(std::uint64_t bytes) { return fmt::format("#REPL+{:x}\r\n", bytes); }
 
+std::string local_line(std::uint64_t bytes) { return fmt::format("#REPL-{:x}\r\n", bytes); }
+
+std::uint64_t PlaceReader::local_bytes_before(std::uint64_t log_offset) const {
+    return log_offset > local_begin_ ? std::min(log_offset - local_begin_, local_bytes_) : 0;
+}
+
 void PlaceReader::read(Bytes line, std::uint64_t log_offset) {
     line.remove_prefix(kPrefix.size());
     if (line.empty()) return;
@@ -35,16 +42,21 @@ void PlaceReader::read(Bytes line, std::uint64_t log_offset) {
         history_.clear();  // another version's: nothing is known
     } else if (kind == '+') {
         ahead_ += *number;
+    } else if (kind == '-') {
+        ahead_ -= local_bytes_before(log_offset);
+        local_begin_ = log_offset;
+        local_bytes_ = *number;
     } else if (kind == ':' && line.starts_with(':')) {
         line.remove_prefix(1);
         history_ = line.substr(0, line.find_first_of("\r\n"));
         ahead_ = *number - log_offset;
+        local_bytes_ = 0;
     }
 }
 
 std::optional<StreamPlace> PlaceReader::at(std::uint64_t log_offset) const {
     if (history_.empty()) return std::nullopt;
-    return StreamPlace{history_, log_offset + ahead_};
+    return StreamPlace{history_, log_offset + ahead_ - local_bytes_before(log_offset)};
 }
 
 }  // namespace keel::aof

@@ -6,6 +6,7 @@
 //     #REPL:2f0:<history> CRLF      what follows begins at offset 0x2f0 of this history (replication/history.h)
 //     *3 CRLF $3 CRLF SET ...       each byte of a command is a byte of the stream
 //     #REPL+e CRLF                  0xe bytes of the stream are not here: only replicas need them (PING, PUBLISH)
+//     #REPL-17 CRLF                 the next 0x17 bytes of commands are not in the stream: a SELECT, or a replica's own writes
 //
 // Always true: a line stands in front of the first command that it is about, so that a file that lost its end is right up
 // to there.
@@ -27,6 +28,7 @@ struct StreamPlace {
 
 [[nodiscard]] std::string place_line(const StreamPlace& place);
 [[nodiscard]] std::string skip_line(std::uint64_t bytes);
+[[nodiscard]] std::string local_line(std::uint64_t bytes);
 
 // What such lines say, for a reader.
 class PlaceReader {
@@ -39,8 +41,13 @@ class PlaceReader {
     [[nodiscard]] std::optional<StreamPlace> at(std::uint64_t log_offset) const;
 
   private:
+    // How much of the last local range is in front of this offset. A truncated file lacks the rest.
+    [[nodiscard]] std::uint64_t local_bytes_before(std::uint64_t log_offset) const;
+
     std::string history_;
     std::uint64_t ahead_ = 0;  // the stream's offset less the log's, modulo 2^64
+    std::uint64_t local_begin_ = 0;
+    std::uint64_t local_bytes_ = 0;
 };
 
 }  // namespace keel::aof

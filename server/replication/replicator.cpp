@@ -187,6 +187,7 @@ void Replicator::Parts::on_became_primary() {
     }
     owner.role_.feeds_replicas = needs_stream;
     deps.stream.look_for_readers();
+    deps.stream.hand_over();  // a re-elected primary's writes of this turn rely on the selected database
     deps.stream.reselect();
     deps.append_log.note_new_history();
     // With a command in front of the annotation, only an fsync that includes it makes the new epoch count as durable.

@@ -4,8 +4,8 @@
 // (persistence/aof/place_line.h).
 //
 //     own commands:        #REPL: | SELECT 0 | SET a 1 | #REPL+e | SET a 2
-//     a primary's stream:  SELECT 3 | #REPL: | SET b 1 | ...
-//                          `─ this file's alone: a file is read as by a new client, and the stream selected earlier
+//     a primary's stream:  #REPL-17 | SELECT 3 | #REPL: | SET b 1 | ...
+//                                     `─ this file's alone: a file is read as by a new client, and the stream selected earlier
 #include <string>
 #include <utility>
 
@@ -32,6 +32,7 @@ void AppendLog::annotate(int db) {
     if (db >= 0) {
         std::string select;
         append_request(select, {"SELECT", integer_text(db)});
+        parts_->log.annotate(aof::local_line(select.size()));
         parts_->log.append(Bytes{select}, db, deps_.clock.wall_ms());
     }
     if (const auto place = deps_.replication.place()) {
@@ -53,6 +54,7 @@ void AppendLog::take_own(std::string&& bytes, int selected) {
         place_due_ = on_;
         annotate();
     }
+    if (on_) parts_->log.annotate(aof::local_line(bytes.size()));
     take(std::move(bytes), selected);
     place_due_ = place_urgent_ = on_;  // the primary's stream goes on where it was, in the database that it selected
 }

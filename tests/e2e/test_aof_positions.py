@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""After a crash, the AOF gives the data and the replication position that belong together."""
+import pathlib
+import signal
+
+from group import QUICK, linked, primary, replica_of, replication, together
+from keel import keel_only, plain_only, stopped, wait_for
+from levels import call
+from resp import encode
+from test_voters_availability import AOF, WRITABLE, group, serving
+from test_voters_membership import start_again, stop
+
+pytestmark = [keel_only, plain_only]
+
+
+def incremental_file(server):
+    return max(pathlib.Path(server.file("appendonlydir")).glob("*.incr.aof"))
+
+
+def offset(server):
+    return int(replication(server)["master_repl_offset"])
+
+
+def restart(server):
+    starts = server.log().count("Ready to accept connections tcp")
+    start_again(server)
+    wait_for(lambda: server.log().count("Ready to accept connections tcp") > starts)
+
+
+def crash_after(server, command):
+    """Kills the server, and truncates its AOF after the last occurrence of the command."""
+    aof, last = incremental_file(server), encode(*command)
+    wait_for(lambda: last in aof.read_bytes())
+    stop(server)
+    content = aof.read_bytes()
+    aof.write_bytes(content[:content.rindex(last) + len(last)])
+
+
+def test_the_select_of_a_restarted_replica_is_not_part_of_the_stream(start):
+    source = primary(start, {"repl-ping-replica-period": 3600})
+    replica = replica_of(start, source, AOF)
+    linked(replica)
+    assert call(source, "SET", "key", 1) == "OK"
+    together(source, replica)
+    expected = offset(source)
+    stop(source)
+    stop(replica)
+    restart(replica)
+    wait_for(lambda: incremental_file(replica).read_bytes().rpartition(b"key")[2].count(b"SELECT") == 1)
+    crash_after(replica, ["SELECT", 0])
+    restart(replica)
+    assert offset(replica) == expected
+
+
+def test_the_own_writes_of_a_voter_are_not_part_of_the_stream(start):
+    """With a higher offset, it would win elections against voters that have more of the primary's writes."""
+    source, writable, _ = group(start, QUICK, second={**AOF, **WRITABLE})
+    serving([source])
+    together(source, writable)
+    stop(source)
+    wait_for(lambda: replication(writable)["master_link_status"] == "down")
+    expected = offset(writable)
+    own_write = ["SET", "own", "x" * 1000]
+    assert call(writable, *own_write) == "OK"
+    crash_after(writable, own_write)
+    restart(writable)
+    assert offset(writable) == expected
+
+
+def test_a_write_in_the_turn_of_a_reelection_keeps_its_database(start):
+    leader, *voters = group(start, {**QUICK, **AOF})
+
+    def promised_epoch(server):
+        return int(server.text("dump.rdb.voter").split("promised ")[1].split()[0], 16)
+
+    epoch = promised_epoch(leader)
+    record = dict(line.split(" ", 1) for line in leader.text("dump.rdb.voter").splitlines() if " " in line)
+    sender = record["voters"].split(";")[-1]
+    with leader.client() as c:
+        assert c.pipeline([["SELECT", 3], ["SET", "before", 1]]) == ["OK", "OK"]
+        with stopped(voters[0]), stopped(voters[1]):
+            message = "ahead %x %s %s %s" % (epoch + 1, record["id"], sender, record["voters"])
+            assert call(leader, "REPLCONF", "keel-voter", message) == "OK"
+            wait_for(lambda: promised_epoch(leader) > epoch)
+            leader.wait_until_idle()
+            leader.kill(signal.SIGSTOP)
+        try:
+            wait_for(lambda: all(promised_epoch(voter) > epoch for voter in voters))
+            for voter in voters:
+                voter.wait_until_idle()
+            c.send("SET", "key", 1)
+        finally:
+            leader.kill(signal.SIGCONT)
+        assert c.read() == "OK"
+    assert serving([leader], "STRONG") is leader
+    for server in (*voters, leader):
+        stop(server, signal.SIGTERM)
+    reader = start({"dir": leader.dir, "dbfilename": "other.rdb", **AOF})
+    with reader.client() as c:
+        assert c.pipeline([["GET", "key"], ["SELECT", 3], ["GET", "key"]]) == [None, "OK", b"1"]
