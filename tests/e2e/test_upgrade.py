@@ -2,6 +2,7 @@
 """A group of servers goes from an older release to this one, node by node, while clients write.
 
 KEEL_OLDER_SERVER names the older program (tools/older_server builds one; the long form of the tests does).
+That program cannot replicate over TLS, so the TLS variant uses KEEL_RELEASED_SERVER.
 """
 import os
 
@@ -11,7 +12,7 @@ import keel
 from group import Load, linked, primary, replica_of, restarted, syncs, together
 from keel import keel_only
 
-OLDER = os.environ.get("KEEL_OLDER_SERVER", "")
+OLDER = os.environ.get("KEEL_RELEASED_SERVER" if keel.tls_by_default() else "KEEL_OLDER_SERVER", "")
 pytestmark = [keel_only, pytest.mark.skipif(not OLDER, reason="no older program: KEEL_OLDER_SERVER")]
 
 
