@@ -568,8 +568,9 @@ endif()
 # CI runs the linters and the search for dead code before it builds anything (tools/test --checks).
 if(long)
   add_entry(check ${PROJECT_SOURCE_DIR}/tools/test --checks)
-  add_entry(analyzer ${PROJECT_SOURCE_DIR}/tools/check --analyzer)
-  set_tests_properties(check analyzer PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
+  add_entry(analyzer.1 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 1)
+  add_entry(analyzer.2 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 2)
+  set_tests_properties(check analyzer.1 analyzer.2 PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 endif()
 
 # The checks fail for planted findings, and the areas and parts are complete; instructions that a request takes, against a baseline.

@@ -173,9 +173,12 @@ def main() -> int:
     parser.add_argument("--program", default="clang-tidy")
     parser.add_argument("--analyzer", action="store_true", help="run the static analyzer instead of the checks of .clang-tidy")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--half", type=int, choices=[1, 2], help="check only every other unit, in order of size")
     options = parser.parse_args()
     CACHE.mkdir(parents=True, exist_ok=True)
     tidy, units = Tidy(options.program, options.analyzer), make_units(options.files)
+    if options.half:
+        units = sorted(units, key=lambda unit: -unit.lines)[options.half - 1::2]
     pending = [unit for unit in units if not tidy.has_passed(unit)]
     prune_cache()
     print(f"   {len(units) - len(pending)} of {len(units)} units have passed before", flush=True)

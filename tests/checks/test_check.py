@@ -79,6 +79,14 @@ def test_the_analyzer_finds_a_null_dereference(project):
     project.check("--analyzer", "server/value.cpp")
 
 
+def test_the_halves_of_the_analyzer_cover_each_directory_once(project):
+    files = ["cluster/value.cpp", "conf/value.cpp", "server/value.cpp"]
+    for file in files:
+        project.write(file, DEREFERENCE)
+    outputs = [project.check("--analyzer", "--half", half, *files, status=1) for half in "12"]
+    assert [sum(file in output for output in outputs) for file in files] == [1, 1, 1]
+
+
 def test_directories_of_one_batch_may_define_the_same_name(project):
     for file in ("conf/value.cpp", "cluster/value.cpp"):
         project.write(file, DEREFERENCE)
