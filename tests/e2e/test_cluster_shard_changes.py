@@ -130,7 +130,8 @@ def drain_while_a_replica_loads(start, config=None):
     assert call(drained, "DEBUG", "POPULATE", 4000, "{d}", 1000) == "OK"
     for _ in range(8):  # keeps its offset ahead of the target's, which imports these keys
         assert call(drained, "SET", "d", "x" * 1_000_000) == "OK"
-    assert call(drained, "SET", "d", 1) == "OK"
+    with drained.client() as c:  # DEBUG POPULATE has caused a full resync
+        assert c.pipeline([["SET", "d", 1], ["WAIT", 1, 0]]) == ["OK", 1]
     for node in nodes:
         order(node, "MEET", "127.0.0.1", late.port)
     wait_for(lambda: sum(bool(line.slots) for line in view(late).values()) == 4, 30)
