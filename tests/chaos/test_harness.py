@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Each check of tools/chaos fails when its guarantee is broken on real servers, and a run leaves nothing behind."""
+import contextlib
+import glob
 import os
 import re
 import signal
@@ -34,7 +36,11 @@ def test_a_broken_guarantee_is_reported(chaos, tmp_path, action, check, detail):
 
 
 def descendants(pid):
-    children = [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()]
+    """Processes and threads may end during the search, so a list that cannot be read counts as empty."""
+    children = []
+    for thread in glob.glob(f"/proc/{pid}/task/*"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            children += map(int, Path(thread, "children").read_text().split())
     return children + [grandchild for child in children for grandchild in descendants(child)]
 
 
