@@ -107,7 +107,9 @@ void Group::set_config_epoch(std::uint64_t epoch) {
 }
 
 const repl::Address& Group::current() const {
-    return state_ == State::reconf_replicas ? promoted_->address : primary_->address;
+    if (state_ != State::reconf_replicas) return primary_->address;
+    KEEL_CHECK(promoted_ != nullptr);
+    return promoted_->address;
 }
 
 std::size_t Group::usable_sentinels() const {
