@@ -28,7 +28,7 @@ RUNS = [(*pair, seed) for seed in SEEDS for pair in PAIRS]
 CONFIG = {"loglevel": "notice", "always-show-logo": "no", "hz": 200, "repl-diskless-sync-delay": 0, "auto-aof-rewrite-percentage": 0}
 # The value of rdb-compatible-with for files that a peer has to load.
 FILE_FORMATS = {"redis-7.0": "redis-7.0", "redis-8.0": "redis-7.4", "valkey-9.1": "valkey-9"}
-# These peers lack some stream commands, and get an approximation (docs/guides/migrate.md). By argument: what may then differ.
+# These peers lack some stream commands, and get an approximation (docs/reference/compatibility.md). By argument: what may then differ.
 APPROXIMATED = {"XNACK": ["unnamed consumer", "released and deleted"], "ACKED": ["max-deleted-entry-id"],
                 "IDMP": ["IDMP records"], "IDMPAUTO": ["IDMP records"], "XIDMPRECORD": ["IDMP records"],
                 "XCFGSET": ["idmp-duration", "idmp-maxsize"]}

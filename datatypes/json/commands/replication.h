@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Some JSON writes give different data in Redis and in Valkey (docs/guides/json.md lists them). keel follows Redis,
+// Some JSON writes give different data in Redis and in Valkey (docs/reference/compatibility.md). keel follows Redis,
 // except in commands that come from Valkey.
 //
 // Invariant: what keel writes to its AOF and sends to its replicas gives the same data under both sets of rules.

@@ -30,7 +30,7 @@ struct Program;
 }  // namespace jsonpath
 
 // `primary` is for commands from the primary or the AOF. It lifts the limits and tolerates more syntax.
-// `valkey` does the same, and evaluates filters as Valkey does (docs/guides/json.md).
+// `valkey` does the same, and evaluates filters as Valkey does (docs/reference/compatibility.md).
 enum class Limits : std::uint8_t { client, primary, valkey };
 
 inline constexpr std::size_t kMaxSimpleSteps = 16;
