@@ -19,7 +19,7 @@ ROOT = pathlib.Path(keel.ROOT)
 DOCS = ROOT / "docs"
 README = ROOT / "README.md"
 GUIDES = sorted((DOCS / "guides").glob("*.md"))
-SOURCE_DIRECTORIES = "cluster conf datatypes persistence protocol replication sentinel server".split()
+SOURCE_DIRECTORIES = "cluster conf datatypes persistence protocol replication sentinel server tools/backup".split()
 
 
 def for_pages_with(language, pages):
