@@ -338,6 +338,17 @@ class Server:
     def pid(self):
         return self.process.pid
 
+    def thread_files(self, name):
+        """The contents of /proc/PID/task/*/NAME, without the threads that end while the files are read."""
+        contents = []
+        for thread in os.listdir("/proc/%d/task" % self.pid):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open("/proc/%d/task/%s/%s" % (self.pid, thread, name)) as f:
+                contents.append(f.read())
+        return contents
+
+    def thread_names(self):
+        return [name.strip() for name in self.thread_files("comm")]
+
     def cpu_seconds(self):
         """What the server's loop has spent of a processor: unlike the time that went by, no load beside it changes it."""
         cpu = self.info("cpu")

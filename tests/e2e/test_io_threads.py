@@ -166,8 +166,7 @@ def test_their_number_changes_under_load(server):
     assert wrong == []
 
     def threads():
-        return sum(open("/proc/%d/task/%s/comm" % (server.pid, t)).read().startswith("io_thd_") for t in
-                   os.listdir("/proc/%d/task" % server.pid))
+        return sum(name.startswith("io_thd_") for name in server.thread_names())
     wait_for(lambda: threads() == 3, what="four, with the main one")
 
 

@@ -45,20 +45,12 @@ def is_listening(port, host="127.0.0.1"):
         return s.connect_ex((host, port)) == 0
 
 
-def thread_names(server):
-    names = []
-    for task in os.listdir("/proc/%d/task" % server.pid):
-        with contextlib.suppress(OSError), open("/proc/%d/task/%s/comm" % (server.pid, task)) as f:
-            names.append(f.read().strip())
-    return names
-
-
 def test_the_port_is_off_by_default_and_follows_config_set(start):
     server = start()
-    assert "http" not in thread_names(server)
+    assert "http" not in server.thread_names()
     enable(server)
     first = port_of(server)
-    assert get_ok(server, "/healthz") == "ok\n" and "http" in thread_names(server)
+    assert get_ok(server, "/healthz") == "ok\n" and "http" in server.thread_names()
     with server.client() as c, socket.create_server(("127.0.0.1", free_port())) as taken:
         for port in (taken.getsockname()[1], server.port):
             assert "Cannot listen on metrics-port" in c("CONFIG", "SET", "metrics-port", port)
@@ -72,7 +64,7 @@ def test_the_port_is_off_by_default_and_follows_config_set(start):
     with server.client() as c:
         assert c("CONFIG", "SET", "metrics-port", 0) == "OK"
     assert not is_listening(second)
-    wait_for(lambda: "http" not in thread_names(server))
+    wait_for(lambda: "http" not in server.thread_names())
 
 
 def test_a_taken_port_stops_the_start(start):

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A hung tier disk gives errors after tier-timeout. It costs no data, and a replica skips no command."""
 import contextlib
-import pathlib
 import time
 
 import pytest
@@ -35,10 +34,6 @@ def start_cold(start, config=None, count=10, value=noise):
         write(c, range(count), value)
         cool_all(c)
     return server
-
-
-def count_threads(server, name):
-    return [one.read_text() for one in pathlib.Path(f"/proc/{server.pid}/task").glob("*/comm")].count(name + "\n")
 
 
 def wait_until_readable(c):
@@ -129,7 +124,7 @@ def test_blocking_reads_without_io_uring_share_one_thread(start):
     with server.client() as c:
         assert c("EVAL", "for _, name in ipairs(ARGV) do redis.call('GET', name) end return 1", 0, *map(key, range(10))) == 1
         assert stat(c, "tier_blocking_reads") == 10
-        assert count_threads(server, "tier_read") == 1
+        assert server.thread_names().count("tier_read") == 1
 
 
 @pytest.mark.parametrize("calls, command", [
@@ -260,7 +255,7 @@ def test_snapshots_on_a_frozen_file_system_end_and_keep_one_thread(start):
         for _ in range(5):
             assert not isinstance(c("BGSAVE"), Error)
             assert finish_snapshot(c)["rdb_last_bgsave_status"] == "err"
-        assert count_threads(server, "snapshot") <= 2  # one of them is the Reaper, which inherits the name
+        assert server.thread_names().count("snapshot") <= 2  # one of them is the Reaper, which inherits the name
 
 
 def test_shutdown_on_a_frozen_file_system_does_all_but_exit(start):

@@ -24,9 +24,7 @@ def needs_strace():
 
 
 def wait_until_traced(server):
-    def is_traced(thread):
-        with open("/proc/%d/task/%s/status" % (server.pid, thread)) as f:
-            return re.search(r"TracerPid:\s*[1-9]", f.read())
-    wait_for(lambda: all(map(is_traced, os.listdir("/proc/%d/task" % server.pid))), what="strace on every thread")
+    wait_for(lambda: all(re.search(r"TracerPid:\s*[1-9]", status) for status in server.thread_files("status")),
+             what="strace on every thread")
     time.sleep(0.3)  # strace interrupts a thread just after it has attached to it
     server.wait_until_idle()
