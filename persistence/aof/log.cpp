@@ -230,12 +230,12 @@ void Log::keep_buffer() {
     if (buffer_.empty()) return;  // a seal by itself
     if (keeps() && kept_bytes_ + buffer_.size() <= kMostKept) {
         kept_bytes_ += buffer_.size();
-        kept_stream_ += buffered_;
-        kept_.push_back({std::move(buffer_), buffered_, written_db_});
+        kept_.push_back({std::move(buffer_), buffered_, chain_.position(), written_db_});
         kept_memory_ += kept_.back().memory_bytes();
         next_buffer();
     } else {
         drop_kept();  // truth 4
+        unkept_end_ = chain_.position();
     }
     written_db_ = appended_db_;
     if (buffer_.capacity() > kMostSpare) clear_and_free(buffer_);
@@ -263,7 +263,7 @@ void Log::drop_kept() {
     kept_.clear();
     kept_bytes_ = 0;
     kept_memory_ = 0;
-    kept_stream_ = 0;
+    unkept_end_ = 0;
 }
 
 // ---- sync
@@ -312,11 +312,10 @@ void Log::on_synced(const SyncLanes::Done& sync) {
 
 // durable_ has moved.
 void Log::on_durable() {
-    while (!kept_.empty() && durable_.offset() + kept_stream_ > chain_.offset()) {
+    while (!kept_.empty() && kept_.front().end <= durable_.position()) {
         Kept& first = kept_.front();
         kept_bytes_ -= first.bytes.size();
         kept_memory_ -= first.memory_bytes();
-        kept_stream_ -= first.stream_bytes;
         spare(std::move(first.bytes));
         kept_.pop_front();
     }

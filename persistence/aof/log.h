@@ -158,9 +158,10 @@ class Log final : public Durability {
 
   private:
     struct Kept {
-        std::string bytes;  // commands and #TS lines
+        std::string bytes;  // commands and annotations
         std::uint64_t stream_bytes;
-        int selected;  // the database that is selected before them
+        std::uint64_t end;  // the file position after them. The stream offset would not do: annotations have none
+        int selected;       // the database that is selected before them
 
         [[nodiscard]] std::size_t memory_bytes() const { return sizeof(Kept) + allocation_size(bytes); }
     };
@@ -243,7 +244,7 @@ class Log final : public Durability {
     std::deque<Kept> kept_;
     std::uint64_t kept_bytes_ = 0;
     std::uint64_t kept_memory_ = 0;  // whatever is missing here counts against maxmemory, and evicts keys
-    std::uint64_t kept_stream_ = 0;
+    std::uint64_t unkept_end_ = 0;   // the file position after the last bytes that were written without being kept
     std::vector<std::string> spares_;  // buffers to use again: fresh memory costs more than what is written into it
     std::uint64_t spare_bytes_ = 0;    // their allocations
 

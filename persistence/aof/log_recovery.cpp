@@ -23,7 +23,7 @@ constexpr std::int64_t kComplainEveryMs = 30'000;
 void Log::fail(Trouble trouble, const Error& why) {
     if (trouble_ == Trouble::none) retry_ms_ = kFirstRetryMs;
     trouble_ = std::max(trouble_, trouble);  // a file that a sync failed for stays distrusted
-    if (trouble_ == Trouble::sync && kept_stream_ != chain_.offset() - durable_.offset()) hole_ = true;  // truth 4
+    if (trouble_ == Trouble::sync && unkept_end_ > durable_.position()) hole_ = true;  // truth 4
     refusal_ = errors::misconf_aof(io_reason(why));
     retried_ms_ = now_ms_;
     if (last_complaint_ms_ == 0 || gone_by(last_complaint_ms_, kComplainEveryMs)) {

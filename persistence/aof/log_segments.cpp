@@ -101,6 +101,7 @@ void Log::use_file(const NewFile& made) {
     seq_ = manifest_.incremental().back().seq;
     earlier_bytes_ += made.cut_old_at.value_or(chain_.position());
     chain_ = durable_ = made.chain;
+    drop_kept();  // it is durable, in the old file or in this one
     syncs_.close_files();
     dirty_ = uncut_ = false;
     last_sync_ms_ = now_ms_;

@@ -360,6 +360,32 @@ TEST_CASE_METHOD(OnAlways,
     CHECK(load_log(disk).manifest.incremental().size() == 2);
 }
 
+TEST_CASE_METHOD(OnAlways, "log: recovery from a failed sync copies only the annotations that were not durable") {
+    life.set("a", "1");
+    life.settle();
+    life.log.annotate("#durable\r\n");
+    life.settle();
+    disk.fail(DiskCall::sync, 1, EIO, 1);
+    life.log.annotate("#lost\r\n");
+    life.settle();
+    REQUIRE(life.log.refusal());
+    life.settle(200);
+    life.helper.run_all();
+    REQUIRE(life.log.current_seq() == 2);
+    const std::string old_file = disk.bytes_of(kFirst);
+    const std::string new_file = disk.bytes_of("/srv/logs/a.aof.2.incr.aof");
+    CHECK_THAT(old_file, Catch::Contains("#durable") && !Catch::Contains("#lost"));
+    CHECK_THAT(new_file, !Catch::Contains("#durable") && Catch::Contains("#lost"));
+}
+
+TEST_CASE_METHOD(OnNo, "log: an annotation that was not kept also leaves a hole after a failed sync") {
+    life.log.annotate("#lost\r\n");
+    life.turn();
+    disk.fail(DiskCall::sync, 1, EIO, 1);
+    CHECK_FALSE(life.log.secure(life.now_ms));
+    CHECK(life.log.needs_rewrite());
+}
+
 TEST_CASE_METHOD(OnNo, "log: when what was written is not kept, a failed sync leaves a hole, and a rewrite closes it") {
     life.set("a", "1");
     life.turn();
