@@ -155,6 +155,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
     role_.feeds_replicas = false;
     deps.keyspace.is_replica = true;
     deps.stream.look_for_readers();
+    deps.stream.reselect();  // the primary's stream selects databases in the AOF too
     look_at_settings();
     deps.blocking.end_if([this](const Session& session, Bytes) { return redirect_for(session); });
     deps.waiters.on_role_change();
@@ -187,11 +188,15 @@ void Replicator::Parts::on_became_primary() {
     }
     owner.role_.feeds_replicas = needs_stream;
     deps.stream.look_for_readers();
-    deps.stream.hand_over();  // a re-elected primary's writes of this turn rely on the selected database
-    deps.stream.reselect();
+    // The writes of this iteration go into the new history. They rely on the database that is selected now.
     deps.append_log.note_new_history();
-    // With a command in front of the annotation, only an fsync that includes it makes the new epoch count as durable.
-    if (node.voters().has_list()) deps.append_log.annotate(0);
+    deps.stream.hand_over();
+    deps.stream.reselect();
+    if (node.voters().has_list()) {
+        // With a command in front of the annotation, only an fsync that includes it makes the new epoch count as durable.
+        deps.append_log.note_new_history();
+        deps.append_log.annotate(0);
+    }
     owner.look_at_settings();
 }
 

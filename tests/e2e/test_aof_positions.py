@@ -7,7 +7,7 @@ from group import QUICK, linked, primary, replica_of, replication, together
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import call
 from resp import encode
-from test_voters_availability import AOF, WRITABLE, group, serving
+from test_voters_availability import AOF, WRITABLE, faulty_fsync, group, serving
 from test_voters_membership import start_again, stop
 
 pytestmark = [keel_only, plain_only]
@@ -65,6 +65,64 @@ def test_the_own_writes_of_a_voter_are_not_part_of_the_stream(start):
     crash_after(writable, own_write)
     restart(writable)
     assert offset(writable) == expected
+
+
+def test_an_own_write_just_before_a_promotion_is_not_part_of_the_former_primarys_stream(start):
+    source = primary(start, {"repl-ping-replica-period": 3600})
+    replica = replica_of(start, source, {**AOF, **WRITABLE})
+    linked(replica)
+    assert call(source, "SET", "key", 1) == "OK"
+    together(source, replica)
+    own_write = ["SET", "own", "x"]
+    with replica.client() as c:
+        assert c.pipeline([own_write, ["REPLICAOF", "NO", "ONE"]]) == ["OK", "OK"]
+    crash_after(replica, own_write)
+    before = offset(source)
+    assert call(source, "SET", "a", "v" * 25) == "OK"
+    assert offset(source) - before == len(encode("SELECT", 0) + encode(*own_write)), "a partial resync would skip exactly this"
+    restart(replica)
+    linked(replica)
+    together(source, replica)
+    assert call(replica, "MGET", "a", "own") == [b"v" * 25, None]
+
+
+def test_recovery_from_a_failed_fsync_keeps_the_offset(start):
+    """The AOF only has the length of what PUBLISH adds to the stream."""
+    source = primary(start, {"repl-ping-replica-period": 3600})
+    replica = replica_of(start, source, {**AOF, "appendfsync": "always"})
+    linked(replica)
+    assert call(source, "SET", "before", 1) == "OK"
+    call(source, "PUBLISH", "channel", "message")
+    wait_for(lambda: b"#REPL+" in incremental_file(replica).read_bytes().rpartition(b"before")[2])
+    with faulty_fsync(replica, "error=EIO"):
+        assert call(source, "SET", "after", 1) == "OK"
+        wait_for(lambda: "Error writing to the AOF file" in replica.log())
+    wait_for(lambda: "The AOF goes on in the file" in replica.log())
+    together(source, replica)
+    wait_for(lambda: b"after" in incremental_file(replica).read_bytes())
+    expected = offset(source)
+    stop(source)
+    stop(replica)
+    restart(replica)
+    assert offset(replica) == expected
+
+
+def test_an_own_write_after_a_demotion_keeps_its_database(start):
+    demoted = primary(start, {**AOF, **WRITABLE})
+    promoted = replica_of(start, demoted)
+    linked(promoted)
+    with demoted.client() as c:
+        assert c.pipeline([["SELECT", 3], ["SET", "before", 1], ["FAILOVER"]]) == ["OK"] * 3
+    wait_for(lambda: replication(demoted).get("master_link_status") == "up")
+    assert call(promoted, "SET", "in-database-0", 1) == "OK"
+    together(promoted, demoted)
+    with demoted.client() as c:
+        assert c.pipeline([["SELECT", 3], ["SET", "own", 1]]) == ["OK", "OK"]
+    stop(promoted)
+    stop(demoted, signal.SIGTERM)
+    restart(demoted)
+    with demoted.client() as c:
+        assert c.pipeline([["GET", "own"], ["SELECT", 3], ["GET", "own"]]) == [None, "OK", b"1"]
 
 
 def test_a_write_in_the_turn_of_a_reelection_keeps_its_database(start):
