@@ -26,7 +26,7 @@
 //      itself has to say (keys that expire), and reads go on.
 //   3. A file on the disk is a log at every moment: at its end there may be a write that did not get through, elsewhere
 //      not. A failed write is cut off before anything follows it.
-//   4. What was kept and what is buffered is the stream from durable_offset() on, without a gap; if it is not
+//   4. What was kept and what is buffered are all commands and annotations after the last durable byte; if not
 //      (appendfsync no keeps nothing, and more than kMostKept bytes are not kept), a failed sync leaves a hole that only
 //      a rewrite closes: needs_rewrite().
 //   5. One job at a time changes the manifest.

@@ -167,6 +167,7 @@ void Replicator::follow(const std::string& host, std::int32_t port, bool takes_o
 void Replicator::lead() {
     Parts& parts = *parts_;
     parts.full_sync.keep_old_data();
+    parts.deps.stream.hand_over();  // as in work()
     parts.primary.drain();
     parts.node.lead();
 }
@@ -424,6 +425,8 @@ bool Replicator::work() {
     bool more = parts.sender.pump(parts.node.replicas());
     if (parts.node.voters().active()) parts.voters.work();
     if (!role_.is_replica) return more;
+    // The primary's commands go into the AOF as they are applied. This replica's own writes must be there first.
+    parts.deps.stream.hand_over();
     more = parts.full_sync.work() || more;
     return parts.primary.receive() || more;
 }

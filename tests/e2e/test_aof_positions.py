@@ -3,6 +3,8 @@
 import pathlib
 import signal
 
+import pytest
+
 from group import QUICK, linked, primary, replica_of, replication, together
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import call
@@ -84,6 +86,29 @@ def test_an_own_write_just_before_a_promotion_is_not_part_of_the_former_primarys
     linked(replica)
     together(source, replica)
     assert call(replica, "MGET", "a", "own") == [b"v" * 25, None]
+
+
+@pytest.mark.parametrize("then", [["PING"], ["REPLICAOF", "NO", "ONE"]], ids=["replica", "promoted"])
+def test_own_writes_and_the_primarys_are_logged_in_the_order_in_which_they_ran(start, then):
+    source = primary(start)
+    replica = replica_of(start, source, {**AOF, **WRITABLE})
+    linked(replica)
+    assert call(source, "SET", "key", "first") == "OK"
+    together(source, replica)
+    with replica.client() as c:
+        assert c("PING") == "PONG"
+        replica.wait_until_idle()
+        with stopped(replica):  # both writes arrive in one event-loop iteration
+            assert call(source, "SET", "key", "primary") == "OK"
+            source.wait_until_idle()
+            c.send_raw(encode("SET", "key", "own") + encode(*then))
+        assert c.read() == "OK" and c.read() in ("OK", "PONG")
+        wait_for(lambda: all(encode("SET", "key", value) in incremental_file(replica).read_bytes() for value in ("own", "primary")))
+        in_memory = c("GET", "key")
+    stop(source)
+    stop(replica, signal.SIGTERM)
+    restart(replica)
+    assert call(replica, "GET", "key") == in_memory
 
 
 def test_recovery_from_a_failed_fsync_keeps_the_offset(start):
