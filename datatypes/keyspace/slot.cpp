@@ -190,6 +190,7 @@ KEEL_CRC16_CLMUL inline Bytes found_hash_tag(Bytes key, __m128i lane) noexcept {
             return static_cast<unsigned>(_mm_movemask_epi8(_mm_cmpeq_epi8(lane, _mm_set1_epi8(byte))));
         };
         const auto last = static_cast<unsigned>(std::bit_width(places('{'))) - 1;
+        // NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): the key has a '{', so `last` is below 16
         const unsigned behind = places('}') & ((1U << last) - 1);
         open = key.size() - 1 - last;
         if (behind != 0) close = key.size() - static_cast<unsigned>(std::bit_width(behind));

@@ -32,6 +32,10 @@ class SliceFile {
     SliceFile() {
         const char* const path = std::getenv("KEEL_SLICE_FILE");
         const int fd = path != nullptr ? ::open(path, O_RDWR | O_CLOEXEC) : -1;
+        if (fd < 0) {
+            std::perror("cannot open KEEL_SLICE_FILE");
+            std::abort();
+        }
         const auto bytes = static_cast<std::size_t>(::lseek(fd, 0, SEEK_END));
         void* const memory = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         if (memory == MAP_FAILED) {

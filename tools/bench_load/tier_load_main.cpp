@@ -176,6 +176,7 @@ class Load {
 
     void connect(Connection& connection) const {
         connection.fd = ::socket(AF_INET, SOCK_STREAM, 0);
+        if (connection.fd < 0) fail_system_call("socket");
         sockaddr_in address{};
         address.sin_family = AF_INET;
         address.sin_port = htons(static_cast<std::uint16_t>(options_.port));

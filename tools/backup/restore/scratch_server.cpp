@@ -72,7 +72,8 @@ Status ScratchServer::spawn(int databases) {
     const int score = ::open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     [[maybe_unused]] const ssize_t written = ::write(score, "1000", 4);
     const int log = ::open("log", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (::dup2(log, STDOUT_FILENO) >= 0 && ::dup2(log, STDERR_FILENO) >= 0) ::execv(pointers[0], pointers.data());
+    if (log < 0 || ::dup2(log, STDOUT_FILENO) < 0 || ::dup2(log, STDERR_FILENO) < 0) ::_exit(127);
+    ::execv(pointers[0], pointers.data());
     ::_exit(127);
 }
 
