@@ -12,7 +12,7 @@ namespace {
 
 // DBSIZE
 Status dbsize(Context& cx) {
-    cx.reply().integer(static_cast<std::int64_t>(cx.db().visible_size()));
+    cx.reply().integer(static_cast<std::int64_t>(cx.keyspace.visible_size(cx.db())));
     return {};
 }
 

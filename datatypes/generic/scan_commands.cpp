@@ -100,10 +100,7 @@ Status scan(Context& cx) {
 template <typename F>
 void each_in_slot(const Database& db, std::uint16_t slot, F&& visit) {
     std::uint64_t cursor = 0;
-    do
-        cursor = db.scan_slot(slot, cursor, [&](const Entry& entry) {
-            if (!db.due(entry)) visit(entry);
-        });
+    do cursor = db.scan_slot(KeyScope::visible, slot, cursor, visit);
     while (cursor != 0);
 }
 
@@ -159,39 +156,23 @@ Status keys(Context& cx) {
     DeferredLength length = cx.reply().deferred_array();
     const auto show = [&](const Entry& entry) {
         const Bytes key = entry.key();
-        if ((!all && !glob_match(pattern, key)) || cx.db().is_hidden(key)) return;
+        if (!all && !glob_match(pattern, key)) return;
         cx.reply().bulk(key);
         ++found;
     };
     if (slot)
         each_in_slot(cx.db(), *slot, show);
     else
-        cx.db().each(show);
+        cx.db().each(KeyScope::visible, show);
     length.end(found);
     return {};
 }
 
 // ---- RANDOMKEY ----
 
-// Evenly among the keys that are not due; those are looked for in order only when nearly all are due.
-const Entry* random_live(const Database& db, Random& random) {
-    constexpr int kTries = 100;
-    for (int i = 0; i < kTries; ++i) {
-        const Entry* entry = db.random(random);
-        if (entry == nullptr || (!db.due(*entry) && !db.is_hidden(entry->key()))) return entry;
-    }
-    if (db.visible_size() == 0) return nullptr;
-    const Entry* found = nullptr;
-    std::uint64_t cursor = 0;
-    do {
-        cursor = db.scan(cursor, [&](const Entry& entry) { found = db.is_hidden(entry.key()) ? found : &entry; });
-    } while (found == nullptr && cursor != 0);
-    return found;
-}
-
 // RANDOMKEY
 Status randomkey(Context& cx) {
-    if (const Entry* entry = random_live(cx.db(), cx.random)) cx.reply().bulk(entry->key());
+    if (const Entry* entry = cx.db().random(KeyScope::visible, cx.random)) cx.reply().bulk(entry->key());
     else cx.reply().null();
     return {};
 }

@@ -12,7 +12,7 @@ void BigKeys::offer(const Database& db, const Entry& entry, std::uint64_t size) 
     const std::uint64_t bytes = key_memory_bytes(db, entry);
     if (keys_.size() == kMaxKeys && bytes <= keys_.back().bytes) [[likely]]
         return;
-    if (db.due(entry) || db.is_hidden(entry.key())) return;
+    if (!db.is_in(KeyScope::visible, entry)) return;
 
     BigKey key{.db = db.index(),
                .name = std::string{entry.key().substr(0, kMaxNameBytes)},

@@ -10,7 +10,7 @@
 //      if that is due, and no other.
 //   4. Every removal of a due or evicted key is announced to the KeyspaceListener, before the key is gone; except
 //      under DueKeys::hide (keyspace.h), where a write over a due key replaces it and announces nothing.
-//   5. Every insertion, change and removal first passes the before-write hook (read_views.h). Only write() and modify()
+//   5. Every insertion, change and removal first passes the before-write hook (write_hooks.h). Only write() and modify()
 //      return an entry that may be changed.
 //   6. `expected` is invalidated whenever an entry leaves the database or moves.
 //
@@ -45,6 +45,12 @@ struct Key {
     Key(Bytes bytes, std::uint64_t known_hash) : text(bytes), hash(known_hash) {}
 };
 
+// Which entries a walk shows.
+enum class KeyScope : std::uint8_t {
+    visible,  // to clients: neither expired nor in a hidden slot
+    stored,   // all
+};
+
 // Entries by the earliest deadline of their members (hash fields).
 struct MemberDeadlineTraits {
     using Item = Entry;
@@ -65,9 +71,8 @@ class Database {
     [[nodiscard]] int index() const { return index_; }
     // Keys held, those due but not yet removed included (as DBSIZE counts them).
     [[nodiscard]] std::size_t size() const { return table_.size(); }
-    // Without the hidden ones (Keyspace::hide_slots).
-    [[nodiscard]] std::size_t visible_size() const;
     [[nodiscard]] bool is_hidden(Bytes key) const;
+    [[nodiscard]] bool is_in(KeyScope scope, const Entry& entry) const;
     [[nodiscard]] std::size_t deadline_count() const;
     // Keys of which some member has a deadline.
     [[nodiscard]] std::size_t member_deadline_count() const;
@@ -87,8 +92,8 @@ class Database {
     Entry* write(const Key& key);
     // For changing an entry that another lookup has returned. Null stays null.
     Entry* modify(const Key& key, const Entry* entry) {
-        if (views_ != nullptr && entry != nullptr) [[unlikely]]
-            views_->before_modify(*entry, key.hash);
+        if (hooks_.any() && entry != nullptr) [[unlikely]]
+            hooks_.before_modify(*this, *entry, key.hash);
         return const_cast<Entry*>(entry);
     }
 
@@ -105,17 +110,20 @@ class Database {
     [[nodiscard]] std::shared_ptr<ReadViews> read_views();
     // False if a write to the key would now cause a long pause, or exceed the memory limit of a snapshot.
     [[nodiscard]] bool prepare_write(const Key& key) {
-        return views_ == nullptr || views_->prepare_write(key.text, key.hash);
+        return hooks_.views() == nullptr || hooks_.views()->prepare_write(key.text, key.hash);
     }
     // The same for removing expired fields, which can be left for later.
     [[nodiscard]] bool prepare_expiry(const Key& key, const Entry& entry) {
-        return views_ == nullptr || views_->prepare_expiry(entry, key.hash);
+        return hooks_.views() == nullptr || hooks_.views()->prepare_expiry(entry, key.hash);
     }
 
     // ---- Changes. An `existing` entry is the one `write` gave for the same key, or null. O(1). ----
 
     // Makes the key hold `value`, whose payload is taken over; what was there is freed. Returns the entry.
     Entry* put(const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline);
+    // Stores the same content in another form. This is no write: a snapshot may read either form, and observers get
+    // on_move(). The key must not point into the entry.
+    Entry* change_form(const Key& key, Entry& entry, const ValueRef& value);
     // Takes over an entry made elsewhere (Entry::make, with its age), whose key is not here: for loading many.
     void adopt(Entry* entry, std::uint64_t hash);
     // The three below come in two forms: who knows the entry's key with its hash saves the hashing.
@@ -170,22 +178,23 @@ class Database {
 
     // ---- Walks ----
 
-    // See Table::scan. Due entries are not shown.
+    // See Table::scan.
     template <typename F>
-    std::uint64_t scan(std::uint64_t cursor, F&& visit) const;
-    // Every live entry. `visit` must not change the database.
+    std::uint64_t scan(KeyScope scope, std::uint64_t cursor, F&& visit) const;
+    // `visit` must not change the database.
     template <typename F>
-    void each(F&& visit) const;
-    // Evenly chosen among all entries, due ones included; null when empty.
-    [[nodiscard]] const Entry* random(Random& random) const { return table_.random(random); }
+    void each(KeyScope scope, F&& visit) const;
+    // Evenly chosen, unless nearly all entries are outside the scope. Null if there is none.
+    [[nodiscard]] const Entry* random(KeyScope scope, Random& random) const;
 
-    // ---- Slots, in cluster mode. Due entries are counted and shown: they are erased like the others. ----
+    // ---- Slots, in cluster mode ----
 
+    // Of the stored entries.
     [[nodiscard]] std::size_t slot_size(std::uint16_t slot) const { return table_.slot_size(slot); }
     // Shows some entries of the slot to visit(const Entry&), and returns the cursor to go on with: from 0 to 0. To empty a
     // slot, erase what a call has shown before the next call.
     template <typename F>
-    std::uint64_t scan_slot(std::uint16_t slot, std::uint64_t cursor, F&& visit) const;
+    std::uint64_t scan_slot(KeyScope scope, std::uint16_t slot, std::uint64_t cursor, F&& visit) const;
 
     [[nodiscard]] const KeyTable& table() const { return table_; }
     [[nodiscard]] const KeyDeadlines<EntryTraits>& deadlines() const { return *deadlines_; }
@@ -203,15 +212,14 @@ class Database {
     void enlist_members(Entry* entry);
     void strike_members(const Entry* entry);
     void detach(const Key& key, Entry* entry);
-    void remove_due_entry(const Key& key, const Entry* entry);
+    void remove_due_entry(const Key& key, const Entry* entry, UnixMs now);
     void insert(Entry* entry, std::uint64_t hash);
     void retire(const ValueRef& value, bool lazily);
-    void announce_expired(const Entry& entry, UnixMs now);
     Entry* compacted(Entry* entry);
 
     Keyspace& home_;
     int index_;
-    ReadViews* views_ = nullptr;  // null while there are no readers
+    WriteHooks hooks_;
     KeyTable table_;
     std::unique_ptr<KeyDeadlines<EntryTraits>> deadlines_;  // apart, so that clear() can hand it over whole
     std::unique_ptr<KeyDeadlines<MemberDeadlineTraits>> member_deadlines_;

@@ -82,10 +82,10 @@ bool Evictor::evict_one() {
             candidates_.pop_back();
             Database& db = keyspace_.db(best.db);
             const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
-            if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || db.is_hidden(entry->key())) continue;
+            if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || !keyspace_.may_evict(db, *entry))
+                continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
             if (cold::is_on_disk(entry) && spares_disk()) continue;
-            if (keyspace_.pinned.contains(best.db, *entry)) continue;
             evict(db, entry);
             return true;
         }
@@ -184,7 +184,7 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
             if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
             if ((needs_deadline && !entry->has_deadline()) || (skips_disk && cold::is_on_disk(entry))) return;
-            if (pins_keys && keyspace_.pinned.contains(db_, *entry)) return;
+            if (pins_keys && !keyspace_.may_evict(db, *entry)) return;
             samples.push_back({score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry});
         });
         if (!empty && samples.size() == before) ++in_vain;
@@ -223,7 +223,7 @@ void Evictor::evict(Database& db, const Entry* entry) {
     listener_.on_evicted(db, *entry);
     const Key key{entry->key()};
     if (Ages& ages = keyspace_.ages; ages.tracks_reuse()) ages.reuse.on_evict(key.hash, ages.reuse_stamp(*entry));
-    db.erase(key, entry, settings_.lazy_eviction);
+    keyspace_.remove(db, key, entry, ChangeCause::eviction, settings_.lazy_eviction);
     listener_.on_removed();
 }
 

@@ -98,12 +98,19 @@ const Entry* Database::next_due() {
     return entry;
 }
 
-std::size_t Database::visible_size() const {
-    const SlotFilter* const hidden = home_.hidden_slots();
-    std::size_t keys = size();
-    for (std::uint16_t slot = 0; hidden != nullptr && keys != 0 && slot < kSlotCount; ++slot)
-        keys -= (*hidden)[slot] ? slot_size(slot) : 0;
-    return keys;
+const Entry* Database::random(KeyScope scope, Random& random) const {
+    constexpr int kTries = 100;
+    for (int i = 0; i < kTries; ++i) {
+        const Entry* const entry = table_.random(random);
+        if (entry == nullptr || is_in(scope, *entry)) return entry;
+    }
+    if (home_.visible_size(*this) == 0) return nullptr;
+    const Entry* found = nullptr;
+    std::uint64_t cursor = 0;
+    do {
+        cursor = scan(scope, cursor, [&found](const Entry& entry) { found = &entry; });
+    } while (found == nullptr && cursor != 0);
+    return found;
 }
 
 std::size_t Database::overhead_bytes() const {
@@ -116,13 +123,13 @@ std::size_t Database::deadline_bytes_each() const {
 }
 
 std::shared_ptr<ReadViews> Database::read_views() {
-    if (views_ != nullptr) return views_->shared_from_this();
-    return std::make_shared<ReadViews>(views_, table_, home_.views, home_.lazy_free_);
+    if (hooks_.views() != nullptr) return hooks_.views()->shared_from_this();
+    return std::make_shared<ReadViews>(hooks_, table_, home_.views, home_.lazy_free_);
 }
 
 inline void Database::insert(Entry* entry, std::uint64_t hash) {
-    if (views_ != nullptr) [[unlikely]]
-        views_->before_change(hash);
+    if (hooks_.any()) [[unlikely]]
+        hooks_.before_insert(*this, *entry, hash);
     table_.insert(entry, hash);
 }
 
@@ -221,6 +228,13 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     return entry;
 }
 
+Entry* Database::change_form(const Key& key, Entry& entry, const ValueRef& value) {
+    const Entry* const from = &entry;
+    Entry* const to = put(key, &entry, value, entry.deadline());
+    if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, from, *to);
+    return to;
+}
+
 Entry* Database::set_deadline(const Key& key, Entry* entry, UnixMs deadline) {
     if (entry->deadline() == deadline) return entry;
     if (entry->has_deadline() && deadline != kNoDeadline) {
@@ -237,8 +251,8 @@ Entry* Database::set_deadline(const Key& key, Entry* entry, UnixMs deadline) {
 
 // Takes the entry out of table and indexes; its memory and its payload stay.
 void Database::detach(const Key& key, Entry* entry) {
-    if (views_ != nullptr) [[unlikely]]
-        views_->before_change(key.hash);
+    if (hooks_.any()) [[unlikely]]
+        hooks_.before_remove(*this, *entry, key.hash);
     table_.erase_item(entry, key.hash);
     expected.invalidate();
     if (entry->has_deadline()) strike(entry);
@@ -270,7 +284,7 @@ Entry* Database::move_to(const Key& from, Entry* entry, Database& target, const 
 
 void Database::retire(const ValueRef& value, bool lazily) {
     if (value.payload == nullptr) return;
-    if (views_ != nullptr && views_->adopt(value)) [[unlikely]]
+    if (hooks_.views() != nullptr && hooks_.views()->adopt(value)) [[unlikely]]
         return;
     if (lazily)
         home_.lazy_free_.retire(value);
@@ -279,15 +293,16 @@ void Database::retire(const ValueRef& value, bool lazily) {
 }
 
 void Database::clear(bool lazily) {
-    if (table_.size() == 0 && views_ == nullptr) return;
+    if (table_.size() == 0 && hooks_.views() == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
+    if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
     expected.invalidate();
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;
     home_.expiry_tree_.invalidate(index_);
     // What it takes to hand a job over and to share the heap meanwhile is better spent on freeing a few keys here.
     constexpr std::size_t kFew = 64;
-    if (views_ == nullptr && (!lazily || table_.size() <= kFew)) {
+    if (hooks_.views() == nullptr && (!lazily || table_.size() <= kFew)) {
         deadlines_->clear();
         member_deadlines_->clear();
         key_index_.reset();
@@ -321,32 +336,29 @@ void Database::clear(bool lazily) {
         });
     };
     const std::size_t keys = doomed->table.size();
-    if (views_ == nullptr) {
+    if (hooks_.views() == nullptr) {
         // The evictor gets an upper bound, since a few keys that the sample misses may hold most of the memory.
         const std::uint64_t used = used_memory();
         const std::uint64_t estimate = std::min(static_cast<std::uint64_t>(sampled_bytes(doomed->table)), used);
         return home_.lazy_free_.submit(keys, counted_as_unfreed(estimate, free_all), used);
     }
     const std::uint64_t retained = estimate_share(doomed->table, home_);
-    views_->detach(doomed->table, retained, [&lazy_free = home_.lazy_free_, keys, free_all, retained] {
+    hooks_.views()->detach(doomed->table, retained, [&lazy_free = home_.lazy_free_, keys, free_all, retained] {
         lazy_free.submit(keys, counted_as_unfreed(retained, free_all), retained);
     });
 }
 
 void Database::expire(const Entry* entry) {
-    if (home_.due_keys == DueKeys::remove && !is_hidden(entry->key())) remove_due_entry(Key{entry->key()}, entry);
+    if (home_.due_keys == DueKeys::remove && !is_hidden(entry->key()))
+        remove_due_entry(Key{entry->key()}, entry, home_.now());
 }
 
-void Database::remove_due_entry(const Key& key, const Entry* entry) {
-    announce_expired(*entry, home_.now());
-    erase(key, entry, home_.lazy_expire);
-    home_.listener_.on_removed();
-}
-
-void Database::announce_expired(const Entry& entry, UnixMs now) {
+void Database::remove_due_entry(const Key& key, const Entry* entry, UnixMs now) {
     ++home_.counters.expired;
-    home_.expiry_lag.add(now - entry.deadline());
-    home_.listener_.on_expired(*this, entry);
+    home_.expiry_lag.add(now - entry->deadline());
+    home_.listener_.on_expired(*this, *entry);
+    home_.remove(*this, key, entry, ChangeCause::expiry, home_.lazy_expire);
+    home_.listener_.on_removed();
 }
 
 std::size_t Database::remove_due(UnixMs now, std::size_t most) {
@@ -361,9 +373,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
             continue;
         }
         ++home_.counters.expired_actively;
-        announce_expired(*entry, now);
-        erase(entry, home_.lazy_expire);
-        home_.listener_.on_removed();
+        remove_due_entry(Key{entry->key()}, entry, now);
         ++removed;
     }
     return removed;
@@ -376,6 +386,7 @@ Entry* Database::compacted(Entry* entry) {
     expected.invalidate();
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
+    if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, entry, *fresh);
     Entry::release_moved(entry);
     return fresh;
 }
@@ -391,7 +402,7 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
 }
 
 std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
-    if (views_ != nullptr && views_->is_pinned(entry.value().payload)) return 0;
+    if (hooks_.views() != nullptr && hooks_.views()->is_pinned(entry.value().payload)) return 0;
     return type_ops(entry.type()).compact(const_cast<Entry&>(entry), cursor);  // the content stays the same
 }
 
@@ -410,6 +421,8 @@ void Database::announce_members(const Entry& entry, std::span<const Bytes> names
 std::size_t Database::remove_due_members(Entry* entry, UnixMs now, std::size_t most, bool& gone) {
     const TypeOps& ops = type_ops(entry->type());
     const UnixMs before = member_deadline(*entry);
+    if (hooks_.changes() != nullptr)
+        hooks_.changes()->record_change(*this, *entry, hash_key(entry->key()), ChangeCause::expiry);
     std::vector<std::string> names;
     const std::size_t removed = ops.remove_due(*entry, now, most, [&](Bytes name, UnixMs deadline) {
         names.emplace_back(name);
@@ -438,7 +451,7 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
             ++removed;
             continue;
         }
-        if (views_ != nullptr && !prepare_expiry(Key{entry->key()}, *entry)) break;
+        if (hooks_.views() != nullptr && !prepare_expiry(Key{entry->key()}, *entry)) break;
         const std::size_t members = remove_due_members(entry, now, most - removed, gone);
         home_.counters.expired_members_actively += members;
         removed += members;
@@ -459,6 +472,32 @@ std::size_t Keyspace::keys() const {
     std::size_t total = 0;
     for (const auto& db : databases_) total += db->size();
     return total;
+}
+
+std::size_t Keyspace::visible_size(const Database& db) const {
+    std::size_t keys = db.size();
+    for (std::uint16_t slot = 0; hidden_slots_ != nullptr && keys != 0 && slot < kSlotCount; ++slot)
+        keys -= (*hidden_slots_)[slot] ? db.slot_size(slot) : 0;
+    return keys;
+}
+
+void Keyspace::remove(Database& db, const Key& key, const Entry* entry, ChangeCause cause, bool lazily) {
+    if (db.hooks_.changes() != nullptr) changes.record_change(db, *entry, key.hash, cause);
+    db.erase(key, entry, lazily);
+}
+
+void Keyspace::add_observer(KeyObserver& observer, KeyFilter filter) {
+    changes.add(observer, std::move(filter));
+    update_hooks();
+}
+
+void Keyspace::remove_observer(const KeyObserver& observer) {
+    changes.remove(observer);
+    update_hooks();
+}
+
+void Keyspace::update_hooks() {
+    for (const auto& db : databases_) db->hooks_.set(db->hooks_.views(), changes.is_observed(*db) ? &changes : nullptr);
 }
 
 ExpiryTree::Earliest Keyspace::find_earliest_expiry() {
@@ -501,6 +540,8 @@ void Keyspace::swap(int a, int b) {
     db(b).index_ = b;
     expiry_tree_.invalidate(a);
     expiry_tree_.invalidate(b);
+    changes.report_renumbering(db(a));
+    changes.report_renumbering(db(b));
 }
 
 void Keyspace::clear(bool lazily) {

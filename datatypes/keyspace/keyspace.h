@@ -18,6 +18,7 @@
 #include "datatypes/keyspace/age.h"
 #include "datatypes/keyspace/database.h"
 #include "datatypes/keyspace/expiry_tree.h"
+#include "datatypes/keyspace/key_changes.h"
 #include "datatypes/keyspace/lag_histogram.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/keyspace/pinned_keys.h"
@@ -96,6 +97,22 @@ class Keyspace {
     // Null if there are none.
     [[nodiscard]] const SlotFilter* hidden_slots() const { return hidden_slots_.get(); }
     [[nodiscard]] bool is_hidden(Bytes key) const { return hidden_slots_ != nullptr && (*hidden_slots_)[slot_of(key)]; }
+    // Database::size() without the hidden keys.
+    [[nodiscard]] std::size_t visible_size(const Database& db) const;
+    [[nodiscard]] bool may_evict(const Database& db, const Entry& entry) const {
+        return !is_hidden(entry.key()) && !pinned.contains(db.index(), entry);
+    }
+    // Whether the tier may compress the value or move it to disk, as far as that depends on the key.
+    [[nodiscard]] bool may_cool(const Database& db, const Entry& entry) const {
+        return !pinned.contains(db.index(), entry);
+    }
+    // Removes a key because of its expiry time or for lack of memory, without announcing it to the KeyspaceListener.
+    void remove(Database& db, const Key& key, const Entry* entry, ChangeCause cause, bool lazily);
+
+    // Only between commands. An observer must be removed before it is destroyed.
+    void add_observer(KeyObserver& observer, KeyFilter filter = {});
+    void remove_observer(const KeyObserver& observer);
+
     // How often a database that had keys was emptied.
     [[nodiscard]] std::uint64_t flushes() const { return flushes_; }
     void pause_resize(bool on);
@@ -123,11 +140,13 @@ class Keyspace {
     ReadViewState views;
     cold::Store* cold_store = nullptr;  // null while no value can be cold
     PinnedKeys pinned;
+    KeyChanges changes;
 
   private:
     friend class Database;
     ExpiryTree::Earliest find_earliest_expiry();
     void update_read_touching();
+    void update_hooks();
 
     bool touching_ = true;
     bool touching_reads_ = true;
@@ -155,6 +174,10 @@ inline bool Database::due(const Entry& entry) const {
 
 inline bool Database::is_hidden(Bytes key) const { return home_.is_hidden(key); }
 
+inline bool Database::is_in(KeyScope scope, const Entry& entry) const {
+    return scope == KeyScope::stored || (!due(entry) && !is_hidden(entry.key()));
+}
+
 inline const Entry* Database::peek(const Key& key) const {
     Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]]
@@ -165,7 +188,7 @@ inline const Entry* Database::peek(const Key& key) const {
 inline const Entry* Database::look(const Key& key) {
     Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]] {
-        if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry);
+        if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry, home_.now());
         entry = nullptr;
     }
     ++(entry == nullptr ? home_.counters.misses : home_.counters.hits);
@@ -183,33 +206,35 @@ inline Entry* Database::write(const Key& key) {
     if (entry == nullptr) return nullptr;
     if (due(*entry)) [[unlikely]] {
         if (home_.due_keys == DueKeys::remove)
-            remove_due_entry(key, entry);
+            remove_due_entry(key, entry, home_.now());
         else
             erase(key, entry, home_.lazy_expire);
         return nullptr;
     }
-    if (views_ != nullptr) [[unlikely]]
-        views_->before_modify(*entry, key.hash);
+    if (hooks_.any()) [[unlikely]]
+        hooks_.before_modify(*this, *entry, key.hash);
     if (home_.touching_) home_.ages.touch(*entry);
     return entry;
 }
 
 template <typename F>
-std::uint64_t Database::scan(std::uint64_t cursor, F&& visit) const {
+std::uint64_t Database::scan(KeyScope scope, std::uint64_t cursor, F&& visit) const {
     return table_.scan(cursor, [&](const Entry* entry) {
-        if (!due(*entry)) visit(*entry);
+        if (is_in(scope, *entry)) visit(*entry);
     });
 }
 
 template <typename F>
-std::uint64_t Database::scan_slot(std::uint16_t slot, std::uint64_t cursor, F&& visit) const {
-    return table_.scan_slot(cursor == 0 ? slot : cursor, [&](const Entry* entry) { visit(*entry); });
+std::uint64_t Database::scan_slot(KeyScope scope, std::uint16_t slot, std::uint64_t cursor, F&& visit) const {
+    return table_.scan_slot(cursor == 0 ? slot : cursor, [&](const Entry* entry) {
+        if (is_in(scope, *entry)) visit(*entry);
+    });
 }
 
 template <typename F>
-void Database::each(F&& visit) const {
+void Database::each(KeyScope scope, F&& visit) const {
     table_.each([&](const Entry* entry) {
-        if (!due(*entry)) visit(*entry);
+        if (is_in(scope, *entry)) visit(*entry);
     });
 }
 

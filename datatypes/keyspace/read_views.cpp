@@ -10,15 +10,15 @@
 
 namespace keel {
 
-ReadViews::ReadViews(ReadViews*& owner, const KeyTable& table, ReadViewState& state, LazyFree& lazy_free)
+ReadViews::ReadViews(WriteHooks& owner, const KeyTable& table, ReadViewState& state, LazyFree& lazy_free)
     : owner_(&owner), table_(&table), state_(state), lazy_free_(lazy_free) {
-    owner = this;
+    owner.set(this, owner.changes());
     ++state_.databases;
 }
 
 ReadViews::~ReadViews() {
     KEEL_CHECK(scans_.empty() && pins_.empty());
-    if (owner_ != nullptr) *owner_ = nullptr;
+    if (owner_ != nullptr) owner_->set(nullptr, owner_->changes());
     --state_.databases;
     state_.retained_bytes -= detached_bytes_;
     state_.release();
@@ -74,7 +74,8 @@ bool ReadViews::adopt(const ValueRef& value) {
 }
 
 void ReadViews::detach(const KeyTable& table, std::uint64_t bytes, std::function<void()> free_table) {
-    *std::exchange(owner_, nullptr) = nullptr;
+    owner_->set(nullptr, owner_->changes());
+    owner_ = nullptr;
     table_ = &table;
     detached_bytes_ = bytes;
     state_.retained_bytes += bytes;

@@ -7,7 +7,7 @@
 //              ── instead of freeing a pinned value ──────────> freed when the last pin ends
 //              ── instead of freeing all keys (a flush) ──────> freed when the last reader ends
 //
-// The readers share this object; a database without readers has none, and its hook is one test of a pointer.
+// The readers share this object; a database without readers has none.
 //
 // Invariants:
 //   1. A pinned value is not modified, moved or freed.
@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "datatypes/keyspace/key_table.h"
+#include "datatypes/keyspace/write_hooks.h"
 
 namespace keel {
 
@@ -50,8 +51,8 @@ struct ReadViewState {
 
 class ReadViews : public std::enable_shared_from_this<ReadViews> {
   public:
-    // Use Database::read_views(). `owner` is the database's pointer to this object.
-    ReadViews(ReadViews*& owner, const KeyTable& table, ReadViewState& state, LazyFree& lazy_free);
+    // Use Database::read_views(). `owner` gets a pointer to this object.
+    ReadViews(WriteHooks& owner, const KeyTable& table, ReadViewState& state, LazyFree& lazy_free);
     ~ReadViews();
     ReadViews(const ReadViews&) = delete;
     ReadViews& operator=(const ReadViews&) = delete;
@@ -83,7 +84,7 @@ class ReadViews : public std::enable_shared_from_this<ReadViews> {
     [[nodiscard]] bool needs_full_buffer(std::uint64_t hash) const;
     void remove_pin(ValuePin& pin);
 
-    ReadViews** owner_;  // null after a flush
+    WriteHooks* owner_;  // null after a flush
     const KeyTable* table_;
     ReadViewState& state_;
     LazyFree& lazy_free_;

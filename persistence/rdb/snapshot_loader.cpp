@@ -338,6 +338,7 @@ Status SnapshotLoader::settle() {
         db_->adopt(one.entry, one.hash);
         --waiting_count_;
     }
+    if (keyspace_.changes.has_records()) keyspace_.changes.report(ChangeCause::load);
     if (keyspace_.cold_store != nullptr) keyspace_.cold_store->make_room_now();
     return {};
 }

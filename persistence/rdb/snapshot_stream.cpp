@@ -41,11 +41,11 @@ std::uint64_t count_keys(const Database& db, const std::optional<SlotFilter>& sl
 
 template <typename F>
 void each_entry(const Database& db, const std::optional<SlotFilter>& slots, F&& visit) {
-    if (!slots) return db.table().each([&visit](const Entry* entry) { visit(*entry); });
+    if (!slots) return db.each(KeyScope::stored, visit);
     for (std::uint16_t slot = 0; slot < kSlotCount; ++slot) {
         if (!(*slots)[slot]) continue;
         std::uint64_t cursor = 0;
-        do cursor = db.scan_slot(slot, cursor, visit);
+        do cursor = db.scan_slot(KeyScope::stored, slot, cursor, visit);
         while (cursor != 0);
     }
 }

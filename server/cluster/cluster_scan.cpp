@@ -87,7 +87,7 @@ std::vector<Bytes> scan_slots(const Database& db, const cluster::Nodes& nodes, c
     };
     for (std::int64_t steps = 0; seen < options.count && steps / kStepsPerKey < options.count;) {
         const auto slot = static_cast<std::uint16_t>(cursor.slot);
-        cursor.position = db.scan_slot(slot, cursor.position << kSlotBits | slot, visit) >> kSlotBits;
+        cursor.position = db.scan_slot(KeyScope::stored, slot, cursor.position << kSlotBits | slot, visit) >> kSlotBits;
         if (cursor.position != 0) {
             ++steps;
             continue;

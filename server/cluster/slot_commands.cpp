@@ -57,7 +57,7 @@ Status ClusterCommands::getkeysinslot(Context& cx) {
     std::uint64_t cursor = 0;
     const Database& db = cx.db();
     do {
-        cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor,
+        cursor = db.scan_slot(KeyScope::stored, static_cast<std::uint16_t>(slot), cursor,
                               [&names](const Entry& entry) { names.push_back(entry.key()); });
     } while (cursor != 0 && names.size() < static_cast<std::size_t>(count));
     names.resize(std::min(names.size(), static_cast<std::size_t>(count)));
@@ -81,7 +81,7 @@ Status ClusterCommands::flushslot(Context& cx) {
         std::vector<std::string> names;
         std::uint64_t cursor = 0;
         do {
-            cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor,
+            cursor = db.scan_slot(KeyScope::stored, static_cast<std::uint16_t>(slot), cursor,
                                   [&names](const Entry& entry) { names.emplace_back(entry.key()); });
         } while (cursor != 0);
         for (const std::string& name : names) {

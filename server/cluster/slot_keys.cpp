@@ -36,7 +36,7 @@ std::uint64_t estimate_slot_memory(const Keyspace& keyspace, unsigned slot, std:
         std::uint64_t bytes = 0;
         std::uint64_t cursor = 0;
         do {
-            cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor, [&](const Entry& entry) {
+            cursor = db.scan_slot(KeyScope::stored, static_cast<std::uint16_t>(slot), cursor, [&](const Entry& entry) {
                 if (seen == samples) return;
                 ++seen;
                 bytes += entry.allocated_bytes() + bytes_when_hot(entry);
@@ -55,7 +55,7 @@ bool delete_some_keys(Keyspace& keyspace, Effects& effects, unsigned slot, std::
         if (db.slot_size(number) == 0) continue;
         std::vector<const Entry*> entries;
         do {
-            cursor = db.scan_slot(number, cursor, [&entries](const Entry& entry) {
+            cursor = db.scan_slot(KeyScope::stored, number, cursor, [&entries](const Entry& entry) {
                 EntryTraits::prefetch(&entry);
                 entries.push_back(&entry);
             });

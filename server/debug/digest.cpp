@@ -72,7 +72,8 @@ Digest digest_of(const Keyspace& keyspace) {
         const Database& db = keyspace.db(i);
         if (db.size() == 0) continue;
         all.mix(static_cast<std::uint32_t>(i));
-        db.each([&](const Entry& entry) {
+        db.each(KeyScope::stored, [&](const Entry& entry) {
+            if (db.due(entry)) return;
             Digest key;
             key.mix(entry.key());
             key.add_value(keyspace, entry);

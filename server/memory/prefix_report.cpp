@@ -23,14 +23,14 @@ class KeySampler {
     KeySampler(const Database& db, Random& random) : db_(db), random_(random) {
         if (!is_small()) return;
         remaining_.reserve(db.size());
-        db.table().each([this](const Entry* entry) { remaining_.push_back(entry); });
+        db.each(KeyScope::stored, [this](const Entry& entry) { remaining_.push_back(&entry); });
     }
 
     // Empty when the sample is complete.
     std::span<const Entry* const> next_batch() {
         const std::size_t count = std::min(batch_.size(), std::min(db_.size(), kMaxPrefixSamples) - drawn_);
         for (std::size_t i = 0; i < count; ++i) {
-            batch_[i] = is_small() ? take_remaining() : db_.random(random_);
+            batch_[i] = is_small() ? take_remaining() : db_.random(KeyScope::stored, random_);
             EntryTraits::prefetch(batch_[i]);
         }
         drawn_ += count;

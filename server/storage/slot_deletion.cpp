@@ -39,14 +39,14 @@ std::vector<std::string> keys_in_slots(Database& db, const DeletedSlots& slots, 
         if (slots[slot_of(entry.key())]) keys.emplace_back(entry.key());
     };
     if (!cluster_mode) {
-        db.each(collect);
+        db.each(KeyScope::stored, collect);
         return keys;
     }
     for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
         if (!slots[slot]) continue;
         std::uint64_t cursor = 0;
         do {
-            cursor = db.scan_slot(static_cast<std::uint16_t>(slot), cursor, collect);
+            cursor = db.scan_slot(KeyScope::stored, static_cast<std::uint16_t>(slot), cursor, collect);
         } while (cursor != 0);
     }
     return keys;

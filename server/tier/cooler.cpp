@@ -51,7 +51,7 @@ bool Cooler::cool(Database& db, Entry& entry) {
     pending.blob = cold::Ref::in_memory(envelope_, static_cast<unsigned>(KeySizes::class_of(size)));
     // Freed at once, which takes less time than serializing did. make_room_now() could not see lazy freeing end.
     const bool frees_lazily = std::exchange(shared_.keyspace.lazy_overwrite, false);
-    const Entry& cooled = *change_form(db, {pending.key, pending.hash}, entry, pending.blob.make_value(value.type));
+    const Entry& cooled = *db.change_form({pending.key, pending.hash}, entry, pending.blob.make_value(value.type));
     shared_.keyspace.lazy_overwrite = frees_lazily;
     const std::size_t key_bytes = cooled.allocated_bytes() + kIndexBytesPerKey * (cooled.has_deadline() ? 2 : 1);
     cooled_count_ = std::min(cooled_count_ + 1, cold::usage.keys());

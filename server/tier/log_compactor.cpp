@@ -76,7 +76,7 @@ void LogCompactor::relocate(const Record& record) {
     const cold::View current{entry->payload()};
     if (current.location() != record.location()) return;
     cold::Ref blob = cold::Ref::in_memory(record.envelope, current.size_class());
-    change_form(db, key, *entry, blob.make_value(entry->logical_type()));
+    db.change_form(key, *entry, blob.make_value(entry->logical_type()));
     writer_.add({&db, std::string{key.text}, key.hash, std::move(blob), true});
 }
 

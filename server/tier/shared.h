@@ -86,12 +86,6 @@ class WarningLimit {
 
 [[nodiscard]] constexpr std::uint64_t saturating_minus(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
 
-// Stores the same content in another form. This is no write, so it passes no hook: a snapshot may read either form. The
-// key must not point into the entry.
-inline Entry* change_form(Database& db, const Key& key, Entry& entry, const ValueRef& value) {
-    return db.put(key, &entry, value, entry.deadline());
-}
-
 // A blob on its way through another thread. Its key may change or be removed meanwhile.
 struct PendingValue {
     Database* db;
@@ -107,7 +101,7 @@ struct PendingValue {
     }
     bool replace_with(const cold::Ref& other) const {
         Entry* const found = entry();
-        if (found != nullptr) change_form(*db, {key, hash}, *found, other.make_value(found->logical_type()));
+        if (found != nullptr) db->change_form({key, hash}, *found, other.make_value(found->logical_type()));
         return found != nullptr;
     }
     [[nodiscard]] std::size_t bytes() const { return blob.stored_bytes() + key.size() + sizeof(PendingValue); }

@@ -346,7 +346,7 @@ std::uint64_t Tier::coolable_bytes() const {
         const Database& db = shared_.keyspace.db(i);
         const std::size_t samples = db.size() == 0 ? 0 : kSamples * db.size() / all_keys + 1;
         for (std::size_t n = 0; n < samples; ++n)
-            sampled += cooler_.coolable_bytes(*db.random(shared_.random)) * db.size() / samples;
+            sampled += cooler_.coolable_bytes(*db.random(KeyScope::stored, shared_.random)) * db.size() / samples;
     }
     return std::min(
         {spare_bytes(), sampled, static_cast<std::uint64_t>(std::max<std::int64_t>(pressure().above_reserve(), 0))});

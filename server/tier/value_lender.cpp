@@ -27,7 +27,7 @@ Status ValueLender::run(Context& cx, const Call& call) {
     shared_.counters.compressed_hits += std::min(saturating_minus(hits, loaded.from_disk), loaded.decompressed);
     for (const Loan& loan : loaded.loans) {
         if (Entry* const entry = db.table().find(loan.key.text, loan.key.hash))
-            change_form(db, loan.key, *entry, loan.value.make_value(entry->type()));
+            db.change_form(loan.key, *entry, loan.value.make_value(entry->type()));
     }
     return status;
 }
@@ -50,7 +50,7 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
         loaded.loans.push_back({key, cold::Ref{stored}});
     else
         ++shared_.counters.promoted;
-    change_form(cx.db(), key, entry, value.release());
+    cx.db().change_form(key, entry, value.release());
     return {};
 }
 

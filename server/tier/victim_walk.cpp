@@ -36,7 +36,7 @@ bool VictimWalk::collect_candidates() {
         segment_ = table.empty() ? KeyTable::kNoSegment : table.segment_from(segment_);
         if (segment_ == KeyTable::kNoSegment) continue;
         table.each_of(segment_++, [this](Entry* entry) {
-            if (cold::is_on_disk(entry) || shared_.keyspace.pinned.contains(db_, *entry)) return;
+            if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(shared_.keyspace.db(db_), *entry)) return;
             if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
         });
         return true;

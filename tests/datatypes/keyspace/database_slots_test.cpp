@@ -46,7 +46,7 @@ TEST_CASE("database: a slot is counted and emptied without the others") {
     do {
         std::vector<const Entry*> shown;
         cursor =
-            world.db.scan_slot(slot_of("user:7"), cursor, [&shown](const Entry& entry) { shown.push_back(&entry); });
+            world.db.scan_slot(KeyScope::stored, slot_of("user:7"), cursor, [&shown](const Entry& entry) { shown.push_back(&entry); });
         for (const Entry* entry : shown) world.db.erase(entry);
     } while (cursor != 0);
     CHECK(world.db.slot_size(slot_of("user:7")) == 0);

@@ -40,7 +40,7 @@ struct HiddenSlot : KeyspaceListener {
 TEST_CASE("hidden slots: their keys expire only once they are revealed, with the TTL that they have then") {
     HiddenSlot world;
     Keyspace& keyspace = world.keyspace;
-    CHECK(keyspace.db(0).visible_size() == 1);
+    CHECK(keyspace.visible_size(keyspace.db(0)) == 1);
     keyspace.remove_due(world.now + 10, world.clock, 1000);
     CHECK(world.removed == std::vector<std::string>{"visible"});
     CHECK(keyspace.counters.expired_actively == 1);
@@ -53,7 +53,7 @@ TEST_CASE("hidden slots: their keys expire only once they are revealed, with the
     keyspace.hide_slots({});
     keyspace.remove_due(world.now + 10, world.clock, 1000);
     CHECK(world.removed.size() == 99);
-    CHECK(keyspace.db(0).visible_size() == 2);
+    CHECK(keyspace.visible_size(keyspace.db(0)) == 2);
 }
 
 TEST_CASE("hidden slots: no policy evicts their keys") {

@@ -308,12 +308,12 @@ class World {
         REQUIRE(db(i).deadline_count() == deadlines);
         db(i).deadlines().verify();
         std::set<std::string> walked;
-        db(i).each([&](const Entry& entry) { REQUIRE(walked.emplace(entry.key()).second); });
+        db(i).each(KeyScope::visible, [&](const Entry& entry) { REQUIRE(walked.emplace(entry.key()).second); });
         REQUIRE(walked == live);
         std::set<std::string> scanned;
         std::uint64_t cursor = 0;
         do {
-            cursor = db(i).scan(cursor, [&](const Entry& entry) { scanned.emplace(entry.key()); });
+            cursor = db(i).scan(KeyScope::visible, cursor, [&](const Entry& entry) { scanned.emplace(entry.key()); });
         } while (cursor != 0);
         REQUIRE(scanned == live);
     }
@@ -388,7 +388,7 @@ TEST_CASE("keyspace: under another's rule a due key is hidden but stays, and a w
     CHECK(db.look(Key{"k"}) == nullptr);
     CHECK(db.read(Key{"k"}) == nullptr);
     int shown = 0;
-    db.each([&shown](const Entry&) { ++shown; });
+    db.each(KeyScope::visible, [&shown](const Entry&) { ++shown; });
     CHECK(shown == 0);
     CHECK(db.size() == 1);
     CHECK(db.write(Key{"k"}) == nullptr);
@@ -409,7 +409,7 @@ TEST_CASE("keyspace: in a replay a due key is there like any other, until its de
     CHECK(db.read(Key{"k"}) == entry);
     CHECK(db.write(Key{"k"}) == entry);
     int shown = 0;
-    db.each([&shown](const Entry&) { ++shown; });
+    db.each(KeyScope::visible, [&shown](const Entry&) { ++shown; });
     CHECK(shown == 1);
     CHECK(listener.expired == 0);
     keyspace.due_keys = DueKeys::remove;

@@ -20,7 +20,7 @@ using KeyValues = std::map<std::string, std::int64_t, std::less<>>;
 class CheckedScan final : public PointInTimeScan::Visitor {
   public:
     CheckedScan(Database& db, const SlotFilter* slots) : scan(db, *this, slots) {
-        db.each([&](const Entry& entry) {
+        db.each(KeyScope::visible, [&](const Entry& entry) {
             if (slots == nullptr || (*slots)[slot_of(entry.key())]) unseen.emplace(entry.key(), entry.value().integer);
         });
     }

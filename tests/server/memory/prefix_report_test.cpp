@@ -54,7 +54,7 @@ std::map<std::string, TruePrefix> fill_with_prefixes(CommandRunner& keel, int co
     }
     std::map<std::string, TruePrefix> truth;
     const Database& db = keel.keyspace.db(0);
-    db.each([&](const Entry& entry) {
+    db.each(KeyScope::visible, [&](const Entry& entry) {
         TruePrefix& sums = truth[std::string{entry.key().substr(0, entry.key().find(':') + 1)}];
         sums.keys += 1;
         sums.bytes += static_cast<double>(key_memory_bytes(db, entry));

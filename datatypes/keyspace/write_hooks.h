@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The before-write hook of one database: the readers of an earlier moment (read_views.h), then the record of changed keys
+// (key_changes.h). A database with neither pays for one test of any().
+#pragma once
+
+#include <cstdint>
+
+namespace keel {
+
+class Database;
+class Entry;
+class KeyChanges;
+class ReadViews;
+
+class WriteHooks {
+  public:
+    [[nodiscard]] bool any() const { return any_; }
+    // Null while there are no readers.
+    [[nodiscard]] ReadViews* views() const { return views_; }
+    // Null while there are no observers.
+    [[nodiscard]] KeyChanges* changes() const { return changes_; }
+    void set(ReadViews* views, KeyChanges* changes) {
+        views_ = views;
+        changes_ = changes;
+        any_ = views != nullptr || changes != nullptr;
+    }
+
+    void before_insert(const Database& db, const Entry& entry, std::uint64_t hash) const;
+    void before_modify(const Database& db, const Entry& entry, std::uint64_t hash) const;
+    void before_remove(const Database& db, const Entry& entry, std::uint64_t hash) const;
+
+  private:
+    bool any_ = false;
+    ReadViews* views_ = nullptr;
+    KeyChanges* changes_ = nullptr;
+};
+
+}  // namespace keel
