@@ -21,6 +21,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
 #include "server/compared_settings.h"
+#include "server/debug/key_digests.h"
 #include "server/http/metrics_port.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
@@ -84,12 +85,7 @@ std::uint64_t memory_against_limit(const script::Scripting& scripting, std::uint
 
 std::unique_ptr<BackingStores> make_stores(Server& server) {
     if (server.settings.stores.all.empty() || server.sentinel) return nullptr;
-    const auto admit_write = [&server]() -> Status {
-        KEEL_TRY(server.script_host.admit_write());
-        const bool has_limit = server.settings.memory.max_bytes != 0;
-        if (has_limit && server.reclaimer.make_room(server.dispatcher.running()) == Room::none) return errors::kOom;
-        return {};
-    };
+    const auto admit_write = [&server] { return server.dispatcher.admit_own_write(); };
     cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
     return std::make_unique<BackingStores>(stores::Dependencies{.settings = server.settings,
                                                                 .clock = server.clock,
@@ -133,7 +129,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                                                 clients.oversized().bytes() + keyspace.views.extra_bytes() +
                                                 (cluster ? cluster->transfers().buffer_bytes() : 0) +
                                                 (tier ? tier->buffer_bytes() : 0);
-                  return memory_against_limit(*scripting, buffers, untold.bytes()) + compaction.lasting_holes();
+                  const std::uint64_t unreported = untold.bytes() + keyspace.changes.memory_bytes();
+                  return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
       compaction(keyspace, settings.memory, clock, background),
@@ -177,7 +174,6 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                                                                          .role = role,
                                                                          .loading = loading,
                                                                          .debug = debug,
-                                                                         .reclaimer = reclaimer,
                                                                          .monitors = monitors,
                                                                          .audit = audit,
                                                                          .host = script_host},
@@ -311,6 +307,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .cluster = cluster,
                    .stores = backed_slots},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
+      key_digests(settings.process.keeps_key_digests ? std::make_unique<KeyDigests>(keyspace) : nullptr),
       metrics_port(std::make_unique<MetricsPort>(*this)),
       shutdown(*this),
       loop(*this) {

@@ -102,6 +102,7 @@ struct ProcessFacts {
 class BackingStores;
 class ClusterNode;
 class CommandFamilies;
+class KeyDigests;
 class MetricsPort;
 class SentinelNode;
 class Tier;
@@ -193,6 +194,7 @@ struct Server {
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
     const ClusterDependencies cluster_deps;
     std::unique_ptr<ClusterNode> cluster;  // null: it is no node of a cluster
+    std::unique_ptr<KeyDigests> key_digests;  // null without debug-key-digests
     std::unique_ptr<MetricsPort> metrics_port;
     Shutdown shutdown;
     Loop loop;

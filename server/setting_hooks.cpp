@@ -138,7 +138,8 @@ void follow_memory(Server& server) {
             "Keys will be evicted, or commands that take memory refused, as maxmemory-policy says.",
             limit, used);
         apply_eviction_settings(server);  // the same CONFIG SET may have turned import-mode on
-        server.reclaimer.make_room();  // a first step; the end of each turn does the rest
+        // A first step, unless that would remove keys in the middle of a transaction. Each iteration does the rest.
+        if (!server.dispatcher.is_nested()) server.reclaimer.make_room();
         return {};
     });
     server.config.on_change({"maxmemory-clients"}, [&server]() -> Status {

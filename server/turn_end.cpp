@@ -7,6 +7,7 @@ namespace keel {
 
 void end_turn(Server& server) {
     server.scheduler.settle();
+    if (server.keyspace.changes.has_records()) server.dispatcher.drain_effects();
     server.stream.hand_over();
     server.append_log.write();
     if (server.replicator.active()) server.replicator.send();

@@ -43,6 +43,7 @@ struct Process {
     bool import_mode = false;  // data is being copied in: nothing expires by itself
     bool active_rehashing = true;
     std::string hash_seed;  // empty: a random hash secret
+    bool keeps_key_digests = false;
 };
 
 struct Logging {

@@ -77,6 +77,10 @@ class Command {
     // The keys of a request for this command, in the order of the key specs. An error when the words contradict
     // the command's grammar. O(words).
     Status find_keys(std::span<const Bytes> words, KeyList& out) const;
+    // The database that its last key is written to. It need not exist.
+    [[nodiscard]] std::int64_t target_database(std::span<const Bytes> words, int selected) const {
+        return spec_->find_database != nullptr ? spec_->find_database(words, selected) : selected;
+    }
 
     CommandStats stats;
 

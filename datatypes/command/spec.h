@@ -79,40 +79,49 @@ constexpr Arity exactly(int words) { return {words}; }
 constexpr Arity at_least(int words) { return {-words}; }
 
 // Flags as COMMAND INFO names them (command/flags.cpp has the names).
-enum class Flag : std::uint32_t {
+enum class Flag : std::uint64_t {
     none = 0,
-    write = 1U << 0,
-    readonly = 1U << 1,
-    denyoom = 1U << 2,  // refused when memory is over the limit
-    admin = 1U << 3,
-    pubsub = 1U << 4,
-    noscript = 1U << 5,
-    blocking = 1U << 6,
-    loading = 1U << 7,  // allowed while loading
-    stale = 1U << 8,    // allowed on a replica that lost its primary
-    skip_monitor = 1U << 9,
-    skip_slowlog = 1U << 10,
-    asking = 1U << 11,
-    fast = 1U << 12,
-    no_auth = 1U << 13,
-    may_replicate = 1U << 14,
-    no_async_loading = 1U << 15,
-    no_multi = 1U << 16,
-    allow_busy = 1U << 17,
-    movablekeys = 1U << 18,  // shown when a key position depends on the arguments
-    touches_arbitrary_keys = 1U << 19,
-    sentinel = 1U << 20,
-    only_sentinel = 1U << 21,
-    no_mandatory_keys = 1U << 22,
-    is_protected = 1U << 23,  // DEBUG, MODULE: behind enable-*-command
-    all_dbs = 1U << 24,
-    unqueued = 1U << 25,  // runs at once inside MULTI
+    write = 1ULL << 0,
+    readonly = 1ULL << 1,
+    denyoom = 1ULL << 2,  // refused when memory is over the limit
+    admin = 1ULL << 3,
+    pubsub = 1ULL << 4,
+    noscript = 1ULL << 5,
+    blocking = 1ULL << 6,
+    loading = 1ULL << 7,  // allowed while loading
+    stale = 1ULL << 8,    // allowed on a replica that lost its primary
+    skip_monitor = 1ULL << 9,
+    skip_slowlog = 1ULL << 10,
+    asking = 1ULL << 11,
+    fast = 1ULL << 12,
+    no_auth = 1ULL << 13,
+    may_replicate = 1ULL << 14,
+    no_async_loading = 1ULL << 15,
+    no_multi = 1ULL << 16,
+    allow_busy = 1ULL << 17,
+    movablekeys = 1ULL << 18,  // shown when a key position depends on the arguments
+    touches_arbitrary_keys = 1ULL << 19,
+    sentinel = 1ULL << 20,
+    only_sentinel = 1ULL << 21,
+    no_mandatory_keys = 1ULL << 22,
+    is_protected = 1ULL << 23,  // DEBUG, MODULE: behind enable-*-command
+    all_dbs = 1ULL << 24,
+    unqueued = 1ULL << 25,  // runs at once inside MULTI
+    // What other parts of the server need to know of a command, instead of its name. Clients do not see these.
+    selects_db = 1ULL << 26,           // its first argument is the database of the following commands
+    flushes = 1ULL << 27,              // the selected database, or with all_dbs every one
+    only_deletes = 1ULL << 28,         // all of its arguments are keys that it removes
+    runs_queue = 1ULL << 29,           // EXEC
+    runs_script = 1ULL << 30,          // EVAL, FCALL and their variants
+    claims_keys = 1ULL << 31,          // WATCH: it begins a write to its keys, which a redirect would break up
+    script_allows_stale = 1ULL << 32,  // never in a definition: the script has declared `allow-stale`
 };
 constexpr Flag operator|(Flag a, Flag b) {
-    return static_cast<Flag>(static_cast<std::uint32_t>(a) | static_cast<std::uint32_t>(b));
+    return static_cast<Flag>(static_cast<std::uint64_t>(a) | static_cast<std::uint64_t>(b));
 }
+constexpr Flag operator~(Flag a) { return static_cast<Flag>(~static_cast<std::uint64_t>(a)); }
 constexpr bool has(Flag set, Flag one) {
-    return (static_cast<std::uint32_t>(set) & static_cast<std::uint32_t>(one)) != 0;
+    return (static_cast<std::uint64_t>(set) & static_cast<std::uint64_t>(one)) != 0;
 }
 
 // ACL categories. Those that follow from flags (read, write, admin, dangerous, fast, slow, pubsub, blocking) are
@@ -267,6 +276,9 @@ struct KeyPosition {
 class KeyList;  // registry.h
 using KeyFinder = Status (*)(std::span<const Bytes> words, KeyList& out);
 
+// Finds the database that a command's last key is written to (MOVE, COPY). -1: the argument is invalid.
+using DatabaseFinder = std::int64_t (*)(std::span<const Bytes> words, int selected);
+
 // Tips of COMMAND INFO that many rows give.
 inline constexpr Bytes kVarying[] = {"nondeterministic_output"};
 inline constexpr Bytes kOnAllNodes[] = {"request_policy:all_nodes", "response_policy:all_succeeded"};
@@ -280,6 +292,7 @@ struct CommandSpec {
     Category categories = Category::none;
     KeySpecs keys{};
     KeyFinder find_keys = nullptr;
+    DatabaseFinder find_database = nullptr;
     Group group = Group::generic;
     Bytes since = "1.0.0";
     Bytes complexity = {};

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "datatypes/core/digest.h"
 #include "datatypes/core/steps.h"
@@ -95,6 +96,8 @@ using DueVisitor = absl::FunctionRef<void(Bytes name, UnixMs deadline)>;
 namespace table {
 class TableCore;
 }
+class Command;
+class Database;
 class Entry;
 class HashChain;
 class KeyIndex;
@@ -160,6 +163,9 @@ struct TypeOps {
     std::shared_ptr<KeyIndex> (*make_index)() = nullptr;
     // Called after RENAME, for values that other keys refer to by name.
     void (*after_rename)(Context&, Entry&, Bytes old_key) = nullptr;
+    // Appends the keys that a write command may reach through this value without naming them. Key locks, snapshots and slot
+    // migration treat them like its own keys. The names are valid until the next write.
+    void (*add_linked_keys)(const Command&, const Database&, const Entry&, std::vector<Bytes>& keys) = nullptr;
 };
 
 // The ops of a type; every Type in use has one.

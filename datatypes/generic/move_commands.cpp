@@ -5,6 +5,7 @@
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
 #include "datatypes/generic/families.h"
+#include "protocol/base/number.h"
 
 namespace keel::generic {
 
@@ -60,6 +61,10 @@ Status renamenx(Context& cx) {
 
 // ---- MOVE ----
 
+std::int64_t target_of_move(std::span<const Bytes> words, int /*selected*/) {
+    return parse_integer(words[2]).value_or(-1);
+}
+
 // MOVE key db
 Status move(Context& cx) {
     if (cx.settings.cluster_enabled && cx.keyspace.count() == 1) return errors::kMoveInCluster;
@@ -95,6 +100,14 @@ Result<CopyOptions> read_copy_options(Context& cx) {
         }
     }
     return out;
+}
+
+std::int64_t target_of_copy(std::span<const Bytes> words, int selected) {
+    std::int64_t target = selected;
+    for (std::size_t i = 4; i < words.size(); ++i) {
+        if (equal_nocase(words[i - 1], "db")) target = parse_integer(words[i]).value_or(-1);
+    }
+    return target;
 }
 
 // COPY source destination [DB db] [REPLACE]
@@ -152,6 +165,7 @@ constexpr CommandSpec kMoveRows[] = {
      .flags = Flag::write | Flag::fast,
      .categories = Category::keyspace,
      .keys = one_key(Use::change),
+     .find_database = target_of_move,
      .since = "1.0.0",
      .complexity = "O(1)",
      .summary = "Moves a key to another database unless it exists there.",
@@ -162,6 +176,7 @@ constexpr CommandSpec kMoveRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::keyspace,
      .keys = from_to(Use::ro | Use::access, Use::ow | Use::update),
+     .find_database = target_of_copy,
      .since = "6.2.0",
      .complexity = "O(N) where N is the number of elements in the value",
      .summary = "Copies the value of a key to another key.",

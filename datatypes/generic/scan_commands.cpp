@@ -172,7 +172,8 @@ Status keys(Context& cx) {
 
 // RANDOMKEY
 Status randomkey(Context& cx) {
-    if (const Entry* entry = cx.db().random(KeyScope::visible, cx.random)) cx.reply().bulk(entry->key());
+    if (const Entry* entry = cx.db().random(KeyScope::visible, cx.random))
+        cx.reply().bulk(entry->key());
     else cx.reply().null();
     return {};
 }

@@ -87,7 +87,8 @@ void KeyChanges::record_change(const Database& db, const Entry& entry, std::uint
     record->old_type = entry.logical_type();
     record->cause = cause;
     for (const auto& [observer, filter] : observers_) {
-        if (covers_key(filter, db, key.text) && covers_type(filter, record->old_type)) observer->before_change(db, entry);
+        if (covers_key(filter, db, key.text) && covers_type(filter, record->old_type))
+            observer->before_change(db, entry);
     }
 }
 

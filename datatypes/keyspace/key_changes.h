@@ -35,7 +35,8 @@ class KeyChanges {
 
     void record_insertion(const Database& db, const Key& key);
     // `cause` is given for expiry and eviction. It is ignored if a command has already changed the key.
-    void record_change(const Database& db, const Entry& entry, std::uint64_t hash, std::optional<ChangeCause> cause = {});
+    void record_change(const Database& db, const Entry& entry, std::uint64_t hash,
+                       std::optional<ChangeCause> cause = {});
     void report_move(const Database& db, const Entry* from, const Entry& to);
     void report_reset(const Database& db);
     void report_renumbering(const Database& db);

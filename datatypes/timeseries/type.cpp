@@ -3,6 +3,7 @@
 
 #include "datatypes/extension/extension.h"
 #include "datatypes/timeseries/query/hooks.h"
+#include "datatypes/timeseries/rules/linked_keys.h"
 #include "datatypes/timeseries/rules/links.h"
 
 namespace keel::timeseries {
@@ -17,6 +18,7 @@ constinit const TypeOps kOps = [] {
     TypeOps ops = extension::default_ops<Series>(kSeriesTypeNames);
     ops.make_index = make_label_index;
     ops.after_rename = relink_after_rename;
+    ops.add_linked_keys = add_linked_keys;
     return ops;
 }();
 

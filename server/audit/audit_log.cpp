@@ -84,9 +84,7 @@ Status AuditLog::open() {
 // Refusal begins when the queue is half full, which leaves space for the commands that were already admitted.
 void AuditLog::update_refusal() {
     if (!settings_.audit_refuses_on_error) return;
-    const bool must_refuse = file_.last_write_failed() || file_.queued_bytes() > AuditFile::kMaxQueueBytes / 2;
-    if (std::exchange(is_refusing_, must_refuse) || !must_refuse) return;
-    sessions_.each([](Session& session) { session.is_eventual = session.is_eventual && session.is_obeyed; });
+    is_refusing_ = file_.last_write_failed() || file_.queued_bytes() > AuditFile::kMaxQueueBytes / 2;
 }
 
 bool AuditLog::refuses_writes() const {
@@ -199,18 +197,10 @@ bool AuditLog::selects(const Session& client, const Call& call) const {
     return client.is_obeyed ? starts_slot_import(client, call) : !is_routine_traffic(call);
 }
 
-// Clients can still log in and see the failure in INFO. A transaction is refused as a whole.
+// Clients can still log in and see the failure in INFO.
 bool AuditLog::needs_working_log(const Session& client, const Call& call) const {
-    const auto needs_log = [&](const Call& one) {
-        return selects(client, one) && !one.command->is(Flag::no_auth) && one.command->name() != "info";
-    };
     const Bytes name = call.command->name();
-    if (name == "discard") return false;
-    if (needs_log(call)) return true;
-    if (name != "exec" || !client.in_transaction()) return false;
-    CommandQueue& queue = client.transaction->queue;
-    return std::ranges::any_of(queue.kept(), needs_log) ||
-           std::ranges::any_of(queue.lent(), [&](const Call* one) { return needs_log(*one); });
+    return selects(client, call) && !call.command->is(Flag::no_auth) && name != "info" && name != "discard";
 }
 
 // ---- Lines

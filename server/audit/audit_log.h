@@ -8,7 +8,6 @@
 //   2. A command has at most one `command` line, written when it ends. That of a blocked command waits in `blocked_`.
 //   3. Each line takes the next sequence number, also if it is dropped.
 //   4. Commands from a primary, the AOF or a slot migration are not logged. The server that first ran them did that.
-//   5. While is_refusing(), no client has Session::is_eventual set, so that its requests reach refuses().
 #pragma once
 
 #include <cstdint>

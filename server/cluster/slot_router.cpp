@@ -10,7 +10,6 @@
 #include "conf/settings/network.h"
 #include "conf/settings/tls.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "datatypes/timeseries/rules/linked_keys.h"
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
@@ -36,23 +35,6 @@ constexpr ErrorText kScriptCrossSlot{"ERR Script attempted to access keys that d
 
 bool is_command(const Call& call, Bytes name) {
     return call.command->parent() == nullptr && call.command->spec().name == name;
-}
-
-// The destination of such a command is not among its keys, so it is unknown whether that has moved.
-bool writes_to_other_database(const Call& call, int db) {
-    if (is_command(call, "move")) return true;
-    if (!is_command(call, "copy")) return false;
-    for (std::size_t at = 3; at + 1 < call.words.size(); ++at) {
-        if (equal_nocase(call.words[at], "DB") && parse_integer(call.words[at + 1]) != db) return true;
-    }
-    return false;
-}
-
-// While the keys of a chain of compaction rules are on two nodes, its later levels would miss a write.
-bool lacks_linked_key(const Call& call, const Database& db, Bytes key) {
-    std::vector<Bytes> linked;
-    timeseries::add_linked_keys(*call.command, db, key, linked);
-    return std::any_of(linked.begin(), linked.end(), [&db](Bytes name) { return db.peek(Key{name}) == nullptr; });
 }
 
 Error script_error(const Error& routed, const Call& call) {
@@ -97,8 +79,9 @@ bool SlotRouter::is_redirect(Bytes error) {
 }
 
 // ASKING counts for the next command, or for the whole transaction that it begins.
-Status SlotRouter::look(Session& session, const Call& call) {
-    if (session.import_slots != nullptr) return check_import(session, call);
+Status SlotRouter::look(Session& session, Footprint& footprint) {
+    if (session.import_slots != nullptr) return check_import(session, footprint);
+    const Call& call = footprint.call();
     const bool is_asking = session.asking == Asking::next_request;
     const bool goes_on = session.in_transaction() ? !is_command(call, "exec") && !is_command(call, "discard")
                                                   : is_command(call, "multi");
@@ -106,79 +89,78 @@ Status SlotRouter::look(Session& session, const Call& call) {
         session.asking = Asking::no;
     else if (!goes_on)
         session.asking = Asking::current_request;
-    if (is_paused(session, call)) return kHandover;
-    return route(session, call, keys_of(session, call), is_asking);
+    const Keys keys = locate(footprint);
+    return is_paused(call, keys) ? kHandover : route(session, footprint, keys, is_asking);
 }
 
 // A script may access keys that it has not declared.
-bool SlotRouter::is_paused(Session& session, const Call& call) {
+bool SlotRouter::is_paused(const Call& call, const Keys& keys) const {
     const SlotTransfers& transfers = deps_.cluster->transfers();
     if (!transfers.has_paused_slots()) [[likely]]
         return false;
-    const bool is_script = call.command->spec().group == Group::scripting && call.command->parent() == nullptr;
-    if (is_script || is_command(call, "exec")) return true;
-    const int slot = keys_of(session, call).slot;
-    return slot != -1 && transfers.migrations().paused().test(static_cast<unsigned>(slot));
+    if (call.command->is(Flag::runs_script | Flag::runs_queue)) return true;
+    return keys.slot != -1 && transfers.migrations().paused().test(static_cast<unsigned>(keys.slot));
 }
 
 // The source of an atomic migration may write to its slots, and do nothing else.
-Status SlotRouter::check_import(Session& session, const Call& call) {
-    if (call.command->name() == "cluster|syncslots" || is_command(call, "select")) return {};
-    const Keys keys = keys_of(session, call);
+Status SlotRouter::check_import(Session& session, Footprint& footprint) {
+    const Command& command = *footprint.call().command;
+    if (command.name() == "cluster|syncslots" || command.is(Flag::selects_db)) return {};
+    const Keys keys = locate(footprint);
     const bool is_ours =
         keys.slot != -1 && keys.is_one_slot && (*session.import_slots)[static_cast<std::size_t>(keys.slot)];
-    if (!is_ours) return Error{fmt::format("ERR '{}' does not belong to this slot migration", call.command->name())};
+    if (!is_ours) return Error{fmt::format("ERR '{}' does not belong to this slot migration", command.name())};
     return deps_.cluster->transfers().check_memory(1);
 }
 
-Status SlotRouter::check_again(Session& session, const Call& call) {
-    return route(session, call, keys_of(session, call), session.asking != Asking::no);
+Status SlotRouter::check_again(Session& session, Footprint& footprint) {
+    const Keys keys = locate(footprint);
+    return is_paused(footprint.call(), keys) ? kHandover
+                                             : route(session, footprint, keys, session.asking != Asking::no);
 }
 
-SlotRouter::Keys SlotRouter::keys_of(Session& session, const Call& call) {
+SlotRouter::Keys SlotRouter::locate(Footprint& footprint) const {
     Keys keys;
-    int db = session.db_index;
-    if (!is_command(call, "exec") || !session.in_transaction()) {
-        add_keys(call, db, keys);
-        return keys;
+    Bytes first_key;
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!step.has_valid_keys) continue;
+        for (const KeyPosition& position : step.keys) {
+            const Bytes name = step.call->words[position.index];
+            const int slot = slot_of(name);
+            if (keys.slot == -1) {
+                keys.slot = slot;
+                first_key = name;
+            }
+            keys.is_one_slot = keys.is_one_slot && slot == keys.slot;
+            keys.has_several = keys.has_several || name != first_key;
+        }
     }
-    const auto add = [&](const Call& queued) {
-        if (!is_command(queued, "select")) return add_keys(queued, db, keys);
-        const std::int64_t selected = parse_integer(queued.words[1]).value_or(-1);
-        if (selected >= 0 && selected < deps_.keyspace.count()) db = static_cast<int>(selected);
-    };
-    for (const Call& queued : session.transaction->queue.kept()) add(queued);
-    for (const Call* const queued : session.transaction->queue.lent()) add(*queued);
+    if (keys.slot == -1 || !keys.is_one_slot) return keys;
+    const auto slot = static_cast<unsigned>(keys.slot);
+    if (rules_.nodes().leaves_to(slot) != nullptr || rules_.nodes().arrives_from(slot) != nullptr)
+        count_present(footprint, keys);
     return keys;
 }
 
-void SlotRouter::add_keys(const Call& call, int db, Keys& keys) {
-    const bool has_any = call.command->first_key() != 0 || call.command->is(Flag::movablekeys);
-    if (!has_any || !call.command->find_keys(call.words, found_)) return;
-    for (const KeyPosition& position : found_.all()) {
-        const Bytes name = call.words[position.index];
-        const Key key{name};
-        const int slot = slot_of_hash(key.hash);
-        if (keys.slot == -1) {
-            keys.slot = slot;
-            first_key_ = name;
+void SlotRouter::count_present(Footprint& footprint, Keys& keys) const {
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!step.has_valid_keys) continue;
+        // The destination in another database is not among the keys, so it is unknown whether that has moved.
+        if (deps_.keyspace.count() > 1 && step.call->command->target_database(step.call->words, step.db) != step.db)
+            keys.crosses_databases = true;
+        for (const KeyPosition& position : step.keys) {
+            if (has(position.use, Use::not_key)) continue;
+            const Bytes name = step.call->words[position.index];
+            const bool is_here = deps_.keyspace.db(step.db).peek(Key{name}) != nullptr ||
+                                 (deps_.stores != nullptr && deps_.stores->counts_as_present(step.db, name));
+            ++(is_here ? keys.here : keys.missing);
         }
-        keys.is_one_slot = keys.is_one_slot && slot == keys.slot;
-        keys.has_several = keys.has_several || name != first_key_;
-        const cluster::Nodes& nodes = rules_.nodes();
-        const bool moves = nodes.leaves_to(static_cast<unsigned>(slot)) != nullptr ||
-                           nodes.arrives_from(static_cast<unsigned>(slot)) != nullptr;
-        if (!moves || has(position.use, Use::not_key)) continue;
-        if (deps_.keyspace.count() > 1 && writes_to_other_database(call, db)) keys.crosses_databases = true;
-        const bool is_here = deps_.keyspace.db(db).peek(key) != nullptr ||
-                             (deps_.stores != nullptr && deps_.stores->counts_as_present(db, name));
-        ++(is_here ? keys.here : keys.missing);
-        const Flag flags = deps_.scripting.flags_of(call);
-        const bool may_write = has(flags, Flag::write) || has(flags, Flag::may_replicate);
-        if (may_write && lacks_linked_key(call, deps_.keyspace.db(db), name)) {
-            ++keys.missing;
-            keys.has_several = true;
-        }
+    }
+    // While linked keys are on two nodes, as in a chain of compaction rules, some of them would miss a write.
+    for (const Footprint::WrittenKey& key : footprint.written_keys()) {
+        if (!key.is_linked || deps_.keyspace.db(key.db).peek(Key{key.name}) != nullptr) continue;
+        ++keys.missing;
+        keys.has_several = true;
     }
 }
 
@@ -187,7 +169,7 @@ Error SlotRouter::moved(const char* word, unsigned slot, const cluster::Node& to
     return Error{fmt::format("{} {} {}:{}", word, slot, place.host, place.port)};
 }
 
-Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, bool is_asking) {
+Status SlotRouter::route(Session& session, const Footprint& footprint, const Keys& keys, bool is_asking) {
     if (keys.slot == -1) return {};
     if (!keys.is_one_slot) return errors::kCrossSlot;
     const auto slot = static_cast<unsigned>(keys.slot);
@@ -196,8 +178,8 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
     const cluster::Node* const owner = nodes.owner(slot);
     if (owner == nullptr) return errors::kClusterDownSlot;
 
-    Flag flags = deps_.scripting.flags_of(call);
-    if (is_command(call, "exec")) flags = flags | session.transaction->flags;
+    const Call& call = footprint.call();
+    const Flag flags = footprint.flags();
     const bool is_pubsub = has(flags, Flag::pubsub);
     const bool writes = has(flags, Flag::write);
     const keel::Cluster& settings = deps_.settings.cluster;
@@ -227,9 +209,9 @@ Status SlotRouter::route(Session& session, const Call& call, const Keys& keys, b
     return moved("MOVED", slot, *owner, session);
 }
 
-Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
-    Keys keys;
-    add_keys(call, deps_.scripting.runner.selected_db(), keys);
+Status SlotRouter::check_script(Session& client, Footprint& footprint, int& slot) {
+    const Call& call = footprint.call();
+    const Keys keys = locate(footprint);
     if (keys.slot == -1) {
         // An import may change only its slots. Its commands bypass the audit log and the other admission checks.
         const bool changes_data = call.command->is(Flag::write) || call.command->is(Flag::may_replicate);
@@ -237,7 +219,7 @@ Status SlotRouter::check_script(Session& client, const Call& call, int& slot) {
     }
     if (client.import_slots != nullptr)
         return (*client.import_slots)[static_cast<std::size_t>(keys.slot)] ? Status{} : Status{kScriptForeignKey};
-    if (const Status routed = route(client, call, keys, client.asking != Asking::no); !routed)
+    if (const Status routed = route(client, footprint, keys, client.asking != Asking::no); !routed)
         return script_error(routed.error(), call);
     if (slot != -1 && slot != keys.slot) return kScriptCrossSlot;
     slot = keys.slot;

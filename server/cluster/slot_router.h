@@ -22,13 +22,11 @@
 #include "cluster/this_node.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/slot.h"
-#include "server/session/call.h"
+#include "server/core/footprint.h"
 
 namespace keel {
 
 struct ClusterDependencies;
-class Session;
-struct Transaction;
 
 class SlotRouter {
   public:
@@ -38,8 +36,8 @@ class SlotRouter {
     static constexpr ErrorText kHandover{"TRYAGAIN The slot is being handed over to another node"};
 
     // An error: another node answers, or none.
-    [[nodiscard]] Status check(Session& session, const Call& call) {
-        return is_local(session, call) ? Status{} : look(session, call);
+    [[nodiscard]] Status check(Session& session, Footprint& footprint) {
+        return is_local(session, footprint.call()) ? Status{} : look(session, footprint);
     }
     // The common case of check(), which has no effects: one key, in a stable slot of this node.
     [[nodiscard]] bool is_local(const Session& session, const Call& call) const {
@@ -48,13 +46,11 @@ class SlotRouter {
                !has_more_keys(call);
     }
     // For a blocked command that is about to run again: its keys may have moved meanwhile.
-    [[nodiscard]] Status check_again(Session& session, const Call& call);
-    // Whether the request must wait for the handover of a slot.
-    [[nodiscard]] bool is_paused(Session& session, const Call& call);
+    [[nodiscard]] Status check_again(Session& session, Footprint& footprint);
     // Whether it is one of the errors that tell a cluster client where to go, or to wait.
     [[nodiscard]] static bool is_redirect(Bytes error);
     // A command of a script that `client` runs. `slot`: what the script touched before, -1: nothing yet.
-    [[nodiscard]] Status check_script(Session& client, const Call& call, int& slot);
+    [[nodiscard]] Status check_script(Session& client, Footprint& footprint, int& slot);
 
     // Owners have changed: clients that wait for keys of other nodes are sent there, and so are subscribers.
     void on_change();
@@ -78,17 +74,17 @@ class SlotRouter {
     };
     [[nodiscard]] static bool session_is_special(const Session& session);
     [[nodiscard]] static bool has_more_keys(const Call& call);
-    [[nodiscard]] Status look(Session& session, const Call& call);
-    [[nodiscard]] Status check_import(Session& session, const Call& call);
-    [[nodiscard]] Status route(Session& session, const Call& call, const Keys& keys, bool is_asking);
-    [[nodiscard]] Keys keys_of(Session& session, const Call& call);
-    void add_keys(const Call& call, int db, Keys& keys);
+    [[nodiscard]] Status look(Session& session, Footprint& footprint);
+    // Whether the request must wait for the handover of a slot.
+    [[nodiscard]] bool is_paused(const Call& call, const Keys& keys) const;
+    [[nodiscard]] Status check_import(Session& session, Footprint& footprint);
+    [[nodiscard]] Status route(Session& session, const Footprint& footprint, const Keys& keys, bool is_asking);
+    [[nodiscard]] Keys locate(Footprint& footprint) const;
+    void count_present(Footprint& footprint, Keys& keys) const;
     [[nodiscard]] Error moved(const char* word, unsigned slot, const cluster::Node& to, const Session& session) const;
 
     const ClusterDependencies& deps_;
     cluster::ThisNode& rules_;
-    KeyList found_;
-    std::string first_key_;
 };
 
 }  // namespace keel

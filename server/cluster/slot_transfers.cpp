@@ -48,7 +48,7 @@ void SlotTransfers::run() {
     publish_slots();
     if (is_tapping_ && transfers_.empty()) {
         is_tapping_ = false;
-        deps_.stream.set_tap({});
+        deps_.stream.remove_tap(this);
     }
 }
 
@@ -103,7 +103,7 @@ std::uint64_t SlotTransfers::memory_of(const SlotSet& slots) const {
 bool SlotTransfers::start_transfer(ChannelId channel, const SlotSet& slots, const cluster::Node& target) {
     if (deps_.source.running() || deps_.loading.active()) return false;
     if (!std::exchange(is_tapping_, true))
-        deps_.stream.set_tap([this](int db, std::span<const Bytes> words) { on_write(db, words); });
+        deps_.stream.add_tap(this, [this](int db, std::span<const Bytes> words) { on_write(db, words); });
     const auto& jobs = migrations_.jobs();
     std::erase_if(progress_, [&jobs](const auto& named) {
         return std::ranges::none_of(jobs, [&](const auto& job) { return job->summary().name == named.first; });

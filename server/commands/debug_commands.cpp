@@ -13,6 +13,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/debug/digest.h"
+#include "server/debug/key_digests.h"
 #include "server/debug/populate.h"
 #include "server/debug/tier_faults.h"
 #include "server/server.h"
@@ -53,6 +54,7 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"HASHTABLE-CAN-ABORT-SHRINK", 1, 1, &C::no_op_switch, "<0|1>", "Accepted: tables shrink in small steps here."},
         {"HTSTATS", 1, 2, &C::table_stats, "<database> [full]", "Figures of a database's tables."},
         {"HTSTATS-KEY", 1, 2, &C::table_stats_of_key, "<key> [full]", "Figures of a value's table."},
+        {"KEY-DIGESTS", 0, 0, &C::key_digests, "", "Compares the digests of debug-key-digests with the keyspace."},
         {"LEAK", 1, 1, &C::leak, "<text>", "Forgets to free a copy of the text."},
         {"LOADAOF", 0, 0, &C::load_log, "",
          "Writes the append-only log out, and loads it again over nothing; if it is off, what lies in its folder."},
@@ -89,11 +91,18 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"STRINGMATCH-TEST", 0, 0, &C::string_match_test, "", "Matches random patterns with random texts."},
         {"STRUCTSIZE", 0, 0, &C::struct_size, "", "Sizes of structures in bytes."},
         {"TIER-FAULT", 1, 3, &C::tier_fault,
-         "<READ-DELAY|WRITE-DELAY> <ms> | <FAIL-READS|FAIL-WRITES> <skip> <count> | SPACE <bytes> | THREADS <0|1> | RESET",
+         "<READ-DELAY|WRITE-DELAY> <ms> | <FAIL-READS|FAIL-WRITES> <skip> <count> | SPACE <bytes> | THREADS <0|1> | "
+         "RESET",
          "Makes the disk tier slow, failing or full."},
         {"HELP", 0, 0, &C::help, "", "Prints this help."},
     };
     return kTable;
+}
+
+Status DebugCommands::key_digests(Context& cx) {
+    if (!server_.key_digests) return Error{"ERR Start the server with `debug-key-digests yes`"};
+    server_.key_digests->write_report(cx.reply());
+    return {};
 }
 
 // DEBUG subcommand [argument ...]

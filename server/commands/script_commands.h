@@ -41,9 +41,9 @@ Result<ScriptWords> split_script_words(Context& cx, const ErrorText& not_a_numbe
 
 // Flags of what runs a script or a function.
 inline constexpr Flag kRunScript = Flag::noscript | Flag::stale | Flag::skip_monitor | Flag::may_replicate |
-                                   Flag::no_mandatory_keys | Flag::movablekeys;
-inline constexpr Flag kRunScriptRo =
-    Flag::noscript | Flag::stale | Flag::skip_monitor | Flag::no_mandatory_keys | Flag::movablekeys | Flag::readonly;
+                                   Flag::no_mandatory_keys | Flag::movablekeys | Flag::runs_script;
+inline constexpr Flag kRunScriptRo = Flag::noscript | Flag::stale | Flag::skip_monitor | Flag::no_mandatory_keys |
+                                     Flag::movablekeys | Flag::readonly | Flag::runs_script;
 inline constexpr Bytes kOneSucceeded[] = {"request_policy:all_shards", "response_policy:one_succeeded"};
 
 // Their HELP belongs to @scripting, too.

@@ -78,13 +78,7 @@ void TransactionCommands::run(Session& session, CommandQueue& queue) {
 }
 
 void TransactionCommands::run(Session& session, Call& call) {
-    // Its user may have lost rights since the command was queued.
-    if (const Status permitted = server_.dispatcher.permit(session, call, acl::Where::exec); permitted) [[likely]] {
-        server_.dispatcher.run_inside(session, call);
-    } else {
-        session.reply.error(permitted.error());
-        server_.stats.count_error(permitted.error().text());
-    }
+    server_.dispatcher.execute_queued(session, call);
     if (session.output.bytes() < ClientSet::kOutputUncounted) [[likely]]
         return;
     // The answers so far may be more than it may have waiting. What is left of the transaction is done all the same.
@@ -139,7 +133,7 @@ std::span<const CommandSpec> TransactionCommands::rows() {
         {.name = "exec",
          .run = method<&C::exec>,
          .arity = exactly(1),
-         .flags = Flag::noscript | Flag::loading | Flag::stale | Flag::skip_slowlog | Flag::unqueued,
+         .flags = Flag::noscript | Flag::loading | Flag::stale | Flag::skip_slowlog | Flag::unqueued | Flag::runs_queue,
          .categories = Category::transaction,
          .group = Group::transactions,
          .since = "1.2.0",
@@ -157,7 +151,7 @@ std::span<const CommandSpec> TransactionCommands::rows() {
         {.name = "watch",
          .run = method<&C::watch>,
          .arity = at_least(2),
-         .flags = kQuick | Flag::unqueued,
+         .flags = kQuick | Flag::unqueued | Flag::claims_keys,
          .categories = Category::transaction,
          .keys = key_range(Use::ro, 1, -1),
          .group = Group::transactions,

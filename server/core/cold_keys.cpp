@@ -5,13 +5,13 @@
 
 namespace keel {
 
-void ColdKeys::each_declared(Database& db, const Call& call, absl::FunctionRef<void(const Key&, Entry&, Use)> visit) {
+void ColdKeys::each_of(Database& db, const Call& call, std::span<const KeyPosition> keys,
+                       absl::FunctionRef<void(const Key&, Entry&, Use)> visit) {
     constexpr std::size_t kGroup = 16;  // keys whose cache misses overlap
-    // After a syntax error, the handler may still look at the keys before it.
-    static_cast<void>(call.command->find_keys(call.words, keys_));
+    if (!call.command->may_need_values()) return;
     const KeyTable& table = db.table();
     std::array<std::uint64_t, kGroup> hashes{};
-    for (std::span<const KeyPosition> rest = keys_.all(); !rest.empty();) {
+    for (std::span<const KeyPosition> rest = keys; !rest.empty();) {
         const std::size_t count = std::min(kGroup, rest.size());
         for (std::size_t i = 0; i < count; ++i) table.prefetch_line(hashes[i] = hash_key(call.words[rest[i].index]));
         for (std::size_t i = 0; i < count && count > 1; ++i) table.prefetch_item(hashes[i]);

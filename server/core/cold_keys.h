@@ -38,12 +38,16 @@ class ColdKeys {
             if (entry == nullptr || !entry->is_cold()) [[likely]]
                 return;
         }
-        each_declared(db, call, visit);
+        // After a syntax error, the handler may still look at the keys before it.
+        static_cast<void>(command.find_keys(call.words, keys_));
+        each_of(db, call, keys_.all(), visit);
     }
 
-  private:
-    void each_declared(Database& db, const Call& call, absl::FunctionRef<void(const Key&, Entry&, Use)> visit);
+    // The same if its keys are known.
+    static void each_of(Database& db, const Call& call, std::span<const KeyPosition> keys,
+                        absl::FunctionRef<void(const Key&, Entry&, Use)> visit);
 
+  private:
     KeyList keys_;
 };
 

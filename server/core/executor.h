@@ -7,11 +7,23 @@
 #include <absl/functional/function_ref.h>
 
 #include "protocol/base/result.h"
-#include "server/acl/access_log.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
 
 namespace keel {
+
+// What the admission checks know of the running script.
+struct ScriptState {
+    bool may_write = true;
+    bool allows_oom = false;
+    bool may_cross_slots = false;
+    bool is_replayed = false;  // from the primary or the AOF
+    bool has_written = false;
+    int slot = -1;  // of the keys that it has used; -1: none yet
+};
+
+// Why a command of the replication stream cannot run yet.
+enum class StreamWait : std::uint8_t { none, read_view, pause, tier };
 
 class Executor {
   public:
@@ -21,12 +33,19 @@ class Executor {
     virtual void resolve(Call& call, Command* command) const = 0;
     // Prefetches the first keys and values of resolved calls that `session` is about to run.
     virtual void prefetch(std::span<Call> calls, const Session& session) = 0;
-    // Checks the ACL permissions of the session's user. A refusal is NOPERM, and is recorded in ACL LOG.
-    virtual Status permit(Session& session, const Call& call, acl::Where where) = 0;
+
+    // Admission checks (server/request/admission_table.h), for a known command with a valid number of arguments that is
+    // about to run in database `db`.
+    virtual Status admit_from_script(Session& client, const Call& call, int db, ScriptState& script) = 0;
+    virtual StreamWait admit_from_stream(Session& primary, const Call& call, int db) = 0;
+    // For the timeout of a blocked read that replies with data. The call is in the selected database.
+    virtual Status admit_late_read(Session& session, const Call& call) = 0;
+    // False if admit_from_stream() would now pass every command.
+    [[nodiscard]] virtual bool may_delay_stream(const Session& primary) const = 0;
 
     // Runs a command of a script, without admission checks. The script's own context is preserved.
     virtual void run_from_script(Session& session, Call& call) = 0;
-    // Runs the command of a suspended client again. Only ACL permissions, key locks and its slot are checked again.
+    // Runs the command of a suspended client again, if the admission checks allow it.
     virtual void execute_again(Session& session, Call& call) = 0;
     // Writes the reply of a suspended client, and counts its command as executed.
     virtual void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) = 0;

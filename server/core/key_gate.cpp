@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "server/core/request_calls.h"
-
 namespace keel {
 
 namespace {
@@ -23,17 +21,18 @@ bool KeyGate::Hold::is_done() const {
     return done == loads.size();
 }
 
-void KeyGate::each_cold(const Session& session, const Call& call, absl::FunctionRef<void(const Entry&)> visit) {
-    each_call_of(session, call, keyspace_.count(), [&](int db, const Call& one) {
-        cold_keys_.each(keyspace_.db(db), one, [&](const Key&, const Entry& entry, Use) {
+void KeyGate::each_cold(Footprint& footprint, absl::FunctionRef<void(const Entry&)> visit) {
+    if (!footprint.runs()) return;
+    for (const Footprint::Step& step : footprint.steps()) {
+        ColdKeys::each_of(keyspace_.db(step.db), *step.call, step.keys, [&](const Key&, const Entry& entry, Use) {
             if (!entry.due(keyspace_.now())) visit(entry);
         });
-    });
+    }
 }
 
-bool KeyGate::has_cold_value(const Session& session, const Call& call) {
+bool KeyGate::has_cold_value(Footprint& footprint) {
     bool found = false;
-    each_cold(session, call, [&found](const Entry&) { found = true; });
+    each_cold(footprint, [&found](const Entry&) { found = true; });
     return found;
 }
 
@@ -61,7 +60,7 @@ bool KeyGate::ends_turn(Session& session) {
 }
 
 // A load without references at the end of the iteration is never submitted.
-Result<Ran> KeyGate::admit(Session& session, const Call& call) {
+Result<Ran> KeyGate::admit(Session& session, Footprint& footprint) {
     if (session.deny_blocking) return Ran::done;
     if (ends_turn(session)) return Ran::parked;
     if (cold::usage.disk.keys == 0) return Ran::done;
@@ -70,7 +69,7 @@ Result<Ran> KeyGate::admit(Session& session, const Call& call) {
     const std::uint64_t bytes_before = store.prefetched_bytes();
     const auto fits = [&] { return store.prefetched_bytes() - bytes_before <= max_request_load_bytes(settings_); };
     Hold wanted{.loads = {}, .commands = session.commands};
-    each_cold(session, call, [&](const Entry& entry) {
+    each_cold(footprint, [&](const Entry& entry) {
         if (fits()) add_load(wanted, entry);
     });
     if (!fits()) return kTooManyColdValues;
@@ -116,9 +115,14 @@ void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
     });
 }
 
-bool KeyGate::must_stream_wait(int db, const Call& call) {
+bool KeyGate::must_stream_wait(Footprint& footprint) {
+    if (keyspace_.cold_store == nullptr || !has(footprint.flags(), Flag::write)) return false;
+    if (keyspace_.cold_store->must_writers_wait()) return true;
     Hold wanted;
-    cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) { add_load(wanted, entry); });
+    for (const Footprint::Step& step : footprint.steps()) {
+        ColdKeys::each_of(keyspace_.db(step.db), *step.call, step.keys,
+                          [&](const Key&, const Entry& entry, Use) { add_load(wanted, entry); });
+    }
     if (!wanted.is_done()) {
         stream_ = std::move(wanted);
         return true;

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "server/core/cold_keys.h"
+#include "server/core/footprint.h"
 #include "server/core/waiters.h"
 
 namespace keel {
@@ -37,9 +38,9 @@ class KeyGate {
         return found;
     }
     // Of any request, including EXEC.
-    [[nodiscard]] bool has_cold_value(const Session& session, const Call& call);
+    [[nodiscard]] bool has_cold_value(Footprint& footprint);
     // An error refuses the request.
-    Result<Ran> admit(Session& session, const Call& call);
+    Result<Ran> admit(Session& session, Footprint& footprint);
     [[nodiscard]] bool is_loading_for(const Session& session) const;
     // A later request of a client for which is_loading_for() holds.
     void look_ahead(const Session& session, const Call& call) {
@@ -48,7 +49,8 @@ class KeyGate {
 
     // ---- The replication stream
 
-    [[nodiscard]] bool must_stream_wait(int db, const Call& call);
+    // For its cold values, or for the tier to make room.
+    [[nodiscard]] bool must_stream_wait(Footprint& footprint);
     void set_stream_in_transaction(bool is_inside) {
         is_stream_in_transaction_ = is_inside;
         loads_before_transaction_ = accepted_loads_.size();
@@ -71,7 +73,7 @@ class KeyGate {
 
         [[nodiscard]] bool is_done() const;
     };
-    void each_cold(const Session& session, const Call& call, absl::FunctionRef<void(const Entry&)> visit);
+    void each_cold(Footprint& footprint, absl::FunctionRef<void(const Entry&)> visit);
     [[nodiscard]] bool ends_turn(Session& session);
     Result<Ran> wait_for(Session& session, Hold wanted, bool must_queue);
     void look_ahead(Hold& hold, int db, const Call& call);

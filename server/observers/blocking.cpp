@@ -130,7 +130,6 @@ void Blocking::note_postponed() {
 // ---- Serving ----
 
 void Blocking::serve() {
-    if (pause_.active()) return;
     if (!looks_.empty()) [[unlikely]]
         note_due_looks();
     if (!postponed_.empty()) [[unlikely]]

@@ -18,6 +18,7 @@
 #include "server/core/role.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
+#include "server/session/pause.h"
 #include "server/storage/append_log.h"
 #include "server/storage/dependencies.h"
 
@@ -33,7 +34,7 @@ bool can_be_queued(const Call& call, int databases) {
     const Bytes name = call.command->name();
     if (name == "ping") return !call.words.back().starts_with(rdb::kSlotMigrationPrefix);
     // An AOF that selects a missing database cannot be loaded.
-    if (name == "select") return parse_integer(call.words.back()).value_or(databases) < databases;
+    if (call.command->is(Flag::selects_db)) return parse_integer(call.words.back()).value_or(databases) < databases;
     static constexpr Bytes kNames[] = {"multi", "exec", "replconf", "publish", "spublish"};
     return std::ranges::find(kNames, name) != std::end(kNames);
 }
@@ -75,36 +76,27 @@ Applier::Outcome StreamApplier::apply_now(ArgumentList& words, std::span<const R
 
 bool StreamApplier::may_wait() const {
     if (mode_ != Mode::direct) return true;
-    return (deps_.keyspace.views.databases != 0 || deps_.keyspace.cold_store != nullptr) && allows_waiting_;
+    return allows_waiting_ && deps_.executor.may_delay_stream(session_);
 }
 
 bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
     Call call{.words = words};
     resolve(call);
-    if (mode_ == Mode::direct) return needs_unavailable_key(call, db);
+    if (mode_ == Mode::direct) return must_delay(call, db);
     if (!can_be_queued(call, deps_.keyspace.count()) || is_queue_full()) mode_ = Mode::draining;
     return mode_ == Mode::draining;
 }
 
-bool StreamApplier::needs_unavailable_key(const Call& call, int db) {
-    waits_since_.reset();
-    waits_for_tier_ = false;
-    const std::span<const Bytes> words = call.words;
-    const bool writes = call.command != nullptr && call.command->is(Flag::write) && db >= 0 &&
-                        db < deps_.keyspace.count() && call.command->spec().arity.accepts(words.size());
-    if (call.command != nullptr && call.command->is(Flag::unqueued))
+bool StreamApplier::must_delay(const Call& call, int db) {
+    wait_ = StreamWait::none;
+    // An invalid command fails when it is applied.
+    if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return false;
+    if (db >= 0 && db < deps_.keyspace.count()) wait_ = deps_.executor.admit_from_stream(session_, call, db);
+    if (wait_ == StreamWait::none && call.command->is(Flag::unqueued))
         deps_.key_gate.set_stream_in_transaction(call.command->name() == "multi");
-    if (const cold::Store* const tier = deps_.keyspace.cold_store; tier != nullptr && writes) {
-        waits_for_tier_ = tier->must_writers_wait() || deps_.key_gate.must_stream_wait(db, call);
-        if (waits_for_tier_) return true;
-    }
-    KeyList keys;
-    if (!writes || deps_.keyspace.views.databases == 0 || !call.command->find_keys(words, keys)) return false;
-    const auto is_ready = [&](const KeyPosition& key) { return deps_.keyspace.db(db).prepare_write(words[key.index]); };
-    if (std::ranges::all_of(keys.all(), is_ready)) return false;
     waiting_db_ = db;
     waits_since_ = deps_.keyspace.views.releases;
-    return true;
+    return wait_ != StreamWait::none;
 }
 
 bool StreamApplier::look_ahead(std::span<const Bytes> words, int db) {
@@ -115,12 +107,19 @@ bool StreamApplier::look_ahead(std::span<const Bytes> words, int db) {
     return true;
 }
 
-bool StreamApplier::is_waiting() const { return mode_ == Mode::direct ? awaits_key() : mode_ == Mode::draining; }
+bool StreamApplier::is_waiting() const { return mode_ == Mode::direct ? is_still_delayed() : mode_ == Mode::draining; }
 
-bool StreamApplier::awaits_key() const {
+bool StreamApplier::is_still_delayed() const {
     if (!may_wait()) return false;
-    if (waits_for_tier_) return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
-    return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
+    switch (wait_) {
+        case StreamWait::none: break;
+        case StreamWait::read_view:
+            return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
+        case StreamWait::pause: return deps_.pause.is_by_client();
+        case StreamWait::tier:
+            return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
+    }
+    return false;
 }
 
 void StreamApplier::allow_waiting(bool allowed) {
@@ -151,10 +150,10 @@ std::uint64_t StreamApplier::queued_bytes() const {
 bool StreamApplier::work() {
     constexpr std::int64_t kSliceUs = 2000;
     if (mode_ == Mode::direct) [[likely]] {
-        if (!waits_since_ || !awaits_key() || !may_queue()) return false;
+        if (wait_ == StreamWait::tier || !is_still_delayed() || !may_queue()) return false;
         const auto is_queueable = [this](const Call& call) { return can_be_queued(call, deps_.keyspace.count()); };
         if (!std::ranges::all_of(open_transaction().kept(), is_queueable)) return false;
-        waits_since_.reset();
+        wait_ = StreamWait::none;
         queue_.select(waiting_db_);
         has_queue_failed_ = false;
         mode_ = Mode::queueing;
@@ -162,7 +161,7 @@ bool StreamApplier::work() {
     }
     const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
     while (!queue_.empty()) {
-        if (awaits_key() || must_first_wait()) return false;
+        if (is_still_delayed() || must_first_wait()) return false;
         apply_first();
         if (deps_.clock.steady_us() >= until_us) return true;
     }
@@ -174,8 +173,7 @@ bool StreamApplier::work() {
 void StreamApplier::apply_queued() {
     if (mode_ == Mode::direct) return;
     while (!queue_.empty()) apply_first();
-    waits_since_.reset();
-    waits_for_tier_ = false;
+    wait_ = StreamWait::none;
     mode_ = Mode::direct;
 }
 
@@ -184,7 +182,7 @@ bool StreamApplier::must_first_wait() {
     const ApplyQueue::Parsed first = queue_.parse(0);
     Call call{.words = first.words};
     resolve(call);
-    if (!needs_unavailable_key(call, first.db)) return false;
+    if (!must_delay(call, first.db)) return false;
     for (std::size_t i = 1; i < std::min(queue_.size(), kLookAheadCommands); ++i) {
         const ApplyQueue::Parsed next = queue_.parse(i);
         if (!look_ahead(next.words, next.db)) break;

@@ -3,8 +3,8 @@
 // Runs the commands of a primary's stream on this server's data. Clients that wait for keys, watch or cache them hear of
 // it as of any other command.
 //
-// The stream waits while a snapshot or a sliced command reads a key that it writes. A voter queues the commands
-// instead. Their bytes reach the backlog and the AOF at once, so it can acknowledge them for QUORUM and STRONG.
+// The stream waits while a snapshot or a sliced command reads a key that it writes, and during CLIENT PAUSE. A voter
+// queues the commands instead. Their bytes reach the backlog and the AOF at once, so it can acknowledge them for QUORUM and STRONG.
 //
 //     direct ─ a write waits ─> queueing ─ the queue is full, or a command cannot be queued ─> draining
 //        ^────────────────────────┴─────────────── the queue is empty ────────────────────────────'
@@ -15,8 +15,9 @@
 //   3. Queued commands only change keys or publish. Others may save the data or change the cluster state.
 #pragma once
 
-#include <optional>
+#include <cstdint>
 
+#include "server/core/executor.h"
 #include "server/replication/apply_queue.h"
 #include "server/storage/log_applier.h"
 
@@ -28,8 +29,7 @@ class StreamApplier final : public CommandApplier {
   public:
     explicit StreamApplier(const ReplicationDependencies& deps);
     [[nodiscard]] Outcome apply(ArgumentList& words, std::span<const Request> batch) override;
-    // A write waits for a snapshot or a sliced command, as that of a client does (server/request/write_gate.h).
-    // It also waits for its cold values, and for the tier to make room.
+    // A write waits for the admission checks of Origin::replication (server/request/admission_table.h).
     [[nodiscard]] bool may_wait() const override;
     [[nodiscard]] bool must_wait(std::span<const Bytes> words, int db) override;
     [[nodiscard]] bool look_ahead(std::span<const Bytes> words, int db) override;
@@ -51,8 +51,8 @@ class StreamApplier final : public CommandApplier {
 
     Status run(Call& call) override;
     [[nodiscard]] Outcome apply_now(ArgumentList& words, std::span<const Request> batch);
-    [[nodiscard]] bool needs_unavailable_key(const Call& call, int db);
-    [[nodiscard]] bool awaits_key() const;
+    [[nodiscard]] bool must_delay(const Call& call, int db);
+    [[nodiscard]] bool is_still_delayed() const;
     [[nodiscard]] bool may_queue() const;
     [[nodiscard]] bool is_queue_full() const;
     [[nodiscard]] bool must_first_wait();
@@ -63,9 +63,9 @@ class StreamApplier final : public CommandApplier {
     Mode mode_ = Mode::direct;
     int waiting_db_ = 0;  // of the last command that had to wait
     bool allows_waiting_ = true;
-    bool waits_for_tier_ = false;
+    StreamWait wait_ = StreamWait::none;        // of the last command
     bool has_queue_failed_ = false;             // each failure that the link sees lengthens its backoff
-    std::optional<std::uint64_t> waits_since_;  // ReadViewState::releases
+    std::uint64_t waits_since_ = 0;             // ReadViewState::releases
 };
 
 }  // namespace keel

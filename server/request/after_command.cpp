@@ -9,7 +9,6 @@
 #include "server/observers/tracking.h"
 #include "server/observers/watches.h"
 #include "server/replication/replicator.h"
-#include "server/request/recent_writes.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/snapshots.h"
 
@@ -24,7 +23,7 @@ namespace {
 
 bool AfterCommand::has_observers() const {
     return effects_.heard() || role_.is_replica || settings_.notifications.keyspace_events != 0 || blocking_->any() ||
-           watches_->any() || tracking_->any() || tracking_->key_count() != 0;
+           watches_->any() || tracking_->any() || tracking_->key_count() != 0 || keyspace_->changes.has_observers();
 }
 
 bool AfterCommand::drain_all(const Call* call, int db) {
@@ -33,11 +32,7 @@ bool AfterCommand::drain_all(const Call* call, int db) {
     if (role_.is_replica) [[unlikely]] {
         if (!role_.is_applying && effects.dirty() != 0) replicator_->note_own_change(effects);
     }
-    if (stream_ != nullptr && effects.heard()) {
-        stream_->note(effects, call, db);
-        if (recent_writes_ != nullptr) [[unlikely]]
-            recent_writes_->note(effects, call, stream_->position());
-    }
+    if (stream_ != nullptr && effects.heard()) stream_->note(effects, call, db);
     if (snapshots_ != nullptr && !effects.flushed_databases().empty()) [[unlikely]]
         snapshots_->note(effects);
     const std::uint32_t wanted = events_ == nullptr ? 0 : settings_.notifications.keyspace_events;

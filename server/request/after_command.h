@@ -16,7 +16,6 @@ class Blocking;
 class CommandStream;
 struct Call;
 class KeyEventSink;
-class RecentWrites;
 class Keyspace;
 class Replicator;
 class Snapshots;
@@ -31,7 +30,6 @@ class AfterCommand {
     void set_snapshots(Snapshots* snapshots) { snapshots_ = snapshots; }
     void set_replicator(Replicator* replicator) { replicator_ = replicator; }
     void set_stream(CommandStream* stream) { stream_ = stream; }
-    void set_recent_writes(RecentWrites* writes) { recent_writes_ = writes; }
     void set_events(KeyEventSink* sink) { events_ = sink; }
     // Its hidden keys cause no keyspace notifications.
     void set_keyspace(const Keyspace* keyspace) { keyspace_ = keyspace; }
@@ -61,7 +59,6 @@ class AfterCommand {
     Snapshots* snapshots_ = nullptr;
     Replicator* replicator_ = nullptr;
     CommandStream* stream_ = nullptr;
-    RecentWrites* recent_writes_ = nullptr;
     KeyEventSink* events_ = nullptr;
     const Keyspace* keyspace_ = nullptr;
     Blocking* blocking_ = nullptr;

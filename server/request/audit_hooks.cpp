@@ -21,7 +21,7 @@ void audit_result(Server& server, const Session& session, const Call& call, int 
     if (!server.audit.is_on()) return;
     Bytes error = error_replied_since(session, errors_before);
     // Other errors in the reply of EXEC are those of its commands.
-    if (!error.empty() && call.command->name() == "exec" && error != errors::kExecAbort.text &&
+    if (!error.empty() && call.command->is(Flag::runs_queue) && error != errors::kExecAbort.text &&
         error != errors::kExecWithoutMulti.text)
         error = {};
     server.audit.record_result(audit_origin(server, session, db), call, error);

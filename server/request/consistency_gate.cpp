@@ -183,10 +183,7 @@ void ConsistencyGate::note_refusal(Session& session, const Call& call, Error& er
 // As a replication offset. `end`: that of the stream's end.
 std::uint64_t ConsistencyGate::last_change(const Call* call, std::uint64_t end) {
     const std::uint64_t position = server_.stream.position();
-    if (recent_writes_ == nullptr) {
-        recent_writes_ = std::make_unique<RecentWrites>(server_.keyspace, position);
-        server_.after_command.set_recent_writes(recent_writes_.get());
-    }
+    if (recent_writes_ == nullptr) recent_writes_ = std::make_unique<RecentWrites>(server_.keyspace, server_.stream);
     return end - std::min(end, position - std::min(position, recent_writes_->last_change(call)));
 }
 

@@ -20,6 +20,9 @@
 
 namespace keel {
 
+using admission::Origin;
+using admission::Verdict;
+
 namespace {
 // For a call of CONSISTENCY.
 [[gnu::noinline]] bool has_unparsed_prefix(const Session& session, const Call& call) {
@@ -49,7 +52,7 @@ void Dispatcher::resolve(Call& call, Command* command) const {
     if (!call.is_simple) {
         if (command == nullptr) return;
         if (!command->subcommands().empty() && call.words.size() > 1) {
-            // An unknown subcommand leaves the container, which cannot run: gate_known tells the client.
+            // An unknown subcommand leaves the container, which cannot run: admission reports that.
             if (Command* sub = command->subcommand(call.words[1])) call.command = command = sub;
         }
     }
@@ -81,8 +84,21 @@ bool Dispatcher::look_ahead(const Session& session, const Call& call) {
     return true;
 }
 
-Status Dispatcher::permit(Session& session, const Call& call, acl::Where where) {
-    return admission_.permit(session, call, where);
+void Dispatcher::wait_for_room(Session& session) {
+    server_.memory_limit.wait(session.id);
+    session.parked = Parked::room;
+}
+
+Status Dispatcher::admit_from_script(Session& client, const Call& call, int db, ScriptState& script) {
+    Status admitted = admission_.check_script(client, call, db, script);
+    if (!admitted) [[unlikely]]
+        server_.discovery.note_refusal(client, admitted.error().text());
+    return admitted;
+}
+
+// A read that would have to wait is answered all the same, as its time is over.
+Status Dispatcher::admit_late_read(Session& session, const Call& call) {
+    return admission_.check<Origin::resumed>(session, call) == Verdict::refuse ? admission_.take_refusal() : Status{};
 }
 
 // ---- Execute ----
@@ -125,8 +141,9 @@ namespace {
 // goes on with keys that are due, and other clients' reads leave them to it.
 DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command) const {
     if (replaying_ || session.is_obeyed) return DueKeys::show;
-    if (server_.pause.active() || server_.loading.active() || server_.role.is_replica) return DueKeys::hide;
-    if (session.import_source) return DueKeys::show;
+    if (server_.pause.active() || server_.loading.active()) return DueKeys::hide;
+    // The AOF of a writable replica needs the removal, or its replay would apply the write to the expired value.
+    if (session.import_source && !server_.role.is_replica) return DueKeys::show;
     return command.is(Flag::write) ? DueKeys::remove : DueKeys::hide;
 }
 
@@ -170,6 +187,20 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
         server_.tracking.after(*call.command, call.words);
     if (server_.after_command.drain(&call, db)) [[unlikely]]
         begin_laps();  // telling others is not the next command's
+    if (server_.keyspace.changes.has_records()) [[unlikely]]
+        report_key_changes();
+}
+
+// After the effects are drained, so that observers know the position of the change in the command stream.
+[[gnu::noinline]] void Dispatcher::report_key_changes() {
+    ChangeCause cause = ChangeCause::command;
+    if (server_.role.is_applying)
+        cause = ChangeCause::replication;
+    else if (replaying_)
+        cause = ChangeCause::load;
+    else if (running_session_ != nullptr && running_session_->is_obeyed)
+        cause = ChangeCause::slot_import;
+    server_.keyspace.changes.report(cause);
 }
 
 // What comes next in this turn sees the time that a slow command took; what is inside of it sees one moment.
@@ -183,6 +214,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
 [[gnu::noinline]] void Dispatcher::suspend(Session& session, Call& call) {
     audit_blocking(server_, session, call);
     server_.after_command.drain();
+    if (server_.keyspace.changes.has_records()) report_key_changes();
     begin_laps();
 }
 
@@ -347,8 +379,8 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
         return execute_prefixed(session, call, false);
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
         return Ran::done;
-    const Verdict verdict = admission_.check(session, call);
-    if (verdict == Verdict::park) [[unlikely]] {
+    const Verdict verdict = admission_.check<Origin::client>(session, call);
+    if (verdict == Verdict::wait) [[unlikely]] {
         if (session.asking == Asking::current_request) session.asking = Asking::next_request;  // it is routed again
         return Ran::parked;
     }
@@ -375,24 +407,19 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
 }
 
 void Dispatcher::execute_again(Session& session, Call& call) {
-    if (server_.migrations.has_locks() && server_.migrations.conflicts(session, call)) [[unlikely]]
-        return server_.blocking.postpone(session);
-    if (server_.keyspace.views.databases != 0 && server_.write_gate.must_wait(session, call)) [[unlikely]]
-        return server_.blocking.postpone(session);
-    if (server_.cluster && server_.cluster->router().is_paused(session, call)) [[unlikely]]
+    const Verdict verdict = admission_.check<Origin::resumed>(session, call);
+    if (verdict == Verdict::wait) [[unlikely]]
         return server_.blocking.postpone(session);
     resume_reply(session);
     begin_laps();
-    Status permitted = permit(session, call, acl::Where::toplevel);
-    if (permitted && server_.cluster) permitted = server_.cluster->router().check_again(session, call);
-    if (permitted) [[likely]] {
+    if (verdict == Verdict::pass) [[likely]] {
         server_.pubsub.begin_answer(session);
         if (session.holds_reply) server_.consistency.resume(session);
         run<Time::again>(cx_, session, call);
         if (session.holds_reply) server_.consistency.hold(session, &call);
         server_.pubsub.end_answer();
     } else {
-        reject(session, call, permitted.error());
+        reject(session, call, admission_.take_refusal());
     }
     end_reply(session);
 }
@@ -448,10 +475,11 @@ void Dispatcher::queue(Session& session, Call& call) {
             if (!transaction.queue.has_lent()) borrowers_.push_back(&session);
             transaction.queue.lend(call);
         }
-        transaction.flags = transaction.flags | server_.scripting->flags_of(call);
-        if (!session.rights->unrestricted() && call.command->name() == "select")
-            transaction.selected = static_cast<int>(parse_integer(call.words[1]).value_or(-1));
+        const Flag flags = server_.scripting->flags_of(call);
+        transaction.flags = transaction.flags | flags;
+        transaction.missing_flags = transaction.missing_flags | ~flags;
     }
+    transaction.selected = database_after(call, transaction.selected, server_.keyspace.count());
     session.last_command = call.command;
     ++session.commands;
     session.reply.queued();
@@ -477,7 +505,7 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (!session.is_eventual) server_.consistency.note_refusal(session, call, error);
     server_.discovery.note_refusal(session, error.text());
     server_.audit.record_rejection({.client = session, .db = session.db_index}, call, error.text());
-    if (call.command != nullptr && is_exec(*call.command)) {
+    if (call.command != nullptr && call.command->is(Flag::runs_queue)) {
         // A cluster client has to read where to go.
         if (server_.cluster ? SlotRouter::is_redirect(error.text()) : error.text().starts_with("REDIRECT "))
             server_.end_transaction(session);
@@ -493,14 +521,24 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     return Ran::done;
 }
 
-void Dispatcher::run_inside(Session& session, Call& call) { run_deeper<Time::inside>(session, call); }
+void Dispatcher::execute_queued(Session& session, Call& call) {
+    if (admission_.check<Origin::exec>(session, call) == Verdict::pass) [[likely]]
+        return run_deeper<Time::inside>(session, call);
+    const Error refusal = admission_.take_refusal();
+    session.reply.error(refusal);
+    server_.stats.count_error(refusal.text());
+}
 
 void Dispatcher::run_from_script(Session& session, Call& call) {
     begin_laps();
     run_deeper<Time::inside>(session, call);
 }
 
-void Dispatcher::drain_effects() { server_.after_command.drain(); }
+// A running command may still change the keys that it has looked up, so it reports them when it ends.
+void Dispatcher::drain_effects() {
+    server_.after_command.drain();
+    if (running_ == nullptr && !replaying_ && server_.keyspace.changes.has_records()) report_key_changes();
+}
 
 template <Dispatcher::Time time>
 void Dispatcher::run_deeper(Session& session, Call& call) {
@@ -529,6 +567,7 @@ void Dispatcher::replay(Session& session, Call& call) {
     // Commands of scripts run in a copy of the dispatcher's own context.
     auto* const outer = std::exchange(cx_.caller, &session);
     if (const Status status = run_with_keys(*replay_, session, call, false); !status) session.reply.error(status.error());
+    if (server_.keyspace.changes.has_records()) report_key_changes();
     replaying_ = false;
     cx_.caller = outer;
     server_.effects.clear();
@@ -553,12 +592,10 @@ void Dispatcher::end_replay() {
 void Dispatcher::execute_while_busy(Session& session, Call& call) {
     if (call.command == prefix_command_ && has_unparsed_prefix(session, call))
         return static_cast<void>(execute_prefixed(session, call, true));
-    const Verdict verdict = admission_.check_while_busy(session, call);
+    const Verdict verdict = admission_.check<Origin::busy_client>(session, call);
     begin_reply(session);
     if (verdict == Verdict::refuse) {
         reject(session, call, admission_.take_refusal());
-    } else if (server_.audit.refuses(session, call)) {
-        reject(session, call, kMisconfAudit);
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) {
         queue(session, call);
     } else {

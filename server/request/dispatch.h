@@ -4,7 +4,7 @@
 //
 //     resolve -> gates -> run -> record (statistics, slow log, effects)
 //
-// The gates are in admission.h. Consecutive simple commands (Command::is_simple_call) of one session form a "simple
+// The gates are in admission_table.h. Consecutive simple commands (Command::is_simple_call) of one session form a "simple
 // run": the session and the server are checked, and the context is set up, once for all of them.
 //
 // Always true:
@@ -40,14 +40,26 @@ class Dispatcher final : public Executor {
     // After the commands are registered.
     void set_prefix_command(const Command* command) { prefix_command_ = command; }
     // The session's next request waits until there is memory for it.
-    void wait_for_room(Session& session) { admission_.wait_for_room(session); }
+    void wait_for_room(Session& session);
+    Status check_permissions(Session& session, const Call& call, acl::Where where) {
+        return admission_.look_up_rights(session, call, where);
+    }
+    // Whether the server itself may write now, as for a row that a backing store has loaded.
+    [[nodiscard]] Status admit_own_write() { return admission_.check_own_write(); }
 
     // ---- Executor
 
     void resolve(Call& call) const override;
     void resolve(Call& call, Command* command) const override;
     void prefetch(std::span<Call> calls, const Session& session) override;
-    Status permit(Session& session, const Call& call, acl::Where where) override;
+    Status admit_from_script(Session& client, const Call& call, int db, ScriptState& script) override;
+    Status admit_late_read(Session& session, const Call& call) override;
+    StreamWait admit_from_stream(Session& primary, const Call& call, int db) override {
+        return admission_.check_stream(primary, call, db);
+    }
+    [[nodiscard]] bool may_delay_stream(const Session& primary) const override {
+        return admission_.may_delay_stream(primary);
+    }
     void run_from_script(Session& session, Call& call) override;
     void execute_again(Session& session, Call& call) override;
     void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) override;
@@ -79,10 +91,11 @@ class Dispatcher final : public Executor {
     void end_batch() {
         if (!borrowers_.empty()) keep_lent();
     }
-    // Runs a command inside the one that runs: of a transaction, or of a script (then `session` is the script's own,
-    // whose output is its to take). Asks no gate. Its effects are drained before the next one, those who wait for keys
-    // are served when the outer one is over. To be called while a command runs, whose context stays as it is.
-    void run_inside(Session& session, Call& call);
+    // Admits and runs a queued command of the running EXEC, whose context stays as it is. Its effects are drained before
+    // the next one, and blocked clients are served after EXEC.
+    void execute_queued(Session& session, Call& call);
+    // A command of a transaction or script is running.
+    [[nodiscard]] bool is_nested() const { return depth_ != 0; }
     // What TIME tells: one moment for all commands of a transaction or script, so that what they compute from it agrees. It moves
     // on each second, so that a script that waits for a time ends.
     [[nodiscard]] std::int64_t moment_us();
@@ -122,6 +135,7 @@ class Dispatcher final : public Executor {
     // Returns the nanoseconds that the command took.
     std::uint64_t record(Session& session, Call& call, const Before& before, int db);
     void publish(Call& call, int db);
+    void report_key_changes();
     void advance_time(std::uint64_t took_ns);
     void suspend(Session& session, Call& call);
     void begin_reply(Session& session);

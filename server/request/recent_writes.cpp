@@ -2,11 +2,11 @@
 #include "server/request/recent_writes.h"
 
 #include <algorithm>
+#include <utility>
 
-#include "datatypes/command/effects.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "datatypes/timeseries/rules/linked_keys.h"
+#include "server/storage/command_stream.h"
 
 namespace keel {
 
@@ -29,30 +29,25 @@ bool visit_key_hashes(const Call& call, const Visit& visit) {
 
 }  // namespace
 
-void RecentWrites::note(const Effects& effects, const Call* call, std::uint64_t position) {
-    if (effects.dirty() == 0 && effects.ahead().empty() && effects.rewrites().empty()) return;
-    last_ = position;
-    const auto mark = [&](std::uint64_t hash) { cells_[cell_of(hash)] = position; };
-    // Some commands change a key without an event, such as XACK.
-    const bool has_keys = call != nullptr ? visit_key_hashes(*call, mark) : !effects.changes().empty();
-    if (!has_keys || !effects.flushed_databases().empty()) floor_ = position;
-    const char* const first_key = call != nullptr && has_keys ? call->words[call->first_key_at].data() : nullptr;
-    for (const Change& change : effects.changes()) {
-        if (change.key.data() != first_key) mark(hash_key(change.key));
-        if (call == nullptr || keyspace_.db(change.db).key_index() == nullptr) continue;
-        // The links and rule states of other series change without an event.
-        std::vector<Bytes> linked;
-        timeseries::add_linked_keys(*call->command, keyspace_.db(change.db), change.key, linked);
-        for (const Bytes key : linked) mark(hash_key(key));
-    }
+RecentWrites::RecentWrites(Keyspace& keyspace, const CommandStream& stream)
+    : keyspace_(keyspace), stream_(stream), cells_(std::size_t{1} << kCellBits), floor_(stream.position()) {
+    keyspace_.add_observer(*this);
 }
 
-std::uint64_t RecentWrites::last_change(const Call* call) const {
+RecentWrites::~RecentWrites() { keyspace_.remove_observer(*this); }
+
+void RecentWrites::after_change(const Database& /*db*/, const Key& key, const Entry* /*now*/, ChangeCause /*cause*/) {
+    cells_[cell_of(key.hash)] = stream_.last_write_position();
+}
+
+std::uint64_t RecentWrites::last_change(const Call* call) {
+    const std::uint64_t last = std::max(floor_, stream_.last_write_position());
+    if (std::exchange(is_floor_outdated_, false)) floor_ = last;
     // Whether a compaction rule is valid depends on its other key, which may be gone.
-    if (call != nullptr && call->command->spec().group == Group::timeseries) return last_;
+    if (call != nullptr && call->command->spec().group == Group::timeseries) return last;
     std::uint64_t position = floor_;
     const auto raise = [&](std::uint64_t hash) { position = std::max(position, cells_[cell_of(hash)]); };
-    return call != nullptr && visit_key_hashes(*call, raise) ? position : last_;
+    return call != nullptr && visit_key_hashes(*call, raise) ? position : last;
 }
 
 }  // namespace keel

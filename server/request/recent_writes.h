@@ -10,23 +10,24 @@
 #include <cstdint>
 #include <vector>
 
+#include "datatypes/keyspace/key_observer.h"
 #include "server/session/call.h"
 
 namespace keel {
 
-class Effects;
+class CommandStream;
 class Keyspace;
 
-class RecentWrites {
+class RecentWrites final : private KeyObserver {
   public:
-    // Any key may have changed before `position` (CommandStream::position).
-    RecentWrites(const Keyspace& keyspace, std::uint64_t position)
-        : keyspace_(keyspace), cells_(std::size_t{1} << kCellBits), floor_(position), last_(position) {}
+    // Any key may have changed until now. Only between commands.
+    RecentWrites(Keyspace& keyspace, const CommandStream& stream);
+    ~RecentWrites();
+    RecentWrites(const RecentWrites&) = delete;
+    RecentWrites& operator=(const RecentWrites&) = delete;
 
-    // `call` has had these effects, which end at `position`; null: expiry or eviction.
-    void note(const Effects& effects, const Call* call, std::uint64_t position);
-    // Null: a command that is not known.
-    [[nodiscard]] std::uint64_t last_change(const Call* call) const;
+    // As a CommandStream::position(). Null: a command that is not known.
+    [[nodiscard]] std::uint64_t last_change(const Call* call);
 
   private:
     static constexpr unsigned kCellBits = 14;
@@ -34,10 +35,15 @@ class RecentWrites {
         return (hash * 0x9e3779b97f4a7c15) >> (64 - kCellBits);
     }
 
-    const Keyspace& keyspace_;
+    void after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) override;
+    void on_reset(const Database& /*db*/) override { is_floor_outdated_ = true; }
+    void on_renumber(const Database& /*db*/) override { is_floor_outdated_ = true; }
+
+    Keyspace& keyspace_;
+    const CommandStream& stream_;
     std::vector<std::uint64_t> cells_;
-    std::uint64_t floor_;  // the last change that may concern any key
-    std::uint64_t last_;   // the last change of all
+    std::uint64_t floor_;             // the last change that may concern any key
+    bool is_floor_outdated_ = false;  // a flush is reported before it has a position
 };
 
 }  // namespace keel

@@ -3,28 +3,10 @@
 
 #include "server/cluster/cluster_node.h"
 #include "server/server.h"
-#include "server/tier/tier.h"
 
 namespace keel {
 
-Status ScriptHost::admit_write() {
-    if (server_.replicator.restricts()) [[unlikely]] {
-        if (const ErrorText* const refusal = server_.replicator.refusal_of_writes()) return *refusal;
-    }
-    if (server_.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
-    if (const Error* const refusal = server_.append_log.refusal()) return Error{*refusal};
-    // Last, because the caller ignores OOM for a write that needs no memory.
-    if (server_.tier && server_.tier->refuses_writers()) return kTierWriteTimeout;
-    return {};
-}
-
-void ScriptHost::note_refusal(const Session& client, const Error& error) {
-    server_.discovery.note_refusal(client, error.text());
-}
-
-Status ScriptHost::check_slot(Session& client, const Call& call, int& slot) {
-    return server_.cluster->router().check_script(client, call, slot);
-}
+void ScriptHost::set_propagation(Propagation propagation) { server_.stream.set_propagation(propagation); }
 
 void ScriptHost::serve_while_busy() {
     // Asio accepts connections and receives signals; its handlers do not touch the running batch.

@@ -187,21 +187,10 @@ void SlicedReplies::run_slice() {
     has_work_ = requeue_us_ != kNeverUs || !std::ranges::all_of(lanes_, &Lane::is_free);
 }
 
-// The server may have become a replica, lost its primary or begun a full resync since the request was admitted.
-Status SlicedReplies::check_role(const Session& session) const {
-    if (server_.loading.active()) return errors::kLoading;
-    if (auto redirect = server_.replicator.redirect_for(session); redirect && !session.reads_replica)
-        return *std::move(redirect);
-    if (const ErrorText* const refusal = server_.replicator.refusal_of_reads()) return *refusal;
-    return {};
-}
-
 void SlicedReplies::start_next(Lane& lane) {
     constexpr std::int64_t kPostponeUs = 10'000;
     std::unique_ptr<Job> job = std::move(lane.queued.front());
     lane.queued.pop_front();
-    if (const Status admitted = check_role(job->session); !admitted)
-        return server_.waiters.cancel(job->session.id, admitted.error());
     retried_ = &job->session;
     const bool is_postponed = server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;

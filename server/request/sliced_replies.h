@@ -64,7 +64,6 @@ class SlicedReplies final : public Slicer {
     void suspend(Context& cx, Job& job);
     void cancel(std::uint64_t session_id);
     void run_slice();
-    [[nodiscard]] Status check_role(const Session& session) const;
     void start_next(Lane& lane);
     void requeue_postponed();
     void continue_running(Lane& lane);

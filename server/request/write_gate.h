@@ -11,8 +11,7 @@
 
 #include <cstdint>
 
-#include "server/session/call.h"
-#include "server/session/session.h"
+#include "server/core/footprint.h"
 
 namespace keel {
 
@@ -22,9 +21,11 @@ class WriteGate {
   public:
     explicit WriteGate(Server& server) : server_(server) {}
 
-    [[nodiscard]] bool must_wait(Session& session, const Call& call);
-    // Suspends the client if it must wait.
-    [[nodiscard]] bool defer(Session& session, const Call& call);
+    [[nodiscard]] bool must_wait(Footprint& footprint);
+    // Only the first of the two reasons, and the unsaved keys. False: the request must wait.
+    [[nodiscard]] bool prepare_keys(Footprint& footprint);
+    // Suspends a client that must wait.
+    void defer(Session& session);
     // A reason to wait has ended since the last resume_writers().
     [[nodiscard]] bool has_release() const;
     // Resumes all waiting clients if so, and returns true.

@@ -18,9 +18,9 @@ namespace {
 // Levels of redis.log, which are those of our log.
 constexpr int kLevels = 4;
 // Replication of a script's writes, which are always replicated as they are: asked for, checked, and not needed.
-constexpr int kReplNone = 0;
-constexpr int kReplAof = 1;
-constexpr int kReplReplica = 2;
+constexpr int kReplNone = static_cast<int>(Propagation::none);
+constexpr int kReplAof = static_cast<int>(Propagation::aof);
+constexpr int kReplReplica = static_cast<int>(Propagation::replicas);
 constexpr int kReplAll = kReplAof | kReplReplica;
 
 Runner& runner_of(lua_State* lua) { return *static_cast<Runner*>(lua_touserdata(lua, lua_upvalueindex(1))); }
@@ -109,6 +109,7 @@ int set_repl(lua_State* lua) {
     const double flags = lua_tonumber(lua, 1);
     if (!(flags >= kReplNone && flags <= kReplAll))
         return raise_error(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+    runner_of(lua).set_propagation(static_cast<Propagation>(static_cast<int>(flags)));
     return 0;
 }
 

@@ -13,7 +13,6 @@ struct DebugSwitches;
 class Executor;
 class Loading;
 class Monitors;
-class Reclaimer;
 class Registry;
 struct Role;
 class Sessions;
@@ -34,7 +33,6 @@ struct Dependencies {
     const Role& role;
     Loading& loading;
     const DebugSwitches& debug;
-    Reclaimer& reclaimer;
     Monitors& monitors;
     AuditLog& audit;
     Host& host;

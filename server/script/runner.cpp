@@ -8,7 +8,6 @@
 #include <cstdio>
 
 #include "conf/settings/clients.h"
-#include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
 #include "datatypes/command/registry.h"
 #include "protocol/base/log.h"
@@ -21,7 +20,6 @@
 #include "server/core/executor.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
-#include "server/memory/reclaimer.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
 #include "server/observers/monitors.h"
@@ -49,7 +47,6 @@ constexpr ErrorText kBadArguments{"ERR Lua redis lib command arguments must be s
 constexpr ErrorText kUnknown{"ERR Unknown Redis command called from script"};
 constexpr ErrorText kArity{"ERR Wrong number of args calling Redis command from script"};
 constexpr ErrorText kNoScriptCommand{"ERR This Redis command is not allowed from script"};
-constexpr ErrorText kWriteRefused{"ERR Write commands are not allowed from read-only scripts."};
 constexpr ErrorText kWriteFlag{"ERR Can not execute a script with write flag using *_ro command."};
 constexpr ErrorText kNoCluster{"ERR Can not run script on cluster, 'no-cluster' flag is set."};
 constexpr ErrorText kUnknownError{"ERR unknown error"};
@@ -131,12 +128,10 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     const bool may_write = !has(program.flags, ScriptFlag::no_writes);
     if (read_only && declared && may_write) return kWriteFlag;
     if (deps_.settings.cluster_enabled && has(program.flags, ScriptFlag::no_cluster)) return kNoCluster;
-    slot_ = -1;
-    over_memory_ = deps_.settings.memory.max_bytes != 0 && !obeys() &&
-                   deps_.reclaimer.make_room(deps_.executor.running()) == Room::none;
-    if (over_memory_ && declared && may_write && !has(program.flags, ScriptFlag::allow_oom)) return errors::kOom;
-    flags_ = program.flags;
-    if (read_only) flags_ = flags_ | ScriptFlag::no_writes;
+    state_ = {.may_write = may_write && !read_only,
+              .allows_oom = has(program.flags, ScriptFlag::allow_oom),
+              .may_cross_slots = !declared || has(program.flags, ScriptFlag::allow_cross_slot_keys),
+              .is_replayed = obeys()};
     Session& client = session_of(cx);
     client_ = &client;
     session_.db_index = client.db_index;
@@ -146,7 +141,7 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     session_.rights = client.rights;
     session_.authenticated = client.authenticated;
     session_.reply.set_protocol(2);
-    wrote_ = killed_ = busy_ = false;
+    killed_ = busy_ = false;
     vm_ = program.vm;
     error_text_.clear();
     error_source_.clear();
@@ -165,11 +160,12 @@ Status Runner::run(Context& cx, const Program& program, std::span<const Bytes> k
                    bool read_only) {
     Session& client = session_of(cx);
     KEEL_TRY(prepare(cx, program, read_only));
-    if (deps_.settings.cluster_enabled && !keys.empty()) slot_ = slot_of(keys.front());
+    if (deps_.settings.cluster_enabled && !keys.empty()) state_.slot = slot_of(keys.front());
     Frame frame{program, keys, arguments, cx.reply(), ReplyErrors{deps_.stats}};
     const bool whole = program.vm->protect([&](lua_State* inside) { enter(inside, frame); }, error_text_);
     program.vm->end();
     running_.reset();
+    if (propagation_ != Propagation::all) set_propagation(Propagation::all);
     if (std::exchange(busy_, false)) log_notice("The script that was running for long has ended.");
     session_.output.clear();
     program.vm->collect_some();
@@ -260,18 +256,10 @@ bool Runner::gather(lua_State* lua) {
     return true;
 }
 
-Status Runner::check_write(const Call& call) const {
-    const Command& command = *call.command;
-    const bool writes = command.is(Flag::write) || command.is(Flag::may_replicate);
-    if (writes && has(flags_, ScriptFlag::no_writes)) return kWriteRefused;
-    // What has begun to write goes on: half a script is worse than some more memory.
-    const bool needs_memory = command.is(Flag::denyoom) && !wrote_ && !has(flags_, ScriptFlag::allow_oom);
-    if (over_memory_ && needs_memory) return errors::kOom;
-    if (!command.is(Flag::write) || wrote_ || obeys()) return {};
-    Status admitted = deps_.host.admit_write();
-    if (admitted || (!needs_memory && admitted.error().text().starts_with("OOM "))) return {};
-    deps_.host.note_refusal(client_of(session_), admitted.error());
-    return admitted;
+void Runner::set_propagation(Propagation propagation) {
+    if (!running_) return;
+    propagation_ = propagation;
+    deps_.host.set_propagation(propagation);
 }
 
 Status Runner::check(const Call& call) {
@@ -281,15 +269,7 @@ Status Runner::check(const Call& call) {
     if (!command->spec().arity.accepts(call.words.size()) || !command->runs()) return kArity;
     if (command->is(Flag::noscript) && !(deps_.debug.scripts_may_call_all && command->is(Flag::admin)))
         return kNoScriptCommand;
-    KEEL_TRY(deps_.executor.permit(*client_, call, acl::Where::lua));
-    if (deps_.audit.refuses(*client_, call)) [[unlikely]]
-        return kMisconfAudit;
-    if (deps_.settings.cluster_enabled && !obeys()) {
-        int any = -1;
-        const bool may_cross = has(flags_, ScriptFlag::undeclared) || has(flags_, ScriptFlag::allow_cross_slot_keys);
-        KEEL_TRY(deps_.host.check_slot(*client_, call, may_cross ? any : slot_));
-    }
-    return check_write(call);
+    return deps_.executor.admit_from_script(*client_, call, session_.db_index, state_);
 }
 
 AuditOrigin Runner::audit_origin(int db) const {
@@ -315,7 +295,7 @@ Runner::Called Runner::call(lua_State* lua) {
         }
     }
     if (const Status status = check(call); !status) return refuse(lua, call, status.error()), Called::failed;
-    wrote_ = wrote_ || call.command->is(Flag::write);
+    state_.has_written = state_.has_written || call.command->is(Flag::write);
     const std::uint64_t errors_before = session_.reply.errors_written();
     deps_.executor.run_from_script(session_, call);
     const Bytes encoded = output();
@@ -376,7 +356,7 @@ std::int64_t Runner::running_ms() const {
 Status Runner::kill(bool function) {
     if (!running_ || !busy_) return errors::kNotBusy;
     if (running_->is_function != function) return function ? errors::kBusyScript : errors::kBusyFunction;
-    if (wrote_) return errors::kUnkillable;
+    if (state_.has_written) return errors::kUnkillable;
     killed_ = true;
     return {};
 }

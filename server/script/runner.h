@@ -2,7 +2,7 @@
 //
 // Runs a program for a client, and is what `redis` in it talks to: one at a time, as commands do not nest.
 //
-//     EVAL, FCALL -> run() -> Lua -> redis.call -> checks -> Dispatcher::run_inside(session_) -> its output -> Lua
+//     EVAL, FCALL -> run() -> Lua -> redis.call -> checks -> Executor::run_from_script()    -> its output -> Lua
 //                     |        `- Vm: now and then -> pause(): busy? killed?
 //                     `- the value it returns, or its error -> the client's reply
 //
@@ -24,6 +24,8 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
+#include "server/core/executor.h"
+#include "server/core/propagation.h"
 #include "server/script/dependencies.h"
 #include "server/script/program.h"
 #include "server/script/vm.h"
@@ -73,7 +75,7 @@ class Runner {
     // It has run so long that others are answered meanwhile.
     [[nodiscard]] bool busy() const { return busy_; }
     // One runs that has changed the data set: ended now, it would leave its work half done.
-    [[nodiscard]] bool has_written() const { return running_ && wrote_; }
+    [[nodiscard]] bool has_written() const { return running_ && state_.has_written; }
     // SCRIPT KILL, FUNCTION KILL.
     Status kill(bool function);
     // The server ends: whatever runs ends first.
@@ -91,6 +93,8 @@ class Runner {
     // redis.acl_check_cmd, of the same words. False: there is no such command, or no words.
     bool may_call(lua_State* lua, bool& allowed);
     void set_protocol(int protocol) { session_.reply.set_protocol(protocol); }
+    // redis.set_repl, until the end of the run.
+    void set_propagation(Propagation propagation);
     void note_error(lua_State* lua);
     void pause(lua_State* lua);
 
@@ -103,7 +107,6 @@ class Runner {
     void fail(lua_State* lua, Frame& frame);
     bool gather(lua_State* lua);
     Status check(const Call& call);
-    Status check_write(const Call& call) const;
     void refuse(lua_State* lua, const Call& call, const Error& error);
     Bytes output();
     void be_busy();
@@ -112,11 +115,9 @@ class Runner {
     Session session_;
     // Of the run.
     Session* client_ = nullptr;
-    ScriptFlag flags_ = ScriptFlag::none;
+    ScriptState state_;
+    Propagation propagation_ = Propagation::all;
     Vm* vm_ = nullptr;
-    bool over_memory_ = false;  // memory was over the limit when it began
-    bool wrote_ = false;
-    int slot_ = -1;  // whose keys it has touched, in a cluster
     bool killed_ = false;
     bool busy_ = false;
     bool writing_ = false;  // the reply

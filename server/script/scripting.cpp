@@ -8,7 +8,7 @@ namespace keel::script {
 namespace {
 
 constexpr Flag without(Flag set, Flag gone) {
-    return static_cast<Flag>(static_cast<std::uint32_t>(set) & ~static_cast<std::uint32_t>(gone));
+    return static_cast<Flag>(static_cast<std::uint64_t>(set) & static_cast<std::uint64_t>(~gone));
 }
 
 // What a script that has said what it does may do.
@@ -16,7 +16,7 @@ Flag declared(Flag flags, ScriptFlag said) {
     flags = without(flags, Flag::write | Flag::may_replicate | Flag::denyoom | Flag::stale);
     if (!has(said, ScriptFlag::no_writes)) flags = flags | Flag::write;
     if (!has(said, ScriptFlag::no_writes) && !has(said, ScriptFlag::allow_oom)) flags = flags | Flag::denyoom;
-    if (has(said, ScriptFlag::allow_stale)) flags = flags | Flag::stale;
+    if (has(said, ScriptFlag::allow_stale)) flags = flags | Flag::stale | Flag::script_allows_stale;
     return flags;
 }
 
@@ -52,8 +52,7 @@ Status Scripting::restore_libraries(Bytes payload, RestoreMode mode, LazyFree& l
 
 Flag Scripting::flags_of_script(const Call& call) {
     const CommandSpec& spec = call.command->spec();
-    if (!call.command->is(Flag::movablekeys) || call.words.size() < 2) [[likely]]
-        return call.command->flags();
+    if (call.words.size() < 2) return call.command->flags();
     const Bytes word = call.words[1];
     ScriptFlag said = ScriptFlag::undeclared;
     if (spec.name.starts_with("fcall")) {

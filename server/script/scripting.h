@@ -19,8 +19,7 @@ struct Scripting {
 
     // The flags of a command; of one that runs a script those that the script declares, as far as it does.
     [[nodiscard]] Flag flags_of(const Call& call) {
-        const bool runs_script = call.command->spec().group == Group::scripting;
-        return runs_script ? flags_of_script(call) : call.command->flags();
+        return call.command->is(Flag::runs_script) ? flags_of_script(call) : call.command->flags();
     }
 
     // SCRIPT FLUSH and FUNCTION FLUSH. In the background: the old interpreter is closed there if it is large.

@@ -39,6 +39,7 @@ class Pause {
 
     [[nodiscard]] Mode mode() const { return held_for_ == 0 ? mode_ : std::max(mode_, Mode::writes); }
     [[nodiscard]] bool active() const { return mode() != Mode::none; }
+    [[nodiscard]] bool is_by_client() const { return mode_ != Mode::none; }
     // When the clients' pause ends; 0: there is none.
     [[nodiscard]] std::int64_t until_ms() const { return until_ms_; }
 

@@ -79,7 +79,6 @@ class Session : public Caller {
     Asking asking = Asking::no;
     bool reads_replica = false;  // READONLY
     // Its requests are known to be EVENTUAL, and skip the ConsistencyGate. Clear it when the user or a level changes.
-    // The audit log clears it while it refuses commands.
     bool is_eventual = false;
     bool holds_reply = false;  // of the running or blocked request
 

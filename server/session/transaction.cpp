@@ -73,7 +73,7 @@ void CommandQueue::clear() {
 
 void Transaction::reset() {
     open = aborted = broken = false;
-    flags = Flag::none;
+    flags = missing_flags = Flag::none;
     selected = -1;
     consistency = {};
     queue.clear();

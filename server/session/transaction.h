@@ -46,6 +46,12 @@ class CommandQueue {
     [[nodiscard]] std::span<Call> kept();
     // ... then those that were lent.
     [[nodiscard]] std::span<Call* const> lent() const { return lent_; }
+    // All of them, in order.
+    template <typename F>
+    void each(F&& visit) {
+        for (Call& call : kept()) visit(call);
+        for (Call* const call : lent_) visit(*call);
+    }
 
   private:
     void copy(const Call& call);
@@ -68,7 +74,8 @@ struct Transaction {
     bool aborted = false;  // a command could not be queued
     bool broken = false;   // a watched key changed
     Flag flags = Flag::none;
-    int selected = -1;  // by a SELECT that is queued, for rights that depend on it; -1: none
+    Flag missing_flags = Flag::none;  // what any of the queued commands lacks
+    int selected = -1;                // by a SELECT that is queued; -1: none
     ConsistencyDemand consistency;
     CommandQueue queue;
     std::vector<WatchedKey> watched;

@@ -110,6 +110,8 @@ class AppendLog final : private DurabilityListener {
     void take(std::string&& bytes, int selected);
     // The same of a replica's own clients: nobody else gets it.
     void take_own(std::string&& bytes, int selected);
+    // In place of the bytes that the replicas have just been given (redis.set_repl).
+    void take_other_version(std::string&& bytes, int selected);
     // What was applied of a primary's stream.
     void take_applied(const repl::AppliedPart& part);
     // The next commands must be replayed as Redis and Valkey run them.

@@ -59,6 +59,15 @@ void AppendLog::take_own(std::string&& bytes, int selected) {
     place_due_ = place_urgent_ = on_;  // the primary's stream goes on where it was, in the database that it selected
 }
 
+// A file that is truncated among these bytes matches no offset, so the position is unknown until the line after them.
+void AppendLog::take_other_version(std::string&& bytes, int selected) {
+    if (!on_) return;
+    parts_->log.annotate(aof::place_line({}));
+    take(std::move(bytes), selected);
+    place_due_ = true;
+    annotate();
+}
+
 void AppendLog::mark_peer_commands() {
     if (on_) parts_->log.annotate(aof::LogReader::kPeerLine);
 }

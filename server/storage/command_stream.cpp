@@ -31,7 +31,7 @@ std::uint64_t gone(const Effects& effects) {
 }  // namespace
 
 void CommandStream::look_for_readers() {
-    const bool on = deps_.append_log.on() || deps_.role.feeds_replicas || tap_ != nullptr;
+    const bool on = deps_.append_log.on() || deps_.role.feeds_replicas || !taps_.empty();
     if (on != std::exchange(on_, on)) {
         deps_.replication.stream_switched(on);
         stream_.reselect();
@@ -39,9 +39,15 @@ void CommandStream::look_for_readers() {
     deps_.effects.set_heard(on);
 }
 
-void CommandStream::set_tap(Tap tap) {
+void CommandStream::add_tap(const void* owner, Tap tap) {
     hand_over();
-    tap_ = std::move(tap);
+    taps_.emplace_back(owner, std::move(tap));
+    look_for_readers();
+}
+
+void CommandStream::remove_tap(const void* owner) {
+    hand_over();
+    std::erase_if(taps_, [owner](const auto& tap) { return tap.first == owner; });
     look_for_readers();
 }
 
@@ -56,7 +62,12 @@ void CommandStream::begin() {
 void CommandStream::end(Session& session, std::uint64_t reply_at) {
     stream_.end();
     if (--depth_ > 0) return;
-    if (std::exchange(discard_, false)) return stream_.cut(unit_from_);
+    if (std::exchange(discard_, false)) {
+        aof_version_.reset();
+        return stream_.cut(unit_from_);
+    }
+    if (aof_version_) [[unlikely]]
+        hand_over_all();
     if (!said_ && !published_) return;
     session.written_to = position();
     if (said_) deps_.append_log.bind(session, reply_at);
@@ -74,9 +85,31 @@ inline void CommandStream::begin_write() {
     if (const auto record = time_records_->take_record()) tell_replicas(*record);
 }
 
+template <typename Form>
+inline void CommandStream::write(int db, const Form& command, Propagation to) {
+    begin_write();
+    if (to == Propagation::all && !aof_version_) [[likely]]
+        stream_.command(db, command);
+    else
+        write_selectively(db, command, to);
+    stream_.end();
+}
+
+template <typename Form>
+[[gnu::noinline]] void CommandStream::write_selectively(int db, const Form& command, Propagation to) {
+    const bool has_aof = deps_.append_log.on();
+    const bool has_replicas = deps_.role.feeds_replicas;
+    const bool to_aof = has_aof && includes(to, Propagation::aof);
+    const bool to_replicas = has_replicas && includes(to, Propagation::replicas);
+    if (!to_aof && !to_replicas) return;
+    if (has_aof && has_replicas && to_aof != to_replicas && !aof_version_) aof_version_ = stream_;
+    if (to_replicas || !aof_version_) stream_.command(db, command);
+    if (to_aof && aof_version_) aof_version_->command(db, command);
+}
+
 void CommandStream::note(const Effects& effects, const Call* call, int db) {
     if (effects.for_replicas()) [[unlikely]] {
-        if (!deps_.role.feeds_replicas || call == nullptr) return;
+        if (!deps_.role.feeds_replicas || call == nullptr || !includes(propagation_, Propagation::replicas)) return;
         published_ = true;
         if (in_unit()) return add(*call, db);
         std::string command;
@@ -86,40 +119,36 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
             command = call->raw;
         return tell_replicas(command);
     }
-    const auto tell = [this](const Rewrite& what) {
+    const auto tell = [this](const Rewrite& what, Propagation to) {
         words_.assign(what.words.begin(), what.words.end());
-        begin_write();
-        stream_.command(what.db, words_);
-        stream_.end();
-        if (tap_) [[unlikely]]
-            tap_(what.db, words_);
+        write(what.db, std::span<const Bytes>{words_}, to);
+        last_write_position_ = position();
+        for (const auto& [owner, tap] : taps_) tap(what.db, words_);
     };
     // Keys that went by themselves, outside of any command, each stand for themselves.
-    for (const Rewrite& what : effects.ahead()) tell(what);
+    for (const Rewrite& what : effects.ahead()) tell(what, Propagation::all);
     if (effects.suppressed()) return;
-    for (const Rewrite& what : effects.rewrites()) tell(what);
+    for (const Rewrite& what : effects.rewrites()) tell(what, propagation_);
     said_ = said_ || !effects.rewrites().empty();
     if (!effects.rewrites().empty() || call == nullptr || effects.dirty() == gone(effects)) return;
     said_ = true;
     add(*call, db);
-    if (tap_) [[unlikely]]
-        tap_(db, deps_.has_renames ? std::span<const Bytes>{words_} : call->words);
+    last_write_position_ = position();
+    for (const auto& [owner, tap] : taps_) tap(db, deps_.has_renames ? std::span<const Bytes>{words_} : call->words);
 }
 
 // In the client's words.
 void CommandStream::add(const Call& call, int db) {
-    begin_write();
     if (deps_.has_renames) {
         const Command& named = call.command->parent() != nullptr ? *call.command->parent() : *call.command;
         words_.assign(call.words.begin(), call.words.end());
         words_[0] = named.spec().name;
-        stream_.command(db, words_);
+        write(db, std::span<const Bytes>{words_}, propagation_);
     } else if (!call.raw.empty()) {
-        stream_.command(db, call.raw);
+        write(db, call.raw, propagation_);
     } else {
-        stream_.command(db, call.words);
+        write(db, call.words, propagation_);
     }
-    stream_.end();
 }
 
 void CommandStream::hand_over_all() {
@@ -128,11 +157,18 @@ void CommandStream::hand_over_all() {
     if (deps_.role.is_replica) {
         deps_.append_log.take_own(stream_.storage(), stream_.selected());
         stream_.reselect();
+    } else if (aof_version_) {
+        aof_version_->split();
+        deps_.append_log.annotate();
+        deps_.replication.append(stream_.bytes());
+        deps_.append_log.take_other_version(aof_version_->storage(), aof_version_->selected());
+        stream_.reselect();
     } else {
         deps_.append_log.annotate();
         deps_.replication.append(stream_.bytes());
         deps_.append_log.take(stream_.storage(), stream_.selected());
     }
+    aof_version_.reset();
     stream_.clear();
     unit_from_ = 0;
 }

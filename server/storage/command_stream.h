@@ -12,16 +12,20 @@
 //   1. The stream gets a command in the form in which it can be run again: its effects, or the client's own words. What
 //      ran as one (EXEC, a script) is one unit there.
 //   2. While nobody reads the stream nothing is written to it: all that is left is one flag.
+//   3. The AOF and the replicas get the same bytes, except for a unit in which redis.set_repl() has chosen one of them.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "persistence/effect_stream.h"
 #include "protocol/base/bytes.h"
+#include "server/core/propagation.h"
 
 namespace keel {
 
@@ -52,17 +56,21 @@ class CommandStream {
     void note(const Effects& effects, const Call* call, int db);
     // The unit that is under way is not written: the process ends in the middle of it.
     void discard_unit() { discard_ = depth_ > 0; }
+    // Where the following commands go. Expired and evicted keys are always propagated, and taps get everything.
+    void set_propagation(Propagation propagation) { propagation_ = propagation; }
+    [[nodiscard]] Propagation propagation() const { return propagation_; }
 
     // ---- Readers
 
-    // Also shows each write to `tap` as it happens, for a slot migration. Empty: no longer. Only between commands.
+    // Also shows each write to `tap` as it happens, as for a slot migration. Only between commands.
     using Tap = std::function<void(int db, std::span<const Bytes> words)>;
-    void set_tap(Tap tap);
+    void add_tap(const void* owner, Tap tap);
+    void remove_tap(const void* owner);
     // The source of the records that precede writes in the replication stream. Null: there is no backlog.
     void set_time_records(repl::TimeRecords* records) { time_records_ = records; }
     // Gives them all that was done so far.
     void hand_over() {
-        if (!stream_.bytes().empty()) hand_over_all();
+        if (!stream_.bytes().empty() || aof_version_) hand_over_all();
     }
     // A command that only replicas need.
     void tell_replicas(Bytes command);
@@ -71,11 +79,13 @@ class CommandStream {
     // The database that is selected behind all that was done; -1: the next command will say.
     [[nodiscard]] int selected() const { return stream_.selected(); }
     // A unit is under way and has said something.
-    [[nodiscard]] bool in_unit() const { return stream_.in_unit(); }
+    [[nodiscard]] bool in_unit() const { return stream_.in_unit() || aof_version_; }
     // The running transaction or script has written or published something.
     [[nodiscard]] bool has_unit_written() const { return depth_ > 0 && (said_ || published_); }
     // Bytes so far, of this server's commands. Grows by as much as the replication offset of a primary.
     [[nodiscard]] std::uint64_t position() const { return handed_over_ + stream_.bytes().size(); }
+    // The position after the last command that changed data.
+    [[nodiscard]] std::uint64_t last_write_position() const { return last_write_position_; }
     // As many of them were handed on, to the log and to replicas.
     [[nodiscard]] std::uint64_t recorded() const { return handed_over_; }
     // Bytes that were not handed over yet.
@@ -92,10 +102,18 @@ class CommandStream {
     void begin_write();
     void write_time_record();
     void add(const Call& call, int db);
+    // `command`: RESP, or its arguments.
+    template <typename Form>
+    void write(int db, const Form& command, Propagation to);
+    template <typename Form>
+    void write_selectively(int db, const Form& command, Propagation to);
 
     const StorageDependencies& deps_;
     EffectStream stream_;
-    Tap tap_;
+    std::optional<EffectStream> aof_version_;  // of stream_, from the first command that only one of the two gets
+    Propagation propagation_ = Propagation::all;
+    std::vector<std::pair<const void*, Tap>> taps_;  // with their owners
+    std::uint64_t last_write_position_ = 0;
     repl::TimeRecords* time_records_ = nullptr;
     std::uint64_t handed_over_ = 0;
     bool on_ = false;

@@ -15,6 +15,7 @@
 #include "protocol/base/log.h"
 #include "protocol/resp/reply_reader.h"
 #include "server/core/executor.h"
+#include "server/core/footprint.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/waiters.h"
@@ -26,7 +27,6 @@
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/migration_quorum.h"
-#include "server/storage/migration_write_set.h"
 
 namespace keel {
 
@@ -336,35 +336,27 @@ bool Migrations::is_transferring() const {
     return std::any_of(jobs_.begin(), jobs_.end(), [](const auto& job) { return job->is_transferring(); });
 }
 
-bool Migrations::conflicts(const Job& job, const WriteSet& writes, int db) {
-    if (writes.is_unbounded && job.is_transferring()) return true;
-    if (!writes.changes_database && job.db_index() != db) return false;
-    return std::any_of(writes.keys.begin(), writes.keys.end(), [&job](Bytes key) { return job.locks(key); });
-}
-
-bool Migrations::conflicts(const WriteSet& writes, int db) const {
-    return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) { return conflicts(*job, writes, db); });
-}
-
-bool Migrations::awaits_lost_majority(Session& session, const Call& call) const {
-    return std::any_of(jobs_.begin(), jobs_.end(), [&](const auto& job) {
-        return job->is_stalled &&
-               conflicts(*job, write_set_of(deps_.scripting, deps_.keyspace, session, call), session.db_index);
+bool Migrations::conflicts(const Job& job, Footprint& footprint) {
+    if (job.is_transferring() && footprint.writes_undeclared_keys()) return true;
+    return std::ranges::any_of(footprint.written_keys(), [&job](const Footprint::WrittenKey& key) {
+        return key.db == job.db_index() && job.locks(key.name);
     });
 }
 
-bool Migrations::conflicts(Session& session, const Call& call) const {
-    return conflicts(write_set_of(deps_.scripting, deps_.keyspace, session, call), session.db_index);
+bool Migrations::awaits_lost_majority(Footprint& footprint) const {
+    return std::ranges::any_of(jobs_, [&](const auto& job) { return job->is_stalled && conflicts(*job, footprint); });
 }
 
-bool Migrations::defer(Session& session, const Call& call) {
-    const WriteSet writes = write_set_of(deps_.scripting, deps_.keyspace, session, call);
+bool Migrations::must_wait(Footprint& footprint) const {
+    const auto is_migrate = [](const Footprint::Step& step) { return step.call->command->name() == "migrate"; };
     // Overlapping migrations must not starve a request that waits for all of them.
-    const bool yields = writes.has_migrate && has_unbounded_waiter_;
-    if (!yields && !conflicts(writes, session.db_index)) return false;
-    if (writes.is_unbounded && is_transferring()) has_unbounded_waiter_ = true;
+    if (has_unbounded_waiter_ && std::ranges::any_of(footprint.steps(), is_migrate)) return true;
+    return std::ranges::any_of(jobs_, [&](const auto& job) { return conflicts(*job, footprint); });
+}
+
+void Migrations::defer(Session& session, Footprint& footprint) {
+    if (footprint.writes_undeclared_keys() && is_transferring()) has_unbounded_waiter_ = true;
     deps_.waiters.defer(session, WaitReason::locked_keys);
-    return true;
 }
 
 void Migrations::on_unlocked() {

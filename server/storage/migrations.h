@@ -35,12 +35,11 @@
 
 namespace keel {
 
-struct Call;
+class Footprint;
 class MigrationQuorum;
 class OutgoingLink;
 class Session;
 struct StorageDependencies;
-struct WriteSet;
 
 class Migrations {
   public:
@@ -55,12 +54,12 @@ class Migrations {
     [[nodiscard]] bool has_locks() const { return has_locks_; }
     // A target may have a copy of a key that has not been removed here yet.
     [[nodiscard]] bool is_transferring() const;
-    // Whether the request may modify a locked key.
-    [[nodiscard]] bool conflicts(Session& session, const Call& call) const;
+    // Whether the request may modify a locked key, or is a MIGRATE that has to yield to one that may.
+    [[nodiscard]] bool must_wait(Footprint& footprint) const;
     // Whether it may modify a key that stays locked until the voters have a majority again.
-    [[nodiscard]] bool awaits_lost_majority(Session& session, const Call& call) const;
-    // Suspends the client if its request has to wait. It is admitted again when a migration ends.
-    [[nodiscard]] bool defer(Session& session, const Call& call);
+    [[nodiscard]] bool awaits_lost_majority(Footprint& footprint) const;
+    // Suspends a client that must wait. It is admitted again when a migration ends.
+    void defer(Session& session, Footprint& footprint);
 
     // Goes on with whatever has news, or whose time is over. Once a turn.
     void settle() {
@@ -90,8 +89,7 @@ class Migrations {
 
     void look_at_all();
     [[nodiscard]] bool is_paused() const;
-    [[nodiscard]] bool conflicts(const WriteSet& writes, int db) const;
-    [[nodiscard]] static bool conflicts(const Job& job, const WriteSet& writes, int db);
+    [[nodiscard]] static bool conflicts(const Job& job, Footprint& footprint);
     Job& add(std::unique_ptr<Job> job);
     void on_unlocked();
     void answer(Job& job);

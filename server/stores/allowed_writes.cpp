@@ -49,7 +49,7 @@ bool has_ttl_option(Bytes name, std::span<const Bytes> arguments) {
 
 std::optional<Access> write_access_of(const Call& call, bool holds_hashes) {
     const Bytes name = call.command->name();
-    if (name == "del" || name == "unlink" || (name == "delex" && call.words.size() == 2)) return Access::modify;
+    if (call.command->is(Flag::only_deletes) || (name == "delex" && call.words.size() == 2)) return Access::modify;
     const std::span<const Bytes> allowed = holds_hashes ? std::span<const Bytes>{kHashWrites} : kStringWrites;
     if (std::ranges::find(allowed, name) == allowed.end() || has_ttl_option(name, call.words)) return std::nullopt;
     return name == "mset" || (name == "set" && call.words.size() == 3) ? Access::overwrite : Access::modify;

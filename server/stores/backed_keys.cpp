@@ -26,14 +26,6 @@ bool may_sort_read(std::span<const Bytes> words, Bytes prefix) {
     return false;
 }
 
-std::int64_t target_of_copy(int db, std::span<const Bytes> words) {
-    std::int64_t target = db;
-    for (std::size_t i = 4; i < words.size(); ++i) {
-        if (equal_nocase(words[i - 1], "db")) target = parse_integer(words[i]).value_or(-1);
-    }
-    return target;
-}
-
 bool is_migrate_with_copy(std::span<const Bytes> words) {
     for (std::size_t i = 6; i < words.size() && !equal_nocase(words[i], "keys"); ++i) {
         if (equal_nocase(words[i], "copy")) return true;
@@ -44,10 +36,10 @@ bool is_migrate_with_copy(std::span<const Bytes> words) {
 std::optional<Access> access_of(const Store& store, const Call& call, const KeyPosition& key) {
     const Bytes name = call.command->name();
     if (has(key.use, Use::ro)) return Access::read;
-    if (call.command->spec().group == Group::scripting) return Access::declare;  // its commands are checked one by one
+    if (call.command->is(Flag::runs_script)) return Access::declare;  // its commands are checked one by one
     if (name == "migrate" && store.deps.cluster != nullptr && !is_migrate_with_copy(call.words)) return Access::migrate;
     if (store.writes) return write_access_of(call, store.settings.holds_hashes);
-    return name == "del" || name == "unlink" ? std::optional{Access::invalidate} : std::nullopt;
+    return call.command->is(Flag::only_deletes) ? std::optional{Access::invalidate} : std::nullopt;
 }
 
 bool is_reserved_by(const StoreSettings& store, Bytes name) {
@@ -61,8 +53,9 @@ const Store* BackedKeys::reached_indirectly(int db, const Call& call) const {
     const std::span<const Bytes> words = call.words;
     const auto reaches = [&](const StoreSettings& store) {
         if (name == "swapdb") return parse_integer(words[1]) == store.db || parse_integer(words[2]) == store.db;
-        if (name == "move") return parse_integer(words[2]) == store.db && is_reserved_by(store, words[1]);
-        if (name == "copy") return target_of_copy(db, words) == store.db && is_reserved_by(store, words[2]);
+        if (call.command->spec().find_database != nullptr)
+            return call.command->target_database(words, db) == store.db &&
+                   is_reserved_by(store, words[static_cast<std::size_t>(call.command->last_key())]);
         return (name == "sort" || name == "sort_ro") && db == store.db && may_sort_read(words, store.prefix);
     };
     const auto found = std::ranges::find_if(stores_, reaches, &Store::settings);
@@ -70,12 +63,19 @@ const Store* BackedKeys::reached_indirectly(int db, const Call& call) const {
 }
 
 Status BackedKeys::each(int db, const Call& call, absl::FunctionRef<void(Store&, Bytes key, Access)> visit) {
+    const bool has_valid_keys = static_cast<bool>(call.command->find_keys(call.words, keys_));
+    return each({&call, db, call.command->flags(), has_valid_keys, keys_.all()}, visit);
+}
+
+Status BackedKeys::each(const Footprint::Step& step, absl::FunctionRef<void(Store&, Bytes key, Access)> visit) {
+    const Call& call = *step.call;
+    const int db = step.db;
     const Command& command = *call.command;
     const Bytes name = command.name();
     if (const Store* const store = reached_indirectly(db, call)) return not_allowed(*store);
     if (name.starts_with("object|") || name.starts_with("memory|")) return {};  // they describe the cache
-    static_cast<void>(command.find_keys(call.words, keys_));
-    const std::span<const KeyPosition> keys = name == "copy" ? keys_.all().first(1) : keys_.all();
+    // reached_indirectly() has checked the destination of MOVE and COPY.
+    const std::span<const KeyPosition> keys = command.spec().find_database != nullptr ? step.keys.first(1) : step.keys;
     uses_.clear();
     through_ = nullptr;
     for (const KeyPosition& key : keys) {

@@ -3,6 +3,7 @@
 // Which keys of a command belong to a backing store, and what the command may do with them.
 #pragma once
 
+#include "server/core/footprint.h"
 #include "server/stores/store.h"
 
 namespace keel::stores {
@@ -24,6 +25,8 @@ class BackedKeys {
     // Fails, before any visit, if the command would change a backed key in a way that its store does not allow,
     // or read one without naming it.
     Status each(int db, const Call& call, absl::FunctionRef<void(Store&, Bytes key, Access)> visit);
+    // The same if its keys are known.
+    Status each(const Footprint::Step& step, absl::FunctionRef<void(Store&, Bytes key, Access)> visit);
 
   private:
     struct KeyUse {

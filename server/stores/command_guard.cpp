@@ -3,7 +3,16 @@
 
 #include <fmt/core.h>
 
+#include "server/storage/command_stream.h"
+
 namespace keel::stores {
+
+namespace {
+
+// After a failover or a restart, the old value would be served, and could overwrite the row.
+constexpr ErrorText kNeedsPropagation{"ERR a script may change a key of a backing store only with redis.REPL_ALL"};
+
+}  // namespace
 
 Status CommandGuard::run(Session& session, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler) {
     // Other clients' requests run inside one that reloads the data.
@@ -33,6 +42,10 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
     if ((may_change || !is_admitted) && command.spec().group != Group::scripting) {
         Status checked;
         KEEL_TRY(keys_.each(db, call, [&](Store& store, Bytes key, Access access) {
+            if ((is_write(access) || access == Access::invalidate) && deps_.stream.propagation() != Propagation::all) {
+                checked = kNeedsPropagation;
+                return;
+            }
             writes = writes || is_write(access);
             if (access == Access::invalidate) return store.forget(key);
             if (is_admitted) return;
@@ -58,7 +71,7 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
 Status CommandGuard::check_administration(int db, const Call& call) {
     const Bytes name = call.command->name();
     const auto is_flushed = [&](const Store& store) {
-        return name == "flushall" || (name == "flushdb" && db == store.settings.db);
+        return call.command->is(Flag::flushes) && (call.command->is(Flag::all_dbs) || db == store.settings.db);
     };
     const bool starts_migration =
         name == "cluster|setslot" && call.words.size() > 3 && equal_nocase(call.words[3], "migrating");

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "protocol/resp/errors.h"
-#include "server/core/request_calls.h"
 #include "server/stores/delete_marker.h"
 
 namespace keel::stores {
@@ -17,7 +16,8 @@ constexpr unsigned kMaxRounds = 4;  // for a request whose keys do not fit in th
 
 bool StoreGate::admits_at_once(const Session& session, const Call& call) {
     const Command& command = *call.command;
-    if (command.first_key() != command.last_key() || command.is(Flag::movablekeys) || command.name() == "move")
+    if (command.first_key() != command.last_key() || command.is(Flag::movablekeys) ||
+        command.spec().find_database != nullptr)
         return false;
     const Key key{call.words[call.first_key_at], call.first_key_hash};
     Store* const store = keys_.store_of(session.db_index, key.text);
@@ -31,15 +31,15 @@ bool StoreGate::admits_at_once(const Session& session, const Call& call) {
     return true;
 }
 
-Result<Ran> StoreGate::admit(Session& session, const Call& call) {
+Result<Ran> StoreGate::admit(Session& session, Footprint& footprint) {
     needs_.clear();
     Status status;
-    each_call_of(session, call, deps_.keyspace.count(), [&](int db, const Call& one) {
-        if (!status) return;
-        status = keys_.each(db, one, [this](Store& store, Bytes key, Access access) {
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!status || !footprint.runs()) break;
+        status = keys_.each(step, [this](Store& store, Bytes key, Access access) {
             if (access != Access::invalidate) needs_.push_back({&store, key, access, store.state_for(key, access)});
         });
-    });
+    }
     if (status) status = check_writes();
     for (const Need& need : needs_) {
         if (status) status = prepare(session, need);

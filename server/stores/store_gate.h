@@ -22,7 +22,7 @@ class StoreGate {
 
     // A shortcut for a simple command. If true, it runs without admit() and the CommandGuard.
     [[nodiscard]] bool admits_at_once(const Session& session, const Call& call);
-    Result<Ran> admit(Session& session, const Call& call);
+    Result<Ran> admit(Session& session, Footprint& footprint);
     [[nodiscard]] bool is_loading_for(const Session& session) const;
     // A later request of a client for which is_loading_for() holds.
     void look_ahead(const Session& session, const Call& call);

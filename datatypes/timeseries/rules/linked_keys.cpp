@@ -31,10 +31,9 @@ void add_destination_keys(const Database& db, const Series& source, std::size_t 
 
 }  // namespace
 
-void add_linked_keys(const Command& command, const Database& db, Bytes key, std::vector<Bytes>& keys) {
-    if (db.key_index() == nullptr || !may_follow_links(command)) return;
-    const Series* const series = peek_linked(db, key);
-    if (series == nullptr) return;
+void add_linked_keys(const Command& command, const Database& db, const Entry& entry, std::vector<Bytes>& keys) {
+    if (!may_follow_links(command)) return;
+    const auto* const series = static_cast<const Series*>(entry.payload());
     const auto source = series->source_key();
     if (source && (is_rename(command) || peek_linked(db, *source) != nullptr)) keys.push_back(*source);
     add_destination_keys(db, *series, 0, keys);

@@ -45,8 +45,8 @@ TEST_CASE("database: a slot is counted and emptied without the others") {
     std::uint64_t cursor = 0;
     do {
         std::vector<const Entry*> shown;
-        cursor =
-            world.db.scan_slot(KeyScope::stored, slot_of("user:7"), cursor, [&shown](const Entry& entry) { shown.push_back(&entry); });
+        cursor = world.db.scan_slot(KeyScope::stored, slot_of("user:7"), cursor,
+                                    [&shown](const Entry& entry) { shown.push_back(&entry); });
         for (const Entry* entry : shown) world.db.erase(entry);
     } while (cursor != 0);
     CHECK(world.db.slot_size(slot_of("user:7")) == 0);
