@@ -2,7 +2,8 @@
 """Users who may use some databases only, as Valkey 9.1 has them: db=, alldbs, resetdbs."""
 import pytest
 
-from keel import info_of, keel_only
+from clusters import cluster, id_of, slot_of
+from keel import info_of, keel_only, plain_only
 from resp import Error
 
 pytestmark = keel_only
@@ -59,6 +60,21 @@ def test_rights_that_change_within_a_transaction(c, bob):
     c("ACL", "SETUSER", "bob", "db=3")
     reply = bob("EXEC")[0]
     assert reply.code == "NOPERM" and reply.endswith("no permission to access the database")
+
+
+@plain_only
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_commands_for_whole_slots_need_all_databases(start, kind):
+    source, target = cluster(start, 2, kinds=[kind], config={"cluster-databases": 2})
+    slot = slot_of("b")
+    with source.client() as c, source.client() as bob:
+        assert c.pipeline([["SELECT", 1], ["SET", "b", "v"]]) == ["OK", "OK"]
+        assert c("ACL", "SETUSER", "bob", "on", "nopass", "~*", "&*", "+@all", "db=0") == bob("AUTH", "bob", "x") == "OK"
+        commands = [["CLUSTER", "FLUSHSLOT", slot], ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id_of(target)]]
+        assert bob.pipeline(commands) == [REFUSED] * 2
+        assert c("GET", "b") == b"v" and c("CLUSTER", "GETSLOTMIGRATIONS") == []
+        assert c("ACL", "SETUSER", "bob", "alldbs") == bob(*commands[0]) == "OK"
+        assert c("GET", "b") is None
 
 
 def test_each_selector_has_databases_of_its_own(server, c):

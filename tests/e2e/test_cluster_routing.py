@@ -138,6 +138,7 @@ def halfway(request, start_for_file):
     source, target = cluster(start_for_file, 2, kinds=[request.param], config={"cluster-databases": 2})
     with source.client() as c:
         assert c.pipeline([["MSET", "{b}moved", 1, "{b}here", 1], ["RPUSH", "{b}list", "here"]]) == ["OK", 1]
+        assert c.pipeline([["SELECT", 1], ["SET", "{b}counter", 1], ["SELECT", 0]]) == ["OK"] * 3
         open_slot(source, target, SLOT)
         assert c(*migrate_request(target.port, ["{b}moved"])) == "OK"
     return source, target
@@ -154,6 +155,11 @@ def test_keys_are_looked_up_in_the_database_that_the_command_will_use(halfway):
         assert outcome(c.pipeline([["MULTI"], ["SELECT", 1], ["SET", "{b}here", 2], ["EXEC"]])[-1]) == "ASK"
         script = "redis.call('SELECT', 1) return redis.call('SET', KEYS[1], 2)"
         assert outcome(c("EVAL", script, 1, "{b}here")) == "refused in the script"
+
+
+def test_a_queued_command_finds_its_key_in_the_database_that_the_transaction_selects(halfway):
+    with halfway[0].client() as c:
+        assert c.pipeline([["MULTI"], ["SELECT", 1], ["INCR", "{b}counter"], ["EXEC"]]) == ["OK", "QUEUED", "QUEUED", ["OK", 2]]
 
 
 def test_no_key_changes_its_database_in_an_open_slot(halfway):

@@ -2,6 +2,7 @@
 """maxmemory and its eight policies."""
 import pytest
 
+import peers
 from keel import info_of, keel_only, wait_for
 from resp import Error
 
@@ -137,6 +138,15 @@ def test_evictions_reach_every_database(c):
     keyspace = info_of(c, "keyspace")
     assert sum(int(v.split(",")[0][5:]) for k, v in keyspace.items() if k.startswith("db")) < 1400
     assert all(int(keyspace.get("db%d" % db, "keys=0,").split(",")[0][5:]) < 300 for db in range(3))
+
+
+@pytest.mark.parametrize("kind", ["keel", "redis-7.0"])
+def test_a_lower_limit_evicts_nothing_inside_a_transaction(start, kind):
+    server = start({"maxmemory-policy": "allkeys-lru"}, binary=None if kind == "keel" else peers.binary(kind))
+    with server.client() as c:
+        commands = [["MULTI"], ["RPUSH", "list", "a"], ["CONFIG", "SET", "maxmemory", 1], ["LLEN", "list"], ["EXEC"]]
+        assert c.pipeline(commands)[-1] == [1, "OK", 1]
+        wait_for(lambda: c("DBSIZE") == 0, what="eviction after the transaction")
 
 
 def test_limits_are_reported(c):

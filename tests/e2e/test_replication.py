@@ -8,6 +8,7 @@ import pytest
 
 from data import fill
 import keel
+import peers
 from group import Load, digest, is_up, linked, position, primary, replica_of, replication, restarted, syncs, together
 from keel import keel_only, wait_for
 from resp import Error
@@ -190,6 +191,50 @@ def test_what_a_replica_refuses(start):
         assert c("SET", "a", "1") == "OK"
         first.kill(signal.SIGCONT)
         first.expect_exit = False
+
+
+@pytest.fixture(params=["keel", "redis-7.0"])
+def pair(request, start):
+    """A primary and its replica, with Redis as a control."""
+    binary = None if request.param == "keel" else peers.binary(request.param)
+    first = primary(start, {"shutdown-timeout": 0}, binary=binary)
+    second = replica_of(start, first, binary=binary)
+    linked(second)
+    return first, second
+
+
+def test_scripts_do_not_read_stale_data(pair):
+    first, second = pair
+    body = "return redis.call('GET', KEYS[1])"
+    reads = [["GET", "k"], ["EVAL_RO", body, 1, "k"], ["FCALL_RO", "read", 1, "k"]]
+    with first.client() as c:
+        c("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function{function_name='read', callback=function(KEYS) %s end, "
+          "flags={'no-writes'}}" % body)
+        c("SET", "k", "v")
+    together(first, second)
+    first.kill()
+    first.wait_exit()
+    wait_for(lambda: not is_up(second))
+    with second.client() as c:
+        assert c.pipeline(reads) == [b"v"] * 3
+        assert c("CONFIG", "SET", "replica-serve-stale-data", "no") == "OK"
+        assert [getattr(reply, "code", reply) for reply in c.pipeline(reads)] == ["MASTERDOWN"] * 3
+
+
+def test_a_paused_replica_does_not_apply_the_stream(pair):
+    first, second = pair
+    with first.client() as writer, second.client() as c:
+        assert writer("SET", "k", "before") == "OK"
+        together(first, second)
+        assert c("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        assert writer("SET", "k", "after") == "OK"
+        first.wait_until_idle()
+        second.wait_until_idle()
+        assert c("GET", "k") == b"before"
+        assert writer("WAIT", 1, 50) == 0
+        assert c("CLIENT", "UNPAUSE") == "OK"
+        assert writer("WAIT", 1, 0) == 1 and c("GET", "k") == b"after"
+    assert syncs(first) == (1, 0)
 
 
 def test_a_primary_with_too_few_replicas_refuses_writes(start):

@@ -5,12 +5,17 @@ answer is compared with redis-server 7.0 command by command in tests/differentia
 The tests of the sandbox name the flaw of Redis' Lua (2015 to 2026) whose kind they show closed; docs/guides/security.md lists them.
 """
 import hashlib
+import re
+import shutil
 import subprocess
 import tempfile
 import time
 
 import pytest
 
+import aof
+import peers
+from group import linked, primary, replica_of, syncs
 from keel import PEER, PEER_IS_7_0, SANITIZED, free_port, info_of, keel_only, wait_for
 from resp import Client, Closed, Error
 
@@ -620,3 +625,126 @@ def test_evicted_scripts_are_counted(start):
         for i in range(600):
             c("EVAL", "return %d" % i, 0)
         assert info_of(c)["evicted_scripts"] == "100"
+
+
+# ---- redis.set_repl, with Redis as a control ----
+
+# Whether the AOF and the replica receive a write.
+REPL_MODES = {"REPL_ALL": (True, True), "REPL_AOF": (True, False), "REPL_REPLICA": (False, True), "REPL_NONE": (False, False)}
+each_repl_mode = pytest.mark.parametrize("mode", REPL_MODES)
+
+
+@pytest.fixture(scope="module", params=["keel", "redis-7.0"])
+def pair_for_file(request, start_for_file):
+    binary = None if request.param == "keel" else peers.binary(request.param)
+    first = primary(start_for_file, {"appendonly": "yes", "appendfsync": "no", "shutdown-timeout": 0}, binary=binary)
+    second = replica_of(start_for_file, first, binary=binary)
+    linked(second)
+    return first, second
+
+
+@pytest.fixture
+def pair(pair_for_file):
+    with pair_for_file[0].client() as c:
+        assert c.pipeline([["FLUSHALL"], ["FUNCTION", "FLUSH"], ["WAIT", 1, 0]]) == ["OK", "OK", 1]
+    return pair_for_file
+
+
+def keys_of(server):
+    """The keys of databases 0 and 1, as DATABASE:KEY."""
+    with server.client() as c:
+        _, first, _, second = c.pipeline([["SELECT", 0], ["KEYS", "*"], ["SELECT", 1], ["KEYS", "*"]])
+    return {"%d:%s" % (db, key.decode()) for db, keys in enumerate([first, second]) for key in keys}
+
+
+@pytest.fixture
+def check_propagation(pair, start, tmp_path):
+    """The keys `in_mode` reach only the targets of that mode. A later plain write reaches both, in the right database."""
+    def check(mode, in_mode, everywhere=()):
+        first, second = pair
+        to_aof, to_replica = REPL_MODES[mode]
+        with first.client() as c:
+            assert c.pipeline([["SET", "last", 1], ["WAIT", 1, 0]]) == ["OK", 1]
+        shutil.copytree(first.file(aof.FOLDER), tmp_path / aof.FOLDER)
+        restored = start({"dir": tmp_path, "appendonly": "yes"}, binary=first.binary)
+        without = {*everywhere, "0:last"}
+        assert keys_of(first) == without | in_mode
+        assert {"AOF": keys_of(restored), "replica": keys_of(second)} == {"AOF": without | in_mode if to_aof else without,
+                                                                          "replica": without | in_mode if to_replica else without}
+        assert syncs(first) == (1, 0)
+    return check
+
+
+def in_repl_mode(mode, *keys):
+    return "redis.set_repl(redis.%s) " % mode + "".join("redis.call('SET', '%s', 1) " % key for key in keys)
+
+
+@each_repl_mode
+@pytest.mark.parametrize("keys", ["a", "ab"])
+def test_set_repl_selects_the_targets(pair, check_propagation, mode, keys):
+    with pair[0].client() as c:
+        assert c("EVAL", in_repl_mode(mode, *keys), 0) is None
+    check_propagation(mode, {"0:" + key for key in keys})
+
+
+@each_repl_mode
+def test_set_repl_applies_until_its_next_call(pair, check_propagation, mode):
+    with pair[0].client() as c:
+        assert c("EVAL", "redis.call('SET', 'before', 1) " + in_repl_mode(mode, "a") + in_repl_mode("REPL_ALL", "after"), 0) is None
+    check_propagation(mode, {"0:a"}, {"0:before", "0:after"})
+
+
+@each_repl_mode
+@pytest.mark.parametrize("end", ["return 1", "error('failed')"])
+def test_set_repl_ends_with_its_script(pair, check_propagation, mode, end):
+    with pair[0].client() as c:
+        c("EVAL", in_repl_mode(mode, "a") + end, 0)
+        assert c.pipeline([["SET", "plain", 1], ["EVAL", "return redis.call('SET', 'next', 1)", 0]]) == ["OK", "OK"]
+    check_propagation(mode, {"0:a"}, {"0:plain", "0:next"})
+
+
+@each_repl_mode
+def test_set_repl_inside_a_transaction(pair, check_propagation, mode):
+    with pair[0].client() as c:
+        commands = [["SET", "before", 1], ["EVAL", in_repl_mode(mode, "a"), 0], ["SET", "after", 1],
+                    ["EVAL", "return redis.call('SET', 'next', 1)", 0]]
+        assert c.pipeline([["MULTI"], *commands, ["EXEC"]])[-1] == ["OK", None, "OK", "OK"]
+    check_propagation(mode, {"0:a"}, {"0:before", "0:after", "0:next"})
+
+
+@each_repl_mode
+@pytest.mark.parametrize("db", [0, 1])
+def test_set_repl_with_select(pair, check_propagation, mode, db):
+    """The AOF and the stream each have a selected database, which differ after a write that only one of them receives."""
+    script = "redis.call('SET', 'before', 1) redis.set_repl(redis.%s) redis.call('SELECT', 1) redis.call('SET', 'a', 1) " % mode
+    with pair[0].client() as c:
+        assert c("EVAL", script + "redis.call('SELECT', %d) " % db + in_repl_mode("REPL_ALL", "after"), 0) is None
+        assert c("EVAL", "redis.call('SELECT', 1) " + in_repl_mode(mode, "b"), 0) is None
+        assert c.pipeline([["SELECT", db], ["SET", "plain", 1]]) == ["OK", "OK"]
+    check_propagation(mode, {"1:a", "1:b"}, {"0:before", "%d:after" % db, "%d:plain" % db})
+
+
+@each_repl_mode
+def test_set_repl_in_a_function(pair, check_propagation, mode):
+    library = ("#!lua name=lib\nredis.register_function('limited', function() %s end)\n"
+               "redis.register_function('plain', function() redis.call('SET', 'next', 1) end)" % in_repl_mode(mode, "a"))
+    with pair[0].client() as c:
+        assert c.pipeline([["FUNCTION", "LOAD", library], ["FCALL", "limited", 0], ["FCALL", "plain", 0]]) == [b"lib", None, None]
+    check_propagation(mode, {"0:a"}, {"0:next"})
+
+
+@each_repl_mode
+def test_set_repl_does_not_hide_an_expiry(pair, check_propagation, mode):
+    first, second = pair
+    with first.client() as c, second.client() as events:
+        assert events("CONFIG", "SET", "notify-keyspace-events", "Egx") == "OK"
+        assert events("PSUBSCRIBE", "__keyevent@0__:del", "__keyevent@0__:expired")[-1] == 1 and events.read()[-1] == 2
+        assert c.pipeline([["DEBUG", "SET-ACTIVE-EXPIRE", 0], ["SET", "a", 41, "PX", 1], ["WAIT", 1, 0]]) == ["OK", "OK", 1]
+        time.sleep(0.005)  # at least the TTL; a command that polled the key could delete it
+        logged = first.size(aof.incremental(first))
+        assert c("EVAL", in_repl_mode(mode) + "return redis.call('INCR', 'a')", 0) == 1
+        assert c("DEBUG", "SET-ACTIVE-EXPIRE", 1) == "OK"
+        assert events.read()[-1] == b"a"
+    with open(aof.incremental(first), "rb") as file:
+        assert re.search(rb"(DEL|UNLINK)\r\n\$1\r\na\r\n", file.read()[logged:], re.IGNORECASE)
+    check_propagation(mode, {"0:a"})
