@@ -345,6 +345,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     effects.set_heard(false);  // the stream says when
     dispatcher.context().blocker = &blocking;
     dispatcher.context().slicer = &sliced_replies;
+    dispatcher.context().authorizer = &undeclared_keys;
     apply_settings();
     stores = make_stores(*this);
     backed_slots = stores.get();

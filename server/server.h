@@ -71,6 +71,7 @@
 #include "server/request/dispatch.h"
 #include "server/request/script_host.h"
 #include "server/request/sliced_replies.h"
+#include "server/request/undeclared_keys.h"
 #include "server/request/write_gate.h"
 #include "server/sentinel/dependencies.h"
 #include "server/session/pause.h"
@@ -168,6 +169,7 @@ struct Server {
     acl::AccessLog access_log;
     const acl::Access access;
     AuditLog audit;
+    UndeclaredKeys undeclared_keys{*this};
     ReservedConnections reserved_connections;
     ClientAcceptor acceptor;
     std::unique_ptr<Listeners> listeners;  // replaced as a whole when `bind` or a port changes

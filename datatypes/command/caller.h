@@ -3,22 +3,11 @@
 // Who asks, as far as a command may know. The server's Session is one; a script and the replica's link are others.
 #pragma once
 
-#include <cstdint>
-#include <span>
-
-#include "protocol/base/bytes.h"
-
 namespace keel {
-
-class Command;
 
 class Caller {
   public:
     virtual ~Caller() = default;
-    // Whether this request may read keys that it does not name (SORT's BY and GET).
-    [[nodiscard]] virtual bool reads_all_keys(const Command&, std::span<const Bytes> /*words*/) const { return true; }
-    // Whether ACLs let the caller read a key of its database that the request does not name (TS.MRANGE).
-    [[nodiscard]] virtual bool may_read_key(Bytes /*key*/) const { return true; }
 
     int db_index = 0;            // SELECTed database
     bool deny_blocking = false;  // inside MULTI or a script: blocking commands answer at once

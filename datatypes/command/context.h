@@ -13,6 +13,7 @@
 #include "datatypes/command/blocking.h"
 #include "datatypes/command/caller.h"
 #include "datatypes/command/effects.h"
+#include "datatypes/command/key_access.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/random.h"
@@ -46,9 +47,17 @@ struct Context {
     ArgumentList* list = nullptr;      // where the words stand; see take_block. May be null.
     std::size_t first_word = 0;
 
+    KeyAuthorizer* authorizer = nullptr;  // for the life of the dispatcher; null: there are no ACLs
+
     [[nodiscard]] Reply& reply() const { return *out; }
     [[nodiscard]] Database& db() const { return *database; }
     [[nodiscard]] UnixMs now() const { return keyspace.now(); }
+
+    // For keys that the key specs do not name, in the selected database or in another one.
+    [[nodiscard]] KeyAccess key_access() const { return key_access(db().index()); }
+    [[nodiscard]] KeyAccess key_access(int db_index) const {
+        return KeyAccess{authorizer == nullptr ? nullptr : authorizer->permissions_of(*this, db_index)};
+    }
 
     // The next word as a key; uses the hash that was computed ahead if it is the first key.
     [[gnu::always_inline]] Key next_key() {

@@ -105,7 +105,7 @@ enum class Flag : std::uint64_t {
     only_sentinel = 1ULL << 21,
     no_mandatory_keys = 1ULL << 22,
     is_protected = 1ULL << 23,  // DEBUG, MODULE: behind enable-*-command
-    all_dbs = 1ULL << 24,
+    all_dbs = 1ULL << 24,   // copies, replaces or deletes data of every database, so a `db=` rule denies it
     unqueued = 1ULL << 25,  // runs at once inside MULTI
     // What other parts of the server need to know of a command, instead of its name. Clients do not see these.
     selects_db = 1ULL << 26,           // its first argument is the database of the following commands

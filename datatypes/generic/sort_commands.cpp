@@ -37,25 +37,24 @@ std::size_t destination_at(std::span<const Bytes> words) {
 bool stays_in_slot(const Context& cx, Bytes pattern) { return slot_of_pattern(pattern) == slot_of(cx.args.words()[1]); }
 
 // In cluster mode the keys of a pattern may lie on other nodes. Nor are they among the keys that access rules check.
-Status read_by(Context& cx, SortRequest& out) {
+Status read_by(Context& cx, const KeyAccess& access, SortRequest& out) {
     const Bytes pattern = cx.args.next<Bytes>();
     out.by.emplace(pattern);
     if (!out.by->varies())
         out.unordered = true;  // for good, whatever BY comes behind it
     else if (cx.settings.cluster_enabled && !stays_in_slot(cx, pattern))
         return errors::kSortByInCluster;
-    else if (!cx.caller->reads_all_keys(*cx.command, cx.args.words()))
-        return errors::kSortByDenied;
+    else
+        return access.require_prefix("", Use::read, errors::kSortByDenied);
     return {};
 }
 
-Status read_get(Context& cx, SortRequest& out) {
+Status read_get(Context& cx, const KeyAccess& access, SortRequest& out) {
     const Bytes pattern = cx.args.next<Bytes>();
     const Pattern& get = out.gets.emplace_back(pattern);
     if (cx.settings.cluster_enabled && !get.is_element() && !stays_in_slot(cx, pattern))
         return errors::kSortGetInCluster;
-    if (!cx.caller->reads_all_keys(*cx.command, cx.args.words())) return errors::kSortGetDenied;
-    return {};
+    return access.require_prefix("", Use::read, errors::kSortGetDenied);
 }
 
 Status read_limit(Args& args, SortRequest& out) {
@@ -67,6 +66,7 @@ Status read_limit(Args& args, SortRequest& out) {
 Result<SortRequest> read_request(Context& cx, Dialect dialect) {
     SortRequest out;
     Args& args = cx.args;
+    const KeyAccess access = cx.key_access();
     while (args.more()) {
         if (args.accept("ASC")) {
             out.descending = false;
@@ -79,9 +79,9 @@ Result<SortRequest> read_request(Context& cx, Dialect dialect) {
         } else if (dialect == Dialect::may_store && args.accept_with_value("STORE")) {
             args.skip(1);  // its key is read below
         } else if (args.accept_with_value("BY")) {
-            KEEL_TRY(read_by(cx, out));
+            KEEL_TRY(read_by(cx, access, out));
         } else if (args.accept_with_value("GET")) {
-            KEEL_TRY(read_get(cx, out));
+            KEEL_TRY(read_get(cx, access, out));
         } else {
             return errors::kSyntax;
         }

@@ -18,4 +18,9 @@ Result<Series*> write_existing_series(Context& cx, const Key& key) {
     return series;
 }
 
+const Series* peek_series(const Database& db, Bytes key) {
+    const Entry* const entry = db.peek(key);
+    return entry != nullptr && entry->type() == Series::kType ? static_cast<const Series*>(entry->payload()) : nullptr;
+}
+
 }  // namespace keel::timeseries

@@ -16,6 +16,9 @@ inline constexpr ErrorText kNoSuchSeries{"ERR TSDB: the key does not exist"};
 Result<Series*> write_series(Context& cx, const Key& key);
 Result<Series*> write_existing_series(Context& cx, const Key& key);
 
+// Null unless the key holds a series. Counts neither a hit nor a miss.
+[[nodiscard]] const Series* peek_series(const Database& db, Bytes key);
+
 // Null unless the key holds a series.
 using SeriesLookup = absl::FunctionRef<const Series*(Bytes key)>;
 

@@ -43,14 +43,22 @@ Series* insert_series(Context& cx, const Key& key, const SeriesOptions& options,
     return series;
 }
 
+// Null if the destination would belong to another slot.
+std::optional<std::string> default_destination(const Context& cx, Bytes source, const DefaultRule& wanted) {
+    std::string name = std::string{source} + '_' + wanted.aggregator + '_' + integer_text(wanted.bucket_ms);
+    if (wanted.alignment_ms != 0) name += '_' + integer_text(wanted.alignment_ms);
+    if (cx.settings.cluster_enabled && slot_of(name) != slot_of(source)) return std::nullopt;
+    return name;
+}
+
 // Does nothing if the destination exists, or belongs to another slot.
 void add_default_rule(Context& cx, Series& source, const DefaultRule& wanted) {
+    std::optional<std::string> name = default_destination(cx, source.key(), wanted);
+    if (!name) return;
+    const Key key{cx.effects.keep(*name)};
+    if (cx.write(key) != nullptr) return;
     const std::string duration = integer_text(wanted.bucket_ms);
     const std::string alignment = integer_text(wanted.alignment_ms);
-    std::string name = std::string{source.key()} + '_' + wanted.aggregator + '_' + duration;
-    if (wanted.alignment_ms != 0) name += '_' + alignment;
-    const Key key{cx.effects.keep(name)};
-    if ((cx.settings.cluster_enabled && slot_of(name) != slot_of(source.key())) || cx.write(key) != nullptr) return;
 
     SeriesOptions options = default_options(cx.settings.timeseries);
     options.retention_ms = wanted.retention_ms;
@@ -65,7 +73,7 @@ void add_default_rule(Context& cx, Series& source, const DefaultRule& wanted) {
     const auto bucketing = Bucketing::parse(duration, wanted.alignment_ms);
     KEEL_CHECK(aggregator && bucketing);
     // NOLINTNEXTLINE(bugprone-unchecked-optional-access): checked above
-    add_rule(cx, source, *destination, {std::move(name), *aggregator, *bucketing});
+    add_rule(cx, source, *destination, {*std::move(name), *aggregator, *bucketing});
     cx.effects.replicate_as(cx.db().index(), {"TS.CREATERULE", source.key(), key.text, "AGGREGATION", wanted.aggregator,
                                               duration, alignment});
 }
@@ -79,6 +87,11 @@ Result<Series*> create_series(Context& cx, const Key& key, const WriteOptions& o
 
 Result<Series*> create_series_with_rules(Context& cx, const Key& key, const WriteOptions& options) {
     KEEL_TRY(const auto rules, parse_compaction_policy(cx.settings.timeseries.compaction_policy));
+    for (const DefaultRule& rule : rules) {
+        if (const auto destination = default_destination(cx, key.text, rule)) {
+            KEEL_TRY(cx.key_access().require(*destination, Use::insert));
+        }
+    }
     KEEL_TRY(Series* const series, create_series(cx, key, options));
     for (const DefaultRule& rule : rules) add_default_rule(cx, *series, rule);
     return series;

@@ -28,12 +28,6 @@ void info_count(Reply& reply, Bytes name, std::size_t count) {
     info_field(reply, name).integer(static_cast<std::int64_t>(count));
 }
 
-const Series* peek_series(const Context& cx, Bytes key) {
-    const Entry* const entry = cx.db().peek(Key{key});
-    if (entry == nullptr || entry->type() != Series::kType) return nullptr;
-    return &extension::payload_of<Series>(entry->value());
-}
-
 void reply_info_labels(Reply& reply, const Labels& labels) {
     if (reply.protocol() == 3)
         reply.map(labels.size());
@@ -65,14 +59,14 @@ void reply_links(const Context& cx, const Series& series) {
     Reply& reply = cx.reply();
     const auto source = series.source_key();
     reply.simple("sourceKey");
-    if (source && rule_between(peek_series(cx, *source), &series) != nullptr)
+    if (source && rule_between(peek_series(cx.db(), *source), &series) != nullptr)
         reply.bulk(*source);
     else
         reply.null();
 
     std::vector<const Rule*> valid;
     for (const Rule& rule : rules_of(series))
-        if (rule_between(&series, peek_series(cx, rule.destination)) != nullptr) valid.push_back(&rule);
+        if (rule_between(&series, peek_series(cx.db(), rule.destination)) != nullptr) valid.push_back(&rule);
     reply.simple("rules");
     if (reply.protocol() == 3)
         reply.map(valid.size());

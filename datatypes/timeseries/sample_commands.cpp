@@ -9,6 +9,7 @@
 
 #include "datatypes/timeseries/creation.h"
 #include "datatypes/timeseries/rules/compaction.h"
+#include "datatypes/timeseries/rules/link_access.h"
 #include "datatypes/timeseries/rules/links.h"
 #include "datatypes/timeseries/type.h"
 #include "protocol/base/number.h"
@@ -136,6 +137,8 @@ Status ts_add(Context& cx) {
     const bool is_verbatim = series != nullptr && time_text != kCurrentTime && !follows_setting(*series);
     if (series == nullptr) {
         KEEL_TRY(series, create_series_with_rules(cx, key, options));
+    } else {
+        KEEL_TRY(require_destinations(cx, *series));
     }
     const DuplicatePolicy policy = options.on_duplicate.value_or(policy_of(cx, *series));
     KEEL_TRY(const Added added, add_sample(cx, *series, sample, policy));
@@ -169,9 +172,22 @@ Result<Timestamp> add_next_sample(Context& cx, MaddProgress& progress) {
     return added.time;
 }
 
+Status require_madd_destinations(const Context& cx) {
+    const KeyAccess access = cx.key_access();
+    if (!access.is_restricted()) return {};
+    const std::span<const Bytes> arguments = cx.args.words();
+    for (std::size_t i = 1; i < arguments.size(); i += kArgumentsPerSample) {
+        if (const Series* const series = peek_series(cx.db(), arguments[i])) {
+            KEEL_TRY(require_destinations(access, cx.db(), *series));
+        }
+    }
+    return {};
+}
+
 // TS.MADD key timestamp value [key timestamp value ...]
 Status ts_madd(Context& cx) {
     if (cx.args.left() % kArgumentsPerSample != 0) return errors::wrong_arity("ts.madd");
+    KEEL_TRY(require_madd_destinations(cx));
     cx.reply().array(cx.args.left() / kArgumentsPerSample);
     MaddProgress progress;
     while (cx.args.more()) {
@@ -209,6 +225,8 @@ Status increment_last(Context& cx, double sign, Event event) {
     if (std::isnan(newest.value)) return kIncrementOfNan;
     if (series == nullptr) {
         KEEL_TRY(series, create_series_with_rules(cx, key, options));
+    } else {
+        KEEL_TRY(require_destinations(cx, *series));
     }
     const Sample sample{time, newest.value + sign * *amount};
     KEEL_TRY(const Added added, add_sample(cx, *series, sample, DuplicatePolicy::last));
@@ -232,6 +250,7 @@ Status ts_del(Context& cx) {
     if (from < 0) return kInvalidDeleteFrom;
     if (to < 0) return kInvalidDeleteTo;
     KEEL_TRY(Series* const series, write_existing_series(cx, key));
+    KEEL_TRY(require_destinations(cx, *series));
     if (from < series->retained_from() && !cx.caller->is_obeyed) {
         for (const Rule& rule : rules_of(*series))
             if (write_destination(cx, *series, rule) != nullptr) return kDeleteBeyondRetention;

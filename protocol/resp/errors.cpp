@@ -83,6 +83,10 @@ Error protected_command(Bytes command, Bytes setting) {
                     command, setting));
 }
 
+bool is_acl_denial(Bytes error) {
+    return error.starts_with("NOPERM ") || error == kSortByDenied.text || error == kSortGetDenied.text;
+}
+
 Error no_permission(Bytes user, Bytes command) {
     return line(fmt::format("NOPERM User {} has no permissions to run the '{}' command", user, command));
 }

@@ -278,6 +278,8 @@ inline constexpr ErrorText kInvalidCrlf{"ERR Protocol error: invalid CRLF in req
 // ERR DEBUG command not allowed. ... For a command that a setting such as enable-debug-command guards.
 [[nodiscard]] Error protected_command(Bytes command, Bytes setting);
 
+// Whether an ACL caused this error. Those of SORT do not begin with NOPERM, because they are Redis' texts.
+[[nodiscard]] bool is_acl_denial(Bytes error);
 // NOPERM User bob has no permissions to run the 'client|kill' command
 [[nodiscard]] Error no_permission(Bytes user, Bytes command);
 

@@ -217,10 +217,14 @@ Error refused_in_exec(Denied what) {
 
 }  // namespace
 
-bool told_by_command(const Command& command, const Refusal& refusal) {
-    if (refusal.what != Denied::malformed || command.spec().find_keys != nullptr) return false;
-    const auto specs = command.spec().keys.all();
-    return std::any_of(specs.begin(), specs.end(), [](const KeySpec& spec) { return spec.counted; });
+void log_denial(const Access& access, const Session& session, Denied reason, Bytes object, Where where) {
+    ++counter(access.stats, reason);
+    note(access, session,
+         {.reason = reason,
+          .where = where,
+          .object = std::string{object},
+          .user = std::string{session.user_name()},
+          .client = {}});
 }
 
 Error refused(const Access& access, Session& session, const Call& call, const Refusal& refusal, Where where) {
@@ -230,13 +234,8 @@ Error refused(const Access& access, Session& session, const Call& call, const Re
     const bool command = refusal.what == Denied::command;
     if (command && missing_permission(*call.command, refusal) == kVoterPermission)
         warn_of_missing_voter_permission(access, session);
-    ++counter(access.stats, refusal.what);
-    note(access, session,
-         {.reason = refusal.what,
-          .where = where,
-          .object = std::string{command ? missing_permission(*call.command, refusal) : call.words[refusal.word]},
-          .user = std::string{session.user_name()},
-          .client = {}});
+    log_denial(access, session, refusal.what,
+               command ? missing_permission(*call.command, refusal) : call.words[refusal.word], where);
     if (where == Where::exec) return refused_in_exec(refusal.what);
     Error error = told(session, call, refusal);
     if (where != Where::lua) return error;

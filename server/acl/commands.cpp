@@ -33,11 +33,13 @@ Commands::SingleKey single_key_of(const Command& command) {
 }  // namespace
 
 DatabaseUse database_use(const Command& command) {
+    if (command.is(Flag::all_dbs)) return {.every = true};
+    if (command.name() == "cluster|getkeysinslot" || command.name() == "cluster|countkeysinslot")
+        return {.selected = true};
     const Bytes name = command.spec().name;
     if (command.parent() == nullptr) {
         if (name == "select") return {.first = 1};
         if (name == "swapdb") return {.first = 1, .second = 2};
-        if (name == "flushall") return {.every = true};
         if (name == "move") return {.selected = true, .first = 2};
         if (name == "copy") return {.selected = true, .behind_db = true};
     }

@@ -273,7 +273,10 @@ Refusal Selector::check_keys(Request& request) const {
         return check_single_key(request, key);
     const CommandSpec& spec = request.command.spec();
     if (spec.keys.count == 0 && spec.find_keys == nullptr) return {};
-    if (!request.find_keys()) return {Denied::malformed, 0};
+    // After a wrong key count, the keys before it are still checked. The handler then reports the count, with the error
+    // that clients know from Redis, and looks up none of the counted keys.
+    const bool ends_with_count = spec.find_keys == nullptr && spec.keys.all().back().counted;
+    if (!request.find_keys() && !ends_with_count) return {Denied::malformed, 0};
     for (const KeyPosition& key : request.keys()) {
         if (has(key.use, Use::not_key)) continue;  // a shard channel
         if (key.index >= request.words.size()) return {Denied::malformed, 0};
@@ -283,16 +286,13 @@ Refusal Selector::check_keys(Request& request) const {
 }
 
 Refusal Selector::check_databases(const Request& request) const {
-    const auto allowed = [this](std::int64_t database) {
-        return std::binary_search(databases_.begin(), databases_.end(), database);
-    };
     const DatabaseUse use = database_use(request.command);
-    if (use.every || (use.selected && !allowed(request.database))) return {Denied::database, 0};
+    if (use.every || (use.selected && !may_use_database(request.database))) return {Denied::database, 0};
     for (std::size_t at = 1; at < request.words.size(); ++at) {
         const bool named = at == use.first || at == use.second ||
                            (use.behind_db && at > 2 && equal_nocase(request.words[at - 1], "DB"));
         const auto database = named ? parse_integer(request.words[at]) : std::nullopt;
-        if (database && !allowed(*database)) return {Denied::database, at};
+        if (database && !may_use_database(*database)) return {Denied::database, at};
     }
     return {};
 }
@@ -326,14 +326,14 @@ bool Selector::may_listen(Bytes name, bool is_pattern) const {
     return all_channels_ || may_use_channel(name, is_pattern);
 }
 
-bool Selector::may_read_key(Bytes key, int database) const {
-    if (!all_databases_ && !std::binary_search(databases_.begin(), databases_.end(), database)) return false;
-    return all_keys_ || may_touch(key, kRead);
+bool Selector::may_use_database(std::int64_t database) const {
+    return all_databases_ || std::binary_search(databases_.begin(), databases_.end(), database);
 }
 
-bool Selector::reads_all_keys() const {
-    return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyPattern& entry) {
-               return (entry.may & kRead) != 0 && entry.pattern == "*";
+bool Selector::may_use_prefix(Bytes prefix, Use use) const {
+    const std::uint8_t needs = needed(use);
+    return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [&](const KeyPattern& entry) {
+               return (entry.may & needs) == needs && entry.beginning && entry.matches(prefix);
            });
 }
 

@@ -70,7 +70,7 @@ class Request {
     const std::span<const Bytes> words;
     const int database;  // that is selected
 
-    // False: malformed.
+    // False: malformed. keys() then has those that were found before the error.
     bool find_keys() {
         if (!found_) found_ = static_cast<bool>(command.find_keys(words, keys_));
         return *found_;
@@ -114,9 +114,10 @@ class Selector {
     // Whether the rule +`name` is present. `name` is in lower case.
     [[nodiscard]] bool grants_by_name(Bytes name) const;
     [[nodiscard]] bool all_databases() const { return all_databases_; }
-    // Every key that there may be can be read.
-    [[nodiscard]] bool reads_all_keys() const;
-    [[nodiscard]] bool may_read_key(Bytes key, int database) const;
+    [[nodiscard]] bool may_use_database(std::int64_t database) const;
+    [[nodiscard]] bool may_use_key(Bytes key, Use use) const { return all_keys_ || may_touch(key, needed(use)); }
+    // Every possible key that begins with `prefix`. Only patterns of the form `text*` are considered.
+    [[nodiscard]] bool may_use_prefix(Bytes prefix, Use use) const;
 
     [[nodiscard]] std::string command_text() const;  // "-@all +get"
     [[nodiscard]] std::string key_text() const;      // "~a* %R~b*"

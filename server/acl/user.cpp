@@ -169,12 +169,6 @@ bool User::may_listen(Bytes name, bool is_pattern) const {
                        [&](const Selector& selector) { return selector.may_listen(name, is_pattern); });
 }
 
-bool User::reads_all_keys(Request& request) const {
-    return unrestricted_ || std::any_of(selectors_.begin(), selectors_.end(), [&](const Selector& selector) {
-               return selector.reads_all_keys() && selector.check(request).what == Denied::no;
-           });
-}
-
 // ---- Text ----
 
 std::vector<Bytes> User::flag_names() const {

@@ -85,8 +85,6 @@ class User {
     }
     [[nodiscard]] Refusal check(Request& request) const;
     [[nodiscard]] bool may_listen(Bytes name, bool is_pattern) const;
-    // A single selector allows the request, and reading every key.
-    [[nodiscard]] bool reads_all_keys(Request& request) const;
 
     // As ACL LIST shows it, behind the name.
     [[nodiscard]] std::string text() const;

@@ -10,6 +10,7 @@
 #include "conf/settings/acl.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log.h"
+#include "protocol/resp/errors.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
 #include "server/audit/audit_arguments.h"
@@ -138,18 +139,21 @@ void AuditLog::record_http_denial(Bytes user, Bytes address, Bytes command) {
 }
 
 void AuditLog::record_denial(const AuditOrigin& origin, const Call& call, const acl::Refusal& refusal) {
-    if (!is_on_ || refusal.what == acl::Denied::malformed) return;
-    blocked_.erase(origin.client.id);  // it lost a permission while it was blocked
+    if (refusal.what != acl::Denied::malformed) record_denial(origin, call, refusal.what, call.words[refusal.word]);
+}
+
+void AuditLog::record_denial(const AuditOrigin& origin, const Call& call, acl::Denied reason, Bytes object) {
+    if (!is_on_) return;
+    blocked_.erase(origin.client.id);  // it lost a permission while it was blocked, or was denied in a later slice
     begin_command_line(origin, call, false);
-    fields_.add_string("reason", acl::reason_name(refusal.what));
-    if (refusal.what == acl::Denied::key || refusal.what == acl::Denied::channel)
-        fields_.add_string("object", call.words[refusal.word]);
+    fields_.add_string("reason", acl::reason_name(reason));
+    if (reason == acl::Denied::key || reason == acl::Denied::channel) fields_.add_string("object", object);
     fields_.add_outcome("denied");
     write_line();
 }
 
 void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Bytes error) {
-    if (!is_on_ || error.starts_with("NOPERM ")) return;
+    if (!is_on_ || errors::is_acl_denial(error)) return;
     if (end_blocked_line(origin.client.id, "rejected", error)) return;
     // No other server has run what a slot import may not contain.
     const bool is_bad_import =
@@ -162,9 +166,10 @@ void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Byt
 
 void AuditLog::record_result(const AuditOrigin& origin, const Call& call, Bytes error) {
     if (!is_on_ || record_late_result(origin.client, error) || !selects(origin.client, call)) return;
-    begin_command_line(origin, call, error.empty());
     // A script chooses the whole text of its error.
     const bool shows_code = call.command->spec().group != Group::scripting;
+    if (shows_code && errors::is_acl_denial(error)) return;
+    begin_command_line(origin, call, error.empty());
     fields_.add_outcome(outcome_of_reply(error), shows_code ? audit_error_code(error) : Bytes{});
     write_line();
 }
@@ -176,6 +181,7 @@ void AuditLog::record_blocking(const AuditOrigin& origin, const Call& call) {
 }
 
 bool AuditLog::record_late_result(const Session& session, Bytes error) {
+    if (errors::is_acl_denial(error)) return blocked_.erase(session.id) != 0;
     return end_blocked_line(session.id, outcome_of_reply(error), error);
 }
 

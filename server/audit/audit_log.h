@@ -29,6 +29,7 @@ class Sessions;
 namespace acl {
 class Users;
 struct Refusal;
+enum class Denied : std::uint8_t;
 }  // namespace acl
 
 inline constexpr ErrorText kMisconfAudit{"MISCONF the audit log can't be written"};
@@ -67,9 +68,11 @@ class AuditLog {
     // The metrics port has refused a user who may not run `command`.
     void record_http_denial(Bytes user, Bytes address, Bytes command);
     void record_denial(const AuditOrigin& origin, const Call& call, const acl::Refusal& refusal);
+    // The same if `object` is not among the arguments.
+    void record_denial(const AuditOrigin& origin, const Call& call, acl::Denied reason, Bytes object);
     // The command was not executed. ACL denials are skipped, since record_denial() has logged them.
     void record_rejection(const AuditOrigin& origin, const Call& call, Bytes error);
-    // `error` is empty after a success.
+    // `error` is empty after a success. The ACL denials of handlers are skipped too.
     void record_result(const AuditOrigin& origin, const Call& call, Bytes error);
     void record_blocking(const AuditOrigin& origin, const Call& call);
     // Returns false if the session has no blocked command that is logged.

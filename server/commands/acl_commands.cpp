@@ -70,9 +70,8 @@ Status AclCommands::dry_run(Context& cx) {
     KeyList keys;
     acl::Request request{*call.command, call.words, keys, session_of(cx).db_index};
     const acl::Refusal refusal = acl::check_request(server_.access, *user, request);
-    const bool told = acl::told_by_command(*call.command, refusal);
-    if (refusal.what == acl::Denied::malformed && !told) return errors::kInvalidArguments;
-    if (told || refusal.what == acl::Denied::no)
+    if (refusal.what == acl::Denied::malformed) return errors::kInvalidArguments;
+    if (refusal.what == acl::Denied::no)
         cx.reply().ok();
     else
         cx.reply().bulk(Bytes{acl::reason_text(*user, request, refusal)});

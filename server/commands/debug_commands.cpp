@@ -133,7 +133,7 @@ std::span<const CommandSpec> DebugCommands::rows() {
         {.name = "debug",
          .run = method<&DebugCommands::debug>,
          .arity = at_least(2),
-         .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::is_protected,
+         .flags = Flag::admin | Flag::noscript | Flag::loading | Flag::stale | Flag::is_protected | Flag::all_dbs,
          .group = Group::server,
          .since = "1.0.0",
          .complexity = "Depends on subcommand.",

@@ -8,10 +8,9 @@
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/key_memory.h"
-#include "server/acl/key_visibility.h"
-#include "server/metrics/info_text.h"
 #include "server/info/memory_doctor.h"
 #include "server/memory/prefix_report.h"
+#include "server/metrics/info_text.h"
 #include "server/server.h"
 
 namespace keel {
@@ -160,7 +159,8 @@ Status MemoryCommands::prefixes(Context& cx) {
             return errors::kSyntax;
         }
     }
-    if (const auto& user = session_of(cx).rights) query.filter = acl::visible_key_filter(*user, query.db);
+    const KeyAccess access = cx.key_access();
+    if (access.is_restricted()) query.filter = [&access](Bytes key) { return access.allows(key, Use::read); };
 
     const PrefixReport report = estimate_prefixes(cx.keyspace, query, cx.random, cx.clock);
     Reply& reply = cx.reply();

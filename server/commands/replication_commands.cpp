@@ -270,8 +270,8 @@ Status ReplicationCommands::waitaof(Context& cx) {
 
 std::span<const CommandSpec> ReplicationCommands::rows() {
     static constexpr Bytes kCountTips[] = {"request_policy:all_shards", "response_policy:agg_min"};
-    constexpr Flag kSync = Flag::admin | Flag::noscript | Flag::no_async_loading | Flag::no_multi;
-    constexpr Flag kRole = Flag::admin | Flag::noscript | Flag::stale | Flag::no_async_loading;
+    constexpr Flag kSync = Flag::admin | Flag::noscript | Flag::no_async_loading | Flag::no_multi | Flag::all_dbs;
+    constexpr Flag kRole = Flag::admin | Flag::noscript | Flag::stale | Flag::no_async_loading | Flag::all_dbs;
     static constexpr CommandSpec kRows[] = {
         {.name = "replicaof",
          .run = method<&ReplicationCommands::replicaof>,

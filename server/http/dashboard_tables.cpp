@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "server/acl/key_visibility.h"
+#include "server/acl/permitted_keys.h"
 #include "server/cluster/cluster_node.h"
 #include "server/http/dashboard_api.h"
 #include "server/http/json_writer.h"
@@ -18,11 +18,20 @@ constexpr std::size_t kMaxTableRows = 10;
 
 std::string shown_name(Bytes name, bool is_truncated) { return fmt::format("{}{}", name, is_truncated ? "..." : ""); }
 
+acl::PermittedKeys keys_for(const Server& server, const acl::User& user, Bytes command) {
+    return {user, *server.users.commands().find(command)};
+}
+
+// A truncated name could be that of any key.
+bool may_show(const acl::PermittedKeys& keys, int db, Bytes name, bool is_truncated) {
+    return is_truncated ? keys.has_prefix(db, "", Use::read) : keys.has_key(db, name, Use::read);
+}
+
 // Arguments contain keys and values, and an entry does not record its database.
 void write_slow_commands(Server& server, const acl::User& user, JsonWriter& json) {
     constexpr std::size_t kMaxArguments = 32;
     constexpr std::size_t kMaxBytes = 200;
-    const bool shows_arguments = acl::may_see_all_keys(user);
+    const bool shows_arguments = keys_for(server, user, "slowlog|get").has_all_keys(Use::read);
     if (!shows_arguments) json.member("note", Bytes{"Arguments are hidden, because this user may not read all keys."});
     const auto write_text = [&json](Bytes text) {
         json.value(shown_name(text.substr(0, kMaxBytes), text.size() > kMaxBytes));
@@ -49,10 +58,11 @@ void write_slow_commands(Server& server, const acl::User& user, JsonWriter& json
 void write_hot_keys(Server& server, const acl::User& user, JsonWriter& json) {
     constexpr std::size_t kCandidates = 100;
     server.hot_key_sampler.keep_alive(server.clock.steady_us());
+    const acl::PermittedKeys permitted = keys_for(server, user, "hotkeys|get");
     std::size_t rows = 0;
     json.key("rows").array([&] {
         for (const HotKeySampler::HotKey& key : server.hot_key_sampler.hottest(kCandidates)) {
-            if (!acl::may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
+            if (!may_show(permitted, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
             json.object([&] {
                 json.member("key", shown_name(key.name, key.is_truncated));
                 json.member("db", key.db);
@@ -69,10 +79,11 @@ void write_big_keys(Server& server, const acl::User& user, JsonWriter& json) {
         json.member("note", Bytes{"The first scan of all keys is running."});
     else if (age_us > kStaleUs)
         json.member("note", fmt::format("From a scan that began {} seconds ago.", age_us / 1'000'000));
+    const acl::PermittedKeys permitted = keys_for(server, user, "memory|prefixes");
     std::size_t rows = 0;
     json.key("rows").array([&] {
         for (const BigKey& key : server.key_sizes.big_keys()) {
-            if (!acl::may_see_key(user, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
+            if (!may_show(permitted, key.db, key.name, key.is_truncated) || ++rows > kMaxTableRows) continue;
             json.object([&] {
                 json.member("key", shown_name(key.name, key.is_truncated));
                 json.member("db", key.db);
@@ -102,9 +113,12 @@ void write_prefixes(Server& server, const acl::User& user, JsonWriter& json) {
         databases.resize(kMaxDatabases);
         json.member("note", Bytes{"Of the two databases with the most keys. For the others, run MEMORY PREFIXES."});
     }
+    const acl::PermittedKeys permitted = keys_for(server, user, "memory|prefixes");
     json.key("rows").array([&] {
         for (const int db : databases) {
-            const PrefixQuery query{.db = db, .count = kMaxTableRows, .filter = acl::visible_key_filter(user, db)};
+            PrefixQuery query{.db = db, .count = kMaxTableRows};
+            if (!permitted.has_prefix(db, "", Use::read))
+                query.filter = [&permitted, db](Bytes key) { return permitted.has_key(db, key, Use::read); };
             const PrefixReport report = estimate_prefixes(server.keyspace, query, server.random, server.clock);
             for (const PrefixEstimate& row : report.prefixes) {
                 json.object([&] {

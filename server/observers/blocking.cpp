@@ -6,6 +6,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/timeseries/query/read_command.h"
+#include "server/core/executor.h"
 #include "server/core/waiters.h"
 #include "server/session/pause.h"
 
@@ -47,7 +48,13 @@ void Blocking::wait(Context& cx, Wait wait) {
     std::function<void(Reply&)> timeout_reply = [](Reply& out) { out.null_array(); };
     if (wait.type == Type::timeseries) {
         timeout_reply = [this, &session, words = waiter.words](Reply& out) {
-            timeseries::write_available_samples(keyspace_.db(session.db_index), session, words, out);
+            const std::vector<Bytes> views{words.begin(), words.end()};
+            Call call{.words = views};
+            executor_.resolve(call);
+            // The permission may have been revoked during the wait.
+            if (const Status permitted = executor_.permit(session, call, acl::Where::toplevel); !permitted)
+                return out.error(permitted.error());
+            timeseries::write_available_samples(keyspace_.db(session.db_index), views, out);
         };
     }
     // An EVENTUAL read needs no majority, but without one only its timeout can end it.

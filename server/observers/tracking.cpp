@@ -22,14 +22,15 @@ constexpr std::size_t kChangeBytes = 64;  // of a change, but for its key
 constexpr Bytes kForItself = ">2\r\n$10\r\ninvalidate\r\n";
 
 bool may_read_all_keys(const acl::User& user) {
-    return std::any_of(user.selectors().begin(), user.selectors().end(),
-                       [](const acl::Selector& one) { return one.reads_all_keys() && one.all_databases(); });
+    return std::any_of(user.selectors().begin(), user.selectors().end(), [](const acl::Selector& one) {
+        return one.may_use_prefix("", Use::read) && one.all_databases();
+    });
 }
 
 bool may_read(const acl::User& user, Bytes key, std::span<const int> databases) {
     for (const acl::Selector& selector : user.selectors()) {
         for (const int database : databases) {
-            if (selector.may_read_key(key, database)) return true;
+            if (selector.may_use_database(database) && selector.may_use_key(key, Use::read)) return true;
         }
     }
     return false;

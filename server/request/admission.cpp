@@ -57,12 +57,12 @@ Status Admission::look_up_rights(Session& session, const Call& call, acl::Where 
     acl::Refusal refusal{acl::Denied::command};
     if (session.rights != nullptr) [[likely]] {
         const bool selects = session.in_transaction() && session.transaction->selected >= 0;
-        acl::Request request{*call.command, call.words, permit_keys_,
-                             selects ? session.transaction->selected : session.db_index};
+        int db = selects ? session.transaction->selected : session.db_index;
+        if (where == acl::Where::lua) db = server_.scripting->runner.selected_db();
+        acl::Request request{*call.command, call.words, permit_keys_, db};
         refusal = acl::check_request(server_.access, *session.rights, request);
         if (refusal.what == acl::Denied::no) [[likely]]
             return {};
-        if (acl::told_by_command(*call.command, refusal)) return {};
     }
     audit_denial(server_, session, call, refusal, where);
     return acl::refused(server_.access, session, call, refusal, where);

@@ -67,8 +67,6 @@ class Session : public Caller {
     // Who.
     std::shared_ptr<const acl::User> rights;  // its user; null: one that may do nothing (it is not from a client)
     [[nodiscard]] Bytes user_name() const;
-    [[nodiscard]] bool reads_all_keys(const Command& command, std::span<const Bytes> words) const override;
-    [[nodiscard]] bool may_read_key(Bytes key) const override;
     bool authenticated = false;
     Reservation reservation = Reservation::none;  // next to `authenticated`, so that one comparison tests both
     bool known = false;         // has been authenticated at some time: RESET leaves that as it is

@@ -11,10 +11,13 @@
 
 namespace keel {
 
-Result<stores::Store*> StoreCommands::find(Bytes name) const {
+Result<stores::Store*> StoreCommands::find(Context& cx) const {
+    const auto name = cx.args.next<Bytes>();
     if (stores_) {
         for (stores::Store& store : stores_->all()) {
-            if (store.settings.name == name) return &store;
+            if (store.settings.name != name) continue;
+            KEEL_TRY(cx.key_access(store.settings.db).require_database());
+            return &store;
         }
     }
     return Error{"ERR no such backing store"};
@@ -28,7 +31,7 @@ Result<std::span<const Bytes>> StoreCommands::remaining_keys(Context& cx, const 
 
 // STORE DESCRIBE name
 Status StoreCommands::describe(Context& cx) {
-    KEEL_TRY(const stores::Store* const store, find(cx.args.next<Bytes>()));
+    KEEL_TRY(const stores::Store* const store, find(cx));
     const StoreSettings& settings = store->settings;
     Reply& out = cx.reply();
     out.map(5);
@@ -44,7 +47,7 @@ Status StoreCommands::describe(Context& cx) {
 
 // STORE NEXT name [COUNT count] [BLOCK milliseconds]
 Status StoreCommands::next(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find(cx));
     std::int64_t count = 1;
     std::optional<std::int64_t> block_ms;
     while (cx.args.more()) {
@@ -99,7 +102,7 @@ Status StoreCommands::done(Context& cx) {
 
 // STORE INVALIDATE name [key ...]
 Status StoreCommands::invalidate(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find(cx));
     KEEL_TRY(const std::span<const Bytes> keys, remaining_keys(cx, *store));
     std::int64_t dropped = 0;
     if (!stores_->deps.role.is_replica) {

@@ -31,8 +31,9 @@ class StoreCommands {
     Status takeover(Context& cx);
 
   private:
-    Result<stores::Store*> find(Bytes name) const;
-    Result<stores::Store*> find_writable(Bytes name) const;
+    // Both read the name of the store, and check that the user may use its database.
+    Result<stores::Store*> find(Context& cx) const;
+    Result<stores::Store*> find_writable(Context& cx) const;
     static Result<std::span<const Bytes>> remaining_keys(Context& cx, const stores::Store& store);
 
     const std::unique_ptr<BackingStores>& stores_;  // null without a store

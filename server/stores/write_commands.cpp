@@ -40,18 +40,23 @@ class StoreSync {
     std::uint64_t offset_ = 0;
 };
 
+Status require_writable(const KeyAccess& access, std::span<const Bytes> keys) {
+    for (const Bytes key : keys) KEEL_TRY(access.require(key, Use::update));
+    return {};
+}
+
 }  // namespace
 
-Result<stores::Store*> StoreCommands::find_writable(Bytes name) const {
-    KEEL_TRY(stores::Store* const store, find(name));
-    if (!store->writes) return Error{fmt::format("ERR backing store '{}' is read-through", name)};
+Result<stores::Store*> StoreCommands::find_writable(Context& cx) const {
+    KEEL_TRY(stores::Store* const store, find(cx));
+    if (!store->writes) return Error{fmt::format("ERR backing store '{}' is read-through", store->settings.name)};
     if (store->deps.role.is_replica) return Error{"ERR only a primary saves the writes of a backing store"};
     return store;
 }
 
 // STORE SYNC name timeout
 Status StoreCommands::sync(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find_writable(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find_writable(cx));
     const auto timeout_ms = cx.args.next<std::int64_t>();
     KEEL_TRY(cx.args.checked());
     if (timeout_ms < 0) return Error{"ERR timeout is negative"};
@@ -75,15 +80,16 @@ Status StoreCommands::sync(Context& cx) {
 
 // STORE FAILED name [COUNT count]
 Status StoreCommands::failed(Context& cx) {
-    KEEL_TRY(const stores::Store* const store, find_writable(cx.args.next<Bytes>()));
+    KEEL_TRY(const stores::Store* const store, find_writable(cx));
     const std::int64_t count = cx.args.accept_with_value("COUNT") ? cx.args.next<std::int64_t>() : 100;
     KEEL_TRY(cx.args.checked());
     if (cx.args.more()) return errors::kSyntax;
     if (count < 1) return errors::kMustBePositive;
     const stores::StoreWriter& writer = store->writes->writer;
     std::vector<std::pair<Bytes, Bytes>> listed;
+    const KeyAccess access = cx.key_access(store->settings.db);
     const auto list = [&](Bytes key, Bytes message) {
-        listed.emplace_back(key, message);
+        if (access.allows(key, Use::read)) listed.emplace_back(key, message);
         return std::ssize(listed) < count;
     };
     if (store->is_fenced()) {
@@ -106,10 +112,12 @@ Status StoreCommands::failed(Context& cx) {
 
 // STORE RETRY name [key ...]
 Status StoreCommands::retry(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find_writable(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find_writable(cx));
     KEEL_TRY(const std::span<const Bytes> keys, remaining_keys(cx, *store));
+    const KeyAccess access = cx.key_access(store->settings.db);
+    KEEL_TRY(require_writable(access, keys));
     stores::StoreWriter& writer = store->writes->writer;
-    const auto retry_key = [&writer](Bytes key) { return writer.retry(key); };
+    const auto retry_key = [&](Bytes key) { return access.allows(key, Use::update) && writer.retry(key); };
     const auto key_of = [](const auto& rejection) -> Bytes { return rejection.first; };
     cx.reply().integer(keys.empty() ? std::ranges::count_if(writer.pending().rejections(), retry_key, key_of)
                                     : std::ranges::count_if(keys, retry_key));
@@ -118,8 +126,9 @@ Status StoreCommands::retry(Context& cx) {
 
 // STORE DISCARD name key [key ...]
 Status StoreCommands::discard(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find_writable(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find_writable(cx));
     KEEL_TRY(const std::span<const Bytes> keys, remaining_keys(cx, *store));
+    KEEL_TRY(require_writable(cx.key_access(store->settings.db), keys));
     std::int64_t discarded = 0;
     Status refusal;
     for (const Bytes key : keys) {
@@ -134,9 +143,10 @@ Status StoreCommands::discard(Context& cx) {
 
 // STORE TAKEOVER name <KEEP | DROP>
 Status StoreCommands::takeover(Context& cx) {
-    KEEL_TRY(stores::Store* const store, find_writable(cx.args.next<Bytes>()));
+    KEEL_TRY(stores::Store* const store, find_writable(cx));
     const bool drops = cx.args.accept("DROP");
     if (!drops && !cx.args.accept("KEEP")) return errors::kSyntax;
+    KEEL_TRY(cx.key_access(store->settings.db).require_prefix(store->settings.prefix, Use::update));
     // The holder may descend from the current id, and would then take the fence back.
     if (store->is_fenced()) {
         store->deps.stream.hand_over();

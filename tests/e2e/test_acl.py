@@ -169,8 +169,8 @@ def test_dryrun_tells_and_does_nothing(server, users):
 def test_a_wrong_number_of_keys_is_told_by_the_command(server, users):
     users("ACL", "SETUSER", "bob", "on", ">pw", "+@all", "~a*")
     wrong = [("EVAL", "return 1", "-1", "b"), ("EVAL", "return 1", "3", "b"), ("EVAL", "return 1", "x", "b"), ("ZUNION", "3", "b"),
-             ("ZUNIONSTORE", "b", "3", "c"), ("SINTERCARD", "9", "b"), ("LMPOP", "9", "b", "LEFT"), ("ZMPOP", "0", "b", "MIN"), ("FCALL", "f", "x", "b"),
-             ("BLMPOP", "0", "4", "b", "LEFT"), ("BZMPOP", "0", "4", "b", "MIN"), ("ZDIFFSTORE", "b", "-1", "c"), ("EVALSHA", "f" * 40, "7", "b")]
+             ("ZUNIONSTORE", "a", "3", "c"), ("SINTERCARD", "9", "b"), ("LMPOP", "9", "b", "LEFT"), ("ZMPOP", "0", "b", "MIN"), ("FCALL", "f", "x", "b"),
+             ("BLMPOP", "0", "4", "b", "LEFT"), ("BZMPOP", "0", "4", "b", "MIN"), ("ZDIFFSTORE", "a", "-1", "c"), ("EVALSHA", "f" * 40, "7", "b")]
     with login(server, "bob") as c:
         for words in wrong:
             assert users("ACL", "DRYRUN", "bob", *words) == "OK"

@@ -95,3 +95,27 @@ def test_they_survive_a_restart(start, tmp_path):
     server.restart()
     with server.client() as c:
         assert any(b"bob" in line and b" db=1,3 " in line for line in c("ACL", "LIST"))
+
+
+def test_commands_on_the_data_of_all_databases(c, bob):
+    c("ACL", "SETUSER", "all", "+@all")
+    for request in ["FLUSHALL", "DEBUG RELOAD", "SYNC", "PSYNC ? -1", "REPLICAOF NO ONE", "SLAVEOF NO ONE", "CLUSTER FLUSHSLOT 1",
+                    "CLUSTER MIGRATESLOTS SLOTSRANGE 1 1 NODE x", "CLUSTER CANCELSLOTMIGRATIONS", "CLUSTER MIGRATION IMPORT 1 1",
+                    "CLUSTER SYNCSLOTS EXPORT", "CLUSTER REPLICATE x", "CLUSTER RESET"]:
+        assert bob(*request.split()) == REFUSED, request
+        assert c("ACL", "DRYRUN", "all", *request.split()) == "OK", request
+
+
+def test_the_keys_of_a_slot_are_those_of_the_selected_database(c, bob):
+    for request in ["CLUSTER GETKEYSINSLOT 1 1", "CLUSTER COUNTKEYSINSLOT 1"]:
+        assert bob(*request.split()).code == "ERR"  # no cluster mode
+        assert b"no permissions to access database" in c("ACL", "DRYRUN", "bob", *request.split())
+
+
+def test_a_script_is_checked_in_the_database_that_it_has_selected(server, c):
+    c("ACL", "SETUSER", "ann", "on", "nopass", "+@all", "~*", "db=0", "(db=1 ~public +select +get)")
+    c.pipeline([["SELECT", 1], ["MSET", "public", 1, "secret", 2]])
+    script = "redis.call('select', 1) return redis.pcall('get', ARGV[1])"
+    with server.client() as ann:
+        ann("AUTH", "ann", "x")
+        assert ann("EVAL", script, 0, "public") == b"1" and ann("EVAL", script, 0, "secret").code == "NOPERM"

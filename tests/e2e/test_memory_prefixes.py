@@ -62,7 +62,7 @@ def test_access_counters_do_not_change(server, c):
 def test_only_readable_keys_are_counted(start):
     with start().client() as c:
         c("MSET", "own:1", "v", "own:2", "v", "shared:1", "v", "shared:x", "v", "written:1", "v", "secret:1", "v")
-        c("ACL", "SETUSER", "ann", "on", "nopass", "+@all", "~own:*", "%W~written:*", "(+get %R~shared:[0-9])")
+        c("ACL", "SETUSER", "ann", "on", "nopass", "+@all", "~own:*", "%W~written:*", "(+memory %R~shared:[0-9])", "(+get ~*)")
         c("AUTH", "ann", "any")
         assert key_counts(c) == {b"own:": 2, b"shared:": 1}
         assert as_dict(c("EVAL", "return redis.call('MEMORY', 'PREFIXES')", 0))["sampled-keys"] == 3

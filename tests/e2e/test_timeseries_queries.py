@@ -137,12 +137,12 @@ def test_key_permissions(server, c):
         assert all("read permission" in str(reply) for reply in refused)
         assert user("TS.NRANGE", 2, "open", "secret", "-", "+").code == "NOPERM"
         assert run(user, "TS.MGET FILTER b=open", "TS.QUERYINDEX a=1", "TS.QUERYLABELS VALUES b") == [
-            [[b"open", [], [1, "1"]]], [b"open", b"secret"], [b"open"]]
+            [[b"open", [], [1, "1"]]], [b"open"], [b"open"]]
         user_id = user("CLIENT", "ID")
         user.send("TS.READ", "open", 0, "BLOCK", 0, 2)
         wait_for_blocked(c, 1)
         run(c, "ACL SETUSER limited resetkeys", "CLIENT UNBLOCK %d" % user_id)
-        assert user.read() == []
+        assert user.read().code == "NOPERM"
 
 
 def test_read_blocks_until_there_are_enough_samples(server, c):

@@ -194,9 +194,9 @@ def test_voters_with_io_threads_compute_the_same_rollups(start):
     together(*servers)
 
 
-def test_only_creating_a_rule_needs_access_to_its_destination(server, c):
+def test_a_writer_of_the_source_need_not_read_the_destinations(server, c):
     chain = Chain(c)
-    assert c("ACL", "SETUSER", "sensor", "on", "nopass", "+@timeseries", "+eval", "~" + RAW) == "OK"
+    assert c("ACL", "SETUSER", "sensor", "on", "nopass", "+@timeseries", "+eval", "~" + RAW, *("%W~" + key for key in KEYS[1:])) == "OK"
     with server.client() as sensor:
         assert sensor("AUTH", "sensor", "any") == "OK"
         chain.write(sensor)

@@ -105,7 +105,7 @@ Status ts_queryindex(Context& cx) {
     QueryOptions options;
     KEEL_TRY(options.filter, LabelFilter::parse(cx.args.rest()));
     return Query::run(cx, std::move(options), ReplyKind::set,
-                      [](Query& query) { return for_each_match(query, Unreadable::is_included, write_series_key); });
+                      [](Query& query) { return for_each_match(query, Unreadable::is_skipped, write_series_key); });
 }
 
 Status ts_querylabels(Context& cx) {

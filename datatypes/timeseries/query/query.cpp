@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "datatypes/command/reply_bound.h"
+#include "datatypes/timeseries/rules/link_access.h"
 
 namespace keel::timeseries {
 
@@ -31,16 +32,18 @@ Bytes scientific_text(double value, std::span<char> buffer) {
 
 Query::Query(Context& cx, QueryOptions parsed)
     : options(std::move(parsed)),
-      caller(*cx.caller),
+      access(cx.key_access()),
       view(cx.keyspace, cx.db(), options),
       reply(buffer_, cx.reply().protocol()),
       nested(nested_buffer_, cx.reply().protocol()) {}
 
 Status Query::run(Context& cx, QueryOptions options, ReplyKind kind, Body body) {
     auto query = std::make_unique<Query>(cx, std::move(options));
+    for (const Series* const series : query->options.named) KEEL_TRY(query->require_sources_of(*series));
     query->steps_ = body(*query);
     for (std::int64_t steps = 1; query->step(); ++steps) {
         if (steps != kImmediateSteps || !may_slice(cx)) continue;
+        query->access.detach();
         const auto start = [&query](SlicedOutput& out) { return continue_in_slices(std::move(query), out); };
         KEEL_TRY(cx.slicer->reply(cx, kind, nullptr, start));
         // If the command was queued instead, it will look its keys up again.
@@ -86,6 +89,11 @@ Status Query::send(Reply& out, ReplyKind kind) {
 void Query::fail(Error error) {
     status_ = std::move(error);
     spent_ = kStepCost;
+}
+
+Status Query::require_sources_of(const Series& series) const {
+    if (!options.latest) return {};
+    return require_sources(access, series, [this](Bytes key) { return view.find(key); });
 }
 
 void Query::end_nested(std::size_t count) {

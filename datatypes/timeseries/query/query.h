@@ -36,6 +36,8 @@ class Query {
     bool spend(std::size_t cost) { return (spent_ += cost) >= kStepCost; }
     // The body is not resumed after this step.
     void fail(Error error);
+    // With LATEST, the ACL check for the series upstream.
+    Status require_sources_of(const Series& series) const;
     // Moves what was written to `nested` into `reply`, as an array.
     void end_nested(std::size_t count);
 
@@ -51,7 +53,7 @@ class Query {
 
   public:
     const QueryOptions options;
-    const Caller& caller;
+    KeyAccess access;
     QueryView view;
     Reply reply;
     Reply nested;            // for the elements of an inner array whose length is not known yet

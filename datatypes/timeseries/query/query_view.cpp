@@ -9,11 +9,6 @@
 
 namespace keel::timeseries {
 
-const Series* peek_series(const Database& db, Bytes key) {
-    const Entry* const entry = db.peek(key);
-    return entry != nullptr && entry->type() == Series::kType ? static_cast<const Series*>(entry->payload()) : nullptr;
-}
-
 QueryView::QueryView(Keyspace& keyspace, Database& db, const QueryOptions& options)
     : options_(options),
       view_state_(keyspace.views),

@@ -25,9 +25,6 @@ namespace keel::timeseries {
 // The address that a series had at the start.
 using SeriesId = const void*;
 
-// Null unless the key holds a series. Counts neither a hit nor a miss.
-[[nodiscard]] const Series* peek_series(const Database& db, Bytes key);
-
 // For LATEST: whether the open bucket of a rule follows all samples of its destination.
 [[nodiscard]] inline bool extends(const Series& series, Sample open) {
     return series.last() == nullptr || open.time > series.last()->time;
@@ -44,6 +41,8 @@ class QueryView final : private LabelIndex::Observer {
     [[nodiscard]] const Series& series(SeriesId id) const;
     // The sample that LATEST adds. Null without that option.
     [[nodiscard]] std::optional<Sample> latest_sample(SeriesId id) const;
+    // For the sources that LATEST reads.
+    [[nodiscard]] const Series* find(Bytes key) const;
 
     // The current index, which includes later changes.
     [[nodiscard]] const LabelIndex::Postings& postings() const { return index_->postings(); }
@@ -68,7 +67,6 @@ class QueryView final : private LabelIndex::Observer {
     void record_change(const Series& series, const Entry* entry);
     [[nodiscard]] const Entry* current_entry(Bytes key) const;
     [[nodiscard]] bool was_visible(const Entry* entry) const;
-    [[nodiscard]] const Series* find(Bytes key) const;
     [[nodiscard]] bool is_queried(const Series& series) const;
     [[nodiscard]] bool feeds_queried(const Series& series, int& lookups_left) const;
 

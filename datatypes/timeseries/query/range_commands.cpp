@@ -8,6 +8,7 @@
 #include "datatypes/timeseries/query/commands.h"
 #include "datatypes/timeseries/query/hooks.h"
 #include "datatypes/timeseries/query/range_scan.h"
+#include "datatypes/timeseries/rules/link_access.h"
 
 namespace keel::timeseries {
 
@@ -31,6 +32,9 @@ Status ts_get(Context& cx) {
     if (cx.args.more()) return kBadGetOption;
     KEEL_TRY(const Series* const series, read_existing_series(cx, key));
     const auto lookup = [&cx](Bytes source) { return peek_series(cx.db(), source); };
+    if (latest) {
+        KEEL_TRY(require_sources(cx.key_access(), *series, lookup));
+    }
     const std::optional<Sample> open = latest ? open_bucket(*series, lookup) : std::nullopt;
     write_sample(cx.reply(), open && extends(*series, *open) ? &*open : series->last());
     return {};

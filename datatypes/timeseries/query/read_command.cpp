@@ -124,12 +124,9 @@ constexpr CommandSpec kReadCommand[] = {
 
 }  // namespace
 
-void write_available_samples(const Database& db, const Caller& caller, std::span<const std::string> words, Reply& out) {
-    const std::vector<Bytes> views{words.begin(), words.end()};
-    const Bytes key = views[kReadKeyWord];
-    // The permission may have been revoked during the wait.
-    const Series* const series = caller.may_read_key(key) ? peek_series(db, key) : nullptr;
-    Args args{views, kReadCursorWord};
+void write_available_samples(const Database& db, std::span<const Bytes> words, Reply& out) {
+    const Series* const series = peek_series(db, words[kReadKeyWord]);
+    Args args{words, kReadCursorWord};
     const Result<ReadRequest> request = parse_read(args, series);
     if (!request || !request->finds_samples(series)) return out.empty_array();
 

@@ -4,10 +4,10 @@
 #pragma once
 
 #include <span>
-#include <string>
+
+#include "protocol/base/bytes.h"
 
 namespace keel {
-class Caller;
 class Database;
 class Reply;
 }  // namespace keel
@@ -15,6 +15,6 @@ class Reply;
 namespace keel::timeseries {
 
 // The reply after a timeout, CLIENT UNBLOCK or the removal of the key. `words` are those of Wait::instead.
-void write_available_samples(const Database& db, const Caller& caller, std::span<const std::string> words, Reply& out);
+void write_available_samples(const Database& db, std::span<const Bytes> words, Reply& out);
 
 }  // namespace keel::timeseries

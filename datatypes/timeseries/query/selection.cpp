@@ -6,7 +6,7 @@ namespace keel::timeseries {
 namespace {
 
 constexpr ErrorText kUnreadableMatch{
-    "ERR TSDB: current user doesn't have read permission to one or more keys that match the specified filter"};
+    "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"};
 
 // A position in the postings of one expression, or of the whole index. It stays valid while the index changes.
 class PostingCursor {
@@ -58,10 +58,10 @@ Steps find_most_selective(Query& query, const LabelMatcher*& chosen) {
 
 void add_match(Query& query, Unreadable unreadable, SeriesId id, Matches& matches) {
     const Series& series = query.view.series(id);
-    if (unreadable != Unreadable::is_included && !query.caller.may_read_key(series.key())) {
-        if (unreadable == Unreadable::fails) query.fail(kUnreadableMatch);
-        return;
-    }
+    if (unreadable == Unreadable::is_skipped && !query.access.allows(series.key(), Use::read)) return;
+    Status permitted = query.access.require(series.key(), Use::read, kUnreadableMatch);
+    if (permitted) permitted = query.require_sources_of(series);
+    if (!permitted) return query.fail(std::move(permitted).error());
     const auto group = query.options.reducer ? find_label(series, query.options.group_label) : Bytes{};
     if (!group) return;
     matches.insert({std::string{*group}, std::string{series.key()}, id});

@@ -22,7 +22,7 @@ struct Match {
 using Matches = std::set<Match>;
 
 // What happens to a series that the caller's ACL rules do not let it read.
-enum class Unreadable : std::uint8_t { fails, is_skipped, is_included };
+enum class Unreadable : std::uint8_t { fails, is_skipped };
 
 // With GROUPBY, leaves out the series that lack its label. Without a filter, finds all series that have labels.
 Steps select_series(Query& query, Unreadable unreadable, Matches& matches);

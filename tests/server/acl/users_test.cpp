@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "protocol/base/glob.h"
+#include "server/acl/permitted_keys.h"
 #include "tests/server/acl/acl_fixture.h"
 
 using namespace keel;
@@ -163,7 +164,8 @@ TEST_CASE_METHOD(Everyone, "acl check: keys by what is done to them") {
     CHECK(check("bob", {"sort", "b:1", "store", "r:2"}) == "key r:2");
     CHECK(check("bob", {"zunion", "2", "b:1", "x"}) == "key x");
     CHECK(check("bob", {"xread", "streams", "x", "0"}) == "key x");
-    CHECK(check("bob", {"zunion", "9", "b:1"}) == "malformed");
+    CHECK(check("bob", {"zunion", "9", "x"}) == "no");  // the handler reports the count
+    CHECK(check("bob", {"zunionstore", "x", "9", "b:1"}) == "key x");
     CHECK(check("bob", {"keys", "*"}) == "no");  // names no key
 }
 
@@ -263,7 +265,7 @@ TEST_CASE_METHOD(Everyone, "acl check: reading keys that are not named takes one
         CHECK(set("bob", rules).empty());
         KeyList keys;
         acl::Request request{*registry.find("sort"), words, keys, 0};
-        return users.find("bob")->reads_all_keys(request);
+        return acl::PermittedKeys{*users.find("bob"), request}.has_prefix(0, "", Use::read);
     };
     CHECK(reads({"+@all", "~*"}));
     CHECK(reads({"+sort", "%R~*"}));
