@@ -24,6 +24,9 @@ void LocalExpiry::remove_expired() {
         const Key key{spot.key};
         Entry* const entry = db.table().find(key.text, key.hash);
         if (entry == nullptr || !entry->due(now)) continue;
+        ++deps_.keyspace.counters.expired;
+        ++deps_.keyspace.counters.expired_actively;
+        deps_.keyspace.expiry_lag.add(now - entry->deadline());
         db.erase(key, entry, true);
         deps_.effects.changed(spot.db, key.text, events::kExpired);
         deps_.effects.before(spot.db, {"DEL", key.text});

@@ -176,7 +176,10 @@ Status AppendLog::begin_with_file(const std::string& snapshot) {
     deps_.held_replies.release_held();  // offsets begin anew
     const std::string temporary = parts_->log.folder().temporary_base(getpid());
     KEEL_TRY(files_.rename(snapshot, temporary));
-    return begin_with_base(parts_->log.manifest(), temporary, true);
+    KEEL_TRY(begin_with_base(parts_->log.manifest(), temporary, true));
+    // The snapshot keeps the data durable until the base of commands replaces it.
+    if (!deps_.settings.aof.rdb_preamble) schedule_rewrite();
+    return {};
 }
 
 Status AppendLog::reload() {

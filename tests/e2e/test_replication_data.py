@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from aof import again
+from aof import again, crash, files
 from group import (Load, digest, is_up, linked, position, primary, replica_of, replication, restarted, syncs,
                    together)
 from keel import both_snapshot_methods, keel_only, wait_for
@@ -283,6 +283,24 @@ def test_own_keys_of_a_writable_replica_expire(start):
         wait_for(lambda: d("DBSIZE") == 2, 5)
         time.sleep(0.2)
         assert d("DBSIZE") == 2 and d("EXISTS", "theirs") == 0, "the primary says when its keys go"
+    assert second.info("stats")["expired_keys"] == "1"
+
+
+@pytest.mark.parametrize("preamble, suffix", [("yes", ".base.rdb"), ("no", ".base.aof")])
+def test_the_aof_base_after_a_full_resync_has_the_configured_format(start, preamble, suffix):
+    first = primary(start)
+    with first.client() as c:
+        c("SET", "before", 1)
+        second = replica_of(start, first, {"appendonly": "yes", "aof-use-rdb-preamble": preamble})
+        linked(second)
+        c("SET", "during", 1)
+        wait_for(lambda: [name.endswith(suffix) for name in files(second) if ".base." in name] == [True], 20)
+        c("SET", "after", 1)
+        assert c("WAITAOF", 0, 1, 0) == [0, 1]
+    crash(second)
+    together(first, second)
+    assert syncs(first)[0] == 1
+    assert (second.info("persistence")["aof_rewrites"], digest(second)) == ("0", digest(first))
 
 
 def test_reads_that_would_store_something(start):
