@@ -92,6 +92,7 @@ struct Setup;
 struct ProcessFacts {
     std::string executable;
     std::vector<std::string> arguments;  // as the process was called, for DEBUG RESTART
+    std::string start_directory;         // the working directory before `dir` changed it; empty: unknown
     std::string run_id = secret_hex(40);
     std::int64_t started_us = 0;  // steady
     std::uint64_t memory_at_start = 0;

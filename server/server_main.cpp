@@ -252,6 +252,7 @@ int run(int argc, const char* const* argv) {
     ProcessFacts facts;
     facts.arguments.assign(argv, argv + argc);
     facts.executable = executable_path();
+    facts.start_directory = machine.working_directory().value_or(std::string{});
     if (arguments.sentinel) be_sentinel(config, facts);
     read_directives(config, facts);
     if (const Status loaded = config.load(arguments); !loaded) return fail(loaded.error().text());

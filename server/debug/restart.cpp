@@ -33,6 +33,10 @@ Status restart_process(const ProcessFacts& facts, std::int64_t delay_ms) {
     for (const std::string& argument : facts.arguments) arguments.push_back(const_cast<char*>(argument.c_str()));
     arguments.push_back(nullptr);
     log_warning("Restarting: running {} again in {} ms", facts.executable, delay_ms);
+    // Relative paths in the arguments and in the configuration, also `dir`, refer to this directory.
+    if (chdir(facts.start_directory.c_str()) != 0)
+        log_warning("Can't return to the start directory '{}': relative paths now refer to `dir`",
+                    facts.start_directory);
     if (delay_ms > 0) wait_ms(delay_ms);
     close_range(STDERR_FILENO + 1, ~0U, 0);
     execv(facts.executable.c_str(), arguments.data());

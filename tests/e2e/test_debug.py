@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """DEBUG, as far as it has a meaning without persistence, replication and cluster."""
+import os
 import time
+
+import pytest
 
 from keel import IS_PEER, keel_only, wait_for
 from resp import Error
+from surroundings import Surrounding
 
 
 def test_digest_tells_equal_data(start):
@@ -127,6 +131,27 @@ def test_restart_keeps_the_process(start):
     assert server.pid == pid and server.alive()
     wait_for(lambda: server.log().count("Ready to accept") == 2)
     assert IS_PEER or "restart" in server.log().lower()
+
+
+class RelativeConfigPath(Surrounding):
+    def prepare(self, server):
+        os.mkdir(server.file("data"))
+
+    def arrange(self, command, options):
+        command[1] = os.path.basename(command[1])
+
+
+@keel_only
+@pytest.mark.parametrize("subcommand", ["RESTART", "CRASH-AND-RECOVER"])
+def test_restart_resolves_relative_paths_as_the_first_start_did(start, subcommand):
+    server = start({"dir": "data"}, surroundings=[RelativeConfigPath()])
+    with server.client() as c:
+        assert c.pipeline([["SET", "key", 1], ["SAVE"]]) == ["OK", "OK"]
+        c.send("DEBUG", subcommand)
+        assert c.is_closed_by_server()
+    wait_for(lambda: server.log().count("Ready to accept") == 2, 10)
+    with server.client() as c:
+        assert c("GET", "key") == b"1"
 
 
 def test_memory_of_the_insides(c):
