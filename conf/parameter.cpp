@@ -317,24 +317,11 @@ Parameter&& Parameter::adjusted(Adjust adjust) && {
     return std::move(*this);
 }
 
-Parameter&& Parameter::ignoring(Bytes value, Bytes reason) && {
-    ignored_values_.emplace_back(value, reason);
-    return std::move(*this);
-}
-
 std::vector<std::string> Parameter::warnings(std::span<const std::string> arguments) const {
     if (is(ParameterFlag::ignored)) return {fmt::format("The setting '{}' is ignored. {}", name_, help_)};
     if (const Status valid = is(ParameterFlag::lenient) ? check_(arguments) : Status{}; !valid)
         return {fmt::format("The value of '{}' is ignored. {}.", name_, valid.error().text())};
-    std::vector<std::string> out;
-    for (const auto& [value, reason] : ignored_values_) {
-        for (const std::string& argument : arguments) {
-            const Words values = split_value(lower(argument), Origin::file);
-            if (std::find(values.begin(), values.end(), value) != values.end())
-                out.push_back(fmt::format("The value '{}' of '{}' is ignored. {}", value, name_, reason));
-        }
-    }
-    return out;
+    return {};
 }
 
 Status Parameter::set(Settings& settings, std::span<const std::string> words, Origin origin) const {

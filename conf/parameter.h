@@ -112,14 +112,13 @@ class Parameter {
 
     using Adjust = void (*)(Settings& settings);
     Parameter&& adjusted(Adjust adjust) &&;  // run after a value was stored
-    Parameter&& ignoring(Bytes value, Bytes reason) &&;  // a value that is accepted, but has no effect
 
     [[nodiscard]] Bytes name() const { return name_; }
     [[nodiscard]] const std::vector<Bytes>& aliases() const { return aliases_; }
     [[nodiscard]] Bytes help() const { return help_; }
     [[nodiscard]] bool is(ParameterFlag flag) const { return flags_.has(flag); }
 
-    // One warning if the setting is ignored; otherwise one for each ignored value among `arguments`.
+    // One warning if the setting is ignored, or if it is lenient and `arguments` are invalid.
     [[nodiscard]] std::vector<std::string> warnings(std::span<const std::string> arguments) const;
 
     // `words` as the file gives them: one, unless the parameter is multi_word (then a single word may hold
@@ -142,7 +141,6 @@ class Parameter {
     Bytes name_;
     std::vector<Bytes> aliases_;
     Bytes help_;
-    std::vector<std::pair<Bytes, Bytes>> ignored_values_;  // with their reasons
     std::unique_ptr<Kind> kind_;
     Check check_ = nullptr;
     Adjust adjust_ = nullptr;

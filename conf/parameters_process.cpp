@@ -30,7 +30,6 @@ constexpr Named<std::uint8_t> kShutdownFlags[] = {{"default", 0},
                                                   {"force", kShutdownForce},
                                                   {"safe", kShutdownSafe},
                                                   {"failover", kShutdownFailover}};
-constexpr Bytes kNoSafeShutdown = "Use failover, or run CLUSTER FAILOVER on a replica before stopping its primary.";
 
 // "relative" comes last: of two names of one value the first is shown, as the peers do.
 constexpr Named<Process::OomScore> kOomScore[] = {{"no", Process::OomScore::no},
@@ -93,7 +92,7 @@ void add_process(Rows& rows) {
     rows.push_back(string("locale-collate", process<&Process::collate>, {},
                           "Locale for SORT ALPHA. If unset, it comes from the environment."));
     rows.push_back(string("availability-zone", process<&Process::availability_zone>, {},
-                          "Availability zone that the server reports to clients."));
+                          "Availability zone that the server reports to clients and to other cluster nodes."));
     rows.push_back(yes_no("activerehashing", process<&Process::active_rehashing>, ParameterFlag::ignored,
                           "Hash tables are resized one segment at a time, during writes."));
     rows.push_back(string("hash-seed", process<&Process::hash_seed>, ParameterFlag::immutable,
@@ -112,12 +111,10 @@ void add_system(Rows& rows) {
     rows.push_back(any_of("shutdown-on-sigint", process<&Process::shutdown_on_sigint>, kShutdownFlags,
                           ParameterFlag::multi_word,
                           "SHUTDOWN options that SIGINT uses. default saves a snapshot if save points are configured.")
-                       .ignoring("safe", kNoSafeShutdown)
                        .checked(checks::shutdown_flags));
     rows.push_back(any_of("shutdown-on-sigterm", process<&Process::shutdown_on_sigterm>, kShutdownFlags,
                           ParameterFlag::multi_word,
                           "SHUTDOWN options that SIGTERM uses. default saves a snapshot if save points are configured.")
-                       .ignoring("safe", kNoSafeShutdown)
                        .checked(checks::shutdown_flags));
     rows.push_back(choice("oom-score-adj", process<&Process::oom_score_adjust>, kOomScore, {},
                           "Whether to set the score for the kernel's OOM killer from oom-score-adj-values. relative "

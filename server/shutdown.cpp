@@ -43,6 +43,11 @@ bool Shutdown::must_finish_script() const {
     return server_.scripting->runner.has_written() || in_exec(server_.clients) != nullptr;
 }
 
+bool Shutdown::is_unsafe(const ShutdownRequest& request) const {
+    return request.safe && !request.force && server_.cluster &&
+           server_.cluster->rules().nodes().self().is_voting_primary();
+}
+
 bool Shutdown::may_wait(const ShutdownRequest& request) const {
     return !request.now && server_.settings.process.shutdown_timeout_s != 0;
 }
@@ -76,7 +81,8 @@ void Shutdown::on_signal(int signal) {
                                   .nosave = (flags & kShutdownNosave) != 0,
                                   .now = (flags & kShutdownNow) != 0,
                                   .force = (flags & kShutdownForce) != 0,
-                                  .failover = (flags & kShutdownFailover) != 0};
+                                  .failover = (flags & kShutdownFailover) != 0,
+                                  .safe = (flags & kShutdownSafe) != 0};
     if (server_.scripting->runner.busy() && may_wait(request) && server_.replicator.node().replicas().count() != 0) {
         deferred_signal_ = signal;  // acknowledgements are read only after on_slow_script() has killed the script
         return;
@@ -105,7 +111,7 @@ void Shutdown::refuse_signal(int signal, std::int64_t pause_us, std::int64_t too
         "NOSAVE exits and discards unsaved data.",
         (pause_us + 999'999) / 1'000'000);
     notify_supervisor(server_.settings.process,
-                      "STATUS=Shutdown requested, but the data can't be saved: see the log\n");
+                      "STATUS=Shutdown requested, but the data can't be saved or the node owns slots: see the log\n");
 }
 
 // Clients' writes wait meanwhile, so that there is an end to it.
@@ -166,6 +172,12 @@ Status Shutdown::request(const ShutdownRequest& request) {
     if (server_.sentinel) {
         stop();
         return {};
+    }
+    if (is_unsafe(request)) {
+        log_warning(
+            "Refusing a SAFE shutdown: this node is a primary that owns slots. Run CLUSTER FAILOVER on one of its "
+            "replicas, move the slots away, or use SHUTDOWN FORCE.");
+        return kShutdownFailed;
     }
     if (waits_for_replicas(request)) return {};
     if (server_.loading.active() ||

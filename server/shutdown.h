@@ -31,6 +31,7 @@ struct ShutdownRequest {
     bool now = false;
     bool force = false;
     bool failover = false;  // cluster mode: a replica takes over
+    bool safe = false;      // cluster mode: refused on a primary that owns slots, unless `force` is set
 };
 
 class Shutdown {
@@ -60,7 +61,7 @@ class Shutdown {
     [[nodiscard]] bool finish();
 
   private:
-    // The data could not be saved. A service manager sends no second signal, so cron() tries again.
+    // The data could not be saved, or SAFE refused. A service manager sends no second signal, so cron() retries.
     struct RefusedSignal {
         int signal;
         std::int64_t retry_us;
@@ -68,6 +69,7 @@ class Shutdown {
     };
 
     [[nodiscard]] bool must_finish_script() const;
+    [[nodiscard]] bool is_unsafe(const ShutdownRequest& request) const;
     [[nodiscard]] bool may_wait(const ShutdownRequest& request) const;
     void refuse_signal(int signal, std::int64_t pause_us, std::int64_t took_us);
     bool waits_for_replicas(const ShutdownRequest& request);

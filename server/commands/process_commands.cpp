@@ -10,7 +10,7 @@ namespace {
 constexpr ErrorText kNoShutdown{"ERR No shutdown in progress."};
 }  // namespace
 
-// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] | ABORT. When it succeeds there is no reply: the connection closes.
+// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT. On success the connection closes without a reply.
 Status ProcessCommands::shutdown(Context& cx) {
     ShutdownRequest request;
     bool abort = false;
@@ -20,6 +20,7 @@ Status ProcessCommands::shutdown(Context& cx) {
         else if (cx.args.accept("SAVE")) request.save = true;
         else if (cx.args.accept("NOW")) request.now = true;
         else if (cx.args.accept("FORCE")) request.force = true;
+        else if (cx.args.accept("SAFE")) request.safe = true;
         else if (cx.args.accept("FAILOVER")) request.failover = true;
         else if (cx.args.accept("ABORT")) abort = true;
         else return errors::kSyntax;
@@ -53,7 +54,7 @@ std::span<const CommandSpec> ProcessCommands::rows() {
          .since = "1.0.0",
          .complexity = "O(N) when saving, where N is the total number of keys in all databases, otherwise O(1)",
          .summary = "Shuts the server down.",
-         .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT] [FAILOVER]"},
+         .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT] [SAFE] [FAILOVER]"},
     };
     return kRows;
 }

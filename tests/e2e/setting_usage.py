@@ -12,7 +12,7 @@ from keel import ROOT
 
 SERVER_DIRECTORIES = ("protocol", "datatypes", "persistence", "replication", "sentinel", "cluster", "server")
 
-Setting = collections.namedtuple("Setting", "name area field ignored immutable ignored_values")
+Setting = collections.namedtuple("Setting", "name area field ignored immutable")
 # copied_to: the member that the statement stores the value in, if that is all it does.
 Read = collections.namedtuple("Read", "path copied_to")
 
@@ -46,10 +46,9 @@ def definitions():
     text = _definition_text()
     for constant, flags in re.findall(r"constexpr ParameterFlags (\w+)(\{.*?\})", text):
         text = text.replace(constant, flags)
-    found = [Setting(name, area, field, False, name in ("backing-store", "replicaof"), []) for name, (area, field) in SPECIAL.items()]
+    found = [Setting(name, area, field, False, name in ("backing-store", "replicaof")) for name, (area, field) in SPECIAL.items()]
     for name, area, field, rest in re.findall(r'"([\w-]+)",\s*\w+<&(\w+)::(\w+)>(.*?)\)\);', text, re.S):
-        values = re.findall(r'\.ignoring\("(\w+)"', rest)
-        found.append(Setting(name, area, field, "Flag::ignored" in rest, "Flag::immutable" in rest, values))
+        found.append(Setting(name, area, field, "Flag::ignored" in rest, "Flag::immutable" in rest))
     return sorted(found)
 
 

@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""SHUTDOWN FAILOVER: a replica replaces a primary that shuts down, without waiting for the node timeout."""
+"""SHUTDOWN FAILOVER: a replica replaces a primary that shuts down, without waiting for the node timeout.
+
+SHUTDOWN SAFE: a primary with slots does not shut down.
+"""
 import pathlib
 import signal
 
 import pytest
 
-from clusters import Router, agreed, ask, cluster, fill, form, id_of, missing, primary_of, start_again, start_node, stop
+from clusters import (Router, agreed, ask, binary, cluster, fill, form, id_of, missing, order, primary_of, start_again,
+                      start_node, stop)
 from group import linked, position, replica_of, replication, syncs, together
 from keel import keel_only, plain_only, wait_for
 from resp import Error
@@ -98,3 +102,29 @@ def test_valkey_is_not_sent_the_command_next_to_a_redis_replica(start, peer):
 def test_only_the_primary_may_name_a_replica(start):
     _, replica = cluster(start, 1, 1)
     assert ask(replica, "FAILOVER", "FORCE", "REPLICAID", id_of(replica)) == Error("ERR syntax error")
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_shutdown_safe_refuses_only_a_primary_with_slots(start, kind):
+    primary, replica = cluster(start, 1, 1, kinds=[kind], config={"shutdown-timeout": 0})
+    with primary.client() as c:
+        for options in ([], ["NOSAVE", "NOW"], ["FAILOVER"]):
+            assert c("SHUTDOWN", "SAFE", *options) == Error("ERR Errors trying to SHUTDOWN. Check logs.")
+        assert c("SHUTDOWN", "SAFE", "ABORT") == Error("ERR syntax error")
+        assert c("SET", "key", 1) == "OK"
+    for node, options in [(replica, []), (primary, ["FORCE"]), (start(binary=binary(kind)), [])]:
+        node.expect_exit = True
+        with node.client() as c:
+            c.send("SHUTDOWN", "SAFE", *options)
+            assert node.wait_exit() == 0
+
+
+def test_a_safe_signal_takes_effect_once_the_slots_are_gone(start):
+    node = start_node(start, config={"shutdown-on-sigterm": "safe"})
+    order(node, "ADDSLOTS", 1)
+    node.kill(signal.SIGTERM)
+    node.wait_log("Refusing a SAFE shutdown")
+    with node.client() as c:
+        assert c("PING") == "PONG"
+        c.send("CLUSTER", "DELSLOTS", 1)
+        assert node.wait_exit(40) == 0

@@ -48,7 +48,7 @@ def test_the_analysis_finds_every_setting(c):
     ("server/info/a.cpp", "show(settings.tls.port);", False),
 ])
 def test_the_analysis_counts_only_effective_reads(path, code, is_effective):
-    setting = Setting("tls-port", "Tls", "port", False, False, [])
+    setting = Setting("tls-port", "Tls", "port", False, False)
     assert bool(Usage({path: code}).effective_reads(setting)) == is_effective
 
 
@@ -70,9 +70,6 @@ def test_the_manual_and_keel_conf_list_exactly_the_ignored_settings():
     section = manual.split("## Ignored settings")[1].split("\n## ")[0]
     listed = set(re.findall(r"`([\w-]+)`", "".join(re.findall(r"^\|(.*?)\|", section, re.M))))
     assert listed - setting_usage.aliases() == IGNORED
-    for setting in SETTINGS:
-        for value in setting.ignored_values:
-            assert "`%s %s`" % (setting.name, value) in manual
     section = read_text("conf/keel.conf").split("---- Ignored settings")[1]
     assert set(re.findall(r"[\w-]+", " ".join(re.findall(r"^#     (.*)", section, re.M)))) == IGNORED
 
@@ -91,14 +88,6 @@ def test_config_set_warns_for_exactly_the_ignored_settings(start):
         for name in sorted(mutable):
             assert c("CONFIG", "SET", name, config_get(c, name)) == "OK", name
     assert warned_settings(server.log()) == IGNORED & mutable
-
-
-def test_ignored_values_warn(start):
-    server = start({"shutdown-on-sigint": "now safe"})
-    with server.client() as c:
-        assert c("CONFIG", "SET", "shutdown-on-sigterm", "save SAFE") == "OK"
-    assert re.findall(r" # The value '(\w+)' of '([\w-]+)' is ignored", server.log()) == [
-        ("safe", "shutdown-on-sigint"), ("safe", "shutdown-on-sigterm")]
 
 
 def test_modules_and_their_settings_warn_and_survive_config_rewrite(start):
