@@ -45,6 +45,7 @@ enum class Extension : std::uint16_t {
     client_ipv6,
     client_port,
     client_tls_port,
+    zone,
     slot_query = 0x4B00,  // keel's own
     slot_report,
     profile,
@@ -231,6 +232,7 @@ void take_extension(Extension type, Bytes data, Extensions& out) {
         case Extension::client_tls_port:
             if (data.size() >= 2) out.client_tls_port = in.number<std::uint16_t>();
             break;
+        case Extension::zone: out.zone = in.text(kMaxZoneBytes); break;
         case Extension::shard:
             if (data.size() >= kIdChars && is_node_id(data.substr(0, kIdChars))) out.shard = in.text(kIdChars);
             break;
@@ -336,6 +338,7 @@ std::string write_extensions(const Extensions& extensions, std::size_t& count) {
     if (!extensions.shard.empty()) write_extension(out, Extension::shard, extensions.shard, count);
     text(Extension::client_ipv4, extensions.client_ipv4);
     text(Extension::client_ipv6, extensions.client_ipv6);
+    text(Extension::zone, extensions.zone);
     const auto port = [&](Extension type, std::uint16_t value) {
         if (value == 0) return;
         PacketWriter data;

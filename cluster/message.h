@@ -36,6 +36,7 @@ namespace keel::cluster {
 
 inline constexpr std::size_t kIdChars = 40;
 inline constexpr std::size_t kHeaderBytes = 2256;
+inline constexpr std::size_t kMaxZoneBytes = 255;
 
 enum class Kind : std::uint16_t {
     ping,
@@ -51,6 +52,7 @@ enum class Kind : std::uint16_t {
     publish_shard,
 };
 inline constexpr std::size_t kKinds = 11;
+[[nodiscard]] inline bool is_pubsub(Kind kind) { return kind == Kind::publish || kind == Kind::publish_shard; }
 // As CLUSTER INFO names it.
 [[nodiscard]] const char* name_of(Kind kind);
 
@@ -105,6 +107,7 @@ struct Extensions {
     std::vector<Forgotten> forgotten;
     std::vector<SlotQuery> slot_queries{};
     std::vector<SlotQuery> slot_reports{};
+    std::string zone{};
     std::string profile{};  // keel only: profile_gossip.h
     // keel only: voter_group_gossip.h
     std::uint64_t own_group_version = 0;

@@ -43,6 +43,7 @@ struct Node {
     std::string client_ipv6;
     std::uint16_t client_port = 0;  // announced to clients instead of at.port; 0: none
     std::uint16_t client_tls_port = 0;
+    std::string zone;  // `availability-zone`. Not in nodes.conf, where Redis would refuse it
 
     bool is_self = false;
     bool is_replica = false;

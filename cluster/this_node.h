@@ -85,6 +85,8 @@ class ThisNode final : private Bus {
         std::array<std::uint64_t, kKinds> received{};
         std::uint64_t bytes_sent = 0;
         std::uint64_t bytes_received = 0;
+        std::uint64_t pubsub_bytes_sent = 0;
+        std::uint64_t pubsub_bytes_received = 0;
         std::uint64_t refused = 0;  // messages that were malformed or from unknown nodes
     };
     [[nodiscard]] const Counters& counters() const { return counters_; }
@@ -126,8 +128,8 @@ class ThisNode final : private Bus {
     // Applies the settings. Without an announced address, this node uses the one that other nodes connect to.
     void configure_self(const Endpoint& at, const std::string& announced_ip, const std::string& host_name,
                         const std::string& label, bool no_failover);
-    // Addresses for clients, if they differ from those for nodes.
-    void set_client_addresses(const std::string& ipv4, const std::string& ipv6);
+    // Addresses for clients, if they differ from those for nodes, and the availability zone.
+    void set_client_addresses(const std::string& ipv4, const std::string& ipv6, const std::string& zone);
 
     // ---- Slot commands (this_node_slots.cpp)
 

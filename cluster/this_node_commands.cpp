@@ -157,16 +157,17 @@ void ThisNode::configure_self(const Endpoint& at, const std::string& announced_i
     config_changed();
 }
 
-void ThisNode::set_client_addresses(const std::string& ipv4, const std::string& ipv6) {
+void ThisNode::set_client_addresses(const std::string& ipv4, const std::string& ipv6, const std::string& zone) {
     Node& self = nodes_.self();
     const auto port = static_cast<std::uint16_t>(settings_.announce_client_port);
     const auto tls_port = static_cast<std::uint16_t>(settings_.announce_client_tls_port);
     const bool same_ports = self.client_port == port && self.client_tls_port == tls_port;
-    if (same_ports && self.client_ipv4 == ipv4 && self.client_ipv6 == ipv6) return;
+    if (same_ports && self.client_ipv4 == ipv4 && self.client_ipv6 == ipv6 && self.zone == zone) return;
     self.client_port = port;
     self.client_tls_port = tls_port;
     self.client_ipv4 = ipv4;
     self.client_ipv6 = ipv6;
+    self.zone = zone;
     broadcast_pong(Audience::all);
 }
 

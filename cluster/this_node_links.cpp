@@ -254,6 +254,16 @@ std::uint64_t ThisNode::seconds_left(const Ban& ban) const {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(0, ban.until_us - clock_.steady_us()) / kSecondUs);
 }
 
+namespace {
+
+// Valkey writes the zone to its nodes.conf without quotes, and cannot load that file if the zone has a separator.
+bool accepts_zone(const Node& node, Bytes zone) {
+    if (zone.size() > kMaxZoneBytes) return false;
+    return node.is_keel || (is_plain_word(zone) && zone.find('%') == Bytes::npos);
+}
+
+}  // namespace
+
 void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
     Message message = new_message(kind);
     add_gossip(message, to);
@@ -273,6 +283,7 @@ void ThisNode::send_heartbeat(LinkId link, Kind kind, const Node* to) {
             extensions.client_ipv6 = self.client_ipv6;
             extensions.client_port = self.client_port;
             extensions.client_tls_port = self.client_tls_port;
+            if (accepts_zone(*to, self.zone)) extensions.zone = self.zone;
         }
         migration_.add_extensions(*to, extensions);
         if (to->is_keel) add_voter_groups(self, message);
@@ -314,6 +325,7 @@ void ThisNode::publish(Bytes channel, Bytes text, bool to_shard) {
         if (packet == nullptr) packet = std::make_shared<const std::string>(write_message(message, encoding));
         ++counters_.sent[static_cast<std::size_t>(message.kind)];
         counters_.bytes_sent += packet->size();
+        counters_.pubsub_bytes_sent += packet->size();
         host_.send(node->link, packet);
     }
 }

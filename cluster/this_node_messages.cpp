@@ -51,6 +51,7 @@ bool ThisNode::handle_packet(LinkId id, Bytes packet) {
     }
     const Message& message = *parsed;
     ++counters_.received[static_cast<std::size_t>(message.kind)];
+    if (is_pubsub(message.kind)) counters_.pubsub_bytes_received += packet.size();
     link.encoding = message.reads_compact ? Encoding::compact : Encoding::standard;
     if (message.sender == nodes_.self().id) {
         if (message.port != new_message(Kind::ping).port || link.remote_ip != link.local_ip)
@@ -361,6 +362,7 @@ void ThisNode::handle_extensions(Node& sender, const Message& message, std::int6
     sender.client_ipv6 = extensions.client_ipv6;
     sender.client_port = extensions.client_port;
     sender.client_tls_port = extensions.client_tls_port;
+    if (sender.reads_client_addresses) sender.zone = extensions.zone;
     if (has_new_shard || sender.host_name != extensions.host_name || sender.label != extensions.label) {
         sender.host_name = extensions.host_name;
         sender.label = extensions.label;

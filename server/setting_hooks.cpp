@@ -173,7 +173,7 @@ void follow_cluster(Server& server) {
         {"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-bus-port",
          "cluster-announce-hostname", "cluster-announce-human-nodename", "cluster-announce-client-ipv4",
          "cluster-announce-client-ipv6", "cluster-announce-client-port", "cluster-announce-client-tls-port",
-         "cluster-replica-no-failover"},
+         "cluster-replica-no-failover", "availability-zone"},
         look);
 }
 

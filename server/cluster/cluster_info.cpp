@@ -106,6 +106,8 @@ void report_cluster_info(ClusterNode& cluster, MetricSink& out) {
     out.field("cluster_stats_messages_received", report_message_counts(counters.received, "received", out));
     out.field("cluster_stats_bytes_sent", counters.bytes_sent);
     out.field("cluster_stats_bytes_received", counters.bytes_received);
+    out.field("cluster_stats_pubsub_bytes_sent", counters.pubsub_bytes_sent);
+    out.field("cluster_stats_pubsub_bytes_received", counters.pubsub_bytes_received);
     out.field("total_cluster_links_buffer_limit_exceeded", cluster.links().dropped());
     out.field("cluster_messages_refused", counters.refused);
     out.field("cluster_keys_in_unowned_slots", cluster.foreign_keys().count());

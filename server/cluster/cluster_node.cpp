@@ -126,7 +126,8 @@ void ClusterNode::look_at_settings() {
                                .bus_port = port(settings.announce_bus_port, bus_port())};
     rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
                           settings.replica_no_failover || data().bypasses_voters || data().lacks_settings);
-    rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6);
+    rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6,
+                                deps_.settings.process.availability_zone);
 }
 
 const keel::Cluster& ClusterNode::settings() const { return deps_.settings.cluster; }

@@ -34,7 +34,7 @@ void reply_place(ClusterNode& cluster, const Node& node, const Session& session,
     reply.bulk(node.id);
     const bool shows_ip = preferred != Endpoint::ip;
     const bool shows_name = preferred != Endpoint::hostname && !node.host_name.empty();
-    reply.map((shows_ip ? 1U : 0U) + (shows_name ? 1U : 0U));
+    reply.map((shows_ip ? 1U : 0U) + (shows_name ? 1U : 0U) + (node.zone.empty() ? 0U : 1U));
     if (shows_ip) {
         reply.bulk("ip");
         reply.bulk(cluster.router().ip_of(node, session));
@@ -43,7 +43,14 @@ void reply_place(ClusterNode& cluster, const Node& node, const Session& session,
         reply.bulk("hostname");
         reply.bulk(node.host_name);
     }
+    if (!node.zone.empty()) {
+        reply.bulk("availability-zone");
+        reply.bulk(node.zone);
+    }
 }
+
+// go-redis rejects a CLUSTER SHARDS reply with a field that Redis lacks.
+bool accepts_valkey_fields(const Session& session) { return !session.lib_name.starts_with("go-redis"); }
 
 void reply_member(ClusterNode& cluster, const Node& node, const Session& session, Reply& reply) {
     auto map = reply.deferred_map();
@@ -68,6 +75,7 @@ void reply_member(ClusterNode& cluster, const Node& node, const Session& session
     const std::uint64_t offset = node.is_self ? cluster.rules().offset() : node.offset;
     number("replication-offset", static_cast<std::int64_t>(offset));
     text("health", node.is_fail ? "fail" : node.is_replica && offset == 0 ? "loading" : "online");
+    if (!node.zone.empty() && accepts_valkey_fields(session)) text("availability-zone", node.zone);
     map.end(fields);
 }
 
@@ -111,9 +119,10 @@ void reply_shards(ClusterNode& cluster, const Session& session, Reply& reply) {
     for (const auto& [id, node] : cluster.rules().nodes().all()) {
         if (!node->in_handshake) shards[node->shard].push_back(node.get());
     }
+    const bool shows_id = accepts_valkey_fields(session);
     reply.array(shards.size());
     for (const auto& [id, nodes] : shards) {
-        reply.map(2);
+        reply.map(shows_id ? 3 : 2);
         reply.bulk("slots");
         std::vector<unsigned> bounds;
         for (const Node* const node : nodes) {
@@ -127,6 +136,9 @@ void reply_shards(ClusterNode& cluster, const Session& session, Reply& reply) {
         reply.bulk("nodes");
         reply.array(nodes.size());
         for (const Node* const node : nodes) reply_member(cluster, *node, session, reply);
+        if (!shows_id) continue;
+        reply.bulk("id");
+        reply.bulk(id);
     }
 }
 

@@ -5,11 +5,13 @@ redis-server 7.0 plays by default. KEEL_NEWEST_PEERS names a folder with redis8-
 """
 import pytest
 
-from clusters import (KINDS, agreed, at, cli, cluster, fill, id_of, missing, order, primary_of, ranges, start_node, view)
+from clusters import (KINDS, agreed, ask, at, cli, cluster, cluster_info, fill, id_of, missing, order, primary_of, ranges,
+                      start_node, view)
 from faults import hurt
 from group import replication, together
 from keel import keel_only, plain_only, wait_for
 from resp import Error
+from slot_migrations import fields, run
 
 pytestmark = [keel_only, plain_only]
 PEERS = KINDS[1:]
@@ -85,3 +87,59 @@ def test_three_kinds_in_one_cluster(start, newest):
         wait_for(lambda: primary_of(nodes, first) is new, 40, 0.05, "the replica as primary")
         agreed(nodes)
     assert missing(nodes, data) == []
+
+
+def zones_seen_by(observer, node):
+    """The node's zone in CLUSTER SLOTS and in CLUSTER SHARDS."""
+    name = id_of(node)
+    in_slots = [fields(place[3]) for one in ask(observer, "SLOTS") for place in one[2:] if place[2].decode() == name]
+    members = [fields(member) for shard in ask(observer, "SHARDS") for member in fields(shard)["nodes"]]
+    return [one.get("availability-zone") for one in in_slots + [one for one in members if one["id"] == name]]
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_nodes_exchange_their_availability_zones(start, kind):
+    first, second = nodes = cluster(start, 2, kinds=["keel", kind], config={"availability-zone": "eu-1a"})
+    for zone in ("eu-1a", "eu_2.b", None):
+        for node in nodes:
+            assert run(node, "CONFIG", "SET", "availability-zone", zone or "") == "OK"
+        wait_for(lambda: all(zones_seen_by(one, other) == [zone] * 2 for one in nodes for other in nodes), 20)
+    # A zone with a separator would make Valkey's nodes.conf unreadable.
+    run(first, "CONFIG", "SET", "availability-zone", "rack 2,b", "cluster-announce-hostname", "first.test")
+    wait_for(lambda: "first.test" in view(second)[id_of(first)].address, 20)
+    wait_for(lambda: zones_seen_by(second, first) == ["rack 2,b" if kind == "keel" else None] * 2, 20)
+    order(first, "SAVECONFIG")
+    assert "zone" not in first.text("nodes.conf")
+
+
+@pytest.mark.newest_peers
+def test_redis_is_sent_no_availability_zone(start):
+    ours, theirs = cluster(start, 2, kinds=["keel", "redis8"])
+    run(ours, "CONFIG", "SET", "availability-zone", "eu-1a", "cluster-announce-hostname", "ours.test")
+    wait_for(lambda: "ours.test" in view(theirs)[id_of(ours)].address, 20)
+    assert "unknown extension" not in theirs.log()
+
+
+def test_cluster_shards_has_the_shard_id_except_for_go_redis(start):
+    node, = cluster(start, 1, config={"availability-zone": "eu-1a"})
+    with node.client(resp=3) as c:
+        shard, = c("CLUSTER", "SHARDS")
+        assert shard.pop(b"id") == c("CLUSTER", "MYSHARDID") and shard[b"nodes"][0].pop(b"availability-zone") == b"eu-1a"
+        c("CLIENT", "SETINFO", "LIB-NAME", "go-redis(,go1.22.0)")
+        assert c("CLUSTER", "SHARDS") == [shard]
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_cluster_info_counts_pubsub_bytes(start, kind):
+    def count(node, direction):
+        return int(cluster_info(node)["cluster_stats_pubsub_bytes_" + direction])
+    nodes = cluster(start, 1, 1, kinds=["keel", kind])
+    assert [count(node, direction) for node in nodes for direction in ("sent", "received")] == [0] * 4
+    wait_for(lambda: all(len(ask(node, "SHARDS")) == 1 for node in nodes), 20)
+    for sender, receiver in (nodes, nodes[::-1]):
+        for command in ("PUBLISH", "SPUBLISH"):
+            before = count(sender, "sent")
+            with sender.client() as c:
+                assert c.pipeline([["READONLY"], [command, "channel", "x" * 5000]]) == ["OK", 0]
+            assert 5000 < count(sender, "sent") - before < 10_000
+            wait_for(lambda: count(receiver, "received") == count(sender, "sent"), 20)

@@ -75,6 +75,9 @@ inline constexpr Metric kClusterInfo[] = {
     describe("Cluster bus traffic"),
     gauge("cluster_stats_bytes_sent", "redis_cluster_stats_bytes_sent"),
     gauge("cluster_stats_bytes_received", "redis_cluster_stats_bytes_received"),
+    describe("The part of it that carries Pub/Sub messages"),
+    gauge("cluster_stats_pubsub_bytes_sent", "redis_cluster_stats_pubsub_bytes_sent"),
+    gauge("cluster_stats_pubsub_bytes_received", "redis_cluster_stats_pubsub_bytes_received"),
     describe("Cluster bus messages that this node rejected"),
     counter("cluster_messages_refused", "keel_cluster_messages_refused_total"),
     describe("Keys that this primary has in slots of another shard. They are never deleted automatically. Updated"
