@@ -17,8 +17,6 @@ constexpr Bytes kArrayCommands[] = {"arcount", "ardel",    "ardelrange",  "arget
 constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb", "vgetattr", "vinfo", "vismember",
                                         "vlinks", "vrandmember", "vrange", "vrem", "vsetattr", "vsim"};
 
-constexpr Bytes kUnsupportedClusterCommands[] = {"trimslots"};
-
 constexpr Bytes kModuleCommandPrefixes[] = {"_ft",    "bf",      "cf",         "cms",  "ft", "json",
                                             "search", "tdigest", "timeseries", "topk", "ts"};
 
@@ -36,8 +34,7 @@ bool is_module_command(Bytes name) {
 }  // namespace
 
 bool is_unsupported_command(Bytes name) {
-    return lists_name(kArrayCommands, name) || lists_name(kVectorSetCommands, name) ||
-           lists_name(kUnsupportedClusterCommands, name) || is_module_command(name);
+    return lists_name(kArrayCommands, name) || lists_name(kVectorSetCommands, name) || is_module_command(name);
 }
 
 bool is_unsupported_category(Bytes name) { return lists_name(kUnsupportedCategories, name); }

@@ -646,6 +646,17 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .since = "3.0.0",
          .complexity = "O(1)",
          .summary = "Ends READONLY mode: a replica redirects reads to its primary again."},
+        {.name = "trimslots",
+         .run = method<&C::trimslots>,
+         .arity = at_least(5),
+         .flags = Flag::write | Flag::all_dbs,
+         .categories = Category::keyspace | Category::dangerous,
+         .group = Group::server,
+         .since = "8.4.0",
+         .complexity = "O(N) where N is the number of slots and of their keys",
+         .summary = "Deletes all keys in hash slots that this node does not own.",
+         .syntax = "RANGES numranges:integer start-slot:integer end-slot:integer "
+                   "[start-slot:integer end-slot:integer ...]"},
     };
     return kRows;
 }

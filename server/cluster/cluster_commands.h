@@ -35,6 +35,7 @@ class ClusterCommands {
     Status countkeysinslot(Context& cx);
     Status getkeysinslot(Context& cx);
     Status flushslot(Context& cx);
+    Status trimslots(Context& cx);
     Status slot_stats(Context& cx);
     Status addslots(Context& cx);
     Status delslots(Context& cx);

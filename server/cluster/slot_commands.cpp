@@ -32,6 +32,27 @@ Result<unsigned> read_slot(Bytes word) {
     return static_cast<unsigned>(*number);
 }
 
+// RANGES count first last [first last ...]. The texts are those of Redis.
+Result<cluster::SlotSet> read_counted_ranges(Args& args) {
+    if (!args.accept("RANGES")) return Error{"ERR missing ranges argument"};
+    const auto count = args.next<std::int64_t>();
+    KEEL_TRY(args.checked());
+    if (args.left() % 2 != 0 || count != static_cast<std::int64_t>(args.left() / 2))
+        return Error{"ERR invalid number of ranges"};
+    cluster::SlotSet slots;
+    while (args.more()) {
+        KEEL_TRY(const unsigned first, read_slot(args.next<Bytes>()));
+        KEEL_TRY(const unsigned last, read_slot(args.next<Bytes>()));
+        if (first > last)
+            return Error{fmt::format("ERR start slot number {} is greater than end slot number {}", first, last)};
+        for (unsigned slot = first; slot <= last; ++slot) {
+            if (slots.test(slot)) return Error{fmt::format("ERR Slot {} specified multiple times", slot)};
+            slots.set(slot);
+        }
+    }
+    return slots;
+}
+
 }  // namespace
 
 // ---- Keys
@@ -92,6 +113,30 @@ Status ClusterCommands::flushslot(Context& cx) {
             cx.effects.changed(i, cx.effects.keep(name), events::kDel);
         }
     }
+    cx.reply().ok();
+    return {};
+}
+
+// TRIMSLOTS RANGES numranges start-slot end-slot [start-slot end-slot ...]
+// Propagated as UNLINK, which every replica knows. The TRIMSLOTS of a Redis primary is translated in log_applier.cpp.
+Status ClusterCommands::trimslots(Context& cx) {
+    KEEL_TRY(ClusterNode* const cluster, node());
+    KEEL_TRY(const cluster::SlotSet slots, read_counted_ranges(cx.args));
+    const cluster::Nodes& nodes = cluster->rules().nodes();
+    const cluster::AtomicMigrations& migrations = cluster->transfers().migrations();
+    const cluster::SlotSet migrating = migrations.migrating().with(migrations.hidden());
+    for (unsigned slot = 0; slot < kSlotCount; ++slot) {
+        if (!slots.test(slot)) continue;
+        if (nodes.owner(slot) == &nodes.leader())
+            return Error{fmt::format("ERR the slot {} is served by this node", slot)};
+        if (migrating.test(slot) || nodes.arriving().contains(slot))
+            return Error{fmt::format("ERR the slot {} is being migrated", slot)};
+    }
+    slots.each([&cx](unsigned slot) {
+        std::uint64_t cursor = 0;
+        while (delete_some_keys(cx.keyspace, cx.effects, slot, cursor)) {
+        }
+    });
     cx.reply().ok();
     return {};
 }

@@ -79,7 +79,7 @@ Status CommandGuard::check_administration(int db, const Call& call) {
         if (!store.writes || deps_.role.is_replica) continue;
         StoreWriter& writer = store.writes->writer;
         const bool has_pending = writer.pending().key_count() != 0 || store.writes->lifecycle.is_scanning();
-        if (has_pending && (is_flushed(store) || name == "cluster|flushslot")) {
+        if (has_pending && (is_flushed(store) || name == "cluster|flushslot" || name == "trimslots")) {
             return Error{fmt::format("ERR backing store '{0}' has unsaved writes. Wait for them with STORE SYNC {0} 0",
                                      store.settings.name)};
         }

@@ -5,12 +5,14 @@ import signal
 
 import pytest
 
+from aof import incremental
 from clusters import (Router, agreed, ask, at, binary, cli, cluster, cluster_info, form, has_slot, id_of, join, missing, order,
                       primary_of, slot_of, start_again, start_node, stop, view)
 from group import replication, together
 from keel import keel_only, plain_only, stopped, wait_for
 from migrations import move_keys, open_slot
 from resp import Error
+from slot_migrations import run
 
 pytestmark = [keel_only, plain_only]
 SLOT = slot_of("b")  # in the first of two shards
@@ -252,3 +254,40 @@ def test_valkey_cli_moves_all_databases(start, peer):
     source, target = pair_with_databases(start)
     reshard(source, target, program=os.path.join(os.path.dirname(binary(peer)), "valkey-cli"))
     assert [value_in(target, db) for db in (0, 1)] == [b"0", b"1"]
+
+
+@pytest.mark.parametrize("kind", ["keel", "redis88"])
+def test_trimslots_deletes_the_keys_of_unowned_slots(start, kind):
+    node, = cluster(start, 1, kinds=[kind], config={"cluster-require-full-coverage": "no"})
+    with node.client() as c:
+        c.pipeline([["SET", "a", 1], *(["SET", key, 1] for key in DATA)])
+        order(node, "DELSLOTS", 0, SLOT)
+        for arguments, error in [("X 1 0 0", "missing ranges argument"), ("RANGES x 0 0", "value is not an integer or out of range"),
+                                 ("RANGES 0 0 0", "invalid number of ranges"), ("RANGES 1 0 0 1", "invalid number of ranges"),
+                                 ("RANGES 1 0 16384", "Invalid or out of range slot"),
+                                 ("RANGES 1 5 1", "start slot number 5 is greater than end slot number 1"),
+                                 ("RANGES 2 0 5 3 7", "Slot 3 specified multiple times"),
+                                 ("RANGES 1 %d 16383" % SLOT, "the slot %d is served by this node" % (SLOT + 1))]:
+            assert c("TRIMSLOTS", *arguments.split()) == Error("ERR " + error)
+        assert c("DBSIZE") == 11
+        assert c("TRIMSLOTS", "RANGES", 2, SLOT, SLOT, 0, 0) == "OK"
+        assert c("KEYS", "*") == [b"a"]
+    standalone = start(binary=binary(kind))
+    assert run(standalone, "TRIMSLOTS", "RANGES", 1, 0, 0) == Error("ERR This instance has cluster support disabled")
+
+
+def test_trimslots_covers_all_databases_and_is_propagated_as_unlink(start):
+    config = {"cluster-require-full-coverage": "no", "cluster-databases": 2, "appendonly": "yes"}
+    node, replica = cluster(start, 1, 1, config=config)
+    trim = ["TRIMSLOTS", "RANGES", 1, SLOT, SLOT]
+    with node.client() as c:
+        c.pipeline([["SET", "a", 1], *(["SET", "{b}%d" % i, 1] for i in range(500)), ["SELECT", 1], ["SET", "b", 1], ["SELECT", 0]])
+        order(node, "DELSLOTS", SLOT)
+        assert run(replica, *trim).code == "READONLY"
+        c("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "~*", "db=0")
+        assert c.pipeline([["AUTH", "limited", "x"], trim])[1].code == "NOPERM"
+    assert run(node, *trim) == "OK"
+    together(node, replica)
+    assert (run(replica, "DBSIZE"), list(replica.info("keyspace"))) == (1, ["db0"])
+    logged = node.text(os.path.relpath(incremental(node), node.dir))
+    assert "UNLINK" in logged and "TRIMSLOTS" not in logged

@@ -105,6 +105,7 @@ def test_a_pending_delete_is_in_the_slot_of_its_key_and_prevents_a_flush(cluster
         source.rows[key], slot = b"10", slot_of(key)
         assert source("DEL", key) == 1 and source("CLUSTER", "GETKEYSINSLOT", slot, 9) == [marker(key)]
         assert "unsaved writes" in ask(source.server, "FLUSHSLOT", slot)
+        assert "unsaved writes" in source.client("TRIMSLOTS", "RANGES", 1, slot, slot)
         together(source.server, replica.server)
         assert after("READONLY", replica, "GET", key) is None
         assert source("INCR", key) == 1 and source.sync() == 0 and source("CLUSTER", "FLUSHSLOT", slot) == "OK"
