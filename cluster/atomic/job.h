@@ -16,12 +16,19 @@
 
 namespace keel::cluster {
 
+// DEBUG SLOTMIGRATION: steps that migrations do not take, for tests.
+struct MigrationHolds {
+    bool prevents_pause = false;     // on the source
+    bool prevents_failover = false;  // on the target
+};
+
 struct MigrationContext {
     MigrationHost& host;
     ThisNode& node;
     SlotHandover& handover;
     MigrationLedger& ledger;
     const Clock& clock;
+    const MigrationHolds& holds;
 
     [[nodiscard]] const Node& self() const { return node.nodes().self(); }
     [[nodiscard]] bool has_voters() const { return handover.context().host.data().is_voter; }

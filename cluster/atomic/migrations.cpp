@@ -25,7 +25,7 @@ unsigned first_slot(const SlotSet& slots) {
 
 AtomicMigrations::AtomicMigrations(MigrationHost& host, ThisNode& node, MigrationLedger& ledger, const Clock& clock,
                                    Random& random)
-    : cx_{host, node, node.handover(), ledger, clock}, random_(random) {
+    : cx_{host, node, node.handover(), ledger, clock, holds_}, random_(random) {
     ledger.set_listener(
         [this](const MigrationRecord* previous, const MigrationRecord& next) { on_record(previous, next); });
 }

@@ -37,6 +37,7 @@ class AtomicMigrations {
     std::size_t cancel(const std::function<bool(const MigrationJob::Summary&)>& is_wanted);
     // The keys of these slots were deleted by a command that the stream of a migration cannot carry.
     void on_flush(const SlotSet& slots);
+    [[nodiscard]] MigrationHolds& holds() { return holds_; }
 
     // ---- Channels. After a success, establish() and resolve() reply through the host.
 
@@ -82,6 +83,7 @@ class AtomicMigrations {
     void update_slots();
     void trim_history();
 
+    MigrationHolds holds_;
     const MigrationContext cx_;
     Random& random_;
     Jobs jobs_;

@@ -109,7 +109,7 @@ void SlotExport::poll_transfer() {
         enter(State::streaming);
     }
     if (state_ == State::pausing && cx_.host.has_caught_up(channel_) && may_hand_over() &&
-        !cx_.handover.context().host.data().is_migrating_keys) {
+        !cx_.handover.context().host.data().is_migrating_keys && !cx_.holds.prevents_pause) {
         const Result<bool> is_prepared = cx_.host.prepare_handover(channel_);
         if (!is_prepared) return static_cast<void>(abort(Outcome::failed, std::string{is_prepared.error().text()}));
         if (!*is_prepared) return;

@@ -125,7 +125,7 @@ void SlotImport::poll_transfer() {
         }
         if (time_in_state_us() > cx_.host.idle_timeout_us())
             fail("The imported keys did not reach the AOF or a majority of the target's voters");
-    } else if (state_ == State::granted && cx_.host.can_write()) {
+    } else if (state_ == State::granted && cx_.host.can_write() && !cx_.holds.prevents_failover) {
         const std::int64_t granted_us = summary_.updated_us;
         write_record(Step::committed);
         may_take_ = true;

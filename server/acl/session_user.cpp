@@ -7,7 +7,7 @@ namespace keel {
 
 Bytes Session::user_name() const {
     if (rights != nullptr) return rights->name();
-    return client_class == ClientClass::primary ? "(superuser)" : "default";
+    return client_class == ClientClass::primary || is_slot_export ? "(superuser)" : "default";
 }
 
 }  // namespace keel

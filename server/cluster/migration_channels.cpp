@@ -13,6 +13,7 @@
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
 #include "server/net/dialer.h"
+#include "server/net/socket_address.h"
 
 namespace keel {
 
@@ -51,6 +52,7 @@ cluster::ChannelId MigrationChannels::dial(const cluster::Node& node) {
     Outbound& channel = outbound_[++last_id_];
     channel.link = deps_.dialer.connect({node.at.ip, integer_text(tls ? node.at.tls_port : node.at.port)},
                                         LinkPurpose::replication, [] {});
+    channel.client_id = deps_.clients.reserve_id();
     const Replication& settings = deps_.settings.replication;
     channel.awaits_auth = !settings.primary_auth.empty();
     std::string request;
@@ -142,6 +144,33 @@ void MigrationChannels::on_message(Session& session, Bytes message) {
         if (check_import(id, channel, session)) migrations_.on_message(id, message);
         return;
     }
+}
+
+std::vector<std::unique_ptr<const Session>> MigrationChannels::describe_exports() const {
+    const auto wall_ms_at = [this](std::int64_t steady_us) {
+        return deps_.clock.wall_ms() - (deps_.clock.steady_us() - steady_us) / 1000;
+    };
+    std::vector<std::unique_ptr<const Session>> clients;
+    for (const auto& job : migrations_.jobs()) {
+        const OutgoingLink* const to = job->summary().is_export ? link(job->channel()) : nullptr;
+        if (to == nullptr || to->state() != OutgoingLink::State::open) continue;
+        auto client = std::make_unique<Session>(outbound_.at(job->channel()).client_id);
+        client->is_slot_export = true;
+        client->fd = to->descriptor();
+        client->peer_address = address_text(address_of_peer(client->fd));
+        client->local_address = address_text(address_of(client->fd));
+        client->created_ms = wall_ms_at(job->summary().created_us);
+        client->last_used_ms = wall_ms_at(job->summary().received_us);
+        client->bytes_in = to->received_bytes();
+        clients.push_back(std::move(client));
+    }
+    return clients;
+}
+
+void MigrationChannels::kill_export(std::uint64_t client_id) {
+    const auto has_id = [client_id](const auto& entry) { return entry.second.client_id == client_id; };
+    if (const auto found = std::ranges::find_if(outbound_, has_id); found != outbound_.end())
+        lose(found->first, "Connection lost to target: it was closed with CLIENT KILL");
 }
 
 void MigrationChannels::lose(ChannelId id, const std::string& why) {

@@ -40,6 +40,10 @@ class MigrationChannels {
     // CLUSTER SYNCSLOTS from a session that imports. `message` is in upper case.
     void on_message(Session& session, Bytes message);
 
+    // The open links of exports, for CLIENT LIST and CLIENT KILL.
+    [[nodiscard]] std::vector<std::unique_ptr<const Session>> describe_exports() const;
+    void kill_export(std::uint64_t client_id);
+
     // Reports messages, errors and closed connections.
     void work();
     [[nodiscard]] bool empty() const { return outbound_.empty() && inbound_.empty(); }
@@ -50,6 +54,7 @@ class MigrationChannels {
     struct Outbound {
         std::unique_ptr<OutgoingLink> link;
         ReplyReader reader{ReplyLimits{.max_bytes = std::size_t{1} << 20}};
+        std::uint64_t client_id = 0;
         bool awaits_auth = false;
         std::string failure_hint;
     };

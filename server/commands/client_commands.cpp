@@ -9,6 +9,7 @@
 #include "conf/settings/process.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
+#include "server/cluster/cluster_node.h"
 #include "server/replication/primary_connection.h"
 #include "server/server.h"
 #include "server/session/client_filter.h"
@@ -32,6 +33,11 @@ Status read_switch(Context& cx, bool& on) {
     if (!equal_nocase(word, "on") && !equal_nocase(word, "off")) return errors::kSyntax;
     on = equal_nocase(word, "on");
     return {};
+}
+
+std::vector<std::unique_ptr<const Session>> slot_export_links(Server& server) {
+    if (!server.cluster) return {};
+    return server.cluster->transfers().channels().describe_exports();
 }
 
 }  // namespace
@@ -149,6 +155,7 @@ Status ClientCommands::list(Context& cx) {
     };
     server_.clients.each(add_line);
     if (const auto primary = server_.replicator.primary_connection().describe_as_client()) add_line(*primary);
+    for (const auto& link : slot_export_links(server_)) add_line(*link);
     cx.reply().verbatim("txt", text);
     return {};
 }
@@ -172,14 +179,18 @@ Status ClientCommands::kill(Context& cx) {
     PrimaryConnection& link = server_.replicator.primary_connection();
     const auto primary = link.describe_as_client();
     const bool kills_link = primary && filter.matches(*primary, caller, now_ms);
-    if (by_address && killed.empty() && !kills_link) return errors::kNoSuchClient;
+    auto exports = slot_export_links(server_);
+    std::erase_if(exports, [&](const auto& one) { return !filter.matches(*one, caller, now_ms); });
+    const std::size_t count = killed.size() + exports.size() + (kills_link ? 1 : 0);
+    if (by_address && count == 0) return errors::kNoSuchClient;
     if (kills_link) link.kill();
+    for (const auto& one : exports) server_.cluster->transfers().channels().kill_export(one->id);
     // The caller gets its answer first.
     for (Session* session : killed) server_.clients.close(*session, session == &caller);
     if (by_address)
         cx.reply().ok();
     else
-        cx.reply().integer(static_cast<std::int64_t>(killed.size()) + (kills_link ? 1 : 0));
+        cx.reply().integer(static_cast<std::int64_t>(count));
     return {};
 }
 
@@ -299,7 +310,10 @@ std::span<const CommandSpec> ClientCommands::rows() {
          .syntax = "(ip-and-port|ID client-id:integer [client-id:integer ...]|TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|"
                    "USER username|ADDR addr|LADDR addr|SKIPME (YES|NO)|MAXAGE seconds:integer|"
                    "IP ip|NAME name|LIB-NAME lib-name|LIB-VER lib-version|DB db:integer|FLAGS flags|CAPA capabilities|"
-                   "IDLE seconds:integer) "
+                   "IDLE seconds:integer|NOT-ID client-id:integer [client-id:integer ...]|"
+                   "NOT-TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|NOT-USER username|NOT-ADDR addr|NOT-LADDR addr|"
+                   "NOT-NAME name|NOT-FLAGS flags|NOT-LIB-NAME lib-name|NOT-LIB-VER lib-version|NOT-DB db:integer|"
+                   "NOT-CAPA capabilities|NOT-IP ip) "
                    "[further-filter [further-filter ...]]"},
         {.name = "list",
          .run = method<&C::list>,
@@ -313,7 +327,11 @@ std::span<const CommandSpec> ClientCommands::rows() {
          .syntax =
              "[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:integer [client-id:integer ...]] [USER username] "
              "[ADDR addr] [LADDR addr] [SKIPME (YES|NO)] [MAXAGE seconds:integer] [NAME name] [IDLE seconds:integer] "
-             "[FLAGS flags] [LIB-NAME lib-name] [LIB-VER lib-version] [DB db:integer] [CAPA capabilities] [IP ip]",
+             "[FLAGS flags] [LIB-NAME lib-name] [LIB-VER lib-version] [DB db:integer] [CAPA capabilities] [IP ip] "
+             "[NOT-TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [NOT-ID client-id:integer [client-id:integer ...]] "
+             "[NOT-USER username] [NOT-ADDR addr] [NOT-LADDR addr] [NOT-NAME name] [NOT-FLAGS flags] "
+             "[NOT-LIB-NAME lib-name] [NOT-LIB-VER lib-version] [NOT-DB db:integer] [NOT-CAPA capabilities] "
+             "[NOT-IP ip]",
          .tips = kVaries},
         {.name = "no-evict",
          .run = method<&C::no_evict>,

@@ -44,4 +44,17 @@ Status DebugCommands::kill_link(Context& cx) {
     return {};
 }
 
+// DEBUG SLOTMIGRATION PREVENT-PAUSE|PREVENT-FAILOVER 0|1
+Status DebugCommands::hold_migrations(Context& cx) {
+    if (!server_.cluster) return errors::kClusterDisabled;
+    const bool is_pause = cx.args.accept("PREVENT-PAUSE");
+    if (!is_pause && !cx.args.accept("PREVENT-FAILOVER")) return errors::kSyntax;
+    const auto on = cx.args.next<std::int64_t>();
+    KEEL_TRY(cx.args.checked());
+    cluster::MigrationHolds& holds = server_.cluster->transfers().migrations().holds();
+    (is_pause ? holds.prevents_pause : holds.prevents_failover) = on != 0;
+    cx.reply().ok();
+    return {};
+}
+
 }  // namespace keel

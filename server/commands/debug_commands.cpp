@@ -86,6 +86,8 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
          "Lets scripts call commands of administrators (1)."},
         {"SET-SKIP-CHECKSUM-VALIDATION", 1, 1, &C::checksums, "<0|1>", "Loads payloads with wrong checksums (1)."},
         {"SLEEP", 1, 1, &C::sleep, "<seconds>", "Stops the whole server for a while; decimals are allowed."},
+        {"SLOTMIGRATION", 2, 2, &C::hold_migrations, "<PREVENT-PAUSE|PREVENT-FAILOVER> <0|1>",
+         "Holds atomic slot migrations (1) before the source pauses, or before the target takes the slots."},
         {"STRINGMATCH-LEN", 2, 2, &C::string_match, "<length> <pattern>",
          "Matches the pattern with so many letters a."},
         {"STRINGMATCH-TEST", 0, 0, &C::string_match_test, "", "Matches random patterns with random texts."},

@@ -70,6 +70,7 @@ class DebugCommands {
     Status drop_packets(Context& cx);
     Status close_on_drop(Context& cx);
     Status kill_link(Context& cx);
+    Status hold_migrations(Context& cx);
     Status help(Context& cx);
 
     Server& server_;

@@ -93,10 +93,11 @@ void server(const Server& server, MetricSink& out) {
     }
 }
 
-Bytes pause_reason(const Pause& pause) {
+Bytes pause_reason(const Pause& pause, bool has_paused_slots) {
     if (pause.is_held_for(Pause::Reason::failover)) return "failover_in_progress";
     if (pause.is_held_for(Pause::Reason::shutdown)) return "shutdown_in_progress";
-    return pause.active() ? "client_pause" : "none";
+    if (pause.active()) return "client_pause";
+    return has_paused_slots ? "slot_migration_in_progress" : "none";
 }
 
 void clients(const Server& server, MetricSink& out) {
@@ -121,8 +122,10 @@ void clients(const Server& server, MetricSink& out) {
     out.field("blocked_clients", server.waiters.count() + held);
     out.field("pubsub_clients", subscribed);
     out.field("monitor_clients", server.monitors.count());
-    out.field("paused_reason", pause_reason(pause));
-    out.field("paused_actions", !pause.active() ? "none" : pause.mode() == Pause::Mode::all ? "all" : "write");
+    const bool has_paused_slots = server.cluster && server.cluster->transfers().has_paused_slots();
+    const bool is_paused = pause.active() || has_paused_slots;
+    out.field("paused_reason", pause_reason(pause, has_paused_slots));
+    out.field("paused_actions", !is_paused ? "none" : pause.mode() == Pause::Mode::all ? "all" : "write");
     out.field("paused_timeout_milliseconds", std::max<std::int64_t>(pause_left_ms, 0));
     out.field("cluster_connections", server.cluster ? server.cluster->links().count() : 0);
     out.field("tracking_clients", server.tracking.client_count());

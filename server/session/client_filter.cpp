@@ -127,7 +127,9 @@ bool ClientFilter::agree(const Traits& traits, const Session& session, bool expe
     };
     const std::vector<std::uint64_t>& ids = traits.ids;
     const bool has_id = ids.empty() || (std::find(ids.begin(), ids.end(), session.id) != ids.end()) == expected;
-    const bool has_type = !traits.type || (session.client_class == *traits.type) == expected;
+    // The links of a slot migration have no type, so that CLIENT KILL TYPE NORMAL does not end it.
+    const bool is_migration = session.import_slots != nullptr || session.is_slot_export;
+    const bool has_type = !traits.type || (session.client_class == *traits.type && !is_migration) == expected;
     const bool has_db = !traits.db || (session.db_index == *traits.db) == expected;
     return has_id && has_type && has_db && is(traits.user, session.user_name()) &&
            is(traits.address, session.peer_address) && is(traits.local_address, session.local_address) &&

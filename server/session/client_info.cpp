@@ -30,6 +30,8 @@ std::string client_flags(const Session& session) {
     if (session.closing) out += 'A';
     if (session.unix_socket) out += 'U';
     if (session.import_source) out += 'I';
+    if (session.import_slots != nullptr) out += 'i';
+    if (session.is_slot_export) out += 'E';
     if (session.no_evict) out += 'e';
     if (session.no_touch) out += 'T';
     return out.empty() ? "N" : out;

@@ -151,3 +151,15 @@ def test_one_of_store_and_storedist(c):
     last = dict(zip(flat[::2], flat[1::2]))[b"arguments"][-1]
     store = dict(zip(last[::2], last[1::2]))
     assert store[b"type"] == b"oneof" and [dict(zip(one[::2], one[1::2]))[b"token"] for one in store[b"arguments"]] == [b"STORE", b"STOREDIST"]
+
+
+@keel_only
+@pytest.mark.parametrize("name", ["client|list", "client|kill"])
+def test_docs_have_the_negative_client_filters(c, name):
+    def tokens(parent):
+        for argument in map(as_map, parent.get(b"arguments", [])):
+            yield argument.get(b"token", b"").decode()
+            yield from tokens(argument)
+    filters = ["ID", "TYPE", "USER", "ADDR", "LADDR", "NAME", "FLAGS", "LIB-NAME", "LIB-VER", "DB", "CAPA", "IP"]
+    negative = {token for token in tokens(as_map(c("COMMAND", "DOCS", name)[1])) if token.startswith("NOT-")}
+    assert negative == {"NOT-" + one for one in filters}

@@ -8,6 +8,7 @@ import peers
 from clusters import Router, agreed, at, cli, cluster, fill, id_of, missing, order, view
 from group import syncs
 from keel import keel_only, plain_only, wait_for
+from resp import Error
 from slot_migrations import SLOT, TAG, begin, contents, jobs, migrate, put_all_types, put_keys, run, stored, wait_state
 
 pytestmark = [keel_only, plain_only]
@@ -87,3 +88,70 @@ def test_valkey_cli_reshards_and_rebalances_atomically(start):
         assert " ".join(view(source)[id_of(source)].slots) in slots, output
         assert not missing(nodes, data)
     wait_for(lambda: [job["state"] for job in jobs(source)] == ["success"] * 2)
+
+
+LONG_HANDOVER = {"cluster-manual-failover-timeout": 600_000}
+
+
+def hold(node, step, is_held=True):
+    assert run(node, "DEBUG", "SLOTMIGRATION", "PREVENT-" + step, int(is_held)) == "OK"
+
+
+def client_lines(node, *filters):
+    lines = run(node, "CLIENT", "LIST", *filters).decode().splitlines()
+    return [dict(field.split("=", 1) for field in line.split()) for line in lines]
+
+
+def pause_of(node):
+    info = node.info("clients")
+    return info["paused_reason"], info["paused_actions"]
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_debug_slotmigration_holds_the_pause_and_the_handover(start, kind):
+    source, target = nodes = cluster(start, 2, kinds=[kind], config=LONG_HANDOVER)
+    hold(source, "PAUSE")
+    hold(target, "FAILOVER")
+    begin(source, target)
+    wait_state(source, "waiting-to-pause")
+    assert run(source, "SET", TAG, 1) == "OK"
+    wait_for(lambda: stored(target) == 1, 20)
+    assert jobs(source)[0]["state"] == "waiting-to-pause" and pause_of(source) == ("none", "none")
+    hold(source, "PAUSE", False)
+    wait_state(target, "failover-granted")
+    assert [pause_of(node) for node in nodes] == [("slot_migration_in_progress", "write"), ("none", "none")]
+    if kind == "keel":  # its source then asks for the outcome
+        wait_state(source, "in-doubt")
+    hold(target, "FAILOVER", False)
+    wait_state(source, "success")
+    assert run(target, "GET", TAG) == b"1" and pause_of(source) == ("none", "none")
+
+
+@pytest.mark.parametrize("kind", ["keel", "valkey"])
+def test_the_links_of_a_migration_are_clients_with_flags(start, kind):
+    source, target = nodes = cluster(start, 2, kinds=[kind])
+    put_keys(source, 10)
+    hold(source, "PAUSE")
+    for node, flag in [(source, "E"), (target, "i")]:
+        begin(source, target)
+        wait_state(source, "waiting-to-pause")
+        (export,), (imported,) = client_lines(source, "FLAGS", "E"), client_lines(target, "FLAGS", "i")
+        assert (export["addr"], export["laddr"], export["user"]) == (imported["laddr"], imported["addr"], "(superuser)")
+        assert client_lines(node, "TYPE", "NORMAL", "FLAGS", flag) == []
+        assert run(node, "CLIENT", "KILL", "FLAGS", flag) == 1
+        for one in nodes:
+            wait_state(one, "failed")
+        wait_for(lambda: client_lines(source, "FLAGS", "E") == client_lines(target, "FLAGS", "i") == [], 20)
+        wait_for(lambda: (stored(source), stored(target)) == (10, 0), 20)
+
+
+def test_trimslots_leaves_imported_keys(start):
+    source, target = cluster(start, 2)
+    put_keys(source, 10)
+    hold(source, "PAUSE")
+    begin(source, target)
+    wait_state(source, "waiting-to-pause")
+    assert run(target, "TRIMSLOTS", "RANGES", 1, 0, SLOT) == Error("ERR the slot %d is being migrated" % SLOT)
+    assert stored(target) == 10
+    order(target, "SETSLOT", 0, "IMPORTING", id_of(source))
+    assert run(target, "TRIMSLOTS", "RANGES", 1, 0, 0) == Error("ERR the slot 0 is being migrated")

@@ -88,9 +88,10 @@ inline constexpr Metric kClients[] = {
     describe("Clients that use WATCH, and their keys"),
     gauge("watching_clients", "redis_watching_clients"),
     gauge("total_watched_keys", "redis_total_watched_keys"),
-    describe("`none`, `client_pause`, `failover_in_progress` or `shutdown_in_progress`"),
+    describe("`none`, `client_pause`, `failover_in_progress`, `shutdown_in_progress` or"
+             " `slot_migration_in_progress`"),
     state("paused_reason", "keel_paused_reason"),
-    describe("`none`, `write` or `all`"),
+    describe("`none`, `write` or `all`. The handover of a slot migration counts as `write`"),
     state("paused_actions", "keel_paused_actions"),
     describe("Remaining time of CLIENT PAUSE"),
     gauge("paused_timeout_milliseconds", "keel_paused_timeout_seconds", kMilli),
