@@ -52,7 +52,7 @@ void Blocking::wait(Context& cx, Wait wait) {
             Call call{.words = views};
             executor_.resolve(call);
             // The permission may have been revoked during the wait.
-            if (const Status permitted = executor_.permit(session, call, acl::Where::toplevel); !permitted)
+            if (const Status permitted = executor_.admit_late_read(session, call); !permitted)
                 return out.error(permitted.error());
             timeseries::write_available_samples(keyspace_.db(session.db_index), views, out);
         };

@@ -27,7 +27,7 @@ void LocalExpiry::remove_expired() {
         ++deps_.keyspace.counters.expired;
         ++deps_.keyspace.counters.expired_actively;
         deps_.keyspace.expiry_lag.add(now - entry->deadline());
-        db.erase(key, entry, true);
+        deps_.keyspace.remove(db, key, entry, ChangeCause::expiry, true);
         deps_.effects.changed(spot.db, key.text, events::kExpired);
         deps_.effects.before(spot.db, {"DEL", key.text});
         deps_.executor.drain_effects();
