@@ -274,7 +274,8 @@ set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 # The black-box suite, one entry per file.
 file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
 # Files about memory use and process startup, which ThreadSanitizer distorts.
-set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup)
+set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup
+    test_request_memory)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
 list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
 # Its preloaded library bypasses the interceptor of epoll_wait.

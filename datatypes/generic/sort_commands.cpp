@@ -3,9 +3,7 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set in order, or what they stand for.
 //
 // BY and GET read keys that the request does not name: the row says so with a key spec of which nothing is known.
-#include <fmt/core.h>
-
-#include "datatypes/command/reply_bound.h"
+#include "datatypes/command/request_budget.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/generic/sort.h"
 #include "datatypes/keyspace/slot.h"
@@ -102,7 +100,9 @@ Status show(Context& cx, const SortRequest& request, std::span<Item> items) {
         return {};
     }
     const std::size_t count = items.size() * request.gets.size();
-    BoundedReply bounded{cx, most_found_bytes()};
+    BoundedReply bounded{cx, RequestBudget::at_ceiling(cx)};
+    constexpr std::size_t kShortestElementBytes = 3;  // a null in RESP3
+    KEEL_TRY(bounded.budget().check_reply(count * kShortestElementBytes));
     Reply& reply = bounded.reply();
     reply.array(count);
     KEEL_TRY(look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
@@ -124,15 +124,19 @@ Result<std::vector<Bytes>> results(Context& cx, const SortRequest& request, std:
         return out;
     }
     const std::size_t count = items.size() * request.gets.size();
+    const RequestBudget budget = RequestBudget::at_ceiling(cx);
+    // One view per element is in proportion to the data. Further GETs multiply them.
+    std::uint64_t bytes = (count - items.size()) * sizeof(Bytes);
+    KEEL_TRY(budget.check_scratch(bytes));
     out.reserve(count);
-    const std::uint64_t most = cx.args.logged() ? UINT64_MAX : most_found_bytes();
-    std::uint64_t bytes = 0;
+    Status fits;
     KEEL_TRY(look_up(cx, request.gets, items, [&](Item&, std::optional<Bytes> found) {
+        if (!fits) return;
         bytes += found.value_or(Bytes{}).size();
-        if (bytes <= most) out.push_back(texts.add(found.value_or(Bytes{}))->bytes());
+        fits = budget.check_scratch(bytes);
+        if (fits) out.push_back(texts.add(found.value_or(Bytes{}))->bytes());
     }));
-    if (bytes > most)
-        return Error{fmt::format("ERR the list would be larger than {} bytes, the most that SORT stores", most)};
+    KEEL_TRY(fits);
     return out;
 }
 

@@ -5,6 +5,7 @@
 //     HSET HMSET HSETNX HGET HMGET HDEL HEXISTS HLEN HSTRLEN
 //
 // HSET takes the deadline of a field away that it sets, HSETNX finds none.
+#include "datatypes/command/request_budget.h"
 #include "datatypes/hash/access.h"
 #include "datatypes/hash/families.h"
 
@@ -109,22 +110,27 @@ void reply_values_of_table(Context& cx, const FieldTable& table, std::span<const
     }
 }
 
+[[gnu::always_inline]] inline void reply_values(Context& cx, const HashView& hash, std::span<const Bytes> names) {
+    if (hash.form() == Form::table) return reply_values_of_table(cx, hash.table(), names);
+    for (const Bytes name : names) reply_value(cx, hash, locate(cx, hash, name));
+}
+
 // HMGET key field [field ...]
 Status hmget(Context& cx) {
     const Key key = cx.next_key();
     const auto names = cx.args.rest();
     KEEL_TRY(const Entry* entry, open_to_read(cx, key, names));
+    if (entry != nullptr && names.size() > kUncheckedValues) [[unlikely]] {
+        return reply_with_many_values(cx, names.size(), [&cx, entry, names](std::size_t first, std::size_t count) {
+            reply_values(cx, HashView{entry->value()}, names.subspan(first, count));
+        });
+    }
     cx.reply().array(names.size());
     if (entry == nullptr) {
         for (std::size_t i = 0; i < names.size(); ++i) cx.reply().null();
         return {};
     }
-    const HashView hash{entry->value()};
-    if (hash.form() == Form::table) {
-        reply_values_of_table(cx, hash.table(), names);
-        return {};
-    }
-    for (const Bytes name : names) reply_value(cx, hash, locate(cx, hash, name));
+    reply_values(cx, HashView{entry->value()}, names);
     return {};
 }
 

@@ -10,7 +10,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "datatypes/command/reply_bound.h"
+#include "datatypes/command/request_budget.h"
 #include "datatypes/command/scan_args.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/encodings/table_cursor.h"
@@ -274,9 +274,8 @@ void reply_drawn(Reply& reply, const Pair& pair, bool with_values) {
 
 // So many fields, each drawn from all of them.
 Status reply_again(Context& cx, Urn& urn, std::size_t count, bool with_values) {
-    const std::uint64_t most = most_drawn_bytes(cx.settings);
-    KEEL_TRY(expect_few_bulks(with_values ? 2 * count : count, most));
-    BoundedReply bounded{cx, most};
+    BoundedReply bounded{cx, RequestBudget{cx}};
+    KEEL_TRY(bounded.expect_bulks(with_values ? 2 * count : count));
     begin_drawn(bounded.reply(), count, with_values);
     for (std::size_t i = 0; i < count && bounded.fits(); ++i) reply_drawn(bounded.reply(), urn.draw(), with_values);
     return bounded.send();

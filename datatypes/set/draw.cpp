@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "datatypes/command/reply_bound.h"
+#include "datatypes/command/request_budget.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/families.h"
 #include "protocol/base/number.h"
@@ -120,9 +120,8 @@ Status srandmember(Context& cx) {
         set.draw_different(cx.random, wanted, [&cx](const Member& member) { member.write_to(cx.reply()); });
     } else {
         const auto wanted = static_cast<std::size_t>(-count);
-        const std::uint64_t most = most_drawn_bytes(cx.settings);
-        KEEL_TRY(expect_few_bulks(wanted, most));
-        BoundedReply bounded{cx, most};
+        BoundedReply bounded{cx, RequestBudget{cx}};
+        KEEL_TRY(bounded.expect_bulks(wanted));
         bounded.reply().array(wanted);
         for (std::size_t i = 0; i < wanted && bounded.fits(); ++i)
             set.draw(cx.random, [&](const Member& member) { member.write_to(bounded.reply()); });

@@ -10,6 +10,7 @@
 #include <array>
 #include <limits>
 
+#include "datatypes/command/request_budget.h"
 #include "datatypes/keyspace/keys_ahead.h"
 #include "datatypes/string/families.h"
 #include "datatypes/string/set_options.h"
@@ -58,10 +59,7 @@ bool each_key(Context& cx, KeyWords keys, F&& visit) {
     return true;
 }
 
-// MGET key [key ...]
-[[gnu::flatten]] Status mget(Context& cx) {
-    const KeyWords keys{1, cx.args.words().size(), 1};
-    cx.reply().array(keys.end - keys.first);
+void reply_texts(Context& cx, KeyWords keys) {
     each_key<true>(cx, keys, [&cx](const Key& key, std::size_t) {
         const Entry* entry = cx.read(key);
         if (entry == nullptr || !entry->is_string())
@@ -70,6 +68,21 @@ bool each_key(Context& cx, KeyWords keys, F&& visit) {
             reply_text(cx.reply(), *entry);
         return true;
     });
+}
+
+[[gnu::noinline]] Status reply_many_texts(Context& cx) {
+    return reply_with_many_values(cx, cx.args.words().size() - 1, [&cx](std::size_t first, std::size_t count) {
+        reply_texts(cx, {1 + first, 1 + first + count, 1});
+    });
+}
+
+// MGET key [key ...]
+[[gnu::flatten]] Status mget(Context& cx) {
+    const KeyWords keys{1, cx.args.words().size(), 1};
+    if (keys.end - keys.first > kUncheckedValues) [[unlikely]]
+        return reply_many_texts(cx);
+    cx.reply().array(keys.end - keys.first);
+    reply_texts(cx, keys);
     return {};
 }
 

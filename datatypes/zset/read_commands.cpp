@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "datatypes/command/reply_bound.h"
+#include "datatypes/command/request_budget.h"
 #include "datatypes/command/scan_args.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
@@ -81,9 +81,8 @@ Status zrevrank(Context& cx) { return rank(cx, true); }
 
 // Any number of members, each drawn from all of them.
 Status draw_again_and_again(Context& cx, const ZSetView& set, std::uint64_t count, bool with_scores) {
-    const std::uint64_t most = most_drawn_bytes(cx.settings);
-    KEEL_TRY(expect_few_bulks(with_scores ? 2 * count : count, most));
-    BoundedReply bounded{cx, most};
+    BoundedReply bounded{cx, RequestBudget{cx}};
+    KEEL_TRY(bounded.expect_bulks(with_scores ? 2 * count : count));
     show_header(bounded.reply(), count, with_scores);
     for (; count > 0 && bounded.fits(); --count) {
         packed::Scratch scratch;

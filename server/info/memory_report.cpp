@@ -33,7 +33,9 @@ MemoryReport memory_report(const Server& server) {
     out.resident = resident_bytes();
     out.allocator = allocator_figures();
     if (out.allocator.allocated == 0) out.allocator = {out.used, out.resident, out.resident, 0};
-    server.clients.each([&out](const Session& session) {
+    std::uint64_t sliced_bytes = 0;  // part of both the clients and the read views
+    server.clients.each([&](const Session& session) {
+        if (session.is_slicing) sliced_bytes += session.waiting_bytes + session.held_bytes;
         const bool replica = session.client_class == ClientClass::replica;
         (replica ? out.clients_replica : out.clients_normal) += session.memory_bytes();
     });
@@ -46,6 +48,7 @@ MemoryReport memory_report(const Server& server) {
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
                    out.cluster_links + out.read_views + server.keyspace.ages.reuse.memory_bytes();
+    out.overhead -= std::min(sliced_bytes, out.read_views);
     for (int i = 0; i < server.keyspace.count(); ++i) {
         const Database& db = server.keyspace.db(i);
         if (db.size() == 0) continue;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "conf/settings/observation.h"
+#include "protocol/base/memory_meter.h"
 #include "server/server.h"
 
 namespace keel {
@@ -17,13 +18,19 @@ constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica du
 
 class SlicedReplies::Job final : public ValuePin {
   public:
-    Job(Session& client, ReplyKind kind) : session(client), kind_(kind), reply_(elements, client.reply.protocol()) {
+    Job(Session& client, ReplyKind kind, ReadViewState& views)
+        : session(client), kind_(kind), reply_(elements, client.reply.protocol()), views_state_(views) {
         reply_.set_muted(client.reply.muted());
     }
+    ~Job() { views_state_.retained_bytes -= held_bytes_; }
 
     void begin(Database& db, const Entry* entry, absl::FunctionRef<Steps(SlicedOutput&)> start) {
         if (entry != nullptr) pin(db.read_views(), entry->value());
         steps_ = start(output_);
+    }
+    // Returns false if the command has ended.
+    bool run_slice(SlicePacer& pacer) {
+        return run_measured([&] { return pacer.run([this] { return step(); }); });
     }
     bool step() {
         const std::uint64_t started = CycleClock::ticks();
@@ -34,8 +41,17 @@ class SlicedReplies::Job final : public ValuePin {
     }
     void hurry() override { has_waiting_writer = true; }
     void finish() override {
-        steps_.finish();
+        run_measured([this] {
+            steps_.finish();
+            return false;
+        });
         unpin();
+    }
+
+    // For client-output-buffer-limit and maxmemory-clients.
+    void charge_client() {
+        session.held_bytes = elements.memory_bytes();
+        session.waiting_bytes = held_bytes_ - std::min(held_bytes_, session.held_bytes);
     }
 
     // The first byte of the reply, which does not depend on its length.
@@ -64,6 +80,15 @@ class SlicedReplies::Job final : public ValuePin {
     bool has_waiting_writer = false;
 
   private:
+    // Keeps what the steps allocate out of maxmemory. Writers also add to the reply of a scan, between the steps.
+    bool run_measured(absl::FunctionRef<bool()> steps) {
+        const bool has_more = memory_.measure(steps);
+        views_state_.retained_bytes -= held_bytes_;
+        held_bytes_ = std::max<std::size_t>(memory_.bytes(), elements.memory_bytes());
+        views_state_.retained_bytes += held_bytes_;
+        return has_more;
+    }
+
     // An error that the steps wrote replaces the reply. If the first byte has been sent, it becomes the only element.
     void write_error(Reply& out) {
         if (has_written()) {
@@ -90,6 +115,9 @@ class SlicedReplies::Job final : public ValuePin {
     const ReplyKind kind_;
     Reply reply_;
     SlicedOutput output_{reply_};
+    ReadViewState& views_state_;
+    MemoryMeter memory_;
+    std::size_t held_bytes_ = 0;  // scratch space and reply; its part of ReadViewState::retained_bytes
     Steps steps_;
     std::size_t written_bytes_ = 0;
     std::vector<std::string> words_;
@@ -111,7 +139,7 @@ bool SlicedReplies::accepts(const Context& cx) const {
 Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
-    auto job = std::make_unique<Job>(session_of(cx), kind);
+    auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views);
     if (!lane.is_free() && retried_ != &job->session) {
         if (entry != nullptr) --cx.keyspace.counters.hits;  // its turn looks the key up again
         suspend(cx, *lane.queued.emplace_back(std::move(job)));
@@ -121,7 +149,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     // Long enough for most commands to end in it, which saves their suspension.
     constexpr std::int64_t kFirstSliceUs = 200;
     SlicePacer first_slice{server_.clock, server_.settings.debug.slice_delay_us, kFirstSliceUs};
-    if (!first_slice.run([&job] { return job->step(); })) {
+    if (!job->run_slice(first_slice)) {
         job->write_reply(cx.reply());
         return {};
     }
@@ -159,6 +187,7 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
 // Writers are resumed in the next iteration, and run in the one after it.
 std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
     if (lane.running->has_waiting_writer) lane.idle_iterations = 2;
+    lane.running->session.held_bytes = 0;
     return std::move(lane.running);
 }
 
@@ -201,10 +230,12 @@ void SlicedReplies::start_next(Lane& lane) {
 
 void SlicedReplies::continue_running(Lane& lane) {
     Job& job = *lane.running;
-    if (!pacer_.run([&job] { return job.step(); })) return complete(*take_running(lane));
-    job.session.waiting_bytes = job.elements.memory_bytes();
+    if (!job.run_slice(pacer_)) return complete(*take_running(lane));
+    job.charge_client();
     if (job.session.ended) probe_connection(job);
-    server_.clients.wrote_to(job.session);  // which also accounts for its memory
+    Session& session = job.session;
+    server_.clients.wrote_to(session);      // which also accounts for its memory
+    server_.clients.check_output(session);  // which may close it, and so destroy the job
 }
 
 // The end of the input does not tell whether the client has gone, or has only shut down its sending side and waits for the

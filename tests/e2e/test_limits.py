@@ -301,7 +301,7 @@ def test_sort_does_not_find_the_same_value_without_end(server, c):
     c("SET", "value:1", "x" * 10_000)
     words = ("SORT", "same", "BY", "nosort", "GET", "value:*")
     assert c(*words).startswith("ERR the reply would be larger than 1073741824 bytes")
-    assert c(*words, "STORE", "out").startswith("ERR the list would be larger than 1073741824 bytes, the most that SORT stores")
+    assert c(*words, "STORE", "out").startswith("ERR the request would need more than 1073741824 bytes")
     assert c("EXISTS", "out") == 0
     c("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0")
     assert c(*words, "LIMIT", "0", "1000", "STORE", "out") == 1000  # nothing of it goes to the client

@@ -47,10 +47,10 @@ std::uint32_t clamp_index(std::int64_t index, std::uint32_t size) {
     return static_cast<std::uint32_t>(std::clamp<std::int64_t>(index < 0 ? index + size : index, 0, size - 1));
 }
 
-std::size_t max_reply_bytes(Node root) {
-    constexpr std::size_t kAlwaysAllowedBytes = std::size_t{64} << 20;
-    constexpr std::size_t kMaxTextPerStoredByte = 8;
-    return kAlwaysAllowedBytes + kMaxTextPerStoredByte * external_memory(root.encoded());
+RequestBudget budget_for(const Context& cx, Node root) {
+    RequestBudget budget{cx};
+    budget.allow_for_value(external_memory(root.encoded()));
+    return budget;
 }
 
 void reply_as_resp(Reply& reply, Node node) {

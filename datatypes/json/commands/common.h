@@ -4,6 +4,7 @@
 #pragma once
 
 #include "datatypes/command/context.h"
+#include "datatypes/command/request_budget.h"
 #include "datatypes/json/document.h"
 #include "datatypes/json/document_limits.h"
 #include "datatypes/json/path/path.h"
@@ -44,8 +45,8 @@ Status finish_arguments(Context& cx);
 // Counts a negative index from the end, and limits the result to the array's elements. 0 if it has none.
 [[nodiscard]] std::uint32_t clamp_index(std::int64_t index, std::uint32_t size);
 
-// A path can match a value many times, so the size of the document does not bound a reply.
-[[nodiscard]] std::size_t max_reply_bytes(Node root);
+// For a read of one document. A path can match a value many times, so its size does not bound the reply.
+[[nodiscard]] RequestBudget budget_for(const Context& cx, Node root);
 // With the mapping of JSON.RESP.
 void reply_as_resp(Reply& reply, Node node);
 

@@ -4,7 +4,6 @@
 // all matches.
 #include <unordered_set>
 
-#include "datatypes/command/reply_bound.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/json/commands/common.h"
 #include "datatypes/json/parser.h"
@@ -27,7 +26,7 @@ Status print_projection(Printer& printer, Node root, const Path& path, jsonpath:
 
 Status print_matches(Printer& printer, Node root, const Path& path, bool legacy, jsonpath::Budget* shared = nullptr) {
     if (path.is_projection()) return print_projection(printer, root, path, shared);
-    Matches matches;
+    Matches matches{Matches::Locations::omitted};
     KEEL_TRY(path.select(root, matches, shared));
     if (legacy) {
         if (matches.empty()) return kMissingPath;
@@ -92,41 +91,49 @@ Status json_get(Context& cx) {
         return {};
     }
     const Node root = root_of(entry->payload());
-    Printer printer{layout, max_reply_bytes(root)};
+    const RequestBudget budget = budget_for(cx, root);
+    Printer printer{layout, budget.max_reply_bytes()};
     if (paths.size() == 1) {
         KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
         KEEL_TRY(print_matches(printer, root, path, path.is_legacy()));
     } else {
         KEEL_TRY(print_several_paths(cx, printer, root, paths));
     }
-    if (printer.overflowed()) return reply_too_large(max_reply_bytes(root));
+    KEEL_TRY(budget.check_reply(printer.text().size()));
     cx.reply().bulk(printer.text());
     return {};
 }
 
-Status reply_for_mget_key(Reply& reply, const Entry* entry, const Path& path) {
-    if (entry != nullptr && entry->type() == Type::json) {
-        const Node root = root_of(entry->payload());
-        Printer printer{{}, max_reply_bytes(root)};
-        Status printed = print_matches(printer, root, path, path.is_legacy());
-        if (!printed && !printed.error().is(kMissingPath)) return printed;
-        if (printed) {
-            if (printer.overflowed()) return reply_too_large(max_reply_bytes(root));
-            reply.bulk(printer.text());
-            return {};
-        }
+Status reply_for_mget_document(BoundedReply& bounded, Node root, const Path& path, jsonpath::Budget& steps) {
+    bounded.budget().allow_for_value(external_memory(root.encoded()));
+    const std::size_t written_bytes = bounded.reply().output().bytes();
+    Printer printer{{}, bounded.budget().max_reply_bytes() - written_bytes};
+    if (Status printed = print_matches(printer, root, path, path.is_legacy(), &steps); !printed) {
+        if (!printed.error().is(kMissingPath)) return printed;
+        bounded.reply().null();
+        return {};
     }
-    reply.null();
+    KEEL_TRY(bounded.budget().check_reply(written_bytes + printer.text().size()));
+    bounded.reply().bulk(printer.text());
     return {};
 }
 
 // JSON.MGET key [key ...] path
 Status json_mget(Context& cx) {
     KEEL_TRY(const Path path, parse_path(cx, cx.args.words().back()));
-    BoundedReply bounded{cx, most_found_bytes()};
+    BoundedReply bounded{cx, RequestBudget{cx}};
+    jsonpath::Budget steps{Node{}, path_limits(cx)};
     bounded.reply().array(cx.args.left() - 1);
     while (cx.args.left() > 1 && bounded.fits()) {
-        KEEL_TRY(reply_for_mget_key(bounded.reply(), cx.read(cx.next_key()), path));
+        const Key key = cx.next_key();
+        const Entry* const entry = cx.read(key);
+        if (entry == nullptr || entry->type() != Type::json) {
+            bounded.reply().null();
+            continue;
+        }
+        const Node root = root_of(entry->payload());
+        steps.continue_on(key.text, root);
+        KEEL_TRY(reply_for_mget_document(bounded, root, path, steps));
     }
     return bounded.send();
 }

@@ -3,7 +3,6 @@
 // The read commands that describe each match: its type, length, member names, RESP form or memory, or the index of an
 // element. JSONPath yields an array with null for each match of the wrong kind. A legacy path yields its first match.
 #include "datatypes/command/help.h"
-#include "datatypes/command/reply_bound.h"
 #include "datatypes/json/commands/common.h"
 
 namespace keel::json {
@@ -22,11 +21,10 @@ struct Inspection {
     bool nested_in_resp3 = false;
 };
 
-Status check_total_size(Node root, const Matches& matches) {
+Status check_total_size(const Context& cx, Node root, const Matches& matches) {
     std::size_t bytes = 0;
     for (const Match& match : matches) bytes += memory_of(match.node);
-    if (bytes > max_reply_bytes(root)) return reply_too_large(max_reply_bytes(root));
-    return {};
+    return budget_for(cx, root).check_scratch(bytes);
 }
 
 Reply& begin_inspection_reply(Context& cx, const Inspection& how) {
@@ -43,7 +41,7 @@ Status report_missing(Context& cx, const Inspection& how, const ErrorText* error
 Status inspect_entry(Context& cx, const Entry* entry, const Path& path, const Inspection& how, Describe describe) {
     if (entry == nullptr) return report_missing(cx, how, path.is_legacy() ? how.legacy_missing_key : how.missing_key);
     const Node root = root_of(entry->payload());
-    Matches matches;
+    Matches matches{Matches::Locations::omitted};
     KEEL_TRY(path.select(root, matches));
     if (path.is_legacy()) {
         if (matches.empty()) return report_missing(cx, how, how.legacy_missing_path);
@@ -54,7 +52,7 @@ Status inspect_entry(Context& cx, const Entry* entry, const Path& path, const In
         return {};
     }
     if (how.reads_contents) {
-        KEEL_TRY(check_total_size(root, matches));
+        KEEL_TRY(check_total_size(cx, root, matches));
     }
     begin_inspection_reply(cx, how).array(matches.size());
     for (const Match& match : matches) {

@@ -5,6 +5,7 @@
 
 #include "datatypes/extension/extension.h"
 #include "datatypes/json/merge_patch.h"
+#include "datatypes/json/path/budget.h"
 
 namespace keel::json {
 
@@ -20,8 +21,8 @@ bool lacks_member(Node node, Bytes name) { return node.kind() == Kind::object &&
 
 }  // namespace
 
-KeyWriter::KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo)
-    : cx_(cx), key_(key), entry_(entry), undo_(undo) {
+KeyWriter::KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo, jsonpath::Budget* steps)
+    : cx_(cx), key_(key), entry_(entry), undo_(undo), steps_(steps) {
     if (entry != nullptr) stored_.emplace(*entry);
 }
 
@@ -32,8 +33,9 @@ Result<bool> KeyWriter::set(const Path& path, Value value, std::size_t text_byte
     if (!replacement_ && undo_bytes_ > memory_of(document()->root())) {
         replacement_.emplace(Value::copy_of(document()->root()));
     }
+    if (steps_ != nullptr) steps_->continue_on(key_.text, document()->root());
     Matches matches;
-    KEEL_TRY(path.select(document()->root(), matches));
+    KEEL_TRY(path.select(document()->root(), matches, steps_));
     if (!is_met(condition, !matches.empty())) return false;
     Matches parents;
     KEEL_TRY(select_new_parents(path, !matches.empty(), parents));
@@ -128,7 +130,7 @@ Status KeyWriter::select_new_parents(const Path& path, bool has_matches, Matches
         if (!has_matches && !follows_valkey(cx_)) return kWrongStaticPath;
         if (!path.last_name() || path.text().find("..") != Bytes::npos) return {};
     }
-    return path.select_parents(document()->root(), parents);
+    return path.select_parents(document()->root(), parents, steps_);
 }
 
 void KeyWriter::resolve_ambiguous_path(const Targets& targets, std::size_t text_bytes) {

@@ -18,8 +18,8 @@ class KeyWriter {
   public:
     enum class Undo : bool { no, yes };
 
-    // `entry` is null if the key does not exist.
-    KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo);
+    // `entry` is null if the key does not exist. The writers of JSON.MSET share `steps`.
+    KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo, jsonpath::Budget* steps = nullptr);
 
     // Both return false if the condition is not met or the parent is missing. An error changes nothing.
     // `text_bytes` is the size of the value in the request.
@@ -59,6 +59,7 @@ class KeyWriter {
     Key key_;
     Entry* entry_;
     Undo undo_;
+    jsonpath::Budget* steps_;
     std::optional<Document> stored_;
     std::optional<Document> replacement_;
     std::vector<UndoRecord> undo_log_;  // for stored_

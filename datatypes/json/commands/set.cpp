@@ -10,6 +10,7 @@
 #include "datatypes/json/commands/key_writer.h"
 #include "datatypes/json/commands/replication.h"
 #include "datatypes/json/float_format.h"
+#include "datatypes/json/path/budget.h"
 
 namespace keel::json {
 
@@ -108,7 +109,8 @@ void replicate_triplets(Context& cx, const RewrittenTriplets& rewritten) {
 }
 
 // Adds one writer for each distinct key.
-Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers, RewrittenTriplets& rewritten) {
+Status apply_triplets(Context& cx, jsonpath::Budget& steps, std::deque<KeyWriter>& writers,
+                      RewrittenTriplets& rewritten) {
     std::unordered_map<Bytes, KeyWriter*, BytesHash> by_key;
     std::size_t growth_bytes = 0;
     for (std::size_t at = 1; cx.args.more(); at += 3) {
@@ -118,7 +120,7 @@ Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers, RewrittenTrip
         KeyWriter*& writer = by_key[key.text];
         if (writer == nullptr) {
             KEEL_TRY(Entry* const entry, write_entry(cx, key));
-            writer = &writers.emplace_back(cx, key, entry, KeyWriter::Undo::yes);
+            writer = &writers.emplace_back(cx, key, entry, KeyWriter::Undo::yes, &steps);
         }
         const std::size_t growth_of_others = growth_bytes - writer->growth_bytes();
         const Result<bool> applied =
@@ -141,9 +143,10 @@ Status apply_triplets(Context& cx, std::deque<KeyWriter>& writers, RewrittenTrip
 // JSON.MSET key path value [key path value ...]
 Status json_mset(Context& cx) {
     if (cx.args.left() % 3 != 0) return errors::wrong_arity("json.mset");
+    jsonpath::Budget steps{Node{}, path_limits(cx)};
     std::deque<KeyWriter> writers;
     RewrittenTriplets rewritten;
-    if (Status applied = apply_triplets(cx, writers, rewritten); !applied) {
+    if (Status applied = apply_triplets(cx, steps, writers, rewritten); !applied) {
         for (KeyWriter& writer : writers) writer.roll_back();
         return applied;
     }

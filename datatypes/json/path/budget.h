@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The limits of a path, and the count of the work on one document. Visiting a node is one step.
+// The limits of a path, and the count of the work of one command. Visiting a node is one step.
 //
 // The limits on work and matches grow with the document, so that a query that takes linear time runs on a document of
 // any size. The document is measured only when an evaluation exceeds the base limits.
@@ -9,7 +9,9 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 
+#include "datatypes/command/request_budget.h"
 #include "datatypes/json/path/path.h"
 
 namespace keel::json::jsonpath {
@@ -19,6 +21,10 @@ inline constexpr std::size_t kMaxNesting = 64;
 inline constexpr std::size_t kMaxPrimaryNesting = 256;  // protects the stack
 inline constexpr std::size_t kBaseSteps = 2'000'000;
 inline constexpr std::size_t kStepsPerWeight = 32;
+// In a command with several keys. The first covers what does not depend on the document, such as compiling a pattern.
+inline constexpr std::size_t kStepsPerKey = 20'000;
+inline constexpr std::size_t kMaxCreditsPerKey = 8;
+inline constexpr std::size_t kLocationBytesPerWeight = 32;
 inline constexpr std::size_t kBaseMatches = 100'000;
 inline constexpr std::size_t kBytesPerStep = 16;
 
@@ -36,9 +42,18 @@ class Budget {
   public:
     Budget(Node root, Limits limits) : root_(root), limits_(limits) {}
 
+    // For a command with several keys: the next evaluation is on this document. It raises the limit on steps if it
+    // needs to, at most kMaxCreditsPerKey times per key. `key` must outlive the budget.
+    void continue_on(Bytes key, Node root) {
+        key_ = key;
+        root_ = root;
+        root_weight_ = 0;
+        has_credited_root_ = false;
+    }
+
     [[nodiscard]] bool spend(std::size_t steps) {
         steps_ += steps;
-        return error_ == nullptr && (steps_ <= kBaseSteps || check(steps_ - kBaseSteps, kStepsPerWeight, kTooMuchWork));
+        return error_ == nullptr && (steps_ <= max_steps_ || raise_max_steps());
     }
     [[nodiscard]] bool spend_on_text(Bytes text) { return spend(1 + text.size() / kBytesPerStep); }
     // For Node::at() and Node::find().
@@ -47,6 +62,10 @@ class Budget {
     }
     [[nodiscard]] bool allow_matches(std::size_t count) {
         return count <= kBaseMatches || check(count - kBaseMatches, 1, kTooManyMatches);
+    }
+    [[nodiscard]] bool allow_locations(std::size_t bytes) {
+        constexpr std::size_t kBaseBytes = RequestBudget::kBaseBytes;
+        return bytes <= kBaseBytes || check(bytes - kBaseBytes, kLocationBytesPerWeight, kTooManyMatches);
     }
 
     void fail(const ErrorText& error) {
@@ -60,11 +79,17 @@ class Budget {
     static constexpr std::uint32_t kMaxLookupSteps = 16;
 
     bool check(std::size_t excess, std::size_t allowed_per_weight, const ErrorText& error);
+    bool raise_max_steps();
+    std::size_t root_weight();
 
     Node root_;
+    std::optional<Bytes> key_;  // of `root_`, in a command with several keys
     Limits limits_;
     std::size_t steps_ = 0;
+    std::size_t max_steps_ = kBaseSteps;
     std::size_t root_weight_ = 0;  // 0 until it is needed
+    bool has_credited_root_ = false;
+    std::map<Bytes, std::size_t> credits_by_key_;
     const ErrorText* error_ = nullptr;
 };
 

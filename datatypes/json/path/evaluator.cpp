@@ -120,7 +120,8 @@ class Traversal {
             return budget().allow_matches(nodes_->size());
         }
         matches_->add(node, location_);
-        return budget().spend(location_.size() / kLocationIndexesPerStep) && budget().allow_matches(matches_->size());
+        return budget().spend(location_.size() / kLocationIndexesPerStep) && budget().allow_matches(matches_->size()) &&
+               budget().allow_locations(matches_->location_bytes());
     }
 
     bool enter(const Child& child, Segments rest) {

@@ -38,12 +38,18 @@ inline constexpr std::size_t kMaxSimpleSteps = 16;
 struct Match {
     Node node;
     std::size_t location_offset;
-    std::size_t depth;  // 0 for the root
+    std::size_t depth;  // 0 for the root, and if locations are omitted
 };
 
 // In the order of RFC 9535. A node can occur more than once, and together with its descendants.
 class Matches {
   public:
+    // Only writes need locations, whose memory grows with the depth of each match.
+    enum class Locations : bool { omitted, kept };
+
+    Matches() = default;
+    explicit Matches(Locations locations) : locations_(locations) {}
+
     [[nodiscard]] bool empty() const { return matches_.empty(); }
     [[nodiscard]] std::size_t size() const { return matches_.size(); }
     [[nodiscard]] const Match* begin() const { return matches_.begin(); }
@@ -53,7 +59,10 @@ class Matches {
         return {indexes_.data() + match.location_offset, match.depth};
     }
 
+    [[nodiscard]] std::size_t location_bytes() const { return indexes_.size() * sizeof(std::uint32_t); }
+
     void add(Node node, Location location) {
+        if (locations_ == Locations::omitted) location = {};
         matches_.push_back({node, indexes_.size(), location.size()});
         for (const std::uint32_t index : location) indexes_.push_back(index);
     }
@@ -61,6 +70,7 @@ class Matches {
   private:
     absl::InlinedVector<Match, 1> matches_;
     absl::InlinedVector<std::uint32_t, kMaxSimpleSteps> indexes_;
+    Locations locations_ = Locations::kept;
 };
 
 class Path {
@@ -80,12 +90,14 @@ class Path {
     [[nodiscard]] std::optional<Bytes> last_name() const;
 
     // Appends to `matches`. Fails if a limit is exceeded, and for a projection.
-    // Evaluations on the same document can share a budget. By default each has its own.
+    // The evaluations of one command can share a budget. By default each has its own.
     Status select(Node root, Matches& matches, jsonpath::Budget* shared = nullptr) const {
         return select_prefix(root, 0, matches, shared);
     }
     // The same without the last segment. Requires !is_root().
-    Status select_parents(Node root, Matches& matches) const { return select_prefix(root, 1, matches, nullptr); }
+    Status select_parents(Node root, Matches& matches, jsonpath::Budget* shared = nullptr) const {
+        return select_prefix(root, 1, matches, shared);
+    }
     // The computed values, as the text of a JSON array. Requires is_projection().
     [[nodiscard]] Result<std::string> project(Node root, jsonpath::Budget* shared = nullptr) const;
 

@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/timeseries/query/grouping.h"
 
-#include <map>
-
-#include "datatypes/timeseries/query/range_scan.h"
+#include "datatypes/timeseries/query/row_merge.h"
 #include "datatypes/timeseries/query/selection.h"
 
 namespace keel::timeseries {
 
 namespace {
 
-constexpr std::size_t kMaxGroupRows = 2000000;
-constexpr ErrorText kTooManyGroupRows{
-    "ERR TSDB: a group has more than 2000000 timestamps: use a shorter range, AGGREGATION or COUNT"};
 constexpr Bytes kReducerLabel = "__reducer__";
 constexpr Bytes kSourceLabel = "__source__";
 
@@ -28,12 +23,10 @@ class SeriesGroup {
 
     [[nodiscard]] bool includes(const Match& match) const { return match.group == value_; }
 
-    Steps add(const Match& match) {
+    void add(const Match& match) {
         add_source(match.key);
         compare_labels(query_.view.series(match.id));
-        next_row_ = rows_.begin();
-        return scan_range(query_, match.id,
-                          [this](Timestamp time, std::span<const double> values) { add_value(time, values[0]); });
+        series_.push_back(match.id);
     }
 
     Steps write() {
@@ -45,34 +38,21 @@ class SeriesGroup {
             out.bulk(aggregator_name(reducer_));
             out.map(1);
             out.bulk("sources");
-            query_.end_nested(source_count_);
+            query_.end_nested(series_.size());
         }
-        out.array(rows_.size());
-        for (; !rows_.empty(); rows_.erase(rows_.begin())) {
-            const Sample row{sort_key(rows_.begin()->first), reduce(rows_.begin()->second)};
-            write_sample(out, &row);
-            if (query_.spend(2 * kValueCost)) co_await kEndOfStep;
-        }
+        std::size_t rows = 0;
+        for (Steps merge = write_reduced_rows(query_, series_, query_.nested, rows); merge.step();) co_await kEndOfStep;
+        query_.end_nested(rows);
     }
 
   private:
-    using Rows = std::map<Timestamp, Summary>;
-
     [[nodiscard]] bool is_resp3() const { return query_.reply.protocol() == 3; }
-    // Its own inverse.
-    [[nodiscard]] Timestamp sort_key(Timestamp time) const { return options_.is_forward() ? time : -time; }
-
-    [[nodiscard]] double reduce(const Summary& summary) const {
-        if (reducer_ == Aggregator::sum && summary.count == 0) return std::numeric_limits<double>::quiet_NaN();
-        return summary.value(reducer_);
-    }
 
     void add_source(Bytes key) {
         if (is_resp3())
             query_.nested.bulk(key);
         else if (options_.with_labels || !options_.selected_labels.empty())
-            sources_.append(source_count_ == 0 ? "" : ",").append(key);
-        ++source_count_;
+            sources_.append(series_.empty() ? "" : ",").append(key);
     }
 
     void compare_labels(const Series& series) {
@@ -81,18 +61,6 @@ class SeriesGroup {
             if (find_label(series, name) != find_label(query_.view.series(first_), name)) is_shared_[i] = false;
             query_.spend(series.labels().size());
         }
-    }
-
-    // The series of a group tend to have the same timestamps, so the next row is usually the right one.
-    void add_value(Timestamp time, double value) {
-        const auto row = rows_.try_emplace(next_row_, sort_key(time));
-        row->second.add({time, value});
-        next_row_ = std::next(row);
-        if (rows_.size() > options_.count) {
-            rows_.erase(std::prev(rows_.end()));
-            next_row_ = rows_.end();
-        }
-        if (rows_.size() > kMaxGroupRows) query_.fail(kTooManyGroupRows);
     }
 
     [[nodiscard]] std::optional<Bytes> selected_value(std::size_t index) const {
@@ -125,9 +93,7 @@ class SeriesGroup {
     const SeriesId first_;
     std::vector<bool> is_shared_;  // per selected label: whether all series have the same value
     std::string sources_;
-    std::size_t source_count_ = 0;
-    Rows rows_;  // by sort_key()
-    Rows::iterator next_row_;
+    std::vector<SeriesId> series_;
 };
 
 }  // namespace
@@ -138,7 +104,7 @@ Steps write_groups(Query& query) {
     while (!matches.empty()) {
         SeriesGroup group{query, *matches.begin()};
         for (; !matches.empty() && group.includes(*matches.begin()); matches.erase(matches.begin())) {
-            for (Steps scan = group.add(*matches.begin()); scan.step();) co_await kEndOfStep;
+            group.add(*matches.begin());
             if (query.spend(kSeriesCost)) co_await kEndOfStep;
         }
         for (Steps output = group.write(); output.step();) co_await kEndOfStep;

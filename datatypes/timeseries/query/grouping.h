@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// GROUPBY and REDUCE. The series of a group are read one after the other into one Summary per timestamp, so the memory
-// depends on the length of the result and not on the number of series.
+// GROUPBY: splits the matching series into groups, and writes their labels. row_merge.h computes their rows.
 #pragma once
 
 #include "datatypes/timeseries/query/query.h"

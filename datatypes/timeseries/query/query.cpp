@@ -4,14 +4,12 @@
 #include <charconv>
 #include <cmath>
 
-#include "datatypes/command/reply_bound.h"
 #include "datatypes/timeseries/rules/link_access.h"
 
 namespace keel::timeseries {
 
 namespace {
 
-constexpr std::size_t kMaxQueryReplyBytes = std::size_t{1} << 30;
 // A query that ends within these steps does not queue behind the sliced commands of other clients.
 constexpr int kImmediateSteps = 8;
 
@@ -35,13 +33,14 @@ Query::Query(Context& cx, QueryOptions parsed)
       access(cx.key_access()),
       view(cx.keyspace, cx.db(), options),
       reply(buffer_, cx.reply().protocol()),
-      nested(nested_buffer_, cx.reply().protocol()) {}
+      nested(nested_buffer_, cx.reply().protocol()),
+      budget_(RequestBudget::at_ceiling(cx)) {}
 
 Status Query::run(Context& cx, QueryOptions options, ReplyKind kind, Body body) {
     auto query = std::make_unique<Query>(cx, std::move(options));
     for (const Series* const series : query->options.named) KEEL_TRY(query->require_sources_of(*series));
     query->steps_ = body(*query);
-    for (std::int64_t steps = 1; query->step(); ++steps) {
+    for (std::int64_t steps = 1; query->step(nullptr); ++steps) {
         if (steps != kImmediateSteps || !may_slice(cx)) continue;
         query->access.detach();
         const auto start = [&query](SlicedOutput& out) { return continue_in_slices(std::move(query), out); };
@@ -54,23 +53,28 @@ Status Query::run(Context& cx, QueryOptions options, ReplyKind kind, Body body) 
 }
 
 Steps Query::continue_in_slices(std::unique_ptr<Query> query, SlicedOutput& out) {
-    for (bool has_more = true; has_more;) {
-        has_more = query->step();
-        query->flushed_bytes_ += query->buffer_.bytes();
-        if (out.reply.muted()) query->buffer_.clear();
-        if (!query->buffer_.empty()) out.reply.output().append(std::move(query->buffer_));
-        co_await kEndOfStep;
-    }
+    while (query->step(&out.reply)) co_await kEndOfStep;
     out.length = query->length;
-    if (!query->status_) out.reply.error(query->status_.error());
+    if (!query->status_) {
+        out.reply.output().clear();
+        out.reply.error(query->status_.error());
+    }
+    co_await kEndOfStep;
     for (Steps release = query->view.release(); release.step();) co_await kEndOfStep;
 }
 
-bool Query::step() {
+// The reply is measured as the output limit measures it, so that the client gets an error and is not closed.
+bool Query::step(Reply* sliced) {
     spent_ = 0;
-    const bool has_more = steps_.step();
-    if (flushed_bytes_ + buffer_.bytes() + nested_buffer_.bytes() > kMaxQueryReplyBytes)
-        fail(reply_too_large(kMaxQueryReplyBytes));
+    const bool has_more = memory_.measure([&] {
+        const bool is_suspended = steps_.step();
+        if (sliced != nullptr && sliced->muted()) buffer_.clear();
+        if (sliced != nullptr && !buffer_.empty()) sliced->output().append(std::move(buffer_));
+        return is_suspended;
+    });
+    const std::size_t reply_bytes = buffer_.memory_bytes() + nested_buffer_.memory_bytes() +
+                                    (sliced == nullptr ? 0 : sliced->output().memory_bytes());
+    if (status_) status_ = budget_.check(reply_bytes, memory_.bytes());
     return has_more && status_.has_value();
 }
 

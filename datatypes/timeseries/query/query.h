@@ -14,8 +14,10 @@
 
 #include <span>
 
+#include "datatypes/command/request_budget.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/timeseries/query/query_view.h"
+#include "protocol/base/memory_meter.h"
 
 namespace keel::timeseries {
 
@@ -45,7 +47,8 @@ class Query {
     static constexpr std::size_t kStepCost = 2048;
 
     static Steps continue_in_slices(std::unique_ptr<Query> query, SlicedOutput& out);
-    bool step();
+    // Moves the reply so far to `sliced`, unless that is null.
+    bool step(Reply* sliced);
     Status send(Reply& out, ReplyKind kind);
 
     OutputBuffer buffer_;
@@ -62,7 +65,8 @@ class Query {
 
   private:
     std::size_t spent_ = 0;
-    std::size_t flushed_bytes_ = 0;
+    const RequestBudget budget_;
+    MemoryMeter memory_;
     Status status_;
     Steps steps_;
 };

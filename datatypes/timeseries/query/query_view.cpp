@@ -9,6 +9,19 @@
 
 namespace keel::timeseries {
 
+namespace {
+
+// What a copy adds: everything except the sample buffers. The last of them counts, because a writer has to duplicate it.
+std::size_t unshared_bytes(const Series& copy) {
+    std::size_t bytes = copy.memory();
+    for (const auto& [first_time, chunk] : copy.samples.chunks()) {
+        if (&chunk.last() != copy.samples.last()) bytes -= chunk.buffer_bytes();
+    }
+    return bytes;
+}
+
+}  // namespace
+
 QueryView::QueryView(Keyspace& keyspace, Database& db, const QueryOptions& options)
     : options_(options),
       view_state_(keyspace.views),
@@ -88,9 +101,12 @@ void QueryView::before_removal(const Entry& entry) {
     const auto* const removed = static_cast<const Series*>(entry.payload());
     if (!changes_.contains(removed)) record_change(*removed, &entry);
     Change& change = changes_[removed];
-    if (change.copy == nullptr || change.retained_bytes != 0) return;
-    change.retained_bytes = change.copy->memory();
-    view_state_.retained_bytes += change.retained_bytes;
+    if (change.copy != nullptr) retain(change, change.copy->memory());
+}
+
+void QueryView::retain(Change& change, std::size_t bytes) {
+    view_state_.retained_bytes -= std::exchange(change.retained_bytes, bytes);
+    view_state_.retained_bytes += bytes;
 }
 
 void QueryView::after_addition(const Series& series) { changes_.try_emplace(&series); }
@@ -103,6 +119,7 @@ void QueryView::record_change(const Series& series, const Entry* entry) {
     Change& change = changes_[&series];
     if (!is_needed) return;
     change.copy = std::make_unique<Series>(series);
+    retain(change, unshared_bytes(*change.copy));
     if (!was_visible(entry)) return;
     if (options_.latest) copied_keys_.emplace(change.copy->key(), &series);
     if (is_match) changed_matches_.push_back(&series);

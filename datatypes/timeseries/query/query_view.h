@@ -57,13 +57,14 @@ class QueryView final : private LabelIndex::Observer {
   private:
     struct Change {
         std::unique_ptr<const Series> copy;  // null if the query does not read the series
-        std::size_t retained_bytes = 0;
+        std::size_t retained_bytes = 0;      // exempt from maxmemory
     };
 
     void before_change(const Series& series) override;
     void before_removal(const Entry& entry) override;
     void after_addition(const Series& series) override;
 
+    void retain(Change& change, std::size_t bytes);
     void record_change(const Series& series, const Entry* entry);
     [[nodiscard]] const Entry* current_entry(Bytes key) const;
     [[nodiscard]] bool was_visible(const Entry* entry) const;

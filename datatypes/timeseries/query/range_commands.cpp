@@ -49,36 +49,23 @@ Status ts_range(Context& cx) {
     return Query::run(cx, std::move(options), ReplyKind::array, write_named_range);
 }
 
-// The rows of one key of TS.NRANGE that have been scanned but not yet written.
-class JoinedKey {
+// The rows of one key of TS.NRANGE.
+class JoinedKey : public BufferedScan {
   public:
     JoinedKey(Query& query, std::size_t index)
-        : width_(std::max<std::size_t>(query.options.aggregators_of(index).size(), 1)) {
-        const auto keep = [this](Timestamp time, std::span<const double> values) {
-            for (const double value : values) cells_.push_back({time, value});
-        };
-        scan_ = scan_range(query, query.options.named[index], keep, index);
-    }
-    JoinedKey(JoinedKey&&) = delete;
+        : BufferedScan(query, query.options.named[index], index),
+          width_(std::max<std::size_t>(query.options.aggregators_of(index).size(), 1)) {}
 
     [[nodiscard]] std::size_t width() const { return width_; }
-    // Must have returned true before head() is called. False: call it again in the next step.
-    [[nodiscard]] bool prepare() { return !cells_.empty() || !scan_.step(); }
-    // Null at the end.
-    [[nodiscard]] const Sample* head() const { return cells_.empty() ? nullptr : &cells_.front(); }
 
     void write_values(Reply& out, Timestamp time) {
         const bool has_row = head() != nullptr && head()->time == time;
-        for (std::size_t i = 0; i < width_; ++i) {
-            write_value(out, has_row ? head()->value : std::numeric_limits<double>::quiet_NaN());
-            if (has_row) cells_.pop_front();
-        }
+        for (std::size_t i = 0; i < width_; ++i)
+            write_value(out, has_row ? take().value : std::numeric_limits<double>::quiet_NaN());
     }
 
   private:
     std::size_t width_;
-    std::deque<Sample> cells_;
-    Steps scan_;
 };
 
 Steps write_joined_ranges(Query& query) {

@@ -165,6 +165,13 @@ Steps scan_range(Query& query, SeriesId id, RowSink sink, std::size_t key_index)
     return scan_buckets(query, id, std::move(sink), aggregators);
 }
 
+BufferedScan::BufferedScan(Query& query, SeriesId id, std::size_t key_index) {
+    const auto keep = [this](Timestamp time, std::span<const double> values) {
+        for (const double value : values) cells_.push_back({time, value});
+    };
+    scan_ = scan_range(query, id, keep, key_index);
+}
+
 Steps write_range(Query& query, SeriesId id, Reply& out, std::size_t& count) {
     return scan_range(query, id, [&out, &count](Timestamp time, std::span<const double> values) {
         write_row(out, time, values);

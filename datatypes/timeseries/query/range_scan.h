@@ -3,6 +3,7 @@
 // The rows that a range query gives for one series: its samples, or its buckets with one value per aggregator.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <span>
 
@@ -14,6 +15,29 @@ using RowSink = std::function<void(Timestamp time, std::span<const double> value
 
 // Passes at most COUNT rows to `sink`, in the direction of the query. `key_index` selects the list of aggregators.
 Steps scan_range(Query& query, SeriesId id, RowSink sink, std::size_t key_index = 0);
+
+// A scan whose rows are pulled, for merging. A row is one Sample for each of its values.
+class BufferedScan {
+  public:
+    BufferedScan(Query& query, SeriesId id, std::size_t key_index = 0);
+    BufferedScan(BufferedScan&&) = delete;
+
+    // Must have returned true before head() is called. False: call it again in the next step.
+    [[nodiscard]] bool prepare() { return !cells_.empty() || !scan_.step(); }
+    // Null at the end.
+    [[nodiscard]] const Sample* head() const { return cells_.empty() ? nullptr : &cells_.front(); }
+    // Removes head().
+    Sample take() {
+        const Sample cell = cells_.front();
+        cells_.pop_front();
+        return cell;
+    }
+
+  private:
+    std::deque<Sample> cells_;
+    Steps scan_;
+};
+
 // Writes the rows to `out`, and adds their number to `count`.
 Steps write_range(Query& query, SeriesId id, Reply& out, std::size_t& count);
 // The body of a query with one key.

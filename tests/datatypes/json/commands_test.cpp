@@ -228,6 +228,19 @@ TEST_CASE("json: the paths of GET share a limit, and MGET reports an exceeded on
     CHECK(keel("JSON.MGET k .missing") == "*1 nil");
 }
 
+TEST_CASE("json: the triplets of MSET share a limit, except those from a primary") {
+    ReplicatedRunner keel;
+    std::string command = "JSON.MSET";
+    for (int i = 0; i < 10; ++i) {
+        const std::string key = " k" + std::to_string(i);
+        keel("JSON.SET" + key + " $ " + nested_arrays(20));
+        command += key + " $..*..[\"" + std::string(60'000, 'a') + "\",0] 1";
+    }
+    CHECK(keel(command).starts_with("-ERR JSONPath needs too many"));
+    keel.primary.caller.is_obeyed = true;
+    CHECK(keel(command) == "+OK");
+}
+
 TEST_CASE("json: a new root keeps the TTL, unless it comes from Valkey") {
     ReplicatedRunner keel;
     for (const bool from_valkey : {false, true}) {
