@@ -40,7 +40,7 @@ struct ReadViewState {
     bool delays_expiry = false;        // the field that expires next is in a pinned hash
     std::uint64_t releases = 0;        // when it grows, waiting writers should ask again
     std::uint64_t buffer_bytes = 0;    // held by the snapshot
-    std::uint64_t retained_bytes = 0;  // of deleted data that readers still need; an estimate
+    std::uint64_t retained_bytes = 0;  // held by readers: deleted data, scratch space, replies; an estimate
     std::uint64_t forced_reads = 0;    // pins that a writer could not wait for
 
     // A reason to wait has ended.

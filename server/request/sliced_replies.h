@@ -15,6 +15,7 @@
 //      neither a writer of several keys nor the replication stream.
 //   3. A command that was cancelled holds no pin and no scan.
 //   4. Each suspended client has a job here: running, queued or postponed.
+//   5. The scratch space and unfinished reply of a command count for the limits of its client, but not for maxmemory.
 #pragma once
 
 #include <array>

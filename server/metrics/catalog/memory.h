@@ -76,7 +76,8 @@ inline constexpr Metric kMemory[] = {
     describe("The replication stream that a replica buffers during a full resync"),
     gauge("mem_replica_full_sync_buffer", "keel_mem_replica_full_sync_buffer_bytes"),
     describe("The sum of the AOF buffer, the backlog, the full resync buffer, the buffer of a forkless snapshot, "
-             "the buffers of the tier, and deleted data that a snapshot or a sliced command still reads"),
+             "the buffers of the tier, deleted data that a snapshot or a sliced command still reads, "
+             "and the scratch space and unfinished replies of sliced commands"),
     gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes"),
     describe("Buffers of the cluster bus"),
     gauge("mem_cluster_links", "redis_mem_cluster_links_bytes"),
