@@ -22,6 +22,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
+#include "server/acl/access_log.h"
 #include "server/acl/user.h"
 #include "server/audit/audit_log.h"
 #include "server/cluster/slot_router.h"

@@ -8,6 +8,7 @@
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/replication/stream_applier.h"
+#include "server/script/scripting.h"
 #include "server/server.h"
 
 namespace keel {
@@ -34,7 +35,9 @@ Error redirect_to_primary(Server& server, Session& session, const Call& call, co
     if (auto redirect = server.replicator.redirect_for(session)) return *std::move(redirect);
     if (!server.cluster) return otherwise;
     const bool reads_replica = std::exchange(session.reads_replica, false);
-    Status routed = server.cluster->router().check_again(session, call);
+    Footprint footprint{server.keyspace, [&server](const Call& script) { return server.scripting->flags_of(script); }};
+    footprint.describe(call, session.db_index, session.transaction.get());
+    Status routed = server.cluster->router().check_again(session, footprint);
     session.reads_replica = reads_replica;
     return routed ? Error{otherwise} : std::move(routed).error();
 }
