@@ -243,7 +243,9 @@ def test_tls(start):
     tool("create", *trusted, at(nodes[0]))
     assert tool("add", *trusted, at(nodes[1]), via=nodes[0])["moves"][0]["slots"] == 8192
     assert "certificate verify failed" in refusal("plan", *client, "--cacert", other.path("ca.crt"), via=nodes[0])
-    assert tool("plan", *client, "--insecure", via=nodes[0])["balanced"]
+    assert tool("plan", *client, "--insecure", "--sni", "other.test", via=nodes[0])["balanced"]
+    assert tool("plan", *trusted, "--sni", "node.test", via=nodes[0])["balanced"]
+    assert "mismatch" in refusal("plan", *trusted, "--sni", "other.test", via=nodes[0])
     assert "unreachable" in refusal("plan", "--tls", "--insecure", via=nodes[0])
     assert "This port speaks TLS" in refusal("plan", via=nodes[0])
     # A CA of the system vouches only for the name in the certificate.

@@ -324,6 +324,21 @@ def test_transports_and_an_acl_user(private_network, start, connector_with, tran
         assert c("ACL", "LOG") == []
 
 
+def test_a_given_server_name_is_verified(start, connector_with):
+    authority, port = certificates.Authority(), keel.free_port()
+    certificate, key = authority.issue("server", names="DNS:db.test")
+    server = start({**server_config(), **certificates.directives(authority, port), "port": keel.free_port()}, ready=False)
+    server.at_end(authority.remove)
+    server.wait_log("Ready to accept")
+    tls = [f"cacert {authority.path('ca.crt')}", f"cert {certificate}", f"key {key}"]
+
+    def check(server_name, store_name):
+        return connector_with(f"server 127.0.0.1:{port}", "tls yes", *tls, f"sni {server_name}",
+                              f"store pages rediss://127.0.0.1:{port} {' '.join(tls)} sni {store_name}").command("--check")
+    assert check("db.test", "db.test").returncode == 0
+    assert "mismatch" in check("other.test", "db.test").stderr and "mismatch" in check("db.test", "other.test").stderr
+
+
 @sql_databases
 def test_check_names_the_line_of_a_bad_statement(database, start, connector_with):
     address = f"server 127.0.0.1:{start(server_config()).port}"

@@ -208,8 +208,9 @@ Result<std::unique_ptr<Connection>> Connector::connect(const Address& address) c
     }
     if (!connection) return connection;
     if (tls_) {
-        const std::string& name = options_.server_name.empty() ? address.host : options_.server_name;
-        KEEL_TRY((*connection)->start_tls(*tls_, options_.server_name, uses_system_cas(options_) ? name : ""));
+        const std::string& name = options_.server_name;
+        const bool verifies_host = name.empty() && uses_system_cas(options_);
+        KEEL_TRY((*connection)->start_tls(*tls_, name, verifies_host ? address.host : name));
     }
     KEEL_TRY(authenticate(**connection));
     return connection;

@@ -73,8 +73,8 @@ class Connector {
     // Loads the certificates.
     [[nodiscard]] static Result<Connector> create(ConnectionOptions options);
 
-    // Like redis-cli, it accepts any certificate of a CA that the options name, because cluster nodes are reached by IP
-    // address. With the system's CAs, the certificate must also match the server name or the host.
+    // The certificate must match the server name of the options. Without one, it must match the host only with the
+    // system's CAs: as in redis-cli, any certificate of a named CA is accepted. Cluster nodes are reached by address.
     [[nodiscard]] Result<std::unique_ptr<Connection>> connect(const Address& address) const;
     // Without TLS.
     [[nodiscard]] Result<std::unique_ptr<Connection>> connect_unix(const std::string& path) const;

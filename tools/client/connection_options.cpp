@@ -21,7 +21,7 @@ const char* const kConnectionUsage = R"(Connection options:
   --cacert FILE            the CA certificate that verifies the servers
   --cacertdir DIRECTORY    a directory of such certificates
   --cert FILE, --key FILE  the client certificate and its private key
-  --sni NAME               the server name to send
+  --sni NAME               the server name to send, which the servers' certificates must have
   --insecure               do not verify the servers' certificates
   --tls-ciphers LIST       ciphers for TLS 1.2
   --tls-ciphersuites LIST  cipher suites for TLS 1.3
