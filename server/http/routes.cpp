@@ -92,6 +92,10 @@ HttpResponse route(Server& server, const HttpRequest& request) {
     // Without credentials, ask for some even if the default user needs no password: another user may be permitted.
     if (!user || (!is_permitted && request.authorization.empty()))
         return {.status = HttpStatus::unauthorized, .body = "log in as an ACL user who may run INFO\n"};
+    // A page needs no secret to act as a user without a password. With TLS, the browser verifies the name.
+    if (user->without_password() && request.path != "/metrics" && !settings.tls.metrics &&
+        !is_address_or_localhost(request.host))
+        return forbidden("the dashboard needs localhost or an IP address in the URL, or a user with a password\n");
     if (!is_permitted) {
         record_refusal(server, request, acl::Denied::command, user->name());
         server.audit.record_http_denial(user->name(), request.peer, "info");

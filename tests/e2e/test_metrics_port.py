@@ -98,6 +98,18 @@ def test_protected_mode(private_network, start):
     assert get(server, "/metrics", dict(basic("default", "secret"), Host="db.example"), **remote).status == 200
 
 
+def test_the_dashboard_checks_the_host_unless_a_password_was_given(start):
+    server = start(monitored({"protected-mode": "no", "user": ["open on nopass +@all", "watch on >pw +info"]}))
+
+    def statuses(host, login=None):
+        return {get(server, path, dict(login or {}, Host=host)).status for path in ("/", "/api/status", "/api/tables")}
+    for login in (None, basic("default", "any"), basic("open", "")):
+        assert statuses("rebound.example:9121", login) == {403}
+        assert statuses("localhost:9121", login) == statuses("192.0.2.7:9121", login) == {200}
+    assert statuses("db.example", basic("watch", "pw")) == {200}
+    assert {get(server, path, {"Host": "db.example"}).status for path in ("/metrics", "/healthz", "/readyz")} == {200}
+
+
 def test_logins(start):
     server = start(monitored({"requirepass": "secret", "user": ["watch on >a:b +info", "app on >pw ~* +@read", "old off >pw +info"]}))
     for path in PRIVATE_PATHS:
@@ -177,6 +189,8 @@ def test_tls(start, authority):
         expected = renewed.read()
         wait_for(lambda: presented() == expected)
         assert get(server, "/metrics", tls=anonymous).status == 200
+        assert c("CONFIG", "SET", "protected-mode", "no") == "OK"
+        assert get(server, "/", {"Host": "db.example"}, tls=anonymous).status == 200
         assert c("CONFIG", "SET", "tls-metrics", "no") == "OK"
     assert get(server, "/metrics").status == 200
 
