@@ -104,6 +104,7 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                                                                 .append_log = server.append_log,
                                                                 .replicator = server.replicator,
                                                                 .quorum = server.voter_quorum,
+                                                                .audit = server.audit,
                                                                 .cluster = node,
                                                                 .admit_write = admit_write});
 }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conf/settings/acl.h"
+#include "datatypes/keyspace/key_load.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
@@ -104,6 +105,7 @@ void AuditLog::record_stop() {
     if (!is_on_) return;
     flush();  // makes space in the queue
     while (!blocked_.empty()) end_blocked_line(blocked_.begin()->first, "unfinished", {});
+    for (UncommittedLine& line : std::exchange(uncommitted_, {})) end_uncommitted_line(line);
     begin_line("stop");
     write_line();
     flush();
@@ -164,14 +166,33 @@ void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Byt
     write_line();
 }
 
-void AuditLog::record_result(const AuditOrigin& origin, const Call& call, Bytes error) {
+void AuditLog::record_result(const AuditOrigin& origin, const Call& call, Bytes error,
+                             std::shared_ptr<const KeyLoad> commit) {
+    // These lines may enter the queue at once, on top of the half at which refusal begins.
+    constexpr std::size_t kMaxUncommittedBytes = AuditFile::kMaxQueueBytes / 4;
     if (!is_on_ || record_late_result(origin.client, error) || !selects(origin.client, call)) return;
     // A script chooses the whole text of its error.
     const bool shows_code = call.command->spec().group != Group::scripting;
     if (shows_code && errors::is_acl_denial(error)) return;
     begin_command_line(origin, call, error.empty());
-    fields_.add_outcome(outcome_of_reply(error), shows_code ? audit_error_code(error) : Bytes{});
-    write_line();
+    const Bytes code = shows_code ? audit_error_code(error) : Bytes{};
+    if (!commit) {
+        fields_.add_outcome(outcome_of_reply(error), code);
+        return write_line();
+    }
+    uncommitted_.push_back({fields_, std::move(commit), outcome_of_reply(error), std::string{code}});
+    uncommitted_bytes_ += uncommitted_.back().bytes();
+    if (!uncommitted_.back().commit->is_done && uncommitted_bytes_ <= kMaxUncommittedBytes) return;
+    end_uncommitted_line(uncommitted_.back());
+    uncommitted_.pop_back();
+}
+
+void AuditLog::record_commits() {
+    const auto is_decided = [](const UncommittedLine& line) { return line.commit->is_done; };
+    for (UncommittedLine& line : uncommitted_) {
+        if (is_decided(line)) end_uncommitted_line(line);
+    }
+    std::erase_if(uncommitted_, is_decided);
 }
 
 void AuditLog::record_blocking(const AuditOrigin& origin, const Call& call) {
@@ -256,6 +277,18 @@ bool AuditLog::end_blocked_line(std::uint64_t session_id, Bytes outcome, Bytes e
     fields_.add_outcome(outcome, audit_error_code(error));
     write_line();
     return true;
+}
+
+void AuditLog::end_uncommitted_line(UncommittedLine& line) {
+    uncommitted_bytes_ -= line.bytes();
+    fields_ = std::move(line.fields);
+    if (!line.commit->is_done)
+        fields_.add_outcome("unfinished");
+    else if (line.commit->status)
+        fields_.add_outcome(line.outcome, line.error_code);
+    else
+        fields_.add_outcome("error", audit_error_code(line.commit->status.error().text()));
+    write_line();
 }
 
 void AuditLog::write_line() {

@@ -5,12 +5,14 @@
 //
 // Invariants:
 //   1. No line has a value, a password or the text of an error. Only administrative commands show arguments.
-//   2. A command has at most one `command` line, written when it ends. That of a blocked command waits in `blocked_`.
+//   2. A command has at most one `command` line, written when it ends. That of a blocked command waits in `blocked_`,
+//      and that of a write-through write in `uncommitted_`.
 //   3. Each line takes the next sequence number, also if it is dropped.
 //   4. Commands from a primary, the AOF or a slot migration are not logged. The server that first ran them did that.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -24,6 +26,7 @@ namespace keel {
 
 struct Acl;
 class Clock;
+struct KeyLoad;
 class Session;
 class Sessions;
 namespace acl {
@@ -58,7 +61,7 @@ class AuditLog {
     void update_refusal();
     // Waits until the lines so far are on disk, or a write has failed.
     void flush();
-    // Before the process exits: logs the commands that are still blocked, and the stop.
+    // Before the process exits: logs the commands that are still blocked or uncommitted, and the stop.
     void record_stop();
 
     // ---- Events
@@ -72,8 +75,11 @@ class AuditLog {
     void record_denial(const AuditOrigin& origin, const Call& call, acl::Denied reason, Bytes object);
     // The command was not executed. ACL denials are skipped, since record_denial() has logged them.
     void record_rejection(const AuditOrigin& origin, const Call& call, Bytes error);
-    // `error` is empty after a success. The ACL denials of handlers are skipped too.
-    void record_result(const AuditOrigin& origin, const Call& call, Bytes error);
+    // `error` is empty after a success. `commit` is null, or that of a write-through store, which decides the outcome.
+    // The ACL denials of handlers are skipped too.
+    void record_result(const AuditOrigin& origin, const Call& call, Bytes error, std::shared_ptr<const KeyLoad> commit);
+    // Writes the lines whose commit is done.
+    void record_commits();
     void record_blocking(const AuditOrigin& origin, const Call& call);
     // Returns false if the session has no blocked command that is logged.
     bool record_late_result(const Session& session, Bytes error);
@@ -98,11 +104,21 @@ class AuditLog {
     [[nodiscard]] bool last_write_failed() const { return file_.last_write_failed(); }
 
   private:
+    struct UncommittedLine {
+        AuditFields fields;
+        std::shared_ptr<const KeyLoad> commit;
+        Bytes outcome;  // a literal; it and the code apply if the commit succeeds
+        std::string error_code;
+
+        [[nodiscard]] std::size_t bytes() const { return sizeof(UncommittedLine) + fields.text().size(); }
+    };
+
     [[nodiscard]] bool selects(const Session& client, const Call& call) const;
     [[nodiscard]] bool needs_working_log(const Session& client, const Call& call) const;
     void begin_line(Bytes event);
     void begin_command_line(const AuditOrigin& origin, const Call& call, bool was_accepted);
     bool end_blocked_line(std::uint64_t session_id, Bytes outcome, Bytes error);
+    void end_uncommitted_line(UncommittedLine& line);
     void write_line();
 
     bool is_on_ = false;
@@ -115,6 +131,8 @@ class AuditLog {
     std::uint64_t sequence_ = 0;
     std::uint64_t dropped_lines_ = 0;
     std::unordered_map<std::uint64_t, AuditFields> blocked_;  // by session id
+    std::vector<UncommittedLine> uncommitted_;                // in the order of execution
+    std::size_t uncommitted_bytes_ = 0;
 
     // Reused for each line.
     AuditFields fields_;

@@ -3,6 +3,7 @@
 
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/stores/backing_stores.h"
 
 namespace keel {
 
@@ -24,7 +25,8 @@ void audit_result(Server& server, const Session& session, const Call& call, int 
     if (!error.empty() && call.command->is(Flag::runs_queue) && error != errors::kExecAbort.text &&
         error != errors::kExecWithoutMulti.text)
         error = {};
-    server.audit.record_result(audit_origin(server, session, db), call, error);
+    server.audit.record_result(audit_origin(server, session, db), call, error,
+                               server.stores ? server.stores->take_commit() : nullptr);
 }
 
 void audit_blocking(Server& server, const Session& session, const Call& call) {

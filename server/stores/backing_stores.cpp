@@ -8,6 +8,7 @@
 #include "conf/settings/process.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
+#include "server/audit/audit_log.h"
 #include "server/stores/delete_marker.h"
 
 namespace keel {
@@ -127,6 +128,7 @@ std::uint64_t BackingStores::progress() const {
 
 void BackingStores::resume_clients() {
     if (const std::uint64_t now = progress(); std::exchange(seen_progress_, now) != now) {
+        deps.audit.record_commits();
         deps.held_replies.release_saved();
         deps.waiters.check(WaitReason::store_sync);
         gate_.note_progress();

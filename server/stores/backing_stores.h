@@ -26,6 +26,7 @@ class BackingStores final : public BackedSlots {
         follow_role();
         return stores_;
     }
+    [[nodiscard]] std::shared_ptr<const KeyLoad> take_commit() { return guard_.take_commit(); }
 
     // ---- Tasks of the Scheduler
 

@@ -56,10 +56,12 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
     }
     const std::size_t earlier_changes = deps_.effects.changes().size();
     const std::uint64_t earlier_dirty = deps_.effects.dirty();
+    const std::uint64_t earlier_through_writes = through_writes_;
     Status status = handler();
     if (writes)
         record_writes(db, call, deps_.effects.changes().subspan(earlier_changes),
                       deps_.effects.dirty() - earlier_dirty);
+    command_commit_ = through_writes_ != earlier_through_writes ? commit_ : nullptr;
     if (!deps_.effects.flushed_databases().empty()) {  // also DEBUG RELOAD and the like
         for (Store& store : stores_) {
             if (store.writes && command.is(Flag::admin)) store.writes->lifecycle.scan_again();
@@ -154,7 +156,9 @@ void CommandGuard::record_write(Store& store, Bytes key) {
     const bool may_have_marker = writes.writer.pending().find(key) || writes.lifecycle.is_scanning();
     writes.writer.on_write(key, deps_.clock.steady_us());
     writes.rows.mark_pending(key, may_have_marker);
-    if (through_ != nullptr || store.settings.mode != StoreMode::write_through) return;
+    if (store.settings.mode != StoreMode::write_through) return;
+    ++through_writes_;
+    if (through_ != nullptr) return;
     through_ = &writes;
     commit_ = writes.writer.pending().all().back().commit;  // now: a transaction may yet demote the server
 }

@@ -17,6 +17,8 @@ class CommandGuard {
 
     // `is_admitted`: the call has just passed StoreGate::admit(), unlike one in a transaction or a script.
     Status run(Session& session, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler);
+    // For the audit log: the write-through commit that the last command, or one inside it, depends on. Null if none.
+    [[nodiscard]] std::shared_ptr<const KeyLoad> take_commit() { return std::move(command_commit_); }
 
   private:
     Status run_command(int db, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler);
@@ -31,6 +33,8 @@ class CommandGuard {
     StoreList& stores_;
     StoreGate& gate_;
     BackedKeys keys_;
+    std::uint64_t through_writes_ = 0;
+    std::shared_ptr<const KeyLoad> command_commit_;
     // Of the running request.
     bool is_in_request_ = false;
     bool is_tracked_ = false;  // its client has a cache of its own

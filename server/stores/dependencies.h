@@ -15,6 +15,7 @@
 
 namespace keel {
 class AppendLog;
+class AuditLog;
 class CommandStream;
 class MigrationQuorum;
 class Replicator;
@@ -43,6 +44,7 @@ struct Dependencies {
     AppendLog& append_log;
     Replicator& replicator;
     MigrationQuorum& quorum;
+    AuditLog& audit;
     cluster::ThisNode* cluster;  // null in the other modes
     // Fails as a client's SET would: OOM, MISCONF, NOREPLICAS.
     std::function<Status()> admit_write;

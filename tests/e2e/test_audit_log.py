@@ -15,6 +15,7 @@ from certificates import Authority, directives
 from clusters import cluster, id_of, slot_of
 from group import linked, primary, replica_of, together
 from keel import BINARY, free_port, keel_only, plain_only, tls_client, wait_for
+from model_store import BAD, THROUGH, start_store
 from resp import Client, Error
 from sentinels import start_sentinel
 from slot_migrations import migrate, put_keys
@@ -373,3 +374,31 @@ def test_a_slot_import_cannot_flush_the_node_unnoticed(start):
         wait_for(lambda: "cmdstat_flushall" in target.info("commandstats"))
         assert c("GET", "b") == b"1"
     assert ("flushall", "rejected") in select(shut_down(target), "command", "outcome")
+
+
+# ---- Write-through stores
+
+def test_a_write_through_write_has_the_outcome_of_its_commit(start):
+    store = start_store(start, THROUGH, config=WRITES)
+    assert store("SET", "s:1", "a") == "OK" and store("SET", "s:1", BAD) == "STOREREJECTED"
+    assert store("EVAL", "redis.call('SET', KEYS[1], ARGV[1])", 1, "s:2", BAD) == "STOREREJECTED"
+    with store.server.client() as c:
+        assert c.pipeline([["MULTI"], ["SET", "s:3", BAD], ["SET", "plain", "a"], ["EXEC"]])[-1].startswith("STOREREJECTED")
+        assert isinstance(c("EVAL", "redis.call('SET', KEYS[1], 'a') error('x')", 1, "s:4"), Error)
+    store.hold()
+    with store.send("SET", "s:5", "a"):
+        store.held()
+        lines = select(shut_down(store.server), "command", "keys", "outcome", "error")
+    rejected = ("error", "STOREREJECTED")
+    assert lines == [("set", ["s:1"], "ok", None), ("set", ["s:1"], *rejected),
+                     ("set", ["s:2"], *rejected), ("eval", ["s:2"], *rejected),
+                     ("set", ["plain"], "ok", None), ("set", ["s:3"], *rejected), ("exec", [], *rejected),
+                     ("set", ["s:4"], "ok", None), ("eval", ["s:4"], "error", None), ("set", ["s:5"], "unfinished", None)]
+
+
+def test_the_lines_that_wait_for_a_commit_are_bounded(start):
+    store = start_store(start, THROUGH, config=WRITES)
+    key, count = "s:" + "k" * 500, 7000
+    assert store("EVAL", f"for i = 1, {count} do redis.call('SET', KEYS[1], i) end return 1", 1, key) == 1
+    outcomes = [outcome for command, outcome in select(shut_down(store.server), "command", "outcome") if command == "set"]
+    assert len(outcomes) == count and set(outcomes) == {"ok", "unfinished"}
