@@ -22,3 +22,15 @@ function(install_filled file folder mode)
     file(INSTALL "${KEEL_MADE_FILES}/${file}" DESTINATION "${folder}" ${ARGN})
   endif()
 endfunction()
+
+# For a service with a user of its own. If an earlier release has left the file in the server's directory, no default is
+# installed: the service must not start with that instead.
+function(install_service_config service file)
+  set(folder "${KEEL_SYSCONFDIR}/${service}")
+  if(EXISTS "$ENV{DESTDIR}${KEEL_SYSCONFDIR}/keel/${file}" AND NOT EXISTS "$ENV{DESTDIR}${folder}/${file}")
+    file(MAKE_DIRECTORY "$ENV{DESTDIR}${folder}")
+    message(WARNING "Move ${KEEL_SYSCONFDIR}/keel/${file} to ${folder}: see \"Service users\" in docs/guides/install.md")
+  else()
+    install_filled(${file} "${folder}" keep FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ)
+  endif()
+endfunction()
