@@ -33,7 +33,9 @@ class PrimaryConnection {
     void send(Bytes bytes) {
         if (link_) link_->send(std::string{bytes});
     }
-    void disconnect() { closed_link_ = std::move(link_); }
+    void disconnect() {
+        if (link_) closed_link_ = std::move(link_);  // invariant 2: a second call must not free it
+    }
     void connect_second(const repl::Address& primary);
     void send_second(Bytes bytes) {
         if (second_) second_->send(std::string{bytes});
