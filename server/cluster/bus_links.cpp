@@ -11,6 +11,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
+#include "protocol/base/check.h"
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -121,7 +122,10 @@ void BusLinks::send(LinkId id, const cluster::Packet& packet) {
     const auto found = links_.find(id);
     if (found == links_.end()) return;
     Link& link = *found->second;
-    if (!is_published(*packet)) return link.socket->send(*packet);
+    if (!is_published(*packet)) {
+        KEEL_DCHECK(cluster::packet_length(*packet).value_or(0) == packet->size());  // invariant 1
+        return link.socket->send(*packet);
+    }
     if (link.data_bytes + link.socket->unsent() + packet->size() > data_limit()) {
         if (dropped_++ == 0)
             log_warning(
@@ -140,6 +144,7 @@ void BusLinks::feed(Link& link) {
         link.socket->send(*link.data.front());
         link.data.pop_front();
     }
+    KEEL_CHECK(link.data.empty() == (link.data_bytes == 0));  // invariant 1: the queue has whole packets
 }
 
 void BusLinks::work() {

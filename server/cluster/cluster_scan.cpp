@@ -11,6 +11,7 @@
 
 #include "datatypes/command/scan_args.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/dependencies.h"
@@ -87,6 +88,7 @@ std::vector<Bytes> scan_slots(const Database& db, const cluster::Nodes& nodes, c
     };
     for (std::int64_t steps = 0; seen < options.count && steps / kStepsPerKey < options.count;) {
         const auto slot = static_cast<std::uint16_t>(cursor.slot);
+        KEEL_DCHECK(has_whole_slot(nodes, slot));
         cursor.position = db.scan_slot(KeyScope::stored, slot, cursor.position << kSlotBits | slot, visit) >> kSlotBits;
         if (cursor.position != 0) {
             ++steps;

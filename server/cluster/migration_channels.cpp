@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/resp/request_writer.h"
@@ -64,6 +65,7 @@ cluster::ChannelId MigrationChannels::dial(const cluster::Node& node) {
 }
 
 void MigrationChannels::accept(ChannelId id, Session& session) {
+    KEEL_CHECK(id <= last_id_ && !inbound_.contains(id) && !outbound_.contains(id));
     deps_.waiters.suspend(session, {.reason = WaitReason::slot_order, .check = [](Session&) {}});
     inbound_.emplace(id, Inbound{.session = session.id});
 }

@@ -14,6 +14,7 @@
 #include "conf/settings/cluster.h"
 #include "persistence/configured_source.h"
 #include "persistence/rdb/command_writer.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
 #include "protocol/resp/request_writer.h"
@@ -183,6 +184,7 @@ Status SlotSender::work(OutgoingLink& link) {
 }
 
 Status SlotSender::send_snapshot(OutgoingLink& link) {
+    KEEL_CHECK(!has_caught_up_);
     if (task_ != 0) {
         progress_.keys_sent = deps_.source.figures().keys_written;
         if (const auto end = deps_.source.poll(task_)) {
@@ -212,15 +214,18 @@ Status SlotSender::send_snapshot(OutgoingLink& link) {
 }
 
 void SlotSender::send_backlog_chunk(OutgoingLink& link) {
+    KEEL_CHECK(queue_ == nullptr);  // the snapshot goes first
     std::string& chunk = backlog_.front();
     backlog_bytes_ -= chunk.size();
     backlog_capacity_ -= chunk.capacity();
     progress_.bytes_sent += chunk.size();
     link.send(std::move(chunk));
     backlog_.pop_front();
+    KEEL_CHECK(backlog_.empty() == (backlog_bytes_ == 0));  // the link gets whole chunks
 }
 
 void SlotSender::flush(OutgoingLink& link) {
+    KEEL_CHECK(has_caught_up_ && task_ == 0);
     while (!backlog_.empty()) send_backlog_chunk(link);
 }
 

@@ -12,6 +12,7 @@
 #include "datatypes/keyspace/evict.h"
 #include "persistence/configured_source.h"
 #include "persistence/rdb/format.h"
+#include "protocol/base/check.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/dependencies.h"
@@ -109,6 +110,7 @@ bool SlotTransfers::start_transfer(ChannelId channel, const SlotSet& slots, cons
         return std::ranges::none_of(jobs, [&](const auto& job) { return job->summary().name == named.first; });
     });
     const auto job = std::ranges::find_if(jobs, [channel](const auto& one) { return one->channel() == channel; });
+    KEEL_CHECK(job != jobs.end());
     transfers_[channel] = {std::make_unique<SlotSender>(deps_, slots, target.is_keel), (*job)->summary().name,
                            target.id};
     return true;
@@ -143,6 +145,7 @@ Result<bool> SlotTransfers::prepare_handover(ChannelId channel) {
 
 void SlotTransfers::end_transfer(ChannelId channel) {
     Transfer& transfer = transfers_.at(channel);
+    KEEL_CHECK(is_tapping_);  // no write has passed the sender
     transfer.sender->flush(*channels_.link(channel));
     transfer.has_ended = true;
 }

@@ -25,6 +25,7 @@ void ApplyQueue::run_in_order(std::function<void()> action) {
 }
 
 ApplyQueue::Parsed ApplyQueue::parse(std::size_t index) {
+    KEEL_CHECK(index < commands_.size());
     const Queued& command = commands_[index];
     arguments_.clear();
     const RequestParser::Outcome outcome = parser_.next(command.raw, arguments_);
@@ -34,9 +35,11 @@ ApplyQueue::Parsed ApplyQueue::parse(std::size_t index) {
 }
 
 void ApplyQueue::pop() {
+    KEEL_CHECK(!empty());
     const Queued command = std::move(commands_.front());
     commands_.pop_front();
     memory_bytes_ -= command.memory_bytes();
+    KEEL_CHECK(empty() == (memory_bytes_ == 0));
     for (const auto& action : command.actions) action();
 }
 

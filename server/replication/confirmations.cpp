@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "datatypes/command/context.h"
+#include "protocol/base/check.h"
 #include "replication/node.h"
 #include "server/core/waiters.h"
 #include "server/replication/replicator.h"
@@ -43,6 +44,7 @@ void Confirmations::write_numbers(Reply& out, const Wish& wish) const {
 }
 
 void Confirmations::wait(Context& cx, const Wish& wish, std::int64_t timeout_ms) {
+    KEEL_CHECK(wish.on_disk || !wish.here);
     if (cx.caller->deny_blocking || holds(wish)) return write_numbers(cx.reply(), wish);
     const bool needs_majority = timeout_ms == 0 && wish.replicas > 0;
     waiters_.suspend(session_of(cx), {.reason = WaitReason::acknowledgements,

@@ -6,11 +6,14 @@
 #include "conf/settings/aof.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "server/core/role.h"
 #include "server/observers/blocking.h"
 #include "server/observers/tracking.h"
 #include "server/observers/watches.h"
+#include "server/replication/replicator.h"
+#include "server/replication/stream_applier.h"
 #include "server/script/scripting.h"
 #include "server/storage/append_log.h"
 #include "server/storage/snapshots.h"
@@ -78,6 +81,7 @@ void FullSync::begin_loading(const Status& readable) {
         receiver_.discard();
         return node_.link().on_loaded(readable, 0);
     }
+    KEEL_DCHECK(deps_.replicator.applier().queue().empty());  // invariant 2 of StreamApplier
     log_notice("MASTER <-> REPLICA sync: Flushing old data");
     had_data_ = deps_.role.has_data && has_data();
     deps_.role.has_data = false;
@@ -114,6 +118,7 @@ void FullSync::loaded(const Status& status) {
         receiver_.discard();
         deps_.keyspace.clear(true);  // a part of the data is worse than none
         static_cast<void>(deps_.scripting.libraries.flush());
+        KEEL_DCHECK(!has_data());          // invariant 2
         deps_.role.has_data = !had_data_;  // who had nothing is where it was
         announce_new_data();
         return node_.on_loaded(status, 0);

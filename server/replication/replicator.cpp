@@ -202,6 +202,7 @@ void Replicator::Parts::on_became_primary() {
 }
 
 void Replicator::check_activity() {
+    KEEL_CHECK(role_.is_replica || !asks_again_);
     active_ = role_.is_replica || parts_->needs_stream || !parts_->sessions.empty() || parts_->node.voters().active();
 }
 

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "protocol/base/check.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/core/loading.h"
@@ -118,6 +119,7 @@ void SettingsExchange::cron() {
 }
 
 void SettingsExchange::poll_primary(const std::string& own) {
+    KEEL_DCHECK(primary_text_.empty() || profile::parse(primary_text_));  // invariant 1: it is passed on
     const repl::ReplicaLink& link = deps_.replicator.node().link();
     if (!is_replica() || (link.up() && !is_primary_text_current_)) forget_primary();
     may_be_promoted_ = check_profiles_for_promotion(primary_text_, own).has_value();

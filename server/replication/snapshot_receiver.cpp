@@ -9,6 +9,7 @@
 #include "persistence/crc64.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/background.h"
+#include "protocol/base/check.h"
 #include "protocol/base/string_memory.h"
 
 namespace keel {
@@ -74,12 +75,14 @@ void SnapshotReceiver::write_out() {
     background_.submit(
         [checked = file_->checked, bytes = std::exchange(gathered_, {})] { return checked->write(bytes); },
         [file = file_, size](Status written) {
+            KEEL_CHECK(file->waiting_bytes >= size);
             file->waiting_bytes -= size;
             if (!written) file->failed = std::move(written);
         });
 }
 
 Status SnapshotReceiver::store(Bytes bytes) {
+    KEEL_CHECK(file_ != nullptr);
     if (!file_->failed) return Error{file_->failed.error()};
     gathered_ += bytes;
     if (gathered_.size() >= kWriteBytes) write_out();
@@ -89,11 +92,13 @@ Status SnapshotReceiver::store(Bytes bytes) {
 bool SnapshotReceiver::is_full() const { return file_ != nullptr && file_->waiting_bytes >= kMaxWaiting; }
 
 void SnapshotReceiver::finish(std::function<void(Status)> done) {
+    KEEL_CHECK(file_ != nullptr);
     write_out();
     background_.submit([checked = file_->checked] { return checked->finish(); },
                        [file = std::weak_ptr<File>{file_}, done = std::move(done)](Status synced) {
                            const auto there = file.lock();
-                           if (there == nullptr) return;  // it was discarded meanwhile
+                           if (there == nullptr) return;            // it was discarded meanwhile
+                           KEEL_DCHECK(there->waiting_bytes == 0);  // the checksum covers every byte
                            done(there->failed ? std::move(synced) : Status{there->failed.error()});
                        });
 }

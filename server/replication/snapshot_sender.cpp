@@ -18,6 +18,7 @@
 #include "persistence/file_system.h"
 #include "persistence/rdb/snapshot_writer.h"
 #include "persistence/snapshot_source.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "replication/replicas.h"
 #include "server/net/poller.h"
@@ -114,6 +115,7 @@ Status open_nameless(const std::string& folder, Pipe& out) {
 bool SnapshotSender::running() const { return deps_.source.running(id_); }
 
 Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
+    KEEL_CHECK(pipe_ == -1 && final_status_ == -1);  // one snapshot at a time
     Pipe data;
     Pipe last_word;
     // A slow backup must not delay writes, as it would with a forkless snapshot, or hold the child that saving needs.

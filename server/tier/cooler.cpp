@@ -6,6 +6,7 @@
 #include "datatypes/keyspace/key_sizes.h"
 #include "datatypes/string/string_value.h"
 #include "persistence/tier/value_image.h"
+#include "protocol/base/check.h"
 
 namespace keel::tier {
 
@@ -36,6 +37,7 @@ bool Cooler::cool(Database& db, Entry& entry) {
     PendingValue pending{&db, std::string{entry.key()}, hash_key(entry.key()), {}};
     if (entry.is_cold()) {
         pending.blob = cold::Ref{cold::View{entry.payload()}};
+        KEEL_CHECK(!pending.blob.is_on_disk());  // coolable_bytes()
         to_disk_(std::move(pending));
         return true;
     }
@@ -92,11 +94,13 @@ void Cooler::compress(Batch& batch) {
 }
 
 void Cooler::on_compressed(Batch& batch) {
+    KEEL_CHECK(batch.ends.size() == batch.values.size());
     std::size_t image_bytes = 0;
     std::size_t stored_bytes = 0;
     for (std::size_t i = 0, start = 0; i < batch.values.size(); start = batch.ends[i++]) {
         PendingValue& value = batch.values[i];
         const Bytes envelope = Bytes{batch.envelopes}.substr(start, batch.ends[i] - start);
+        KEEL_CHECK(pending_bytes_ >= value.bytes());
         pending_bytes_ -= value.bytes();
         image_bytes += value.blob.envelope().size();
         stored_bytes += envelope.empty() ? value.blob.envelope().size() : envelope.size();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/check.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -19,6 +20,7 @@ DiskReads::Read::Read(DiskReads& reads, cold::View value, Bytes name)
 }
 
 DiskReads::Read::~Read() {
+    KEEL_CHECK(owner.reserved_bytes_ >= reserved_bytes() && owner.buffer_bytes_ >= buffer_bytes);
     owner.by_offset_.erase(record.location().offset);
     owner.reserved_bytes_ -= reserved_bytes();
     owner.buffer_bytes_ -= buffer_bytes;
@@ -31,7 +33,10 @@ std::shared_ptr<const KeyLoad> DiskReads::start(cold::View value, Bytes key) { r
 
 std::shared_ptr<DiskReads::Read> DiskReads::find_or_queue(cold::View value, Bytes key) {
     std::weak_ptr<Read>& known = by_offset_[value.location().offset];
-    if (std::shared_ptr<Read> read = known.lock()) return read;
+    if (std::shared_ptr<Read> read = known.lock()) {
+        KEEL_CHECK(read->is_done || read->status.has_value() != is_overdue_);  // invariant 2
+        return read;
+    }
     auto read = std::make_shared<Read>(*this, value, key);
     if (is_overdue_) read->status = cold::read_error(kDiskTimeout);
     known = read;
@@ -129,6 +134,8 @@ void DiskReads::submit_queued() {
 
 void DiskReads::submit(const std::shared_ptr<Read>& read) {
     const cold::Location location = read->record.location();
+    KEEL_CHECK(!read->is_done && running_.size() < ReadRing::kDepth);
+    KEEL_DCHECK(by_offset_.at(location.offset).lock() == read && !running_.contains(location.offset));  // invariant 1
     read->timer = WaitTimer{shared_.clock.steady_us() / 1000};
     read->extent = Extent{location};
     buffer_bytes_ += read->buffer_bytes = read->extent.size();
@@ -164,6 +171,8 @@ Background* DiskReads::least_busy_thread() {
 }
 
 void DiskReads::complete(Read& read, int error) {
+    KEEL_CHECK(!read.is_done);  // invariant 1
+    KEEL_DCHECK(running_.at(read.record.location().offset).get() == &read);
     Result<cold::Ref> blob = decode(std::exchange(read.extent, {}), error, read.record, read.key, read.started_us);
     read.status = {};
     if (blob)

@@ -3,6 +3,8 @@
 
 #include <system_error>
 
+#include "protocol/base/check.h"
+
 namespace keel::tier {
 
 LogCompactor::LogCompactor(Shared& shared, Segments& segments, LogWriter& writer)
@@ -46,6 +48,7 @@ void LogCompactor::sweep() {
 }
 
 void LogCompactor::start(cold::Location segment) {
+    KEEL_CHECK(state_ == State::idle && records_.empty());
     state_ = State::reading;
     segment_ = cold::Ref::on_disk({segment.offset, 0}, 0);
     extent_ = Extent{segment};
@@ -60,6 +63,7 @@ void LogCompactor::start(cold::Location segment) {
 }
 
 void LogCompactor::on_read(int error) {
+    KEEL_CHECK(state_ == State::reading && (error == 0 || records_.empty()));
     state_ = State::relocating;
     ++(error == 0 ? shared_.counters.compactions : shared_.counters.errors);
     if (error == 0 || !warnings_.allows(shared_.clock.steady_us())) return;
@@ -81,6 +85,7 @@ void LogCompactor::relocate(const Record& record) {
 }
 
 void LogCompactor::finish() {
+    KEEL_CHECK(state_ == State::relocating && records_.empty() && segment_.is_on_disk());
     segments_.note_compacted(std::exchange(segment_, {}).location().segment(), shared_.clock.steady_us());
     state_ = State::idle;
     extent_ = {};

@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "persistence/tier/record.h"
+#include "protocol/base/check.h"
 
 namespace keel::tier {
 
@@ -33,6 +34,7 @@ void encode_all(std::span<const PendingValue> values, const Extent& extent) {
 }  // namespace
 
 void LogWriter::add(PendingValue value) {
+    KEEL_CHECK(!value.blob.is_on_disk());  // invariant 1
     bytes_of_kind(value) += value.bytes();
     queued_.push_back(std::move(value));
 }
@@ -44,6 +46,7 @@ void LogWriter::work() {
         bytes_of_kind(queued_.front()) -= queued_.front().bytes();
     if (is_failing_ && retry_us_ != 0) return;
     if (queued_.empty()) {
+        KEEL_CHECK(cooled_bytes_ == 0 && relocated_bytes_ == 0);  // invariant 2: no blob was lost
         is_failing_ = false;
     } else if (const auto space = segments_.find_space(record_of(queued_.front()).location().bytes)) {
         start_write(*space);
@@ -54,6 +57,7 @@ void LogWriter::work() {
 }
 
 void LogWriter::start_write(cold::Location space) {
+    KEEL_CHECK(writing_.empty());  // one write at a time
     std::uint32_t bytes = 0;
     for (; !queued_.empty() && writing_.size() < kMaxWriteRecords && bytes < kMaxWriteBytes; queued_.pop_front()) {
         const std::uint32_t more = record_of(queued_.front()).location().bytes;
@@ -61,6 +65,7 @@ void LogWriter::start_write(cold::Location space) {
         bytes += more;
         writing_.push_back(std::move(queued_.front()));
     }
+    KEEL_CHECK(!writing_.empty());  // a record fits in a segment
     extent_ = Extent{{space.offset, bytes}};
     thread_.submit(
         [this] {
@@ -85,6 +90,7 @@ void LogWriter::on_written() {
         if (value.replace_with(cold::Ref::on_disk(location, value.blob.size_class()))) codecs.set(value.blob.codec());
         bytes_of_kind(value) -= value.bytes();
     }
+    KEEL_CHECK(offset <= extent_.offset() + extent_.size());  // invariant 1: each record was written
     segments_.commit(extent_.offset() + extent_.size(), codecs);
     shared_.counters.written_bytes += extent_.size();
     failures_in_a_row_ = 0;

@@ -6,6 +6,7 @@
 #include "conf/settings/network.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
+#include "protocol/base/check.h"
 #include "server/core/scheduler.h"
 #include "server/net/poller.h"
 
@@ -113,11 +114,15 @@ std::uint64_t Tier::prefetched_bytes() const {
     return disk_ && !disk_->reads.is_overdue() ? disk_->reads.reserved_bytes() : 0;
 }
 
-std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) { return disk_->reads.start(value, key); }
+std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) {
+    KEEL_CHECK(disk_ && value.is_on_disk());
+    return disk_->reads.start(value, key);
+}
 
 Result<cold::LoadedValue> Tier::load(cold::View value, Bytes key) {
     cold::Ref from_disk;
     if (value.is_on_disk()) {
+        KEEL_CHECK(disk_);
         KEEL_TRY(from_disk, disk_->reads.get(value, key, !is_applying_));
     }
     const Result<Bytes> image = decompressor_.image_of(value.is_on_disk() ? from_disk.envelope() : value.envelope());

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "protocol/base/check.h"
 #include "server/session/session.h"
 
 namespace keel::tier {
@@ -34,6 +35,7 @@ Status ValueLender::run(Context& cx, const Call& call) {
 
 Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded) {
     if (loaded.bytes > max_request_load_bytes(shared_.settings) && !cx.caller->is_obeyed) return kTooManyColdValues;
+    KEEL_DCHECK(entry.is_cold());
     const cold::View stored{entry.payload()};
     KEEL_TRY(cold::LoadedValue value, cx.keyspace.cold_store->load(stored, key.text));
     const std::size_t bytes = value.get().type == Type::string ? value.get().text.size() : estimated_bytes(value.get());

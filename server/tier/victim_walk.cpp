@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/check.h"
+
 namespace keel::tier {
 
 namespace {
@@ -73,6 +75,7 @@ std::uint64_t VictimWalk::score_of(const Entry& entry) const {
 }
 
 void VictimWalk::update_threshold(double share) {
+    KEEL_CHECK(!scores_.empty());
     const auto taken = static_cast<std::ptrdiff_t>(share * static_cast<double>(scores_.size() - 1));
     std::nth_element(scores_.begin(), scores_.begin() + taken, scores_.end(), std::greater{});
     threshold_ = scores_.begin()[taken];

@@ -9,6 +9,7 @@
 #include <span>
 
 #include "conf/file_text.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
 #include "tools/store/postgres_connection.h"
@@ -171,6 +172,7 @@ class ConfigReader {
 }  // namespace
 
 Status StoreConfig::check_mode(bool is_writable) const {
+    KEEL_CHECK(save.sql.empty() == remove.sql.empty());
     if (driver == Driver::redis || is_writable == !save.sql.empty()) return {};
     return is_writable ? place.error("a write-through or write-behind store needs a save and a delete line")
                        : save.place.error("the store is read-through in keel.conf, so it takes no save or delete line");

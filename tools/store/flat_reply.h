@@ -6,6 +6,7 @@
 // Invariant: a text is followed by a NUL, as libpq needs, and stays valid when the reply is moved.
 #pragma once
 
+#include "protocol/base/check.h"
 #include "tools/client/connection.h"
 
 namespace keel::connector {
@@ -23,6 +24,7 @@ class FlatReply {
     std::size_t array() { return static_cast<std::size_t>(take('*').number); }
     Bytes text() {
         const Item item = take('$');
+        KEEL_DCHECK(!is_valid_ || bytes_[item.offset + static_cast<std::size_t>(item.number)] == '\0');
         return {bytes_.data() + item.offset, static_cast<std::size_t>(item.number)};
     }
     [[nodiscard]] bool was_read_exactly() const { return is_valid_ && next_ == items_.size(); }

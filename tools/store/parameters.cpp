@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/check.h"
+
 namespace keel::connector {
 
 namespace {
@@ -40,6 +42,7 @@ Result<Parameters> Parameters::of_delete(const Names& names) {
 }
 
 Result<Parameters::Values> Parameters::values_of(const Change& change) {
+    KEEL_CHECK(key_index_ < values_.size() && !(value_index_ && change.is_delete()));
     std::ranges::fill(values_, nullptr);
     values_[key_index_] = &change.key;
     if (value_index_) values_[*value_index_] = change.values.data();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/store/postgres_pipeline.h"
 
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "tools/store/statement.h"
 
@@ -57,10 +58,12 @@ void PostgresPipeline::add_prepared(const char* name, Texts values) {
 void PostgresPipeline::add_prepared(const char* name, std::span<const Bytes* const> values,
                                     const StatementShape& shape) {
     if (!is_sending_) return;
+    KEEL_CHECK(values.size() == shape.parameters.size());
     values_.resize(values.size());
     sizes_.resize(values.size());
     formats_.resize(values.size());
     for (std::size_t i = 0; i < values.size(); ++i) {
+        KEEL_DCHECK(values[i] == nullptr || *(values[i]->data() + values[i]->size()) == '\0');
         values_[i] = values[i] != nullptr ? values[i]->data() : nullptr;
         sizes_[i] = values[i] != nullptr ? static_cast<int>(values[i]->size()) : 0;
         formats_[i] = shape.parameters[i] == kBytea ? 1 : 0;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/store/server_link.h"
 
+#include "protocol/base/check.h"
 #include "protocol/resp/request_writer.h"
 #include "tools/client/fields.h"
 
@@ -80,6 +81,7 @@ Result<Jobs> ServerLink::next_jobs() {
         KEEL_TRY(read_job(jobs));
     }
     if (!jobs.reply.was_read_exactly()) return kUnknownJob;
+    KEEL_CHECK(jobs.ids.size() == jobs.keys.size());
     return jobs;
 }
 

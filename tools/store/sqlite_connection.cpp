@@ -7,6 +7,7 @@
 #include <mutex>
 #include <thread>
 
+#include "protocol/base/check.h"
 #include "tools/store/sqlite_permissions.h"
 
 namespace keel::connector {
@@ -91,7 +92,9 @@ Status SqliteConnection::begin_job() {
 }
 
 void SqliteConnection::end_job() {
-    if (std::exchange(is_blocked_, false)) --*blocked_;
+    if (!std::exchange(is_blocked_, false)) return;
+    const int others = --*blocked_;
+    KEEL_CHECK(others >= 0);
 }
 
 void SqliteConnection::yield_to_blocked() const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Saves to an SQLite file. After an Error, closing the connection rolls the transaction back.
+#include "protocol/base/check.h"
 #include "protocol/base/utf8.h"
 #include "tools/store/fence_table.h"
 #include "tools/store/parameters.h"
@@ -42,6 +43,7 @@ class SqliteWriter final : public Writer {
     }
 
     Result<Outcome> run(const FenceJob& job) override {
+        KEEL_CHECK(!is_in_transaction());  // invariant 1
         KEEL_TRY(db_.begin_job());
         if (!job.only_reads()) {
             KEEL_TRY(begin_transaction());
@@ -54,9 +56,11 @@ class SqliteWriter final : public Writer {
     }
 
     Result<Outcome> run(const SaveJob& job) override {
+        KEEL_CHECK(!is_in_transaction());  // invariant 1
         KEEL_TRY(db_.begin_job());
         KEEL_TRY(begin_transaction());
         KEEL_TRY(Outcome outcome, write_and_commit(job));
+        KEEL_CHECK(!outcome.is_saved() || !is_in_transaction());  // invariant 2
         KEEL_TRY(end_job("ROLLBACK"));
         return outcome;
     }
@@ -111,6 +115,8 @@ class SqliteWriter final : public Writer {
         return {};
     }
 
+    [[nodiscard]] bool is_in_transaction() const { return sqlite3_get_autocommit(db_.get()) == 0; }
+
     Status begin_transaction() {
         db_.yield_to_blocked();
         KEEL_TRY(db_.execute("BEGIN IMMEDIATE"));
@@ -120,7 +126,7 @@ class SqliteWriter final : public Writer {
 
     // `command` ends the transaction, if one is still open.
     Status end_job(const char* command) {
-        Status ended = sqlite3_get_autocommit(db_.get()) == 0 ? db_.execute(command) : Status{};
+        Status ended = is_in_transaction() ? db_.execute(command) : Status{};
         db_.end_job();
         return ended;
     }
@@ -144,6 +150,7 @@ class SqliteWriter final : public Writer {
     }
 
     Result<Outcome> write_and_commit(const SaveJob& job) {
+        KEEL_CHECK(is_in_transaction());  // invariant 2
         KEEL_TRY(query(advance_, {job.batch, job.state, store_.name, job.shard, job.token}));
         if (sqlite3_changes(db_.get()) == 0) return Outcome::fenced();
         KEEL_TRY(const Texts version, query(read_version_, {}));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/store/worker.h"
 
+#include "protocol/base/check.h"
 #include "tools/store/health.h"
 #include "tools/store/server_link.h"
 
@@ -43,6 +44,7 @@ class Worker {
     void answer(const Jobs& jobs, ServerLink& link) {
         std::size_t done = 0;
         const Backend::Report report = [&](const Outcome& outcome) {
+            KEEL_CHECK(done < jobs.ids.size());
             link.finish(jobs.ids[done++], outcome);
             if (done < jobs.ids.size()) link.flush();  // the next query may be slow
         };
@@ -52,6 +54,7 @@ class Worker {
         // A connection that was closed while idle, or a changed schema, is not an outage.
         if (!status && was_connected && !retry_limit.has_passed())
             status = load(std::span{jobs.keys}.subspan(done), report);
+        KEEL_CHECK(status ? done == jobs.ids.size() : backend_ == nullptr);  // invariant 1 of Backend
         record(status);
         while (done < jobs.ids.size()) link.finish(jobs.ids[done++], Outcome::failed(status.error().text()));
     }
