@@ -182,7 +182,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       families(std::make_unique<CommandFamilies>(*this)),
       users(registry, settings.acl),
       access{users, facts.users, access_log, clients, settings, stats, clock},
-      audit(settings.acl, users, clients, clock),
+      audit(settings.acl, users, clock),
       reserved_connections(clients, stats, clock),
       acceptor(clients, reserved_connections, tls, users, settings, stats),
       source(keyspace, settings, clock),

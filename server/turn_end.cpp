@@ -11,6 +11,7 @@ void end_turn(Server& server) {
     server.stream.hand_over();
     server.append_log.write();
     if (server.replicator.active()) server.replicator.send();
+    server.stream.note_recorded();
     server.clients.flush();
 }
 

@@ -15,7 +15,7 @@
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
 #include "server/audit/audit_arguments.h"
-#include "server/session/sessions.h"
+#include "server/session/session.h"
 
 namespace keel {
 

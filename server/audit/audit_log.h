@@ -28,7 +28,6 @@ struct Acl;
 class Clock;
 struct KeyLoad;
 class Session;
-class Sessions;
 namespace acl {
 class Users;
 struct Refusal;
@@ -48,8 +47,8 @@ struct AuditOrigin {
 
 class AuditLog {
   public:
-    AuditLog(const Acl& settings, const acl::Users& users, Sessions& sessions, const Clock& clock)
-        : settings_(settings), users_(users), sessions_(sessions), clock_(clock) {}
+    AuditLog(const Acl& settings, const acl::Users& users, const Clock& clock)
+        : settings_(settings), users_(users), clock_(clock) {}
 
     // ---- Lifetime
 
@@ -125,7 +124,6 @@ class AuditLog {
     bool is_refusing_ = false;
     const Acl& settings_;
     const acl::Users& users_;
-    Sessions& sessions_;
     const Clock& clock_;
     acl::Bits selected_;
     std::uint64_t sequence_ = 0;

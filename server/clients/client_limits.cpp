@@ -133,7 +133,9 @@ void ClientLimits::check_large_output(Session& session, std::size_t held) {
     recent_max_output_ = std::max(recent_max_output_, held);
     const OutputLimit& limit = output_limit(session);
     bool over = limit.hard_bytes != 0 && held >= limit.hard_bytes;
-    if (limit.soft_bytes != 0 && held >= limit.soft_bytes) {
+    // A client cannot read a reply that is still being built.
+    const std::size_t readable = session.is_slicing ? session.output.bytes() : held;
+    if (limit.soft_bytes != 0 && readable >= limit.soft_bytes) {
         const std::int64_t now = deps_.clock.wall_ms();
         if (session.soft_limit_since_ms == 0) session.soft_limit_since_ms = now;
         over = over || now - session.soft_limit_since_ms > limit.soft_s * 1000;

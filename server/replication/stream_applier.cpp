@@ -94,6 +94,9 @@ bool StreamApplier::must_delay(const Call& call, int db) {
     if (db >= 0 && db < deps_.keyspace.count()) wait_ = deps_.executor.admit_from_stream(session_, call, db);
     if (wait_ == StreamWait::none && call.command->is(Flag::unqueued))
         deps_.key_gate.set_stream_in_transaction(call.command->name() == "multi");
+    // While the link is down, the pause would also hold up the next handshake.
+    if (wait_ == StreamWait::pause && !deps_.replicator.node().link().up()) wait_ = StreamWait::none;
+    is_waiting_queueable_ = wait_ != StreamWait::none && can_be_queued(call, deps_.keyspace.count());
     waiting_db_ = db;
     waits_since_ = deps_.keyspace.views.releases;
     return wait_ != StreamWait::none;
@@ -115,7 +118,7 @@ bool StreamApplier::is_still_delayed() const {
         case StreamWait::none: break;
         case StreamWait::read_view:
             return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
-        case StreamWait::pause: return deps_.pause.is_by_client();
+        case StreamWait::pause: return deps_.pause.is_by_client() && deps_.replicator.node().link().up();
         case StreamWait::tier:
             return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
     }
@@ -150,7 +153,11 @@ std::uint64_t StreamApplier::queued_bytes() const {
 bool StreamApplier::work() {
     constexpr std::int64_t kSliceUs = 2000;
     if (mode_ == Mode::direct) [[likely]] {
-        if (wait_ == StreamWait::tier || !is_still_delayed() || !may_queue()) return false;
+        if (wait_ == StreamWait::none) [[likely]]
+            return false;
+        // The next pause must not stop the link before it has a write to delay.
+        if (wait_ == StreamWait::pause && !is_still_delayed()) wait_ = StreamWait::none;
+        if (wait_ == StreamWait::tier || !is_waiting_queueable_ || !is_still_delayed() || !may_queue()) return false;
         const auto is_queueable = [this](const Call& call) { return can_be_queued(call, deps_.keyspace.count()); };
         if (!std::ranges::all_of(open_transaction().kept(), is_queueable)) return false;
         wait_ = StreamWait::none;

@@ -62,6 +62,7 @@ class StreamApplier final : public CommandApplier {
     ApplyQueue queue_;
     Mode mode_ = Mode::direct;
     int waiting_db_ = 0;  // of the last command that had to wait
+    bool is_waiting_queueable_ = false;  // that command
     bool allows_waiting_ = true;
     StreamWait wait_ = StreamWait::none;        // of the last command
     bool has_queue_failed_ = false;             // each failure that the link sees lengthens its backoff

@@ -366,10 +366,14 @@ struct LoadingData {
         // A reader that is blocked on a replica keeps waiting through a full resync.
         const bool is_blocked_read = request.command().is(Flag::blocking) && request.command().is(Flag::readonly);
         if (kOrigin == Origin::resumed && is_blocked_read) return Verdict::wait;
-        // A replica that is loading can be given another primary, or none.
-        const Bytes name = request.command().name();
-        if (server.role.is_replica && (name == "replicaof" || name == "slaveof")) return Verdict::pass;
-        return request.refuse(errors::kLoading);
+        // A replica that is loading can be given another primary, or none. Sentinel does that in a transaction.
+        const auto is_allowed = [&server](const Footprint::Step& step) {
+            const Bytes name = step.call->command->name();
+            return has(step.flags, Flag::loading) ||
+                   (server.role.is_replica && (name == "replicaof" || name == "slaveof"));
+        };
+        return std::ranges::all_of(request.footprint.steps(), is_allowed) ? Verdict::pass
+                                                                          : request.refuse(errors::kLoading);
     }
 };
 

@@ -28,11 +28,8 @@ class Table {
         return ((includes(Rows::kOrigins, kOrigin) && is_active<Rows>(server, session)) || ...);
     }
 
-    static Status check_own_write(auto& server) {
-        Status status;
-        static_cast<void>((static_cast<bool>(status = check_own_write_in<Rows>(server)) && ...));
-        return status;
-    }
+    // From the last row to the first, so that nothing is evicted for a write that is refused anyway.
+    static Status check_own_write(auto& server) { return check_own_write_in<Rows...>(server); }
 
     // ---- Simple commands (Command::is_simple_call). These have no effects, and false means only: use check().
 
@@ -102,8 +99,11 @@ class Table {
         return Row::template check<kOrigin>(server, session, request);
     }
 
-    template <typename Row>
+    template <typename Row, typename... Later>
     static Status check_own_write_in([[maybe_unused]] auto& server) {
+        if constexpr (sizeof...(Later) != 0) {
+            if (Status later = check_own_write_in<Later...>(server); !later) return later;
+        }
         if constexpr (requires { Row::check_own_write(server); })
             return Row::check_own_write(server);
         else

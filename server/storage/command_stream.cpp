@@ -158,6 +158,8 @@ void CommandStream::hand_over_all() {
         deps_.append_log.take_own(stream_.storage(), stream_.selected());
         stream_.reselect();
     } else if (aof_version_) {
+        // A unit that only the AOF gets does not advance the position.
+        if (recorded_ == handed_over_ && recorded_ > 0) --recorded_;
         aof_version_->split();
         deps_.append_log.annotate();
         deps_.replication.append(stream_.bytes());

@@ -86,8 +86,10 @@ class CommandStream {
     [[nodiscard]] std::uint64_t position() const { return handed_over_ + stream_.bytes().size(); }
     // The position after the last command that changed data.
     [[nodiscard]] std::uint64_t last_write_position() const { return last_write_position_; }
-    // As many of them were handed on, to the log and to replicas.
-    [[nodiscard]] std::uint64_t recorded() const { return handed_over_; }
+    // A write that ends at or before this position was written to the AOF and sent to the replicas.
+    [[nodiscard]] std::uint64_t recorded() const { return recorded_; }
+    // All that was handed over has just been written and sent.
+    void note_recorded() { recorded_ = handed_over_; }
     // Bytes that were not handed over yet.
     [[nodiscard]] std::size_t waiting_bytes() const { return stream_.bytes().size(); }
     [[nodiscard]] std::size_t memory_bytes() const { return stream_.memory_bytes(); }
@@ -116,6 +118,7 @@ class CommandStream {
     std::uint64_t last_write_position_ = 0;
     repl::TimeRecords* time_records_ = nullptr;
     std::uint64_t handed_over_ = 0;
+    std::uint64_t recorded_ = 0;
     bool on_ = false;
     int depth_ = 0;
     bool said_ = false;          // the unit that is under way, by itself: not only that keys went by themselves

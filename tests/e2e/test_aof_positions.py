@@ -181,3 +181,49 @@ def test_a_write_in_the_turn_of_a_reelection_keeps_its_database(start):
     reader = start({"dir": leader.dir, "dbfilename": "other.rdb", **AOF})
     with reader.client() as c:
         assert c.pipeline([["GET", "key"], ["SELECT", 3], ["GET", "key"]]) == [None, "OK", b"1"]
+
+
+@pytest.mark.parametrize("expiring, write", [([["SET", "k", 10, "PX", 500]], ["INCR", "k"]),
+                                             ([["SET", "k", 10, "PX", 500]], ["HINCRBY", "k", "f", 1]),
+                                             ([["HSET", "k", "f", 10, "g", 1], ["HPEXPIRE", "k", 500, "FIELDS", 1, "f"]],
+                                              ["HINCRBY", "k", "f", 1])], ids=["key", "other type", "field"])
+def test_an_own_write_over_an_expired_value_survives_a_restart(start, expiring, write):
+    source = primary(start)
+    writable = replica_of(start, source, {**AOF, **WRITABLE})
+    linked(writable)
+    wait_for(lambda: writable.info()["aof_rewrite_in_progress"] == "0")
+    with source.client() as c:
+        c.pipeline([["DEBUG", "SET-ACTIVE-EXPIRE", 0], *expiring, ["WAIT", 1, 0]])
+    read = ["GET", "k"] if expiring[0][0] == "SET" else ["HGET", "k", "f"]
+    wait_for(lambda: call(writable, *read) is None)
+    stop(source)
+    assert call(writable, *write) == 1
+    stop(writable, signal.SIGTERM)
+    restart(writable)
+    assert call(writable, *write) == 2
+
+
+@pytest.mark.parametrize("mode", ["REPL_AOF", "REPL_REPLICA"])
+def test_a_script_with_two_versions_keeps_the_offset(start, mode):
+    """A file that ends before the position line after the script must not claim a position."""
+    source = primary(start, {**AOF, "repl-ping-replica-period": 3600})
+    replica = replica_of(start, source)
+    linked(replica)
+    script = "redis.call('INCR', 'n') redis.set_repl(redis.%s) redis.call('SET', 'temporary', 'value')" % mode
+    assert call(source, "EVAL", script, 0) is None
+    together_at = offset(source)
+    wait_for(lambda: offset(replica) == together_at)
+    history = replication(source)["master_replid"]
+    stop(replica)
+    stop(source)
+    aof = incremental_file(source)
+    content = aof.read_bytes()
+    with open(source.config_file, "a") as config:
+        config.write("replicaof 127.0.0.1 %d\n" % replica.port)
+    restart(source)
+    assert (replication(source)["master_replid"], offset(source)) == (history, together_at)
+    stop(source)
+    aof.write_bytes(content[:content.rindex(b"#REPL:")])
+    restart(source)
+    assert call(source, "GET", "n") == b"1"
+    assert replication(source)["master_replid"] != history

@@ -167,3 +167,20 @@ def test_a_migration_reports_how_long_writes_waited_for_its_snapshot(start):
         set_delay(c, 0)
         assert code(writer.read()) in (1, "MOVED")
     assert wait_state(source, "success")["write_delay_ms"] >= 100
+
+
+def test_a_paused_voter_acknowledges_writes_and_sleeps_on_what_it_cannot_queue(start):
+    first, *others = servers = voter_group(start, CONFIG)
+    together(*servers)
+    for replica in others:
+        assert call(replica, "CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+    assert call(first, "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK"
+    assert [call(replica, "GET", "k") for replica in others] == [None, None]
+    assert call(others[0], "CLIENT", "UNPAUSE") == call(others[1], "CLIENT", "UNPAUSE") == "OK"
+    together(*servers)
+    assert call(others[0], "CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+    assert call(first, "CONSISTENCY", "QUORUM", "FLUSHALL") == "OK"
+    others[0].wait_until_idle()
+    assert call(others[0], "GET", "k") == b"1"
+    assert call(others[0], "CLIENT", "UNPAUSE") == "OK"
+    together(*servers)

@@ -237,6 +237,18 @@ def test_a_paused_replica_does_not_apply_the_stream(pair):
     assert syncs(first) == (1, 0)
 
 
+def test_a_paused_replica_reconnects(start):
+    first = primary(start)
+    second = replica_of(start, first)
+    together(first, second)
+    with first.client() as writer, second.client() as c:
+        assert c("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        assert writer.pipeline([["SET", "k", 1], ["WAIT", 1, 50], ["CLIENT", "KILL", "TYPE", "replica"]]) == ["OK", 0, 1]
+        wait_for(lambda: syncs(first) == (1, 1) and is_up(second), 20)
+        assert c("CLIENT", "UNPAUSE") == "OK"
+    together(first, second)
+
+
 def test_a_primary_with_too_few_replicas_refuses_writes(start):
     first = primary(start, {"min-replicas-to-write": 1, "min-replicas-max-lag": 2})
     with first.client() as c:

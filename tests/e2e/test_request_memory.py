@@ -205,3 +205,11 @@ def test_the_locations_of_matches_are_bounded(server, c):
     with peak_growth_below(server, 100 * MB):
         assert c("JSON.GET", "deep", "$" + "[0]" * (depth - 1) + "[*]").count(b"0") == values
     assert c("JSON.NUMINCRBY", "deep", "$..*", 1) == Error("ERR JSONPath has too many matches")
+
+
+def test_json_mget_compiles_a_pattern_once(start):
+    pattern = "|".join("%08d-0000-0000-0000-000000000000" % i for i in range(10))
+    keys = ["doc%d" % i for i in range(500)]
+    with start().client() as c:
+        c.pipeline(["JSON.SET", key, "$", '["other"]'] for key in keys)
+        assert c("JSON.MGET", *keys, '$[?match(@, "%s")]' % pattern) == [b"[]"] * len(keys)

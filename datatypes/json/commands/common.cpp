@@ -49,7 +49,7 @@ std::uint32_t clamp_index(std::int64_t index, std::uint32_t size) {
 
 RequestBudget budget_for(const Context& cx, Node root) {
     RequestBudget budget{cx};
-    budget.allow_for_value(external_memory(root.encoded()));
+    budget.allow_for_value(memory_of(root));
     return budget;
 }
 

@@ -105,7 +105,7 @@ Status json_get(Context& cx) {
 }
 
 Status reply_for_mget_document(BoundedReply& bounded, Node root, const Path& path, jsonpath::Budget& steps) {
-    bounded.budget().allow_for_value(external_memory(root.encoded()));
+    bounded.budget().allow_for_value(memory_of(root));
     const std::size_t written_bytes = bounded.reply().output().bytes();
     Printer printer{{}, bounded.budget().max_reply_bytes() - written_bytes};
     if (Status printed = print_matches(printer, root, path, path.is_legacy(), &steps); !printed) {

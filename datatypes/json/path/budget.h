@@ -13,6 +13,7 @@
 
 #include "datatypes/command/request_budget.h"
 #include "datatypes/json/path/path.h"
+#include "datatypes/json/path/regex.h"
 
 namespace keel::json::jsonpath {
 
@@ -21,7 +22,7 @@ inline constexpr std::size_t kMaxNesting = 64;
 inline constexpr std::size_t kMaxPrimaryNesting = 256;  // protects the stack
 inline constexpr std::size_t kBaseSteps = 2'000'000;
 inline constexpr std::size_t kStepsPerWeight = 32;
-// In a command with several keys. The first covers what does not depend on the document, such as compiling a pattern.
+// In a command with several keys. The first covers what does not depend on the document.
 inline constexpr std::size_t kStepsPerKey = 20'000;
 inline constexpr std::size_t kMaxCreditsPerKey = 8;
 inline constexpr std::size_t kLocationBytesPerWeight = 32;
@@ -73,6 +74,8 @@ class Budget {
     }
     Status status() const { return error_ == nullptr ? Status{} : Status{*error_}; }
     [[nodiscard]] bool is_limited() const { return limits_ == Limits::client; }
+    // Here, so that a command pays for compiling a pattern once, and not for each key.
+    [[nodiscard]] RegexCache& regexes() { return regexes_; }
 
   private:
     static constexpr std::uint32_t kChildrenPerStep = 16;
@@ -90,6 +93,7 @@ class Budget {
     std::size_t root_weight_ = 0;  // 0 until it is needed
     bool has_credited_root_ = false;
     std::map<Bytes, std::size_t> credits_by_key_;
+    RegexCache regexes_;
     const ErrorText* error_ = nullptr;
 };
 

@@ -7,7 +7,7 @@
 #include <forward_list>
 #include <span>
 
-#include "datatypes/json/path/regex.h"
+#include "datatypes/json/path/budget.h"
 #include "datatypes/json/value.h"
 
 namespace keel::json::jsonpath {
@@ -39,7 +39,6 @@ using Operands = std::span<const Operand>;
 // The state of one evaluation.
 struct Runtime {
     Budget& budget;
-    RegexCache regexes{};
     std::forward_list<Value> temporaries{};  // computed values, the newest first
 
     Node keep(Value value) { return temporaries.emplace_front(std::move(value)).node(); }

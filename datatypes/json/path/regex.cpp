@@ -11,6 +11,7 @@
 #include <charconv>
 #include <vector>
 
+#include "datatypes/json/path/budget.h"
 #include "datatypes/json/path/scanner.h"
 
 namespace keel::json::jsonpath {

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The regular expressions of one evaluation. RE2 matches them in time linear in the text.
+// The regular expressions of one command. RE2 matches them in time linear in the text.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <tuple>
 
-#include "datatypes/json/path/budget.h"
+#include "protocol/base/bytes.h"
 
 namespace keel::json::jsonpath {
+
+class Budget;
 
 inline constexpr std::size_t kMaxPatternBytes = 4096;
 

@@ -46,7 +46,8 @@ bool is_at_least(Runtime& runtime, Node a, Node b) { return is_at_most(runtime, 
 
 template <RegexUse use>
 bool matches_pattern(Runtime& runtime, Node text, Node pattern) {
-    return are_strings(text, pattern) && runtime.regexes.matches(text.string(), pattern.string(), use, runtime.budget);
+    return are_strings(text, pattern) &&
+           runtime.budget.regexes().matches(text.string(), pattern.string(), use, runtime.budget);
 }
 
 bool has_size(Runtime& runtime, Node node, Node size) {

@@ -91,6 +91,7 @@ Error redirect_to_primary(FakeServer& /*server*/, Session& /*session*/, const Ca
 constexpr CommandSpec kServerRows[] = {
     {.name = "exec", .arity = exactly(1), .flags = Flag::loading | Flag::stale | Flag::unqueued | Flag::runs_queue},
     {.name = "select", .arity = exactly(2), .flags = Flag::loading | Flag::stale | Flag::selects_db},
+    {.name = "replicaof", .arity = exactly(3), .flags = Flag::admin | Flag::stale},
     {.name = "eval", .arity = at_least(2), .flags = Flag::stale | Flag::may_replicate | Flag::runs_script},
 };
 
@@ -239,10 +240,20 @@ TEST_CASE_METHOD(AdmissionFixture,
     CHECK(server.reclaimer.calls == 1);
 }
 
+TEST_CASE_METHOD(AdmissionFixture, "admission: a loading replica takes REPLICAOF in a transaction") {
+    server.loading.is_on = server.role.is_replica = true;
+    queue({"replicaof", "no", "one"});
+    CHECK(verdict<Origin::client>({"exec"}) == "pass");
+    queue({"get", "k"});
+    CHECK(verdict<Origin::client>({"exec"}) == "LOADING");
+}
+
 TEST_CASE_METHOD(AdmissionFixture, "admission: the server's own write obeys the same rows") {
     CHECK(Checks::check_own_write(server));
     server.replicator.write_refusal = &errors::kNoReplicas;
+    server.data.memory.max_bytes = 1;
     CHECK(Checks::check_own_write(server).error().is(errors::kNoReplicas));
+    CHECK(server.reclaimer.calls == 0);
 }
 
 TEST_CASE_METHOD(AdmissionFixture, "footprint: keys are in the database that is selected when their command runs") {
