@@ -99,7 +99,7 @@ void add_process(Rows& rows) {
                           "Seed of the hash function, for repeatable tests. If unset, the seed is random. A client "
                           "that knows the seed can choose colliding keys."));
     rows.push_back(yes_no("debug-key-digests", process<&Process::keeps_key_digests>,
-                          ParameterFlag::immutable | ParameterFlag::hidden,
+                          {ParameterFlag::immutable, ParameterFlag::hidden},
                           "For tests: keeps a digest of each key, for DEBUG KEY-DIGESTS."));
     rows.push_back(yes_no("import-mode", process<&Process::import_mode>, {},
                           "Suspend expiry and eviction while a tool copies data into this primary."));

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What a script that runs for long, or takes much, does to others: nobody is freed too early, nothing grows without bound."""
+import pathlib
+import select
 import socket
 import struct
 import time
 
 import pytest
 
-from keel import PATIENCE, SANITIZED, info_of, keel_only, wait_for
+from group import linked, primary, replica_of
+from keel import PATIENCE, SANITIZED, info_of, keel_only, plain_only, stopped, wait_for
 from resp import Closed, Error, encode
 
 pytestmark = keel_only
@@ -225,3 +228,21 @@ def test_a_reply_that_would_be_too_large(start):
                 c.read()
     assert resident_mb(server) < 300
     assert "The reply of a script could not be written" in server.log()
+
+
+@plain_only
+def test_no_write_is_acknowledged_during_a_slow_script_before_it_is_logged(start):
+    """PUBLISH hands the stream over to the AOF's buffer in the middle of an iteration, but nothing is written yet."""
+    server = primary(start, {"busy-reply-threshold": 20, "appendonly": "yes"})
+    linked(replica_of(start, server))
+    with server.client() as writer, server.client() as scripter, server.client() as other:
+        assert writer("PING") == scripter("PING") == other("PING") == "PONG"
+        server.wait_until_idle()
+        with stopped(server):  # all three commands run in one iteration
+            writer.send_raw(encode("SET", "acknowledged", 1) + encode("PUBLISH", "channel", "m"))
+            scripter.send(*FOREVER)
+        wait_for(lambda: isinstance(other("GET", "k"), Error))
+        has_reply = bool(select.select([writer.socket], [], [], 0)[0])
+        logged = b"".join(path.read_bytes() for path in pathlib.Path(server.file("appendonlydir")).glob("*.incr.aof"))
+        assert other("SCRIPT", "KILL") == "OK"
+    assert b"acknowledged" in logged or not has_reply
