@@ -164,8 +164,8 @@ Status Runner::run(Context& cx, const Program& program, std::span<const Bytes> k
     Frame frame{program, keys, arguments, cx.reply(), ReplyErrors{deps_.stats}};
     const bool whole = program.vm->protect([&](lua_State* inside) { enter(inside, frame); }, error_text_);
     program.vm->end();
-    running_.reset();
     if (propagation_ != Propagation::all) set_propagation(Propagation::all);
+    running_.reset();
     if (std::exchange(busy_, false)) log_notice("The script that was running for long has ended.");
     session_.output.clear();
     program.vm->collect_some();

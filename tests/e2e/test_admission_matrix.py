@@ -147,7 +147,7 @@ STATES = {
     "failed snapshot": State(states.failed_snapshot, refuses_writes("MISCONF"), stream=RUNS, replay=NOT_AT_STARTUP),
     "failed AOF": State(states.failed_aof, refuses_writes("MISCONF"), stream=RUNS, replay=NOT_AT_STARTUP, config={"appendonly": "yes"}),
     "failed audit log": State(
-        states.failed_audit_log, [("script", "MISCONF inside"), ("", "MISCONF")],
+        states.failed_audit_log, [*READ_ONLY_SCRIPTS, ("script", "MISCONF inside"), ("", "MISCONF")],
         stream=RUNS, replay=NOT_AT_STARTUP, config=AUDITED, control=None),
 
     # ---- Replication

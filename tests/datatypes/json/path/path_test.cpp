@@ -2,6 +2,7 @@
 //
 // Paths: syntax, results, locations and limits. tools/jsonpath_compliance.py covers RFC 9535 in more detail.
 #include "datatypes/json/path/path.h"
+#include "datatypes/json/path/budget.h"
 
 #include <catch2/catch.hpp>
 
