@@ -89,7 +89,9 @@ Status SlotRouter::look(Session& session, Footprint& footprint) {
         session.asking = Asking::no;
     else if (!goes_on)
         session.asking = Asking::current_request;
-    const Keys keys = locate(footprint);
+    Keys keys = locate(footprint);
+    // As in Valkey, only EXEC is redirected for a key that is missing in a database that the transaction selects.
+    if (footprint.is_queued() && footprint.steps().front().db != session.db_index) keys.missing = 0;
     return is_paused(call, keys) ? kHandover : route(session, footprint, keys, is_asking);
 }
 

@@ -267,7 +267,7 @@ struct KeyLoading {
 // ---- The server
 
 struct MaxMemory {
-    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static constexpr Origin kOrigins = Origin::client | Origin::exec | Origin::script | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) {
         return server.settings.memory.max_bytes != 0;
     }
@@ -298,9 +298,18 @@ struct MaxMemory {
         return server.tier && server.tier->refuses_writers() ? request.refuse(kTierWriteTimeout) : Verdict::pass;
     }
 
+    // A short script can allocate much, so each one in a transaction is checked, if that cannot evict a key.
+    static Verdict check_queued(auto& server, Request& request) {
+        if (!request.command().is(Flag::runs_script) || server.evictor.may_evict()) return Verdict::pass;
+        request.is_out_of_memory = server.reclaimer.make_room(&request.call()) == Room::none;
+        const bool refuses = request.is_out_of_memory && has(request.footprint.flags(), Flag::denyoom);
+        return refuses ? request.refuse(errors::kOom) : Verdict::pass;
+    }
+
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         if (kOrigin == Origin::script) return check_script(server, request);
+        if (kOrigin == Origin::exec) return check_queued(server, request);
         if (passes_simple(server, session, request.call())) return Verdict::pass;
         const Need need = need_of(server, request);
         if (need == Need::no || (has(request.footprint.flags(), Flag::write) && belongs_on_other_voter(server)))

@@ -82,7 +82,7 @@ std::string client_line(const Session& session, std::int64_t now_ms, bool for_lo
                         session.argument_bytes + session.waiting_bytes,
                         session.transaction ? session.transaction->memory_bytes() : 0);
     line += fmt::format(" rbs={} rbp={} obl={} oll={} omem={} tot-mem={}", out.buffer_size, session.output_peak_bytes,
-                        out.buffer_used, out.list_chunks, out.list_bytes, session.memory_bytes());
+                        out.buffer_used, out.list_chunks, out.list_bytes + session.held_bytes, session.memory_bytes());
     line += fmt::format(
         " events={}{} cmd={} user={} redir={} resp={}", session.reads ? "r" : "", session.writes ? "w" : "",
         session.last_command == nullptr ? Bytes{"NULL"} : session.last_command->name(), shown(session.user_name()),

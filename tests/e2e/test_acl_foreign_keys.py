@@ -31,7 +31,7 @@ MINE, OTHER = "mine:{t}", "other:{t}"
 
 LISTINGS = {"keys", "scan", "randomkey", "clusterscan", "cluster|getkeysinslot"}
 COUNTS = {"dbsize", "info", "memory|stats", "cluster|countkeysinslot", "cluster|slot-stats"}
-WHOLE_DATABASES = {"flushdb", "flushall", "swapdb"}
+WHOLE_DATABASES = {"flushdb", "flushall", "swapdb", "trimslots"}
 DENIED_BY_A_MATCH = {"ts.mget", "ts.mrange", "ts.mrevrange"}
 SKIPPED = LISTINGS | COUNTS | WHOLE_DATABASES
 

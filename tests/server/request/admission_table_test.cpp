@@ -37,6 +37,7 @@ struct FakeParts {
     // Evictor, Compaction, Reclaimer, Dispatcher
     [[nodiscard]] bool over_limit() const { return is_on; }
     [[nodiscard]] static std::uint64_t excess_bytes() { return 0; }
+    [[nodiscard]] static bool may_evict() { return false; }
     [[nodiscard]] static bool catching_up() { return false; }
     Room make_room(const Call* /*call*/) {
         ++calls;
