@@ -61,12 +61,12 @@ class StreamApplier final : public CommandApplier {
     const ReplicationDependencies& deps_;
     ApplyQueue queue_;
     Mode mode_ = Mode::direct;
-    int waiting_db_ = 0;  // of the last command that had to wait
+    int waiting_db_ = 0;                 // of the last command that had to wait
     bool is_waiting_queueable_ = false;  // that command
     bool allows_waiting_ = true;
-    StreamWait wait_ = StreamWait::none;        // of the last command
-    bool has_queue_failed_ = false;             // each failure that the link sees lengthens its backoff
-    std::uint64_t waits_since_ = 0;             // ReadViewState::releases
+    StreamWait wait_ = StreamWait::none;  // of the last command
+    bool has_queue_failed_ = false;       // each failure that the link sees lengthens its backoff
+    std::uint64_t waits_since_ = 0;       // ReadViewState::releases
 };
 
 }  // namespace keel
