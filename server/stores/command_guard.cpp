@@ -78,6 +78,7 @@ Status CommandGuard::check_administration(int db, const Call& call) {
     const bool starts_migration =
         name == "cluster|setslot" && call.words.size() > 3 && equal_nocase(call.words[3], "migrating");
     for (Store& store : stores_) {
+        if (is_flushed(store) && deps_.stream.propagation() != Propagation::all) return kNeedsPropagation;
         if (!store.writes || deps_.role.is_replica) continue;
         StoreWriter& writer = store.writes->writer;
         const bool has_pending = writer.pending().key_count() != 0 || store.writes->lifecycle.is_scanning();

@@ -165,3 +165,15 @@ def test_clients_can_read_a_marker_but_not_write_it(start):
         c.pipeline([["SELECT", 1], ["SET", forged, 1], ["SET", "text", 1]])
         assert "not allowed" in str(c("MOVE", forged, 0)) and "not allowed" in str(c("COPY", "text", forged, "DB", 0))
     assert strings.sync() == 0 and database.rows == {"s:2": b"b"}
+
+
+@pytest.mark.parametrize("mode", ["REPL_NONE", "REPL_AOF", "REPL_REPLICA"])
+def test_a_script_that_limits_propagation_cannot_change_a_backed_key(start, mode):
+    server, database, (connected, _) = start_stores(start, THROUGH)
+    assert connected("SET", "s:1", "saved") == "OK"
+    c = server.client()
+    script = "redis.set_repl(redis.%s) return redis.pcall(unpack(ARGV))" % mode
+    for request in ("SET s:1 other", "DEL s:1", "FLUSHDB", "FLUSHALL"):
+        assert "only with redis.REPL_ALL" in c("EVAL", script, 1, "s:1", *request.split()), request
+    assert c("EVAL", script, 1, "s:1", "GET", "s:1") == database.rows["s:1"] == b"saved"
+    assert c("EVAL", script, 0, "SET", "plain", 1) == "OK"
