@@ -244,7 +244,7 @@ cluster::DataState ClusterNode::data() const {
                (voter.address.port == primary->at.port || voter.address.port == primary->at.tls_port);
     };
     const bool is_listed = voters.is_voter();
-    const bool has_synced = !primary_id_.empty() && replicator.follows() && link.was_up();
+    const bool has_synced = has_synced_with_primary();
     // A replica may have missed that the group has formed, or know before the cluster that it was dissolved.
     const bool has_group = rules_.nodes().self().is_replica ? voters.has_list() || (has_synced && !list.group.empty())
                                                             : voters.has_list() && list.formed;
@@ -300,6 +300,16 @@ void ClusterNode::promote() {
 
 std::int64_t ClusterNode::slots_changed_us() const {
     return has_changed_ ? deps_.clock.steady_us() : slots_changed_us_;
+}
+
+bool ClusterNode::has_synced_with_primary() const {
+    return !primary_id_.empty() && deps_.replicator.follows() && deps_.replicator.node().link().was_up();
+}
+
+Bytes ClusterNode::shard_of_data() const {
+    const cluster::Node& self = rules_.nodes().self();
+    const bool has_copy = !self.is_replica || has_synced_with_primary() || rules_.offset() > 0;
+    return has_copy && in_one_shard(self, rules_.nodes().leader()) ? Bytes{self.shard} : Bytes{};
 }
 
 bool ClusterNode::is_primary() const { return !deps_.replicator.follows(); }

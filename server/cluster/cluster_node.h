@@ -60,6 +60,8 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] SlotRouter& router() { return router_; }
     // When the slots of this node's shard last changed, by the steady clock.
     [[nodiscard]] std::int64_t slots_changed_us() const;
+    // The id of this node's shard. Empty on a replica that has no data yet, or still has that of another shard.
+    [[nodiscard]] Bytes shard_of_data() const;
     [[nodiscard]] BusLinks& links() { return links_; }
     [[nodiscard]] const BusLinks& links() const { return links_; }
     [[nodiscard]] NodesConf& file() { return file_; }
@@ -102,6 +104,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     void on_ping_while_busy(cluster::LinkId link) override { rules_.reply_to_ping_while_busy(link); }
 
   private:
+    [[nodiscard]] bool has_synced_with_primary() const;
     [[nodiscard]] int bus_port() const;
 
     const ClusterDependencies& deps_;

@@ -53,9 +53,10 @@ Status SessionReads::check_group() {
     return server_.settings.replication.consistency_voters > 1 ? Status{kGroupNotFormed} : Status{};
 }
 
-std::string SessionReads::own_shard() {
-    const std::string& group = server_.replicator.node().consistency().group();
-    return server_.cluster && !group.empty() ? server_.cluster->rules().nodes().leader().shard : group;
+// Empty while no token can be compared with the data.
+Bytes SessionReads::own_shard() {
+    const Bytes group = server_.replicator.node().consistency().group();
+    return server_.cluster && !group.empty() ? server_.cluster->shard_of_data() : group;
 }
 
 Status SessionReads::check_origin(const repl::SessionToken& token) {
@@ -73,7 +74,7 @@ Result<std::optional<repl::LogEnd>> SessionReads::position_in(Bytes token_text) 
     repl::SessionToken token;
     if (!token.add(token_text)) return kMalformedToken;
     KEEL_TRY(check_group());
-    const std::string shard = own_shard();
+    const Bytes shard = own_shard();
     if (shard.empty()) return std::optional<repl::LogEnd>{};
     KEEL_TRY(check_origin(token));
     return std::optional{token.position_of(shard).value_or(repl::LogEnd{})};
@@ -95,7 +96,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
         if (!token.add(other)) return kMalformedToken;
     }
     KEEL_TRY(check_group());
-    const std::string shard = own_shard();
+    const Bytes shard = own_shard();
     repl::LogEnd end = node.log_end();
     if (shard.empty() || end.epoch == 0) return node.follows() ? kNotSynchronized : kGroupNotFormed;
     if (server_.replicator.take_lost_write(session)) return session_lost(kSessionLost);
@@ -111,7 +112,7 @@ Result<std::string> SessionReads::token_for(const Session& session, std::span<co
 std::optional<repl::Reach> SessionReads::reach(const repl::LogEnd& after, std::int64_t fresh_us) {
     repl::Node& node = server_.replicator.node();
     repl::Consistency& consistency = node.consistency();
-    if (consistency.group().empty()) return repl::Reach::behind;
+    if (own_shard().empty()) return repl::Reach::behind;
     repl::Reach found = after.epoch == 0 ? repl::Reach::reached : consistency.locate(after);
     if (found == repl::Reach::behind && !node.follows() && after.epoch == node.log_end().epoch) {
         const bool is_written = after.offset <= node.log_end().offset + server_.stream.waiting_bytes();
@@ -127,7 +128,7 @@ std::optional<repl::Reach> SessionReads::reach(const repl::LogEnd& after, std::i
 }
 
 bool SessionReads::has_unserved_position(const repl::SessionToken& token) {
-    const std::string own = own_shard();
+    const Bytes own = own_shard();
     return std::any_of(token.positions().begin(), token.positions().end(), [&](const auto& entry) {
         return !own.starts_with(entry.first) && served_.position_of(entry.first) < entry.second;
     });
@@ -174,7 +175,7 @@ Result<Ran> SessionReads::await_group(Session& session, const Call& call, std::i
 
 Result<Ran> SessionReads::defer(Session& session, const Call& call, const Deferred& wait) {
     if (server_.clock.steady_us() >= wait.deadline_us) {
-        const bool has_group = !server_.replicator.node().consistency().group().empty();
+        const bool has_group = !own_shard().empty();
         if (!has_group && !server_.role.is_replica) return kGroupNotFormed;
         ++server_.stats.consistency.stale_reads_refused;
         return redirect_to_primary(server_, session, call, has_group ? kBehind : kNotSynchronized);

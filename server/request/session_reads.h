@@ -58,7 +58,7 @@ class SessionReads {
     };
 
     [[nodiscard]] Status check_group();
-    [[nodiscard]] std::string own_shard();
+    [[nodiscard]] Bytes own_shard();
     [[nodiscard]] Status check_origin(const repl::SessionToken& token);
     [[nodiscard]] std::optional<repl::Reach> reach(const repl::LogEnd& after, std::int64_t fresh_us);
     [[nodiscard]] bool has_unserved_position(const repl::SessionToken& token);

@@ -10,10 +10,9 @@ from migrations import migrate_request, open_slot
 pytestmark = [keel_only, plain_only]
 
 
-@pytest.fixture(scope="module")
-def nodes(start_for_file):
+def two_shards(start):
     """Two primaries, and a replica of each that does not vote."""
-    nodes = cluster(start_for_file, 2, 2, config={**PATIENT, **AOF, "cluster-node-timeout": LONG_MS})
+    nodes = cluster(start, 2, 2, config={**PATIENT, **AOF, "cluster-node-timeout": LONG_MS})
     for primary in nodes[:2]:
         assert call(primary, "CONFIG", "SET", "consistency-voters", 1) == "OK"
     for primary, replica in zip(nodes[:2], nodes[2:]):
@@ -22,6 +21,11 @@ def nodes(start_for_file):
     for replica in nodes[2:]:
         wait_for(lambda: isinstance(call(replica, "CONSISTENCY", "TOKEN"), bytes), 30)
     return nodes
+
+
+@pytest.fixture(scope="module")
+def nodes(start_for_file):
+    return two_shards(start_for_file)
 
 
 def read_on_replica(replica, *words):
@@ -65,6 +69,26 @@ def test_a_new_position_of_another_shard_needs_the_primary_once(nodes):
     with stopped(first):
         assert read_on_replica(replica, "AFTER", tokens[0], "GET", key) is None
         assert read_on_replica(replica, "AFTER", tokens[1], "TIMEOUT", 30, "GET", key).code == "MOVED"
+
+
+def test_a_replica_that_moves_to_another_shard_uses_tokens_only_after_its_sync(start):
+    """Its old shard has a later epoch, so a position of the new shard would look lost in the old history."""
+    first, second, replica, _ = two_shards(start)
+    first.restart(**{"consistency-voters": 1})
+    wait_for(lambda: ":2:" in str(call(replica, "CONSISTENCY", "TOKEN")), 30)
+    key, value = key_in(ranges(2)[1]), b"v" * 100_000
+    assert call(second, "CONSISTENCY", "STRONG", "SET", key, value) == "OK"
+    token = call(second, "CONSISTENCY", "TOKEN")
+    assert call(second, "CONFIG", "SET", "repl-diskless-sync-delay", 1000) == "OK"
+    order(replica, "REPLICATE", id_of(second))
+    assert code(read_on_replica(replica, "AFTER", token, "TIMEOUT", 30, "GET", key)) == "MOVED"
+    assert code(call(replica, "CONSISTENCY", "TOKEN")) == "TRYAGAIN"
+    with replica.client() as c:
+        assert c("READONLY") == "OK"
+        c.send("CONSISTENCY", "AFTER", token, "TIMEOUT", LONG_MS, "GET", key)
+        replica.wait_until_idle()
+        assert call(second, "CONFIG", "SET", "repl-diskless-sync-delay", 0) == "OK"
+        assert c.read() == value
 
 
 def test_a_key_keeps_its_guarantees_while_it_moves(nodes):
