@@ -218,6 +218,10 @@ std::string Node::divergence_text() const {
     return fmt::format("{}{}", kDivergedPrefix, id);
 }
 
+bool Node::descends_from(Bytes id) const {
+    return id == diverged_from_ || (has_history_ && history_.contains({std::string{id}, 0}));
+}
+
 void Node::restore_divergence(Bytes text) {
     diverged_from_ = text.starts_with(kDivergedPrefix) ? text.substr(kDivergedPrefix.size()) : Bytes{};
     if (!is_id(diverged_from_)) diverged_from_.clear();

@@ -157,7 +157,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     [[nodiscard]] std::optional<Position> position() const override;
     void resume(const std::string& id) override;
     void on_diverged() override;
-    [[nodiscard]] Bytes diverged_from() const override { return diverged_from_; }
+    [[nodiscard]] bool descends_from(Bytes id) const override;
     void on_applied(const AppliedPart& part) override;
     void on_ack_wanted(bool now, bool fsync) override;
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override { return host_.on_disk(); }

@@ -356,7 +356,7 @@ void ReplicaLink::read_beginning(Bytes line) {
 bool ReplicaLink::keeps_old_data() {
     const std::optional<Position> position = owner_.position();
     const bool is_same = (position && position->id == began_empty_) || last_primary_replid_ == began_empty_ ||
-                         owner_.diverged_from() == began_empty_;
+                         owner_.descends_from(began_empty_);
     if (!has_primary_data_ || began_empty_.empty() || is_same || !owner_.has_data()) return false;
     const std::int64_t now_us = clock_.steady_us();
     const std::int64_t time_us = settings_.replication.keep_data_s * kSecond;

@@ -90,8 +90,8 @@ class ReplicaLink {
         virtual void resume(const std::string& id) = 0;
         // What the primary sent can't be applied here: the data is not the primary's any more.
         virtual void on_diverged() = 0;
-        // The replication ID that the data had when it diverged, also before a restart; empty if it has not diverged.
-        [[nodiscard]] virtual Bytes diverged_from() const { return {}; }
+        // The data had this replication ID before a promotion, or when it diverged, also before a restart.
+        [[nodiscard]] virtual bool descends_from(Bytes /*id*/) const { return false; }
         // False: another server may be at the primary's address now, so there is no connection yet.
         [[nodiscard]] virtual bool may_connect() const { return true; }
         // What this server says of itself besides (REPLCONF capa).

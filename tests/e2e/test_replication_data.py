@@ -411,6 +411,21 @@ def test_a_primary_that_restarts_without_data(start, promoted):
             assert d("GET", "k") is None and d("GET", "new") == b"1"
 
 
+def test_a_promoted_replica_that_restarts_under_its_old_primary_syncs_at_once(start):
+    """That primary began without data too, but has not restarted."""
+    first = primary(start)
+    second = replica_of(start, first, {"replica-keep-data-time": 3600})
+    with first.client() as c:
+        assert c("SET", "k", 1) == "OK"
+    together(first, second)
+    with second.client() as d:
+        assert d.pipeline([["REPLICAOF", "NO", "ONE"], ["SET", "k", 2], ["SAVE"]]) == ["OK"] * 3
+    second.restart(replicaof="127.0.0.1 %d" % first.port)
+    wait_for(lambda: replication(second)["master_link_status"] == "up" or "restarted without data" in second.log())
+    with second.client() as d:
+        assert d("GET", "k") == b"1"
+
+
 def test_a_snapshot_of_the_former_primary_does_not_count_as_a_sync_with_the_new_one(start):
     """Otherwise the replica would believe that its new primary has lost the data, and refuse to sync."""
     former, empty = primary(start), primary(start)
