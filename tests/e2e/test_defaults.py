@@ -231,6 +231,26 @@ def cluster_failover(start):
     yield lambda: call(replica, "GET", key) == b"1", 7.5  # the last heartbeat may be half a node timeout old
 
 
+def manual_failover_without_the_primary(start):
+    primary, replica = (start({**group.QUICK, "cluster-enabled": "yes", "port": free_node_port()}) for _ in range(2))
+    clusters.form([primary], [replica])
+    group.together(primary, replica)
+    yield
+    os.kill(primary.pid, signal.SIGSTOP)
+    clusters.order(replica, "FAILOVER")
+    yield lambda: "Manual failover timed out" in replica.log(), 4
+
+
+def an_idle_primary_pings_its_replica(start):
+    primary = group.primary(start)
+    replica = group.replica_of(start, primary)
+    group.together(primary, replica)
+    yield
+    offset = int(group.replication(replica)["master_repl_offset"])
+    two_pings = 2 * len(b"*1\r\n$4\r\nPING\r\n")
+    yield lambda: int(group.replication(replica)["master_repl_offset"]) >= offset + two_pings, 9
+
+
 def sentinel_failover(start):
     primary, replica = sentinels.start_servers(start, "keel", 2, {"shutdown-timeout": 0})
     unset = {"sentinel down-after-milliseconds": UNSET, "sentinel failover-timeout": UNSET}
@@ -284,8 +304,8 @@ def shutdown_without_a_lagging_replica(start):
     yield lambda: primary.process.poll() == 0, 9
 
 
-SCENARIOS = [cluster_failover, sentinel_failover, spare_replaces_a_voter, chained_spare_replaces_a_voter,
-             chained_spare_moves_with_replace_time_0, shutdown_without_a_lagging_replica]
+SCENARIOS = [cluster_failover, manual_failover_without_the_primary, an_idle_primary_pings_its_replica, sentinel_failover,
+             spare_replaces_a_voter, chained_spare_replaces_a_voter, chained_spare_moves_with_replace_time_0, shutdown_without_a_lagging_replica]
 
 
 @pytest.fixture(scope="module")
