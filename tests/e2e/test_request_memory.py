@@ -207,6 +207,14 @@ def test_the_locations_of_matches_are_bounded(server, c):
     assert c("JSON.NUMINCRBY", "deep", "$..*", 1) == Error("ERR JSONPath has too many matches")
 
 
+def test_each_document_of_json_mget_raises_the_budget_once(c):
+    text = json.dumps("x" * MB)
+    keys = ["doc%d" % i for i in range(140)]
+    assert set(c.pipeline(["JSON.SET", key, "$", text] for key in keys)) == {"OK"}
+    assert len(c("JSON.MGET", *keys, ".")) == len(keys)
+    assert isinstance(c("JSON.MGET", *[keys[0]] * len(keys), "."), Error)
+
+
 def test_json_mget_compiles_a_pattern_once(start):
     pattern = "|".join("%08d-0000-0000-0000-000000000000" % i for i in range(10))
     keys = ["doc%d" % i for i in range(500)]

@@ -104,8 +104,23 @@ Status json_get(Context& cx) {
     return {};
 }
 
+// Raises a budget once for each document, however often it is named. A usual request ends before keys are recorded.
+class DocumentCredit {
+  public:
+    void add(RequestBudget& budget, Bytes key, Node root) {
+        const std::uint64_t bytes = memory_of(root);
+        total_bytes_ += bytes;
+        if (total_bytes_ < kUnrecordedBytes || keys_.insert(key).second) budget.allow_for_value(bytes);
+    }
+
+  private:
+    static constexpr std::uint64_t kUnrecordedBytes = std::uint64_t{1} << 20;
+
+    std::uint64_t total_bytes_ = 0;
+    std::unordered_set<Bytes> keys_;
+};
+
 Status reply_for_mget_document(BoundedReply& bounded, Node root, const Path& path, jsonpath::Budget& steps) {
-    bounded.budget().allow_for_value(memory_of(root));
     const std::size_t written_bytes = bounded.reply().output().bytes();
     Printer printer{{}, bounded.budget().max_reply_bytes() - written_bytes};
     if (Status printed = print_matches(printer, root, path, path.is_legacy(), &steps); !printed) {
@@ -123,6 +138,7 @@ Status json_mget(Context& cx) {
     KEEL_TRY(const Path path, parse_path(cx, cx.args.words().back()));
     BoundedReply bounded{cx, RequestBudget{cx}};
     jsonpath::Budget steps{Node{}, path_limits(cx)};
+    DocumentCredit credit;
     bounded.reply().array(cx.args.left() - 1);
     while (cx.args.left() > 1 && bounded.fits()) {
         const Key key = cx.next_key();
@@ -133,6 +149,7 @@ Status json_mget(Context& cx) {
         }
         const Node root = root_of(entry->payload());
         steps.continue_on(key.text, root);
+        credit.add(bounded.budget(), key.text, root);
         KEEL_TRY(reply_for_mget_document(bounded, root, path, steps));
     }
     return bounded.send();
