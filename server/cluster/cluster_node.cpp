@@ -308,7 +308,8 @@ bool ClusterNode::has_synced_with_primary() const {
 
 Bytes ClusterNode::shard_of_data() const {
     const cluster::Node& self = rules_.nodes().self();
-    const bool has_copy = !self.is_replica || has_synced_with_primary() || rules_.offset() > 0;
+    // A copy that may be another shard's announces the offset 0 or 1.
+    const bool has_copy = !self.is_replica || has_synced_with_primary() || rules_.offset() > 1;
     return has_copy && in_one_shard(self, rules_.nodes().leader()) ? Bytes{self.shard} : Bytes{};
 }
 

@@ -109,7 +109,10 @@ Result<Ran> ConsistencyGate::check_demand(Session& session, const Call& call, Co
     if (const ConsistencyPrefix* const prefix = session.consistency.prefix; prefix != nullptr && prefix->token) {
         KEEL_TRY(const auto position, reads_.position_in(*prefix->token));
         if (!position) return reads_.await_group(session, call, timeout_ms);
-        demand.after = std::max(demand.after, position);
+        ConsistencyDemand of_token;
+        of_token.after = position;
+        of_token.after_shard = reads_.shard_digest();
+        demand.merge(of_token);
     }
     if (demand.level != ConsistencyLevel::eventual) {
         // During a planned failover, a read would become UNCERTAIN. It waits for the new primary, as a write does.

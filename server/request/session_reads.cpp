@@ -25,6 +25,7 @@ constexpr ErrorText kGroupNotFormed{"NOREPLICAS The group of voters has not form
 constexpr ErrorText kNotSynchronized{"TRYAGAIN This replica has not synchronized with its primary yet"};
 constexpr ErrorText kUnknownShards{"TRYAGAIN This node does not know the shards of the session token yet"};
 constexpr ErrorText kBehind{"TRYAGAIN This server did not reach AFTER or MAXAGE in time"};
+constexpr ErrorText kShardChanged{"TRYAGAIN This server has changed its shard or group since the token was queued"};
 constexpr ErrorText kLaterEpoch{"TRYAGAIN This server has not reached the epoch of the token"};
 constexpr ErrorText kSessionLost{
     "SESSIONLOST A failover may have discarded data that this session has written or read"};
@@ -137,6 +138,7 @@ bool SessionReads::has_unserved_position(const repl::SessionToken& token) {
 Result<Ran> SessionReads::admit(Session& session, const Call& call, const ConsistencyDemand& demand,
                                 std::int32_t timeout_ms) {
     KEEL_TRY(check_group());
+    if (demand.after && demand.after_shard != shard_digest() && !own_shard().empty()) return kShardChanged;
     const bool is_first_try = session.consistency.arrived_us == 0;
     const std::int64_t arrived_us = is_first_try ? server_.clock.steady_us() : session.consistency.arrived_us;
     const std::int64_t max_age_us = std::int64_t{1000} * demand.max_age_ms.value_or(0);
@@ -173,7 +175,7 @@ Result<Ran> SessionReads::await_group(Session& session, const Call& call, std::i
     return defer(session, call, {session.id, arrived_us + std::int64_t{1000} * timeout_ms, {}, repl::kLongAgoUs});
 }
 
-Result<Ran> SessionReads::defer(Session& session, const Call& call, const Deferred& wait) {
+Result<Ran> SessionReads::defer(Session& session, const Call& call, Deferred wait) {
     if (server_.clock.steady_us() >= wait.deadline_us) {
         const bool has_group = !own_shard().empty();
         if (!has_group && !server_.role.is_replica) return kGroupNotFormed;
@@ -182,6 +184,7 @@ Result<Ran> SessionReads::defer(Session& session, const Call& call, const Deferr
     }
     // Unlike a deferred client, a blocked one is noticed when it disconnects.
     server_.waiters.suspend(session, {.reason = WaitReason::session_read, .ends_on_role_change = false});
+    wait.shard_digest = shard_digest();
     deferred_.push_back(wait);
     return Ran::parked;
 }
@@ -189,10 +192,11 @@ Result<Ran> SessionReads::defer(Session& session, const Call& call, const Deferr
 void SessionReads::readmit_ready() {
     const std::int64_t now_us = server_.clock.steady_us();
     const bool has_group = check_group().has_value();
+    const std::size_t shard = shard_digest();
     std::erase_if(deferred_, [&](const Deferred& wait) {
         if (server_.clients.find(wait.session_id) == nullptr) return true;
         const bool is_behind = reach(wait.after, wait.fresh_us).value_or(repl::Reach::behind) == repl::Reach::behind;
-        if (has_group && is_behind && now_us < wait.deadline_us) return false;
+        if (has_group && is_behind && wait.shard_digest == shard && now_us < wait.deadline_us) return false;
         server_.waiters.readmit(wait.session_id);
         return true;
     });

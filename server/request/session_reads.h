@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -35,6 +36,8 @@ class SessionReads {
     [[nodiscard]] Result<std::string> token_for(const Session& session, std::span<const Bytes> others);
     // This shard's position in the token; {0, 0} if it names other shards only. None: this replica has yet to learn its group.
     [[nodiscard]] Result<std::optional<repl::LogEnd>> position_in(Bytes token);
+    // Tells whether a position from position_in() still belongs to this server's data.
+    [[nodiscard]] std::size_t shard_digest() { return std::hash<Bytes>{}(own_shard()); }
 
     // Ran::done: the request may run.
     [[nodiscard]] Result<Ran> admit(Session& session, const Call& call, const ConsistencyDemand& demand,
@@ -55,6 +58,7 @@ class SessionReads {
         std::int64_t deadline_us;
         repl::LogEnd after;
         std::int64_t fresh_us;
+        std::size_t shard_digest = 0;
     };
 
     [[nodiscard]] Status check_group();
@@ -63,7 +67,7 @@ class SessionReads {
     [[nodiscard]] std::optional<repl::Reach> reach(const repl::LogEnd& after, std::int64_t fresh_us);
     [[nodiscard]] bool has_unserved_position(const repl::SessionToken& token);
     [[nodiscard]] Error session_lost(const ErrorText& why);
-    [[nodiscard]] Result<Ran> defer(Session& session, const Call& call, const Deferred& wait);
+    [[nodiscard]] Result<Ran> defer(Session& session, const Call& call, Deferred wait);
     void readmit_ready();
 
     Server& server_;

@@ -27,12 +27,14 @@ struct ConsistencyDemand {
     std::int32_t timeout_ms = 0;  // 0: the connection's, or `consistency-timeout`
     std::optional<std::int32_t> max_age_ms;
     std::optional<repl::LogEnd> after;  // {0, 0}: the token names other shards only
+    std::size_t after_shard = 0;        // SessionReads::shard_digest() of `after`; 0 after a merge of several shards
 
     // A transaction has the strictest demand of its commands, and their longest timeout.
     void merge(const ConsistencyDemand& other) {
         level = std::max(level, other.level);
         timeout_ms = std::max(timeout_ms, other.timeout_ms);
         if (other.max_age_ms) max_age_ms = std::min(max_age_ms.value_or(*other.max_age_ms), *other.max_age_ms);
+        if (other.after) after_shard = !after || after_shard == other.after_shard ? other.after_shard : 0;
         after = std::max(after, other.after);
     }
     [[nodiscard]] bool is_session_read() const { return after || max_age_ms; }

@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Consistency levels and session tokens in a cluster whose shards have voters."""
+import pathlib
+import signal
+
 import pytest
 
 from clusters import agreed, ask, cluster, id_of, key_in, order, ranges, slot_of, view
+from group import replication, restarted, together
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import AOF, LONG_MS, PATIENT, call, code, stalled_fsync, wait_until_ready
 from migrations import migrate_request, open_slot
@@ -89,6 +93,36 @@ def test_a_replica_that_moves_to_another_shard_uses_tokens_only_after_its_sync(s
         replica.wait_until_idle()
         assert call(second, "CONFIG", "SET", "repl-diskless-sync-delay", 0) == "OK"
         assert c.read() == value
+
+
+def test_a_queued_position_is_not_used_after_its_shard_was_drained(start):
+    first, second, replica, _ = two_shards(start)
+    key = key_in(ranges(2)[0])
+    assert call(first, "SET", key, "v" * 100_000) == "OK" and call(first, "SET", key, 1) == "OK"
+    token = call(second, "CONSISTENCY", "TOKEN", call(first, "CONSISTENCY", "TOKEN"))
+    with replica.client() as c:
+        assert c.pipeline([["READONLY"], ["MULTI"], ["CONSISTENCY", "AFTER", token, "GET", key]])[2] == "QUEUED"
+        order(first, "MIGRATESLOTS", "SLOTSRANGE", *ranges(2)[0], "NODE", id_of(second))
+        wait_for(lambda: ask(second, "MYSHARDID")[:8].decode() in str(call(replica, "CONSISTENCY", "TOKEN")), 30)
+        assert "TRYAGAIN" in c("EXEC")
+    assert read_on_replica(replica, "AFTER", token, "GET", key) == b"1"
+
+
+def test_a_voter_that_restarts_with_the_files_of_a_drained_shard_issues_no_token(start):
+    first, second, *replicas = cluster(start, 2, 4, config={**PATIENT, "cluster-node-timeout": LONG_MS, "consistency-voters": 3})
+    wait_until_ready([first, second])
+    replica = next(node for node in replicas if replication(node)["master_port"] == str(first.port))
+    assert call(first, "SET", key_in(ranges(2)[0]), 1) == "OK"
+    together(first, replica)
+    assert call(replica, "SAVE") == "OK"
+    target_id = id_of(second)
+    for node, setting in (first, "masterauth"), (second, "requirepass"):  # the replica cannot log in to its next primary
+        assert call(node, "CONFIG", "SET", setting, "secret") == "OK"
+    order(first, "MIGRATESLOTS", "SLOTSRANGE", *ranges(2)[0], "NODE", target_id)
+    wait_for(lambda: "keelForeignData" in pathlib.Path(replica.file("nodes.conf")).read_text(), 30)
+    restarted(replica, signal.SIGKILL)
+    assert call(replica, "DBSIZE") == 1
+    assert code(call(replica, "CONSISTENCY", "TOKEN")) == "TRYAGAIN"
 
 
 def test_a_key_keeps_its_guarantees_while_it_moves(nodes):
