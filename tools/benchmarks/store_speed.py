@@ -5,6 +5,7 @@
 
     reads     hits, misses, a stampede, and invalidation by NOTIFY
     writes    write-behind and write-through, compared with the bare driver. TMPDIR selects the disk
+    hashes    write-behind HINCRBY of one field of a cached row: rows saved per second, and server CPU per write
     queue     memory and the longest stall with many pending keys. A stall is the CPU time between two polls for requests
 
 It starts SQLite and PostgreSQL with the helpers of tests/e2e, so run tools/test once before. Values have 100 bytes.
@@ -26,7 +27,7 @@ from typing import Any, Callable
 from .cpu_time import main_thread_ms
 from .launcher import interrupt_on_sigterm
 from .options import KEEL_SERVER, RELEASE, ROOT
-from .store_write_speed import BATCH, VALUE, measure_queue, measure_writes
+from .store_write_speed import BATCH, VALUE, measure_hashes, measure_queue, measure_writes
 
 QUERY = "SELECT name FROM users WHERE id = "
 
@@ -138,7 +139,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--keys", type=int, default=2000, help="the number of misses, and of write-through SETs per client (2000)")
     parser.add_argument("--rows", type=int, default=300_000, help="the rows of each write-behind run (300000)")
     parser.add_argument("--pending", type=int, default=1_000_000, help="the keys of the part `queue` (1000000)")
-    parser.add_argument("--only", choices=["reads", "writes", "queue"])
+    parser.add_argument("--only", choices=["reads", "writes", "hashes", "queue"])
     options = parser.parse_args(arguments)
     if options.keys < 100:
         parser.error("--keys must be at least 100")
@@ -157,6 +158,8 @@ def main(arguments: list[str]) -> int:
             measure_reads(is_postgres, options.keys)
     if options.only in (None, "writes"):
         measure_writes(options.rows, options.keys)
+    if options.only in (None, "hashes"):
+        measure_hashes(options.rows)
     if options.only in (None, "queue"):
         measure_queue(options.pending)
     return 0

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The parts `writes` and `queue` of tools/bench store (store_speed.py, which also makes tests/e2e importable).
+"""The parts `writes`, `hashes` and `queue` of tools/bench store (store_speed.py, which also makes tests/e2e importable).
 
 keel and the bare driver insert the same rows into an empty table, with the same statement and batches of 1,000. Commits
 are durable, and SQLite is in WAL mode. Write-behind has an AOF with `appendfsync everysec`; write-through has none.
+`hashes` increments one field of each cached row of an existing table, with a hand-written upsert.
 """
 import contextlib
 import csv
@@ -15,6 +16,7 @@ import tempfile
 import time
 from typing import Any, Iterator, Optional
 
+from .cpu_time import process_ns
 from .options import BENCH_LOAD
 from .slice_timer import SliceTimer, compile_library
 
@@ -22,6 +24,11 @@ VALUE = b"x" * 100
 BATCH = 1000
 PIPELINE = 100
 RUNS = 3
+HASH_STATEMENTS = {
+    "load": "SELECT name, email, plan, visits FROM accounts WHERE id = $key",
+    "save": "INSERT INTO accounts (id, name, email, plan, visits) VALUES ($key, $name, $email, $plan, $visits) "
+            "ON CONFLICT (id) DO UPDATE SET name = $name, email = $email, plan = $plan, visits = $visits",
+    "delete": "DELETE FROM accounts WHERE id = $key"}
 
 
 def report(name: str, text: str) -> None:
@@ -36,14 +43,15 @@ def set_pipelines(rows: int) -> list[bytes]:
 class Cache:
     """A server that holds the fence, and its connector."""
 
-    def __init__(self, stack: contextlib.ExitStack, database: Any, mode: str, environment: Optional[dict[str, str]] = None) -> None:
+    def __init__(self, stack: contextlib.ExitStack, database: Any, mode: str, environment: Optional[dict[str, str]] = None,
+                 statements: Optional[dict[str, str]] = None) -> None:
         self.keel, databases = map(importlib.import_module, ["keel", "store_databases"])
         config = {"backing-store": f"pages page: {mode} timeout 600000", "loglevel": "notice",
                   "appendonly": "yes" if mode.startswith("write-behind") else "no"}
         self.server = self.keel.Server(config, environment=environment)
         stack.callback(self.server.stop)
         self.client = stack.enter_context(self.server.client(timeout=600))
-        lines = [f"server 127.0.0.1:{self.server.port}", *database.write_lines("pages")]
+        lines = [f"server 127.0.0.1:{self.server.port}", *database.write_lines("pages", **(statements or {}))]
         self.connector = stack.enter_context(contextlib.closing(databases.Connector(pathlib.Path(self.server.dir), lines).start()))
         self.keel.wait_for(lambda: self.info("fence") == "held", what="the fence")
 
@@ -53,12 +61,12 @@ class Cache:
     def used_memory(self) -> int:
         return int(self.server.info("memory")["used_memory"])
 
-    def write(self, clients: list[Any], pipelines: list[bytes]) -> None:
+    def write(self, clients: list[Any], pipelines: list[bytes], reply: bytes = b"+OK\r\n") -> None:
         for client, pipeline in zip(clients, pipelines):
             client.send_raw(pipeline)
         for client in clients:
-            replies = client.exactly(5 * PIPELINE)
-            assert replies == b"+OK\r\n" * PIPELINE, replies
+            replies = client.exactly(len(reply) * PIPELINE)
+            assert replies == reply * PIPELINE, replies
 
     def fill(self, rows: int) -> None:
         for pipeline in set_pipelines(rows):
@@ -167,6 +175,47 @@ def measure_writes(rows: int, commits: int) -> None:
                 measure_write_behind(driver, database, rows)
                 for clients in (1, 50):
                     measure_write_through(driver, database, clients, commits)
+
+
+def hash_pipelines(rows: int, *words: str) -> list[bytes]:
+    encode = importlib.import_module("resp").encode
+    return [b"".join(encode(words[0], f"page:{row}", *words[1:]) for row in range(first, first + PIPELINE))
+            for first in range(0, rows, PIPELINE)]
+
+
+def hash_write_costs(database: Any, rows: int) -> tuple[float, float]:
+    """The seconds and the server's CPU nanoseconds for one HINCRBY of each row. Clients write as in sustained_seconds()."""
+    database.sql("DROP TABLE IF EXISTS accounts")
+    database.sql("CREATE TABLE accounts (id integer PRIMARY KEY, name text, email text, plan text, visits integer)")
+    database.sql(f"WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < {rows - 1}) "
+                 "INSERT INTO accounts SELECT i, 'name ' || i, 'user' || i || '@example.com', 'gold', 0 FROM n")
+    with empty_table(database) as stack:
+        cache = Cache(stack, database, "write-behind type hash fresh 86400", statements=HASH_STATEMENTS)
+        clients = [stack.enter_context(cache.server.client(timeout=600)) for _ in range(BATCH // PIPELINE)]
+
+        def send(pipelines: list[bytes]) -> None:
+            for first in range(0, len(pipelines), len(clients)):
+                cache.write(clients, pipelines[first:first + len(clients)], b":1\r\n")
+                cache.keel.wait_for(lambda: int(cache.info("pending")) < 10 * BATCH, 600, 0.005)
+        send(hash_pipelines(rows, "EXISTS"))
+        increments = hash_pipelines(rows, "HINCRBY", "visits", "1")
+        begin, cpu_ns = time.perf_counter(), process_ns(cache.server.pid)
+        send(increments)
+        cache.sync()
+        costs = time.perf_counter() - begin, process_ns(cache.server.pid) - cpu_ns
+    assert database.sql("SELECT count(*) FROM accounts WHERE visits = 1 AND plan = 'gold'")[0][0] == rows
+    return costs
+
+
+def measure_hashes(rows: int) -> None:
+    for is_postgres in (False, True):
+        print("Hash writes to", "PostgreSQL" if is_postgres else "SQLite")
+        with durable_database(is_postgres) as database:
+            seconds, cpu_ns = zip(*(hash_write_costs(database, rows) for _ in range(RUNS)))
+        report("write-behind, HINCRBY of one of four fields", "%.0f rows/s (%.0f to %.0f)"
+               % (rows / statistics.median(seconds), rows / max(seconds), rows / min(seconds)))
+        report("server CPU per write, with its save", "%.0f ns (%.0f to %.0f)"
+               % (statistics.median(cpu_ns) / rows, min(cpu_ns) / rows, max(cpu_ns) / rows))
 
 
 @contextlib.contextmanager
