@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Atomic slot migration between keel nodes: what moves, what clients see, and what is refused."""
 import os
+import pathlib
+import re
 import threading
 
 import pytest
 
 from clusters import SLOTS, Router, agreed, ask, cluster, id_of, order, primary_of
 from group import together
-from keel import keel_only, plain_only, wait_for
+from keel import ROOT, keel_only, plain_only, wait_for
 from resp import Error
 from slot_migrations import (SLOT, TAG, begin, contents, fields, hold_snapshot, jobs, migrate, put_all_types, put_keys, run, stored,
                              wait_state)
@@ -255,6 +257,28 @@ def test_the_source_authenticates_as_for_replication(start):
     run(target, "ACL", "SETUSER", "mover", "+@write")
     migrate(source, target)
     assert run(target, "DBSIZE") == 10
+
+
+def test_the_guides_user_may_send_all_that_the_source_replicates(start):
+    rules = re.search(r"That user needs `(.*?)`", pathlib.Path(ROOT, "docs/guides/slot-migration.md").read_text())[1].split()
+    sources = (path.read_text() for path in pathlib.Path(ROOT, "datatypes").rglob("*.cpp"))
+    replicated_reads = [name for text in sources for name in re.findall(r'\.name = "([^"]+)",(?:(?!\.name =).)*may_replicate', text, re.S)]
+    assert replicated_reads and all("+" + name in rules for name in replicated_reads)
+    source, target = cluster(start, 2)
+    put_keys(source, 3000)
+    run(target, "ACL", "SETUSER", "mover", "on", ">secret", *rules)
+    run(source, "CONFIG", "SET", "masteruser", "mover", "masterauth", "secret")
+    hold_snapshot(source)
+    begin(source, target)
+    wait_state(source, "snapshotting")
+    with source.client() as c:
+        put_all_types(c, 10)
+        requests = [["MULTI"], ["PFADD", TAG, "a"], ["PFCOUNT", TAG], ["PUBLISH", TAG, "a"], ["SPUBLISH", TAG, "a"], ["EXEC"]]
+        assert c.pipeline(requests)[-1] == [1, 1, 0, 0]
+    hold_snapshot(source, False)
+    wait_state(source, "success")
+    wait_state(target, "success")
+    assert run(target, "PFCOUNT", TAG) == 1
 
 
 def test_the_target_can_start_and_cancel_with_redis_commands(start):
