@@ -110,20 +110,31 @@ use_prometheus() {
     done
 }
 
-# Unpacks the PostgreSQL server into build/postgresql, for the same reason. Only its libraries are installed.
-use_postgresql() {
-    local directory=$KEEL_ROOT/build/postgresql package library needs=()
-    if compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || [ -d "$directory/usr" ]; then return; fi
-    system_is_known && can_install || return 0
-    apt_update_once
-    package=$(apt-cache depends postgresql | sed -n 's/^ *Depends: \(postgresql-[0-9]*\)$/\1/p')
+# unpack_server DIRECTORY PACKAGE: unpacks a package into build/DIRECTORY, for the same reason. Only its libraries are
+# installed.
+unpack_server() {
+    local directory=$KEEL_ROOT/build/$1 package=$2 library needs=()
     for library in $(apt-cache depends "$package" | sed -nE '/llvm/d; s/^ *Depends: (lib.*|tzdata)$/\1/p'); do
-        needs+=("$library (PostgreSQL) | has_package $library | $library")
+        needs+=("$library ($package) | has_package $library | $library")
     done
     ensure wished "${needs[@]}"
     mkdir -p "$directory"
     (cd "$directory" && apt-get download -qq $package 2>/dev/null && dpkg-deb -x ${package}_*.deb . && rm ${package}_*.deb) ||
-        note "going on without PostgreSQL: it cannot be downloaded"
+        note "going on without $package: it cannot be downloaded"
+}
+
+use_postgresql() {
+    if compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || [ -d "$KEEL_ROOT/build/postgresql/usr" ]; then return; fi
+    system_is_known && can_install || return 0
+    apt_update_once
+    unpack_server postgresql "$(apt-cache depends postgresql | sed -n 's/^ *Depends: \(postgresql-[0-9]*\)$/\1/p')"
+}
+
+use_pgbouncer() {
+    if has_program /usr/sbin/pgbouncer || [ -d "$KEEL_ROOT/build/pgbouncer/usr" ]; then return; fi
+    system_is_known && can_install || return 0
+    apt_update_once
+    unpack_server pgbouncer pgbouncer
 }
 
 # The newest Redis and Valkey, unpacked beside the system. Their folder; nothing where they cannot be had.
@@ -332,6 +343,7 @@ install_for_first_stage() {
     ensure wished "${BACKUP_NEEDS[@]}" "${STORE_NEEDS[@]}" "${WISHED_NEEDS[@]}"
     use_prometheus
     use_postgresql
+    use_pgbouncer
 }
 install_for_second_stage() { ensure wished "${CHECK_NEEDS[@]}" "${EXTENDED_NEEDS[@]}"; }
 

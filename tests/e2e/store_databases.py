@@ -9,6 +9,8 @@ The program is KEEL_STORE, or tools/keel-store in the server's build directory.
     rejecting_user(7)         a context in which saving this user is rejected
     limit_visits(9)           SQL only: a constraint that rejects larger values
     frozen(), killed()        contexts of an outage. Committed writes survive both
+
+`PgBouncer` is a pooler in front of a `Postgres`, and `ReplicatedPostgres` a primary with a standby.
 """
 import contextlib
 import glob
@@ -61,6 +63,16 @@ class Connector:
 
     def wait_log(self, text, count=1):
         keel.wait_for(lambda: self.log().count(text) >= count, 40, what=text)
+
+    def reload(self, lines):
+        """Returns whether the connector has accepted these lines."""
+        def counts():
+            return self.log().count("Reloaded "), self.log().count("The reload failed")
+        before = counts()
+        self.config.write_text("\n".join(lines) + "\n")
+        self.process.send_signal(signal.SIGHUP)
+        keel.wait_for(lambda: counts() != before, 20, what="the reload")
+        return counts()[0] > before[0]
 
     def kill(self):
         self.process.kill()
@@ -160,24 +172,57 @@ def _unprivileged():
     keel._die_with_parent()
 
 
+def _unprivileged_directory(prefix):
+    directory = tempfile.TemporaryDirectory(prefix=prefix)
+    if os.getuid() == 0:
+        os.chown(directory.name, keel.NOBODY, keel.NOBODY)
+    return directory
+
+
+def _postgres_url(*ports):
+    return f"postgresql://app:{PASSWORD}@{','.join(f'127.0.0.1:{port}' for port in ports)}/postgres"
+
+
 class Postgres(SqlDatabase):
     BLOB = "bytea"
 
-    def __init__(self, *options):
+    def __init__(self, *options, primary=None):
+        """With `primary`, a streaming standby of that server."""
         self.options = options
         self.driver = pytest.importorskip("psycopg2")
-        self.directory = tempfile.TemporaryDirectory(prefix="keel-postgres-")
+        self.directory = _unprivileged_directory("keel-postgres-")
         home = pathlib.Path(self.directory.name)
-        if os.getuid() == 0:
-            os.chown(home, keel.NOBODY, keel.NOBODY)
         self.programs = self._find_programs(home)
         self.port = keel.free_port()
-        self.url = f"postgresql://app:{PASSWORD}@127.0.0.1:{self.port}/postgres"
-        (home / "password").write_text(PASSWORD)
-        (home / "password").chmod(0o644)
-        subprocess.run([self.programs / "initdb", *"-D data -U app -A md5 --pwfile password -E UTF8 --no-locale --no-sync".split()],
-                       cwd=home, preexec_fn=_unprivileged, check=True, timeout=300, stdout=subprocess.DEVNULL)
+        self.url = self.direct_url = _postgres_url(self.port)
+        if primary:
+            primary.copy_for_standby(home / "data")
+        else:
+            (home / "password").write_text(PASSWORD)
+            (home / "password").chmod(0o644)
+            subprocess.run([self.programs / "initdb", *"-D data -U app -A md5 --pwfile password -E UTF8 --no-locale --no-sync".split()],
+                           cwd=home, preexec_fn=_unprivileged, check=True, timeout=300, stdout=subprocess.DEVNULL)
         self.start()
+
+    def copy_for_standby(self, target):
+        """Like pg_basebackup, which the server's package lacks."""
+        start, stop = ("pg_backup_start('', true)", "pg_backup_stop(false)") if self.connection.server_version >= 150000 else (
+            "pg_start_backup('', true, false)", "pg_stop_backup(false, false)")
+        self.sql("SELECT " + start)
+        with contextlib.suppress(shutil.Error):  # files may vanish
+            shutil.copytree(f"{self.directory.name}/data", target, ignore=shutil.ignore_patterns("postmaster.*", "0*" + "?" * 23))
+        (target / "backup_label").write_text(self.sql("SELECT labelfile FROM " + stop)[0][0])
+        (target / "standby.signal").touch()
+        (target / "postgresql.auto.conf").write_text(f"primary_conninfo = '{self.direct_url}'\n")
+        if os.getuid() == 0:
+            for path in target, *target.rglob("*"):
+                os.chown(path, keel.NOBODY, keel.NOBODY)
+
+    def set(self, name, value):
+        """Changes a setting of the running server."""
+        self.sql(f"ALTER SYSTEM SET {name} = '{value}'")
+        self.sql("SELECT pg_reload_conf()")
+        keel.wait_for(lambda: self.sql("SHOW " + name) == [(value,)])
 
     @staticmethod
     def _find_programs(home):
@@ -198,7 +243,7 @@ class Postgres(SqlDatabase):
 
     def _connect(self):
         with contextlib.suppress(self.driver.OperationalError):
-            return self.driver.connect(self.url)
+            return self.driver.connect(self.direct_url)
 
     def kill(self):
         self.process.send_signal(signal.SIGQUIT)  # like a crash, but it also ends the children
@@ -241,6 +286,90 @@ class Postgres(SqlDatabase):
             yield
         finally:
             self.start()
+
+
+class ReplicatedPostgres(SqlDatabase):
+    """A primary with an asynchronous standby. `url` names both, and `sql()` goes to the present primary."""
+    BLOB = Postgres.BLOB
+    OPTIONS = ("--wal-keep-size=256MB", "--wal-retrieve-retry-interval=50ms")
+
+    def __init__(self):
+        self.primary = Postgres(*self.OPTIONS)
+        self.standby = Postgres(*self.OPTIONS, primary=self.primary)
+        self.url = _postgres_url(self.primary.port, self.standby.port)
+
+    def sql(self, statement, *parameters):
+        return self.primary.sql(statement, *parameters)
+
+    def wait_for_standby(self):
+        self.sql("SELECT pg_switch_wal()")  # which also flushes
+        [(position,)] = self.sql("SELECT pg_current_wal_flush_lsn()")
+        keel.wait_for(lambda: self.standby.sql("SELECT pg_last_wal_replay_lsn() >= ?", position) == [(True,)], 30)
+
+    def stop_replication(self):
+        """The standby has the commits so far, and will lack all later ones."""
+        self.wait_for_standby()
+        self.standby.set("primary_conninfo", "")
+        keel.wait_for(lambda: not self.sql("SELECT 1 FROM pg_stat_replication"), 30)
+
+    def promote(self):
+        """Swaps the roles. Kill the primary first, or make it read-only."""
+        self.standby.sql("SELECT pg_promote(false)")
+        keel.wait_for(lambda: self.standby.sql("SELECT pg_is_in_recovery()") == [(False,)], 30)
+        self.primary, self.standby = self.standby, self.primary
+
+    def rebuild_standby(self):
+        """After promote(): the former primary's address gets a standby of the new one."""
+        self.standby.kill()
+        data = pathlib.Path(self.standby.directory.name, "data")
+        shutil.rmtree(data)
+        self.primary.copy_for_standby(data)
+        self.standby.start()
+
+    def close(self):
+        self.standby.close()
+        self.primary.close()
+
+
+class PgBouncer:
+    """PgBouncer in the mode "session" or "transaction". Other settings have their defaults, unless they are given."""
+
+    def __init__(self, database, mode, **settings):
+        program = shutil.which("pgbouncer", path=f"{keel.ROOT}/build/pgbouncer/usr/sbin:/usr/sbin:{os.environ['PATH']}")
+        if not program:
+            pytest.skip("PgBouncer is not installed")
+        self.directory = _unprivileged_directory("keel-pgbouncer-")
+        self.home, self.driver, self.port = pathlib.Path(self.directory.name), database.driver, keel.free_port()
+        self.url = _postgres_url(self.port)
+        self.settings = {"listen_addr": "127.0.0.1", "listen_port": self.port, "unix_socket_dir": "", "pool_mode": mode,
+                         "auth_type": "md5", "auth_file": "users", "admin_users": "app", **settings}
+        self._write("users", f'"app" "{PASSWORD}"\n"limited" "{PASSWORD}"\n')
+        self._configure(database)
+        self.process = subprocess.Popen([shutil.copy(program, self.home), "-q", "pgbouncer.ini"], cwd=self.home, preexec_fn=_unprivileged)
+        self.console = keel.wait_for(lambda: self.connect("pgbouncer"), 30, what="PgBouncer")
+
+    def _write(self, name, text):
+        (self.home / name).write_text(text)
+        (self.home / name).chmod(0o644)
+
+    def _configure(self, database):
+        self._write("pgbouncer.ini", f"[databases]\npostgres = host=127.0.0.1 port={database.port}\n[pgbouncer]\n"
+                    + "".join(f"{name} = {value}\n" for name, value in self.settings.items()))
+
+    def connect(self, name="postgres"):
+        with contextlib.suppress(self.driver.OperationalError):
+            connection = self.driver.connect(self.url, dbname=name)
+            connection.autocommit = True
+            return connection
+
+    def point_to(self, database):
+        self._configure(database)
+        self.console.cursor().execute("RELOAD")
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        self.directory.cleanup()
 
 
 @contextlib.contextmanager

@@ -54,7 +54,9 @@ class Jobs(resp.Client):
         self.send_raw(encode_reply([[1, *job]]))
 
     def result(self):
-        request = next(request for request in iter(self.read, None) if request[1] == b"DONE")
+        while (request := self.read())[1] != b"DONE":
+            if request[1] == b"INVALIDATE":
+                self.send_raw(encode_reply(0))
         return b" ".join(request[4:]).decode("latin-1")
 
     def run(self, *job):

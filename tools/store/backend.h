@@ -52,6 +52,8 @@ class Backend {
     virtual ~Backend() = default;
     // Reports the outcomes in order, each as soon as it is known. The keys have no prefix.
     [[nodiscard]] virtual Status load(std::span<const std::string> keys, const Report& report) = 0;
+    // Changes with a restart or failover of the database, which may lose commits. Empty if that cannot be detected.
+    [[nodiscard]] virtual Bytes server_identity() const { return {}; }
 };
 
 using BackendPtr = std::unique_ptr<Backend>;

@@ -68,10 +68,12 @@ Status set_redis(StoreConfig& store, Bytes url, std::span<const std::string> opt
     return store.redis.validate();
 }
 
+bool is_postgres_url(Bytes url) { return url.starts_with("postgresql://") || url.starts_with("postgres://"); }
+
 Status set_database(StoreConfig& store, const std::string& url, std::span<const std::string> options) {
     if (url.starts_with("redis://") || url.starts_with("rediss://")) return set_redis(store, url, options);
     if (!options.empty()) return Error{"too many values; quote a URL that contains spaces"};
-    if (url.starts_with("postgresql://") || url.starts_with("postgres://")) {
+    if (is_postgres_url(url)) {
         store.driver = Driver::postgres;
         store.location = url;
         return PostgresConnection::validate_url(url);
@@ -94,12 +96,16 @@ Status set_statement(const StoreConfig& store, SqlLine& line, const std::string&
     return {};
 }
 
-Status set_listen(StoreConfig& store, const std::string& channel, const Place& place) {
+Status set_listen(StoreConfig& store, const Words& words, const Place& place) {
+    const std::string& channel = words[2];
     if (store.driver != Driver::postgres) return Error{"listen needs a PostgreSQL store"};
     if (!is_plain_name(channel) || channel.size() > 63) return Error{"a channel has 1 to 63 letters, digits, _ and -"};
     store.channel = channel;
     store.listen_place = place;
-    return {};
+    if (words.size() == 3) return {};
+    if (!is_postgres_url(words[3])) return Error{"expected listen NAME CHANNEL [postgresql://...]"};
+    store.listen_url = words[3];
+    return PostgresConnection::validate_url(store.listen_url);
 }
 
 class ConfigReader {
@@ -138,6 +144,7 @@ class ConfigReader {
     Status set_server(const std::string& name, const Words& words) {
         if (words.size() != 2) return Error{name + " needs one value; quote it if it has spaces"};
         KEEL_TRY(once(name));
+        config_.server_lines[name] = words[1];
         return name == "server" ? config_.server.set_location(words[1]) : config_.server.set_option(name, words[1]);
     }
 
@@ -148,18 +155,22 @@ class ConfigReader {
         StoreConfig& store = config_.stores.emplace_back();
         store.name = words[1];
         store.place = place;
+        store.lines.push_back(words);
         return set_database(store, words[2], std::span{words}.subspan(3));
     }
 
     Status extend_store(const std::string& name, const Words& words, const Place& place) {
-        if (words.size() != 3) return Error{name + " needs a store's name and one value; quote it if it has spaces"};
+        const bool has_listen_url = name == "listen" && words.size() == 4;
+        if (words.size() != 3 && !has_listen_url)
+            return Error{name + " needs a store's name and one value; quote it if it has spaces"};
         const auto store = std::ranges::find(config_.stores, words[1], &StoreConfig::name);
         if (store == config_.stores.end()) return Error{"no earlier store line has this name"};
         KEEL_TRY(once(name + " " + store->name));
+        if (name != "connections") store->lines.push_back(words);
         if (name == "load") return set_statement(*store, store->load, words[2], place);
         if (name == "save") return set_statement(*store, store->save, words[2], place);
         if (name == "delete") return set_statement(*store, store->remove, words[2], place);
-        if (name == "listen") return set_listen(*store, words[2], place);
+        if (name == "listen") return set_listen(*store, words, place);
         store->connections = parse_unsigned(words[2]).value_or(0);
         if (store->connections < 1 || store->connections > 64) return Error{"connections must be from 1 to 64"};
         return {};

@@ -5,6 +5,8 @@
 
 #include <fmt/core.h>
 
+#include <map>
+
 #include "tools/store/endpoint.h"
 
 namespace keel::connector {
@@ -41,9 +43,11 @@ struct StoreConfig {
 
     SqlLine load;
     SqlLine save;
-    SqlLine remove;       // `delete`, present exactly if `save` is
-    std::string channel;  // empty without `listen`
+    SqlLine remove;          // `delete`, present exactly if `save` is
+    std::string channel;     // empty without `listen`
+    std::string listen_url;  // empty for `location`
     Place listen_place;
+    std::vector<std::vector<std::string>> lines;  // without `connections`; a reload compares them
 
     // Compares the lines with the store's mode, which only the server knows.
     [[nodiscard]] Status check_mode(bool is_writable) const;
@@ -51,6 +55,7 @@ struct StoreConfig {
 
 struct Config {
     Endpoint server;
+    std::map<std::string, std::string> server_lines;  // a reload compares them
     std::vector<StoreConfig> stores;
 };
 

@@ -4,10 +4,12 @@
 // PostgreSQL does not repeat notifications, so the whole store is invalidated after either connection was restored.
 #pragma once
 
+#include <stop_token>
+
 #include "tools/store/config.h"
 
 namespace keel::connector {
 
-[[noreturn]] void run_listener(const Endpoint& server, const StoreConfig& store);
+void run_listener(const Endpoint& server, const StoreConfig& store, const std::stop_token& stop);
 
 }  // namespace keel::connector

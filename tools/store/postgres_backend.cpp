@@ -40,48 +40,42 @@ class PostgresBackend final : public Backend {
     PostgresBackend(PostgresConnection db, bool is_hash) : db_(std::move(db)), is_hash_(is_hash) {}
 
     Status prepare(const std::string& sql) {
-        KEEL_TRY(const StatementShape shape, PostgresPipeline{db_}.prepare_load(kPreparedName, sql, is_hash_));
-        id_type_ = id_type_of(shape.parameters[0]);
+        KEEL_TRY(shape_, pipeline_.prepare_load(kPreparedName, sql, is_hash_));
+        id_type_ = id_type_of(shape_.parameters[0]);
         return {};
     }
 
     Status load(std::span<const std::string> keys, const Report& report) override {
-        for (const std::string& key : keys) {
-            if (check_id(key, id_type_) && !send(key)) return db_.last_error();
-        }
-        for (const std::string& key : keys) {
-            const Status valid = check_id(key, id_type_);
-            KEEL_TRY(const Outcome outcome, valid ? receive() : Outcome::rejected(valid.error().text()));
+        const auto add = [&](std::size_t index) {
+            const Bytes key = keys[index];
+            const Bytes* const value = &key;
+            if (check_id(key, id_type_)) pipeline_.add_prepared(kPreparedName, {&value, 1}, shape_);
+        };
+        return pipeline_.run_separately(keys.size(), add, [&](std::size_t index, const PGresult* result) -> Status {
+            const Status valid = check_id(keys[index], id_type_);
+            KEEL_TRY(const Outcome outcome, valid ? outcome_from(result) : Outcome::rejected(valid.error().text()));
             report(outcome);
-        }
-        return {};
+            return {};
+        });
     }
+
+    [[nodiscard]] Bytes server_identity() const override { return db_.server_identity(); }
 
   private:
-    bool send(const std::string& key) {
-        const char* const value = key.c_str();
-        const int size = static_cast<int>(key.size());
-        const int format = id_type_ == IdType::binary ? 1 : 0;
-        return PQsendQueryPrepared(db_.get(), kPreparedName, 1, &value, &size, &format, 0) == 1 &&
-               PQpipelineSync(db_.get()) == 1;
-    }
-
-    Result<Outcome> receive() {
-        KEEL_TRY(const PostgresResult result, db_.next_result());
-        const bool succeeded = PQresultStatus(result.get()) == PGRES_TUPLES_OK;
-        if (!succeeded && !is_caused_by_key(result.get())) return db_.error_of(result.get());
-        KEEL_TRY(db_.next_result());  // the null that ends the query
-        KEEL_TRY(const PostgresResult sync, db_.next_result());
-        if (PQresultStatus(sync.get()) != PGRES_PIPELINE_SYNC) return db_.error_of(sync.get());
-
-        if (!succeeded) return Outcome::rejected(db_.error_of(result.get()).text());
-        if (PQntuples(result.get()) == 0) return Outcome::absent();
-        if (PQntuples(result.get()) > 1) return Outcome::rejected(kSeveralRows);
-        KEEL_TRY(Row row, first_row(result.get()));
+    Result<Outcome> outcome_from(const PGresult* result) {
+        if (PQresultStatus(result) != PGRES_TUPLES_OK) {
+            if (!is_caused_by_key(result)) return db_.error_of(result);
+            return Outcome::rejected(db_.error_of(result).text());
+        }
+        if (PQntuples(result) == 0) return Outcome::absent();
+        if (PQntuples(result) > 1) return Outcome::rejected(kSeveralRows);
+        KEEL_TRY(Row row, first_row(result));
         return outcome_of(std::move(row), is_hash_);
     }
 
     PostgresConnection db_;
+    PostgresPipeline pipeline_{db_};
+    StatementShape shape_;
     bool is_hash_;
     IdType id_type_ = IdType::text;
 };
@@ -89,7 +83,7 @@ class PostgresBackend final : public Backend {
 }  // namespace
 
 Result<BackendPtr> open_postgres(const StoreConfig& store, const StoreDescription& description) {
-    KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store.location, description.timeout_ms)));
+    KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store, description, PostgresConnection::Use::read)));
     auto backend = std::make_unique<PostgresBackend>(std::move(db), description.is_hash);
     KEEL_TRY(store.load.place.locate(backend->prepare(store.load.sql)));
     return BackendPtr{std::move(backend)};

@@ -20,6 +20,16 @@ Result<Oid> base_type_of(Oid type, PostgresPipeline& pipeline) {
     return type;
 }
 
+// PostgreSQL checks this itself for a named statement.
+bool has_described_columns(const PGresult* result, const PostgresConnection::Prepared& statement) {
+    int index = 0;
+    return std::cmp_equal(PQnfields(result), statement.columns.size()) &&
+           std::ranges::all_of(statement.columns, [&](const auto& column) {
+               const int at = index++;
+               return column.first == PQfname(result, at) && column.second == PQftype(result, at);
+           });
+}
+
 }  // namespace
 
 IdType id_type_of(Oid type) {
@@ -39,20 +49,48 @@ int PostgresPipeline::set_texts(Texts values) {
     return static_cast<int>(values_.size());
 }
 
-void PostgresPipeline::count(int sent) {
+void PostgresPipeline::count(int sent, Command command) {
     is_sending_ = sent == 1;
-    ++commands_;
+    commands_.push_back(command);
 }
 
 // Nothing follows a command that could not be sent: a COMMIT would commit a part of the batch.
+bool PostgresPipeline::begin_command() {
+    const bool follows_end = std::exchange(has_ended_transaction_, false);
+    const bool is_first = commands_.empty() ? PQtransactionStatus(db_.get()) == PQTRANS_IDLE : follows_end;
+    if (const char* const preamble = is_sending_ && is_first ? db_.take_preamble() : nullptr)
+        count(PQsendQueryParams(db_.get(), preamble, 0, nullptr, nullptr, nullptr, nullptr, 0), {.is_preamble = true});
+    return is_sending_;
+}
+
 void PostgresPipeline::add_sql(const char* sql, Texts values) {
     const int size = set_texts(values);
-    if (is_sending_) count(PQsendQueryParams(db_.get(), sql, size, nullptr, values_.data(), nullptr, nullptr, 0));
+    if (!begin_command()) return;
+    count(PQsendQueryParams(db_.get(), sql, size, nullptr, values_.data(), nullptr, nullptr, 0), {});
+    has_ended_transaction_ = sql == Bytes{"COMMIT"} || sql == Bytes{"ROLLBACK"};
+}
+
+const PostgresPipeline::Prepared& PostgresPipeline::prepared(const char* name) {
+    const auto found = db_.statements().find(name);
+    KEEL_CHECK(found != db_.statements().end());
+    return found->second;
+}
+
+void PostgresPipeline::send_prepared(const char* name, const int* sizes, const int* formats) {
+    if (!begin_command()) return;
+    const int size = static_cast<int>(values_.size());
+    if (!db_.is_pooled())
+        return count(PQsendQueryPrepared(db_.get(), name, size, values_.data(), sizes, formats, 0), {});
+    const Prepared& statement = prepared(name);
+    KEEL_CHECK(values_.size() == statement.parameters.size());
+    const Oid* const types = statement.parameters.data();
+    count(PQsendQueryParams(db_.get(), statement.sql.c_str(), size, types, values_.data(), sizes, formats, 0),
+          {.described = &statement});
 }
 
 void PostgresPipeline::add_prepared(const char* name, Texts values) {
-    const int size = set_texts(values);
-    if (is_sending_) count(PQsendQueryPrepared(db_.get(), name, size, values_.data(), nullptr, nullptr, 0));
+    set_texts(values);
+    send_prepared(name, nullptr, nullptr);
 }
 
 void PostgresPipeline::add_prepared(const char* name, std::span<const Bytes* const> values,
@@ -68,28 +106,82 @@ void PostgresPipeline::add_prepared(const char* name, std::span<const Bytes* con
         sizes_[i] = values[i] != nullptr ? static_cast<int>(values[i]->size()) : 0;
         formats_[i] = shape.parameters[i] == kBytea ? 1 : 0;
     }
-    const int size = static_cast<int>(values.size());
-    count(PQsendQueryPrepared(db_.get(), name, size, values_.data(), sizes_.data(), formats_.data(), 0));
+    send_prepared(name, sizes_.data(), formats_.data());
 }
 
-Result<std::optional<PostgresPipeline::Failure>> PostgresPipeline::finish(const Visit& visit) {
-    if (!is_sending_ || PQpipelineSync(db_.get()) != 1) return db_.last_error();
+void PostgresPipeline::add_explain(const char* name) {
+    if (!begin_command()) return;
+    const Prepared& statement = prepared(name);
+    const std::string sql = "EXPLAIN " + statement.sql;
+    const int size = static_cast<int>(statement.parameters.size());
+    count(PQsendQueryParams(db_.get(), sql.c_str(), size, statement.parameters.data(), nullptr, nullptr, nullptr, 0),
+          {});
+}
+
+void PostgresPipeline::sync() { is_sending_ = is_sending_ && PQpipelineSync(db_.get()) == 1; }
+
+Result<std::optional<PostgresPipeline::Failure>> PostgresPipeline::receive(
+    std::span<const Command> commands, const std::function<void(std::size_t, PostgresResult)>& take) {
+    if (!is_sending_) return db_.last_error();
     std::optional<Failure> failure;
-    const std::size_t commands = std::exchange(commands_, 0);
-    for (std::size_t index = 0; index < commands; ++index) {
+    std::size_t index = 0;
+    for (const Command& command : commands) {
         KEEL_TRY(PostgresResult result, db_.next_result());
         const ExecStatusType status = PQresultStatus(result.get());
-        if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) {
-            if (visit) visit(index, result.get());
-        } else if (!failure) {
+        if (failure) {
+            // PostgreSQL has skipped the command.
+        } else if (command.is_preamble) {
+            KEEL_TRY(db_.check_server(result.get()));
+        } else if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) {
+            if (command.described != nullptr && !has_described_columns(result.get(), *command.described))
+                return Error{"the columns of the table have changed"};
+            take(index++, std::move(result));
+        } else {
             if (error_field(result.get(), PG_DIAG_SEVERITY_NONLOCALIZED) != "ERROR") return db_.error_of(result.get());
             failure = Failure{index, std::move(result)};
         }
         KEEL_TRY(db_.next_result());  // the null that ends the command
     }
-    KEEL_TRY(const PostgresResult sync, db_.next_result());
-    if (PQresultStatus(sync.get()) != PGRES_PIPELINE_SYNC) return db_.error_of(sync.get());
+    KEEL_TRY(const PostgresResult end, db_.next_result());
+    if (PQresultStatus(end.get()) != PGRES_PIPELINE_SYNC) return db_.error_of(end.get());
     return failure;
+}
+
+Result<std::optional<PostgresPipeline::Failure>> PostgresPipeline::finish(const Visit& visit) {
+    sync();
+    auto failure = receive(commands_, [&visit](std::size_t index, PostgresResult result) {
+        if (visit) visit(index, result.get());
+    });
+    commands_.clear();
+    return failure;
+}
+
+Status PostgresPipeline::run_separately(std::size_t count, const std::function<void(std::size_t)>& add,
+                                        const std::function<Status(std::size_t, const PGresult*)>& take) {
+    KEEL_CHECK(commands_.empty());
+    // A pooler may release the session at the end of one transaction, although it has sent a part of the next.
+    const std::size_t window = db_.is_pooled() ? 1 : count;
+    std::vector<std::size_t> bounds(window + 1);  // in commands_
+    for (std::size_t first = 0; first < count; first += window) {
+        for (std::size_t i = 0; i < window; ++i) {
+            add(first + i);
+            bounds[i + 1] = commands_.size();
+            if (bounds[i + 1] > bounds[i]) sync();
+        }
+        if (!is_sending_) return db_.last_error();
+        for (std::size_t i = 0; i < window; ++i) {
+            PostgresResult kept{nullptr, PQclear};
+            const auto keep = [&kept](std::size_t, PostgresResult result) { kept = std::move(result); };
+            if (bounds[i + 1] > bounds[i]) {
+                KEEL_TRY(auto failure,
+                         receive(std::span{commands_}.subspan(bounds[i], bounds[i + 1] - bounds[i]), keep));
+                if (failure) kept = std::move(failure->result);
+            }
+            KEEL_TRY(take(first + i, kept.get()));
+        }
+        commands_.clear();
+    }
+    return {};
 }
 
 Result<std::vector<std::string>> PostgresPipeline::fetch() {
@@ -106,16 +198,27 @@ Result<std::vector<std::string>> PostgresPipeline::fetch() {
 
 Result<StatementShape> PostgresPipeline::prepare(const char* name, const std::string& sql) {
     const Statement statement{sql};
-    if (is_sending_) count(PQsendPrepare(db_.get(), name, statement.numbered().c_str(), 0, nullptr));
-    if (is_sending_) count(PQsendDescribePrepared(db_.get(), name));
-    StatementShape shape;
-    const auto keep_shape = [&shape](std::size_t, const PGresult* result) {
-        shape = {};
-        for (int i = 0; i < PQnparams(result); ++i) shape.parameters.push_back(PQparamtype(result, i));
-        for (int i = 0; i < PQnfields(result); ++i) shape.columns.emplace_back(PQfname(result, i));
+    const char* const server_name = db_.is_pooled() ? "" : name;
+    if (db_.statements().contains(name) && *server_name != '\0')
+        add_sql(fmt::format("DEALLOCATE \"{}\"", name).c_str());
+    Prepared described;
+    described.sql = statement.numbered();
+    if (begin_command()) count(PQsendPrepare(db_.get(), server_name, described.sql.c_str(), 0, nullptr), {});
+    if (begin_command()) count(PQsendDescribePrepared(db_.get(), server_name), {});
+    const auto describe = [&described](std::size_t, const PGresult* result) {
+        described.parameters.clear();
+        described.columns.clear();
+        for (int i = 0; i < PQnparams(result); ++i) described.parameters.push_back(PQparamtype(result, i));
+        for (int i = 0; i < PQnfields(result); ++i)
+            described.columns.emplace_back(PQfname(result, i), PQftype(result, i));
     };
-    KEEL_TRY(const auto failure, finish(keep_shape));
+    KEEL_TRY(const auto failure, finish(describe));
+    db_.statements().erase(name);
     if (failure) return db_.error_of(failure->result.get());
+    StatementShape shape;
+    shape.parameters = described.parameters;
+    for (const auto& column : described.columns) shape.columns.push_back(column.first);
+    db_.statements().emplace(name, std::move(described));
     if (shape.parameters.size() != statement.parameters().size())
         return Error{"the statement has a parameter in a place where PostgreSQL does not bind it"};
     for (Oid& type : shape.parameters) {

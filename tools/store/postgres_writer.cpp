@@ -9,7 +9,6 @@
 #include "tools/store/parameters.h"
 #include "tools/store/postgres_pipeline.h"
 #include "tools/store/statement.h"
-#include "tools/store/trigger.h"
 
 namespace keel::connector {
 
@@ -23,11 +22,6 @@ constexpr std::size_t kMaxRowBytes = 1'000'000'000;  // PostgreSQL closes the co
 
 constexpr Bytes kAdvanceOrFailSql =
     "WITH held AS ({} RETURNING 1) SELECT 1 / count(*) /* fails if this keel server is fenced */ FROM held";
-
-// Every level of synchronous_commit but `off` is durable, and is kept. The triggers read keel.writer.
-constexpr char kSessionSql[] = R"(SELECT set_config('default_transaction_read_only', 'off', false),
-    set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), false),
-    set_config('idle_in_transaction_session_timeout', $1, false), set_config('keel.writer', $2, false))";
 
 // No timeout of PostgreSQL applies while it waits for the rest of a pipeline. A connector that is frozen or partitioned
 // at that point keeps its locks, until another one with the same role ends its session.
@@ -67,16 +61,14 @@ class PostgresWriter final : public Writer {
           db_(std::move(db)) {}
 
     Status open(Purpose purpose) {
-        pipeline_.add_sql(kSessionSql, {timeout_ms_, writer_tag(store_)});
-        KEEL_TRY(store_.place.locate(pipeline_.fetch()));
         KEEL_TRY(load_.shape, load_.line.place.locate(pipeline_.prepare_load(load_.name, load_.line.sql, is_hash_)));
         KEEL_TRY(save_.line.place.locate(prepare_write(save_)));
         KEEL_TRY(remove_.line.place.locate(prepare_write(remove_)));
         if (purpose == Purpose::check) {
             for (const RowStatement* statement : {&load_, &save_, &remove_}) {
-                KEEL_TRY(statement->line.place.locate(check_privileges(statement->name, statement->shape)));
+                KEEL_TRY(statement->line.place.locate(check_privileges(statement->name)));
             }
-            pipeline_.add_sql("BEGIN READ WRITE");  // never committed
+            pipeline_.add_sql("BEGIN");  // never committed
         }
         const Status ready = prepare_fence(purpose);
         return ready ? Status{} : fence_table::unusable(store_, ready.error());
@@ -106,6 +98,8 @@ class PostgresWriter final : public Writer {
         return outcome;
     }
 
+    [[nodiscard]] Bytes server_identity() const override { return db_.server_identity(); }
+
   private:
     struct RowStatement {
         const char* name;
@@ -123,10 +117,8 @@ class PostgresWriter final : public Writer {
     }
 
     // Unlike preparing, EXPLAIN checks privileges. Its other errors may come from the NULLs.
-    Status check_privileges(const char* name, const StatementShape& shape) {
-        std::string nulls = "NULL";
-        for (std::size_t i = 1; i < shape.parameters.size(); ++i) nulls += ", NULL";
-        pipeline_.add_sql(fmt::format("EXPLAIN EXECUTE {}({})", name, nulls).c_str());
+    Status check_privileges(const char* name) {
+        pipeline_.add_explain(name);
         KEEL_TRY(const auto failure, pipeline_.finish());
         if (!failure || error_field(failure->result.get(), PG_DIAG_SQLSTATE) != kInsufficientPrivilege) return {};
         return db_.error_of(failure->result.get());
@@ -140,9 +132,9 @@ class PostgresWriter final : public Writer {
             {"keel_claim", fence_table::kClaim},
             {"keel_advance", fmt::format(kAdvanceOrFailSql, fence_table::kAdvance)}};
         for (const auto& [name, sql] : statements) {
-            KEEL_TRY(const StatementShape shape, pipeline_.prepare(name, sql));
+            KEEL_TRY(pipeline_.prepare(name, sql));
             if (purpose == Purpose::check) {
-                KEEL_TRY(check_privileges(name, shape));
+                KEEL_TRY(check_privileges(name));
             }
         }
         return {};
@@ -256,7 +248,7 @@ class PostgresWriter final : public Writer {
 
 Result<WriterPtr> open_postgres_writer(const StoreConfig& store, const StoreDescription& description,
                                        Writer::Purpose purpose) {
-    KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store.location, description.timeout_ms)));
+    KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store, description, PostgresConnection::Use::save)));
     auto writer = std::make_unique<PostgresWriter>(store, std::move(db), description);
     KEEL_TRY(writer->open(purpose));
     return WriterPtr{std::move(writer)};

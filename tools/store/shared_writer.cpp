@@ -33,6 +33,7 @@ Result<Outcome> SharedWriter::attempt(WriterPtr writer, const WriteJob& job, con
         KEEL_TRY(writer, open_writer(store_, description, Writer::Purpose::work));
     }
     KEEL_TRY(Outcome outcome, std::visit([&writer](const auto& request) { return writer->run(request); }, job));
+    staleness_.note_server(writer->server_identity());
     const std::lock_guard lock{mutex_};
     idle_.swap(writer);
     idle_description_ = description;

@@ -7,14 +7,15 @@
 #include <mutex>
 
 #include "tools/store/health.h"
+#include "tools/store/staleness.h"
 #include "tools/store/writer.h"
 
 namespace keel::connector {
 
 class SharedWriter {
   public:
-    explicit SharedWriter(const StoreConfig& store)
-        : store_(store), health_(fmt::format("Store '{}': saving", store.name)) {}
+    SharedWriter(const StoreConfig& store, Staleness& staleness)
+        : store_(store), staleness_(staleness), health_(fmt::format("Store '{}': saving", store.name)) {}
 
     // Thread-safe.
     [[nodiscard]] Outcome run(const WriteJob& job, const StoreDescription& description);
@@ -25,6 +26,7 @@ class SharedWriter {
     Result<Outcome> attempt(WriterPtr writer, const WriteJob& job, const StoreDescription& description);
 
     const StoreConfig& store_;
+    Staleness& staleness_;
     std::mutex mutex_;  // guards the members below
     WriterPtr idle_;
     StoreDescription idle_description_;

@@ -4,19 +4,18 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <deque>
+#include <map>
 #include <thread>
 
 #include "protocol/base/log.h"
 #include "protocol/base/single_line.h"
 #include "server/process/version.h"
 #include "tools/store/fence_table.h"
-#include "tools/store/listener.h"
+#include "tools/store/running_store.h"
 #include "tools/store/server_link.h"
 #include "tools/store/statement.h"
 #include "tools/store/subscription.h"
 #include "tools/store/trigger.h"
-#include "tools/store/worker.h"
 
 namespace keel::connector {
 namespace {
@@ -39,10 +38,10 @@ Lines of FILE:
   load NAME "SELECT ..."    returns at most one row; $key is the key without its prefix
   save NAME "INSERT ..."    for the write modes: writes a row from $key, and $value or a $FIELD for each column
   delete NAME "DELETE ..."  for the write modes: deletes the row of $key
-  listen NAME CHANNEL       invalidate keys on PostgreSQL's NOTIFY
+  listen NAME CHANNEL [URL] invalidate keys on PostgreSQL's NOTIFY; URL bypasses a transaction pooler
   connections NAME COUNT    connections that load in parallel (2)
 
-Each store also needs a backing-store line in keel.conf. See keel-store(1).
+Each store also needs a backing-store line in keel.conf. SIGHUP reloads FILE. See keel-store(1).
 )";
 
 void print_error(const Error& error) { fmt::print(stderr, "keel-store: {}\n", single_line(error.text())); }
@@ -61,16 +60,26 @@ StoreDescription guess_description(const StoreConfig& store) {
     return description;
 }
 
-Status check_store(const Endpoint& server, const StoreConfig& store) {
-    const auto description = ask_server(server, store);
-    const StoreDescription settings = description.value_or(guess_description(store));
+Status check_database(const StoreConfig& store, const StoreDescription& settings) {
     KEEL_TRY(open_backend(store, settings));
     if (settings.is_writable) {
         KEEL_TRY(open_writer(store, settings, Writer::Purpose::check));
     }
     if (!store.channel.empty()) {
-        const auto subscription = Subscription::open(store.location, store.channel);
+        const auto subscription = Subscription::open(store, settings);
         if (!subscription) return store.listen_place.error(subscription.error().text());
+    }
+    return {};
+}
+
+Status check_store(const Endpoint& server, const StoreConfig& store) {
+    const auto description = ask_server(server, store);
+    const StoreDescription settings = description.value_or(guess_description(store));
+    KEEL_TRY(check_database(store, settings));
+    if (!store.channel.empty()) {
+        const auto found = find_trigger_problem(store, settings);
+        const std::string problem = found ? *found : fmt::format("cannot check the triggers: {}", found.error().text());
+        if (!problem.empty()) print_error(store.listen_place.error("warning: " + problem));
     }
     if (description) return {};
     return store.place.error(fmt::format("the database is ready, but keel is not: {}", description.error().text()));
@@ -104,26 +113,75 @@ Status print_sql(const Config& config) {
     return {};
 }
 
-[[noreturn]] void run_stores(const Config& config) {
-    sigset_t stop;
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGINT);
-    sigaddset(&stop, SIGTERM);
-    pthread_sigmask(SIG_BLOCK, &stop, nullptr);
-    std::signal(SIGHUP, SIG_IGN);
-    log_notice("keel-store {} started for {}", kKeelVersion, config.server.text());
-    std::deque<SharedWriter> writers;
-    for (const StoreConfig& store : config.stores) {
-        SharedWriter& writer = writers.emplace_back(store);
-        for (std::uint64_t number = 1; number <= store.connections; ++number)
-            std::thread{run_worker, config.server, store, std::ref(writer), number}.detach();
-        if (!store.channel.empty()) std::thread{run_listener, config.server, store}.detach();
+// The running stores, and the configuration that they came from.
+class StoreSet {
+  public:
+    // A store that works is not replaced with one that does not. A new store waits for its database, as at the start.
+    Status reload(const std::string& path) {
+        KEEL_TRY(const Config config, read_config(path));
+        for (const StoreConfig& store : config.stores) {
+            const auto running = stores_.find(store.name);
+            if (running == stores_.end() || running->second->version()->config.lines == store.lines) continue;
+            KEEL_TRY(check_database(store, ask_server(config.server, store).value_or(guess_description(store))));
+        }
+        apply(config);
+        return {};
     }
+
+    void apply(const Config& config) {
+        const bool has_new_server = std::exchange(server_lines_, config.server_lines) != config.server_lines;
+        Stores previous = std::exchange(stores_, {});
+        for (const StoreConfig& store : config.stores) {
+            std::shared_ptr<RunningStore>& running = stores_[store.name];
+            if (const auto found = previous.find(store.name); found != previous.end()) {
+                running = std::move(found->second);
+                previous.erase(found);
+            } else {
+                running = std::make_shared<RunningStore>(store);
+            }
+            running->run(config.server, has_new_server, store);
+        }
+        for (const auto& [name, running] : previous) running->stop();
+    }
+
+  private:
+    using Stores = std::map<std::string, std::shared_ptr<RunningStore>>;
+
+    Stores stores_;
+    std::map<std::string, std::string> server_lines_;
+};
+
+sigset_t block_signals(std::initializer_list<int> numbers) {
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (const int number : numbers) sigaddset(&signals, number);
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    return signals;
+}
+
+// It has its own thread, because a reload may be waiting for a database.
+[[noreturn]] void exit_on_signal(sigset_t signals) {
     int received = 0;
-    sigwait(&stop, &received);
+    sigwait(&signals, &received);
     log_notice("Received {}, exiting", received == SIGINT ? "SIGINT" : "SIGTERM");
     // A thread may be waiting for a frozen peer. The database rolls back, and the server hands the jobs out again.
     std::_Exit(0);
+}
+
+[[noreturn]] void run_stores(const std::string& path, const Config& config) {
+    const sigset_t reload = block_signals({SIGHUP});
+    std::thread{exit_on_signal, block_signals({SIGINT, SIGTERM})}.detach();
+    log_notice("keel-store {} started for {}", kKeelVersion, config.server.text());
+    StoreSet stores;
+    stores.apply(config);
+    while (true) {
+        int received = 0;
+        sigwait(&reload, &received);
+        if (const Status reloaded = stores.reload(path))
+            log_notice("Reloaded {}", path);
+        else
+            log_warning("The reload failed, so the previous configuration stays: {}", reloaded.error().text());
+    }
 }
 
 int run_command_line(std::vector<Bytes> arguments) {
@@ -146,7 +204,7 @@ int run_command_line(std::vector<Bytes> arguments) {
         return 2;
     }
     if (checks) return check_stores(*config) ? 0 : 1;
-    if (!prints) run_stores(*config);
+    if (!prints) run_stores(std::string{arguments[0]}, *config);
     const Status printed = print_sql(*config);
     if (!printed) print_error(printed.error());
     return printed ? 0 : 1;

@@ -13,7 +13,7 @@ namespace keel::connector {
 class Subscription {
   public:
     // Returns after the first self-test. Notifications until then are dropped.
-    [[nodiscard]] static Result<Subscription> open(const std::string& url, const std::string& channel);
+    [[nodiscard]] static Result<Subscription> open(const StoreConfig& store, StoreDescription description);
 
     // The next payloads, after waiting at most a second. An Error means that some may have been lost.
     [[nodiscard]] Result<std::vector<std::string>> receive();

@@ -11,34 +11,69 @@ namespace {
 
 class Worker {
   public:
-    Worker(const StoreConfig& store, SharedWriter& writer, std::uint64_t number)
-        : store_(store),
-          writer_(writer),
-          server_health_(fmt::format("Store '{}', connection {}: the server", store.name, number)),
-          database_health_(fmt::format("Store '{}', connection {}: the database", store.name, number)) {}
+    Worker(const Endpoint& server, RunningStore& store, std::uint64_t number, std::stop_token stop)
+        : server_(server),
+          store_(store),
+          version_(store.version()),
+          stop_(std::move(stop)),
+          server_health_(fmt::format("Store '{}', connection {}: the server", version_->config.name, number)),
+          database_health_(fmt::format("Store '{}', connection {}: the database", version_->config.name, number)) {}
 
-    [[noreturn]] void run(const Endpoint& server) {
-        while (true) {
-            server_health_.down(serve(server));
+    void run() {
+        while (!stop_.stop_requested()) {
+            const Status served = serve();
+            if (served) return;
+            server_health_.down(served.error());
             backend_.reset();  // the server may return with other settings
             server_health_.pause();
         }
     }
 
   private:
-    Error serve(const Endpoint& server) {
-        KEEL_TRY(ServerLink link, ServerLink::open(server, store_.name));
+    // Succeeds when the worker is stopped.
+    Status serve() {
+        KEEL_TRY(ServerLink link, ServerLink::open(server_, version_->config.name));
         KEEL_TRY(description_, link.describe());
         server_health_.up();
+        follow_reload();
         record(connect());
-        while (true) {
+        while (!stop_.stop_requested()) {
             KEEL_TRY(const Jobs jobs, link.next_jobs());
+            if (follow_reload() && jobs.ids.empty()) record(connect());
             if (!jobs.ids.empty()) answer(jobs, link);
             for (const auto& [id, job] : jobs.writes) {
                 link.flush();  // the last load must not wait for the commit
-                link.finish(id, writer_.run(job, description_));
+                const Outcome outcome = version_->writer.run(job, description_);
+                Status invalidated = invalidate_if_stale(link);  // before a client gets its reply and reads again
+                link.finish(id, outcome);
+                if (invalidated) continue;
+                link.flush();
+                return invalidated;
             }
+            KEEL_TRY(invalidate_if_stale(link));
         }
+        KEEL_TRY(link.describe());  // the server has then read the last results
+        return {};
+    }
+
+    bool follow_reload() {
+        auto latest = store_.version();
+        if (latest == version_) return false;
+        backend_.reset();
+        version_ = std::move(latest);
+        return true;
+    }
+
+    Status invalidate_if_stale(ServerLink& link) {
+        const char* const cause = store_.staleness().take();
+        if (cause == nullptr) return {};
+        Status sent = link.invalidate({});
+        if (sent) {
+            log_notice("Store '{}': all keys are now stale, because {}", version_->config.name, cause);
+        } else if (sent.error().text().find("NOPERM") == Bytes::npos) {  // that would fail forever
+            store_.staleness().set(cause);
+        }
+        return sent;
     }
 
     void answer(const Jobs& jobs, ServerLink& link) {
@@ -61,13 +96,15 @@ class Worker {
 
     Status connect() {
         if (backend_) return {};
-        KEEL_TRY(backend_, open_backend(store_, description_));
+        KEEL_TRY(backend_, open_backend(version_->config, description_));
+        store_.staleness().note_server(backend_->server_identity());
         return {};
     }
 
     Status load(std::span<const std::string> keys, const Backend::Report& report) {
         KEEL_TRY(connect());
         Status status = backend_->load(keys, report);
+        store_.staleness().note_server(backend_->server_identity());
         if (!status) backend_.reset();
         return status;
     }
@@ -79,8 +116,10 @@ class Worker {
             database_health_.down(status.error());
     }
 
-    const StoreConfig& store_;
-    SharedWriter& writer_;
+    const Endpoint& server_;
+    RunningStore& store_;
+    std::shared_ptr<RunningStore::Version> version_;
+    std::stop_token stop_;
     StoreDescription description_;
     BackendPtr backend_;
     Health server_health_;
@@ -89,8 +128,8 @@ class Worker {
 
 }  // namespace
 
-void run_worker(const Endpoint& server, const StoreConfig& store, SharedWriter& writer, std::uint64_t number) {
-    Worker{store, writer, number}.run(server);
+void run_worker(const Endpoint& server, RunningStore& store, std::uint64_t number, const std::stop_token& stop) {
+    Worker{server, store, number, stop}.run();
 }
 
 }  // namespace keel::connector

@@ -5,12 +5,11 @@
 // The server decides when to retry a failed load, so the worker reconnects to the database only when it has a job.
 #pragma once
 
-#include "tools/store/shared_writer.h"
+#include "tools/store/running_store.h"
 
 namespace keel::connector {
 
-// `number` identifies the worker in the log.
-[[noreturn]] void run_worker(const Endpoint& server, const StoreConfig& store, SharedWriter& writer,
-                             std::uint64_t number);
+// `number` identifies the worker in the log. After `stop`, it finishes the jobs that it has taken.
+void run_worker(const Endpoint& server, RunningStore& store, std::uint64_t number, const std::stop_token& stop);
 
 }  // namespace keel::connector

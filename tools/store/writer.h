@@ -47,6 +47,8 @@ class Writer {
     virtual ~Writer() = default;
     [[nodiscard]] virtual Result<Outcome> run(const FenceJob& job) = 0;
     [[nodiscard]] virtual Result<Outcome> run(const SaveJob& job) = 0;
+    // As in Backend.
+    [[nodiscard]] virtual Bytes server_identity() const { return {}; }
 };
 
 using WriterPtr = std::unique_ptr<Writer>;
