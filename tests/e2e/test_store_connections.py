@@ -202,6 +202,7 @@ def test_the_triggers_cover_replication_partitions_and_children(database, connec
     for change, payloads in [("UPDATE users SET name = '' WHERE id = 1", {"1"}), ("INSERT INTO parts VALUES (2), (20)", {"2", "20"}),
                              ('TRUNCATE "it\'s 100%"', {""}), ("INSERT INTO child VALUES (300)", {"300"}), ("TRUNCATE child", {""})]:
         assert notified(database, change) == notified(database, "SET session_replication_role = replica", change) == payloads, change
+    assert database.sql("SELECT proconfig FROM pg_proc WHERE proname = 'keel_notify_users'") == [(None,)]  # needless for integers
     assert "no trigger notifies the channel after TRUNCATE on later" in connector.command("--check").stderr
 
 

@@ -34,6 +34,13 @@ BEGIN
     RETURN NULL;
 END
 $keel$;
+-- They take time for each row, and most types do not need them.
+DO $keel$ BEGIN
+    PERFORM FROM pg_attribute WHERE attrelid = {table_id} AND attnum > 0
+        AND atttypid <> ALL ('{{int2,int4,int8,numeric,text,varchar,bpchar,uuid}}'::regtype[])
+        AND strpos(lower(replace($name${key}$name$, '""', '"')), lower(attname)) > 0;
+    IF NOT FOUND THEN ALTER FUNCTION "keel_notify_{store}"() RESET ALL; END IF;
+END $keel$;
 -- A partition inherits only the trigger for rows, and a child table neither. ALWAYS includes logical replication.
 DO $keel$
 DECLARE
@@ -65,7 +72,8 @@ COMMIT;
 // The triggers that name the channel $1, so that hand-written ones count too.
 constexpr Bytes kNotifyingSql =
     R"(SELECT tgrelid, tgtype, tgenabled, proconfig FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
-    WHERE prosrc || ' ' || replace(encode(tgargs, 'escape'), E'\\000', ' ') ~ ('(^|[^[:alnum:]_-])' || $1 || '($|[^[:alnum:]_-])'))";
+    WHERE prosrc || ' ' || replace(encode(tgargs, 'escape'), E'\\000', ' ')
+        ~ ('(^|[^[:alnum:]_-])' || $1 || '($|[^[:alnum:]_-])'))";
 
 // The worst problem of the table $2, whose key is the expression $3. No row if there is none. The numbers are the bits
 // of tgtype.
@@ -82,7 +90,8 @@ problems (rank, id, problem) AS (
     UNION ALL
     SELECT 2, attrelid, format('the triggers spell %I with another %s than the connector', attname, setting)
     FROM pg_attribute JOIN notifying ON tgrelid = attrelid
-    JOIN (VALUES ('timestamptz'::regtype, 'TimeZone'), ('money', 'lc_monetary')) AS settings (type, setting) ON type = atttypid
+    JOIN (VALUES ('timestamptz'::regtype, 'TimeZone'), ('money', 'lc_monetary')) AS settings (type, setting)
+        ON type = atttypid
     WHERE attrelid = to_regclass($2) AND attname::text = ANY (regexp_split_to_array($3, '[^[:alnum:]_]+'))
     AND (setting || '=' || current_setting(setting) = ANY (proconfig)) IS NOT TRUE)
 SELECT problem FROM problems ORDER BY rank, id, problem LIMIT 1)";
