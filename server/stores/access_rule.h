@@ -29,15 +29,18 @@ enum class SlotState : std::uint8_t {
     foreign,
 };
 
-enum class Step : std::uint8_t { run, load, await_fence, await_save, await_handover };
+enum class Step : std::uint8_t { run, load, await_fence, await_save, await_refresh, await_handover };
 
-[[nodiscard]] constexpr Step next_step(StoreMode mode, bool has_fence, SlotState slot, KeyState key, Access access) {
+// `is_outdated`: see StoreWriter::needs_refresh(). Unlike the other steps, await_refresh never fails a request.
+[[nodiscard]] constexpr Step next_step(StoreMode mode, bool has_fence, SlotState slot, KeyState key, Access access,
+                                       bool is_outdated) {
     if (mode != StoreMode::read_through && !has_fence) return Step::await_fence;
     const bool may_write = is_write(access) || (access == Access::declare && mode != StoreMode::read_through);
     if (may_write && slot == SlotState::draining) return Step::await_handover;
     if (key == KeyState::pending) {
         const bool is_leaving = access == Access::migrate || (may_write && slot == SlotState::migrating);
-        return is_leaving || mode == StoreMode::write_through ? Step::await_save : Step::run;
+        if (is_leaving || mode == StoreMode::write_through) return Step::await_save;
+        return is_outdated ? Step::await_refresh : Step::run;
     }
     const bool needs_value = access == Access::read || access == Access::declare || access == Access::modify;
     return needs_value && (key == KeyState::stale || key == KeyState::missing) ? Step::load : Step::run;

@@ -43,7 +43,7 @@ std::optional<Access> access_of(const Store& store, const Call& call, const KeyP
 }
 
 bool is_reserved_by(const StoreSettings& store, Bytes name) {
-    return name.starts_with(store.prefix) || (store.is_writable() && name.starts_with(kMarkerPrefix));
+    return name.starts_with(store.prefix) || (store.is_writable() && has_marker_prefix(name));
 }
 
 }  // namespace
@@ -91,14 +91,14 @@ Store* BackedKeys::store_of_marker(int db, Bytes name) const {
     return store != nullptr && store->writes ? store : nullptr;
 }
 
-// A client that could write a marker could delete any row, regardless of its ACL key patterns.
+// A client that could write a marker could delete or overwrite any row, regardless of its ACL key patterns.
 Status BackedKeys::add_use(int db, const Call& call, const KeyPosition& position) {
     const Bytes name = call.words[position.index];
     Store* const marked = store_of_marker(db, name);
     Store* const store = marked != nullptr ? marked : store_of(db, name);
     if (store == nullptr || has(position.use, Use::not_key)) return {};
     const std::optional<Access> access = access_of(*store, call, position);
-    if (!access || (is_write(*access) && name.starts_with(kMarkerPrefix))) return not_allowed(*store);
+    if (!access || (is_write(*access) && has_marker_prefix(name))) return not_allowed(*store);
     if (marked != nullptr && *access != Access::migrate) return {};
     uses_.push_back({store, marked != nullptr ? key_of_marker(name).value_or(name) : name, *access});
     if (!is_write(*access) || store->settings.mode != StoreMode::write_through) return {};

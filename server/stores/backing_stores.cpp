@@ -47,6 +47,7 @@ BackingStores::BackingStores(stores::Dependencies dependencies)
         if (!store.is_writable()) continue;
         deps.keyspace.pinned.add(store.db, store.prefix);
         deps.keyspace.pinned.add(store.db, stores::kMarkerPrefix);
+        if (store.holds_hashes) deps.keyspace.pinned.add(store.db, stores::kChangeMarkerPrefix);
     }
 }
 
@@ -109,6 +110,7 @@ void BackingStores::end_drain(std::uint64_t migration) {
 
 void BackingStores::settle() {
     settled_us_ = deps.clock.steady_us();
+    if (stores_.size() > 1) share_commits();
     for (stores::Store& store : all()) {
         store.loads.tick(settled_us_, deps.pause.active());
         if (store.writes && is_serving()) store.writes->writer.tick(settled_us_, deps.pause.active());
@@ -118,6 +120,16 @@ void BackingStores::settle() {
     if (std::ranges::any_of(stores_, [this](const stores::Store& store) { return store.has_job(settled_us_); }))
         deps.waiters.check(WaitReason::store_job);
     for (stores::Store& store : stores_) store.has_untaken_write = store.has_write_job(settled_us_);
+}
+
+// A rejected row may have lacked a parent row of another store.
+void BackingStores::share_commits() {
+    std::uint64_t sum = 0;
+    for (const stores::Store& store : stores_) sum += store.writes ? store.writes->writer.counters.batches : 0;
+    if (std::exchange(seen_batches_, sum) == sum) return;
+    for (stores::Store& store : stores_) {
+        if (store.writes) store.writes->writer.retries().on_commit();
+    }
 }
 
 std::uint64_t BackingStores::progress() const {

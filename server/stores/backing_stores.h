@@ -63,6 +63,7 @@ class BackingStores final : public BackedSlots {
     void on_role_change();
     void follow_slots();
     void resume_clients();
+    void share_commits();
     [[nodiscard]] std::uint64_t progress() const;
 
     std::uint64_t last_job_ = 0;
@@ -72,6 +73,7 @@ class BackingStores final : public BackedSlots {
     stores::CommandGuard guard_;
     stores::SlotDrains drains_;
     std::uint64_t seen_progress_ = 0;
+    std::uint64_t seen_batches_ = 0;
     bool have_slots_changed_ = false;
     bool was_serving_ = false;
     std::int64_t settled_us_ = 0;

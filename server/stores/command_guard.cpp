@@ -38,6 +38,7 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
         KEEL_TRY(check_administration(db, call));
     }
     bool writes = false;
+    bool writes_hash = false;
     const bool may_change = command.is(Flag::write) || command.is(Flag::may_replicate);
     if ((may_change || !is_admitted) && command.spec().group != Group::scripting) {
         Status checked;
@@ -47,6 +48,10 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
                 return;
             }
             writes = writes || is_write(access);
+            if (is_write(access) && store.settings.holds_hashes) {
+                writes_hash = true;
+                store.writes->lifecycle.adopt_early(key);
+            }
             if (access == Access::invalidate) return store.forget(key);
             if (is_admitted) return;
             if (Status one = check_nested(store, key, access); !one) checked = std::move(one);
@@ -57,7 +62,10 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
     const std::size_t earlier_changes = deps_.effects.changes().size();
     const std::uint64_t earlier_dirty = deps_.effects.dirty();
     const std::uint64_t earlier_through_writes = through_writes_;
+    const bool names_fields = writes_hash && !deps_.effects.tells_members();
+    if (names_fields) deps_.effects.set_tells_members(true);
     Status status = handler();
+    if (names_fields) deps_.effects.set_tells_members(false);
     if (writes)
         record_writes(db, call, deps_.effects.changes().subspan(earlier_changes),
                       deps_.effects.dirty() - earlier_dirty);
@@ -99,13 +107,17 @@ Status CommandGuard::check_administration(int db, const Call& call) {
 }
 
 Status CommandGuard::check_nested(Store& store, Bytes key, Access access) {
-    if (is_tracked_) store.cache.note_tracked_read(key);
+    if (is_tracked_) store.note_tracked_read(key);
     const KeyState state = store.state_for(key, access);
     if (deps_.role.is_replica) return store.check_on_replica(state, access);
     Step step = store.step_for(key, state, access);
     if (step == Step::await_save && access != Access::migrate &&
         (store.settings.mode == StoreMode::write_behind || store.writes->writer.is_written_by_request(key)))
         step = Step::run;
+    if (step == Step::await_refresh) {  // for the client's next attempt
+        KEEL_TRY(store.writes->writer.expedite(key));
+        return store.miss_error(false);
+    }
     if (step == Step::run) return is_write(access) ? check_nested_write(store, state) : Status{};
     const bool is_down = store.serves_stale || store.is_down();
     if (is_down && !store.is_fenced() && may_run_stale(store.settings.mode, state, access)) return {};
@@ -143,20 +155,26 @@ void CommandGuard::record_writes(int db, const Call& call, std::span<const Chang
         if (is_removal || !change.touches) continue;
         names_a_key = true;
         Store* const store = keys_.store_of(change.db, change.key);
-        if (store != nullptr && store->writes) record_write(*store, change.key);
+        if (store != nullptr && store->writes) record_write(*store, change.key, fields_of(change));
     }
     if (names_a_key || dirty <= removals) return;
     // The change is replicated, but not announced: BITFIELD grows a string even if all its operations fail.
     static_cast<void>(keys_.each(db, call, [this](Store& store, Bytes key, Access access) {
-        if (is_write(access) && store.cache.is_in_memory(key)) record_write(store, key);
+        if (is_write(access) && store.cache.is_in_memory(key)) record_write(store, key, {});
     }));
 }
 
-void CommandGuard::record_write(Store& store, Bytes key) {
+std::span<const Bytes> CommandGuard::fields_of(const Change& change) const {
+    for (const ChangedMembers& members : deps_.effects.members()) {
+        if (&deps_.effects.changes()[members.change] == &change) return members.names;
+    }
+    return {};
+}
+
+void CommandGuard::record_write(Store& store, Bytes key, std::span<const Bytes> fields) {
     Writes& writes = *store.writes;
     const bool may_have_marker = writes.writer.pending().find(key) || writes.lifecycle.is_scanning();
-    writes.writer.on_write(key, deps_.clock.steady_us());
-    writes.rows.mark_pending(key, may_have_marker);
+    writes.writer.on_write(key, writes.rows.mark_pending(key, fields, may_have_marker), deps_.clock.steady_us());
     if (store.settings.mode != StoreMode::write_through) return;
     ++through_writes_;
     if (through_ != nullptr) return;

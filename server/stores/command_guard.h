@@ -27,7 +27,8 @@ class CommandGuard {
     Status check_nested_write(Store& store, KeyState state);
     void drop_migrating_keys(int db, const Call& call);
     void record_writes(int db, const Call& call, std::span<const Change> changes, std::uint64_t dirty);
-    void record_write(Store& store, Bytes key);
+    [[nodiscard]] std::span<const Bytes> fields_of(const Change& change) const;
+    void record_write(Store& store, Bytes key, std::span<const Bytes> fields);
 
     const Dependencies& deps_;
     StoreList& stores_;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
 
 namespace keel::stores {
@@ -22,11 +23,24 @@ std::string printable_message(Bytes message) {
     return text;
 }
 
-void reply_write_job(Reply& out, Writes& writes, std::uint64_t connector, std::int64_t now_us) {
-    const StoreWriter::Job job =
-        writes.writer.take(connector, now_us, [&](Bytes key, bool is_forced, std::string& rows) {
-            return writes.rows.encode(key, is_forced, out.protocol(), rows);
-        });
+void warn_of_whole_rows(Store& store) {
+    if (!store.settings.holds_hashes || std::exchange(store.has_warned_of_whole_rows, true)) return;
+    log_warning(
+        "A connector of backing store '{}' saves whole rows, which overwrites columns that no client has changed. "
+        "Upgrade it",
+        store.settings.name);
+}
+
+void reply_write_job(Reply& out, Store& store, std::uint64_t connector, bool has_changes, std::int64_t now_us) {
+    Writes& writes = *store.writes;
+    const PendingRows::Format format{out.protocol(), has_changes};
+    const auto encode = [&](const PendingWrites::Key& key, const WriteJournal::Step* earlier,
+                            std::string& rows) -> Result<std::size_t> {
+        if (earlier != nullptr) return writes.rows.encode(*earlier, format, rows);
+        return writes.rows.encode(key, format, rows);
+    };
+    const StoreWriter::Job job = writes.writer.take(connector, has_changes, now_us, encode);
+    if (job.row_count != 0 && !has_changes) warn_of_whole_rows(store);
     out.array(job.is_save ? 7 : 5);
     out.integer(static_cast<std::int64_t>(job.id));
     out.bulk(job.is_save ? "save" : "fence");
@@ -104,7 +118,7 @@ Result<bool> apply_load_result(Store& store, std::uint64_t job, const JobResult&
 }  // namespace
 
 // Loads are left to another connection, which need not wait for the batch. A single one gets both, so neither starves.
-void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count) {
+void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, bool has_changes) {
     const std::int64_t now_us = store.deps.clock.steady_us();
     const bool has_write_job = store.has_write_job(now_us);
     if (has_write_job) count = store.connectors.size() > 1 ? 0 : count - 1;
@@ -116,7 +130,7 @@ void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t c
         out.bulk("load");
         out.bulk(key.substr(store.settings.prefix.size()));
     }
-    if (has_write_job) reply_write_job(out, *store.writes, connector, now_us);
+    if (has_write_job) reply_write_job(out, store, connector, has_changes, now_us);
 }
 
 Result<JobResult> parse_job_result(Bytes name, std::span<const Bytes> words) {

@@ -7,8 +7,10 @@
 
 namespace keel::stores {
 
-// Takes up to `count` jobs for a connector, and writes the reply of STORE NEXT.
-void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count);
+inline constexpr int kConnectorProtocol = 2;
+
+// Takes up to `count` jobs for a connector, and writes the reply of STORE NEXT. `has_changes`: its option CHANGES.
+void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, bool has_changes);
 
 struct JobResult {
     enum class Kind : std::uint8_t { value, fields, absent, fence, saved, fenced, failed, rejected } kind;

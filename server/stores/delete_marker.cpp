@@ -22,17 +22,17 @@ std::vector<int> smallest_numbers_by_slot() {
 
 }  // namespace
 
-std::string marker_of(Bytes key) {
+std::string marker_of(Bytes key, Bytes prefix) {
     static const std::vector<int> tags = smallest_numbers_by_slot();
-    std::string name{kMarkerPrefix};
+    std::string name{prefix};
     name.append(std::to_string(tags[slot_of(key)])).append("}").append(key);
     return name;
 }
 
 std::optional<Bytes> key_of_marker(Bytes name) {
-    if (!name.starts_with(kMarkerPrefix)) return std::nullopt;
+    if (!has_marker_prefix(name)) return std::nullopt;
     const Bytes key = name.substr(name.find('}') + 1);
-    return marker_of(key) == name ? std::optional{key} : std::nullopt;
+    return marker_of(key, name.substr(0, name.find('{') + 1)) == name ? std::optional{key} : std::nullopt;
 }
 
 }  // namespace keel::stores

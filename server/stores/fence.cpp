@@ -29,8 +29,11 @@ Bytes first_id(Bytes token_or_ids) { return token_or_ids.substr(0, token_or_ids.
 }  // namespace
 
 std::string FenceState::text() const {
-    return fmt::format("{} {} {:x} {}{}", kFenceVersion, has_acknowledged ? "behind" : "through", saved_offset, ids,
-                       config_epoch == 0 ? "" : fmt::format(" {:x}", config_epoch));
+    std::string out =
+        fmt::format("{} {} {:x} {}", kFenceVersion, has_acknowledged ? "behind" : "through", saved_offset, ids);
+    if (config_epoch != 0 || generation != 0) out += fmt::format(" {:x}", config_epoch);
+    if (generation != 0) out += fmt::format(" {:x}", generation);
+    return out;
 }
 
 std::optional<FenceState> FenceState::parse(Bytes text) {
@@ -40,6 +43,7 @@ std::optional<FenceState> FenceState::parse(Bytes text) {
     if (!repl::read_hex(repl::take_word(text, ' '), state.saved_offset) || text.empty()) return std::nullopt;
     state.ids = repl::take_word(text, ' ');
     if (!repl::read_hex(repl::take_word(text, ' '), state.config_epoch)) state.config_epoch = 0;
+    if (!repl::read_hex(repl::take_word(text, ' '), state.generation)) state.generation = 0;
     return state;
 }
 

@@ -25,6 +25,9 @@ struct FenceState {
     std::uint64_t saved_offset = 0;  // each write that begins before this replication offset is saved
     std::string ids;                 // History::ids() of the holder
     std::uint64_t config_epoch = 0;  // of the holder, in cluster mode
+    // Of a hash store: random, and passed on by all holders that maintain change markers. A release without them
+    // ignores it, and erases it with the batch that precedes its first write. 0: none.
+    std::uint64_t generation = 0;
 
     [[nodiscard]] std::string text() const;
     [[nodiscard]] static std::optional<FenceState> parse(Bytes text);

@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "datatypes/cold/store.h"
 #include "datatypes/hash/hash.h"
 #include "datatypes/string/string_value.h"
@@ -39,6 +41,16 @@ void append_row_value(std::string& out, const ValueRef& value) {
     });
 }
 
+void append_row_null(std::string& out, int protocol) { out += protocol == 3 ? "_\r\n" : "$-1\r\n"; }
+
+// Null if it cannot be read.
+std::optional<std::string> marker_text(Keyspace& keyspace, const Entry* marker) {
+    if (marker == nullptr || marker->logical_type() != Type::string) return std::nullopt;
+    const Result<cold::LoadedValue> value = cold::value_of(keyspace, *marker);
+    if (!value || value->get().is_integer()) return std::nullopt;
+    return std::string{value->get().text};
+}
+
 }  // namespace
 
 const repl::History& PendingRows::history() const { return deps_.replicator.node().history(); }
@@ -46,39 +58,96 @@ const repl::History& PendingRows::history() const { return deps_.replicator.node
 std::uint64_t PendingRows::offset() const { return history().offset() + deps_.stream.waiting_bytes(); }
 
 // The additions precede the command in the stream, which then keeps its own form. No allowed command sets a TTL.
-void PendingRows::mark_pending(Bytes key, bool may_have_marker) {
+KeyChange PendingRows::mark_pending(Bytes key, std::span<const Bytes> fields, bool may_have_marker) {
     const Key name{key};
     cache_.note_pending(key);
-    const Entry* const entry = find(name);
+    const Entry* entry = find(name);
+    KeyChange change{.is_delete = entry == nullptr, .fields = fields};
     if (entry == nullptr) {
         const std::string marker = marker_of(key);
-        if (find(Key{marker}) != nullptr) return;
+        if (find(Key{marker}) != nullptr) return change;
         db().put(Key{marker}, nullptr, string::value_of(""), kNoDeadline);
         deps_.effects.before(settings_.db, {"SET", marker, ""});
-        return;
+        return change;
     }
     if (entry->has_deadline()) {
-        db().set_deadline(name, db().modify(name, entry), kNoDeadline);
+        change.stale_at = entry->deadline() - UnixMs{settings_.stale_s} * 1000;
+        entry = db().set_deadline(name, db().modify(name, entry), kNoDeadline);
         deps_.effects.before(settings_.db, {"PERSIST", key});
     }
     // A clean key has a marker too if it was loaded while the store was read-through.
     if (may_have_marker) remove_marker(key);
+    if (settings_.mode == StoreMode::write_behind) change.content = content_of(*entry, fields);
+    return change;
 }
 
-bool PendingRows::remove_marker(Bytes key) {
-    const std::string marker = marker_of(key);
+std::optional<Bytes> PendingRows::content_of(const Entry& entry, std::span<const Bytes> fields) {
+    const ValueRef value = entry.value();
+    if (value.type != (settings_.holds_hashes ? Type::hash : Type::string)) return std::nullopt;
+    if (!settings_.holds_hashes)
+        return value.is_integer() ? Bytes{content_ = std::to_string(value.integer)} : value.text;
+    const hash::HashView view{value};
+    content_.clear();
+    for (const Bytes field : fields) {
+        const hash::Spot spot = view.locate(field);
+        hash::ItemText scratch;
+        const auto text = spot.there() ? std::optional{view.value(spot).as_text(scratch)} : std::nullopt;
+        if (content_.size() + field.size() + text.value_or("").size() > WriteJournal::kMaxContentBytes)
+            return std::nullopt;
+        WriteJournal::append_field(content_, field, text);
+    }
+    return content_;
+}
+
+bool PendingRows::erase_marker(Bytes marker) {
     const Key name{marker};
     const Entry* const entry = find(name);
     if (entry == nullptr) return false;
     db().erase(name, entry);
+    return true;
+}
+
+bool PendingRows::remove_marker(Bytes key) {
+    const std::string marker = marker_of(key);
+    if (!erase_marker(marker)) return false;
     deps_.effects.before(settings_.db, {"UNLINK", marker});
     return true;
 }
 
-void PendingRows::mark_saved(Bytes key) {
+void PendingRows::remove_change_marker(Bytes key) {
+    const std::string marker = marker_of(key, kChangeMarkerPrefix);
+    if (erase_marker(marker)) deps_.effects.replicate_as(settings_.db, {"UNLINK", marker});
+}
+
+void PendingRows::set_change_marker(Bytes key, Bytes text) {
+    if (db().is_hidden(key)) return;
+    const std::string marker = marker_of(key, kChangeMarkerPrefix);
+    if (text.empty()) {
+        if (erase_marker(marker)) deps_.effects.before(settings_.db, {"UNLINK", marker});
+        return;
+    }
+    const Key name{marker};
+    const Entry* const entry = find(name);
+    if (entry != nullptr && !entry->has_deadline() && marker_text(deps_.keyspace, entry) == text) return;
+    db().put(name, db().modify(name, entry), string::plain_text(text), kNoDeadline);
+    deps_.effects.before(settings_.db, {"SET", marker, text});
+}
+
+void PendingRows::extend_change_marker(Bytes key, Bytes text) {
+    const std::string marker = marker_of(key, kChangeMarkerPrefix);
+    const Key name{marker};
+    const Entry* const entry = find(name);
+    std::optional<std::string> extended = marker_text(deps_.keyspace, entry);
+    if (!extended) return set_change_marker(key, "");
+    db().put(name, db().modify(name, entry), string::plain_text(extended->append(text)), kNoDeadline);
+    deps_.effects.before(settings_.db, {"APPEND", marker, text});
+}
+
+void PendingRows::mark_saved(Bytes key, UnixMs stale_at) {
     const SlotState slot = slots_.of(key);
     if (slot == SlotState::migrating || slot == SlotState::foreign) return discard(key);
-    if (!cache_.make_fresh(key) && remove_marker(key)) cache_.put_absent(key);
+    if (!cache_.make_clean(key, stale_at) && remove_marker(key)) cache_.put_absent(key);
+    if (settings_.holds_hashes) remove_change_marker(key);
 }
 
 void PendingRows::discard(Bytes key) {
@@ -92,39 +161,88 @@ void PendingRows::discard(Bytes key) {
     }
     remove_marker(key);
     deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
+    if (settings_.holds_hashes) remove_change_marker(key);
 }
 
-Result<std::size_t> PendingRows::encode(Bytes key, bool is_forced, int protocol, std::string& rows) const {
-    if (db().is_hidden(key) || (!is_forced && slots_.of(key) == SlotState::foreign))
+Result<std::size_t> PendingRows::encode(const PendingWrites::Key& pending, Format format, std::string& rows) const {
+    const Bytes key = pending.name;
+    if (db().is_hidden(key) || (!pending.write->is_forced && slots_.of(key) == SlotState::foreign))
         return Error{"the key's slot belongs to another shard, which may have saved a newer value"};
     const Entry* const entry = find(Key{key});
     if (entry != nullptr ? entry->has_deadline() : find(Key{marker_of(key)}) == nullptr)
         return Error{"the pending value is no longer in memory"};
     const std::size_t old_size = rows.size();
-    append_resp_length(rows, '*', 2);
+    const bool is_partial =
+        format.has_changes && entry != nullptr && pending.hash && pending.hash->changes.kind != RowChanges::Kind::whole;
+    append_resp_length(rows, '*', is_partial ? 4 : 2);
     append_resp_bulk(rows, key.substr(settings_.prefix.size()));
     if (entry == nullptr) {
-        rows += protocol == 3 ? "_\r\n" : "$-1\r\n";
+        append_row_null(rows, format.protocol);
     } else if (entry->logical_type() != (settings_.holds_hashes ? Type::hash : Type::string)) {
         return Error{fmt::format("the value is not a {}", settings_.type_name())};
     } else {
         KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *entry));
         append_row_value(rows, value.get());
     }
+    if (is_partial) {
+        const RowChanges& changes = pending.hash->changes;
+        append_resp_length(rows, '*', changes.fields.size());
+        for (const std::string& field : changes.fields) append_resp_bulk(rows, field);
+        append_resp_length(rows, ':', changes.kind == RowChanges::Kind::insert ? 1 : 0);
+    }
     return rows.size() - old_size + (cold::is_on_disk(entry) ? kCostOfValueOnDisk : 0);
 }
 
-std::uint64_t PendingRows::scan(std::uint64_t cursor, absl::FunctionRef<void(Bytes key)> visit) const {
+std::size_t PendingRows::encode(const WriteJournal::Step& step, Format format, std::string& rows) const {
+    const std::size_t old_size = rows.size();
+    const bool is_partial = settings_.holds_hashes && !step.is_delete;
+    append_resp_length(rows, '*', is_partial ? 4 : 2);
+    append_resp_bulk(rows, Bytes{step.write->keys.front().name}.substr(settings_.prefix.size()));
+    if (!is_partial) {
+        step.is_delete ? append_row_null(rows, format.protocol) : append_resp_bulk(rows, step.text);
+        return rows.size() - old_size;
+    }
+    const auto has_value = [](const auto& field) { return field.second.has_value(); };
+    append_resp_length(rows, '*', 2 * static_cast<std::size_t>(std::ranges::count_if(step.fields, has_value)));
+    for (const auto& [field, value] : step.fields) {
+        if (!value) continue;
+        append_resp_bulk(rows, field);
+        append_resp_bulk(rows, *value);
+    }
+    append_resp_length(rows, '*', step.fields.size());
+    for (const auto& [field, value] : step.fields) append_resp_bulk(rows, field);
+    append_resp_length(rows, ':', step.is_created ? 1 : 0);
+    return rows.size() - old_size;
+}
+
+bool PendingRows::inspect(Bytes key, Visitor visit) const {
+    const Entry* const entry = find(Key{key});
+    if (entry != nullptr ? entry->has_deadline() : find(Key{marker_of(key)}) == nullptr) return false;
+    const Entry* const marker = find(Key{marker_of(key, kChangeMarkerPrefix)});
+    visit({key, entry == nullptr, marker_text(deps_.keyspace, marker).value_or("")});
+    return true;
+}
+
+// Other change markers are left by a release that does not know them, or by a change of the mode.
+std::uint64_t PendingRows::scan(std::uint64_t cursor, Visitor visit) {
     constexpr int kLinesPerStep = 128;
     if (db().size() == db().deadline_count()) return 0;
+    std::vector<std::string> orphans;
     const auto visit_entry = [&](const Entry* entry) {
         if (entry->has_deadline()) return;
         const Bytes key = key_of_marker(entry->key()).value_or(entry->key());
-        if (key.starts_with(settings_.prefix) && !db().is_hidden(key)) visit(key);
+        if (!key.starts_with(settings_.prefix) || db().is_hidden(key)) return;
+        const bool is_change_marker = key != entry->key() && entry->key().starts_with(kChangeMarkerPrefix);
+        if ((settings_.holds_hashes || is_change_marker) && inspect(key, visit)) return;
+        if (is_change_marker)
+            orphans.emplace_back(key);
+        else
+            visit({key});
     };
     int lines = 0;
     do cursor = db().table().scan(cursor, visit_entry);
     while (cursor != 0 && ++lines < kLinesPerStep);
+    for (const std::string& key : orphans) remove_change_marker(key);
     return cursor;
 }
 

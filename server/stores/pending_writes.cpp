@@ -6,6 +6,26 @@
 
 namespace keel::stores {
 
+namespace {
+
+std::unique_ptr<PendingHash> successor_of(PendingHash& earlier) {
+    return std::make_unique<PendingHash>(
+        PendingHash{.changes = {earlier.is_deleted ? RowChanges::Kind::insert : RowChanges::Kind::update},
+                    .earlier = &earlier,
+                    .stale_at = earlier.stale_at,
+                    .epoch = earlier.epoch,
+                    .is_deleted = earlier.is_deleted});
+}
+
+void absorb_hash(PendingHash& earlier, const PendingHash& later) {
+    earlier.changes.merge(later.changes);
+    earlier.stale_at = later.stale_at;
+    earlier.epoch = later.epoch;
+    earlier.is_deleted = later.is_deleted;
+}
+
+}  // namespace
+
 std::optional<PendingWrites::Position> PendingWrites::find(Bytes key) const {
     const Key* const found = find_key(key);
     return found == nullptr ? std::nullopt : std::optional{found->write};
@@ -16,7 +36,8 @@ void PendingWrites::add_key(Position write, Bytes name) {
 }
 
 PendingWrites::Position PendingWrites::add(Bytes key, std::uint64_t offset, std::int64_t now_us, std::int64_t due_us) {
-    if (const Key* const found = find_key(key)) {
+    const Key* const found = find_key(key);
+    if (found != nullptr) {
         const Position earlier = found->write;
         KEEL_CHECK(!earlier->commit);
         if (earlier->state == State::rejected) {
@@ -32,6 +53,7 @@ PendingWrites::Position PendingWrites::add(Bytes key, std::uint64_t offset, std:
     std::list<Position>& queued = list_of(State::queued);
     write->link = queued.insert(queued.end(), write);
     add_key(write, key);
+    if (found != nullptr && found->hash) write->keys.front().hash = successor_of(*found->hash);
     return write;
 }
 
@@ -47,7 +69,7 @@ void PendingWrites::move(Position write, State state, bool is_first) {
 }
 
 void PendingWrites::start(Position write) {
-    KEEL_CHECK(write->state == State::queued && !write->has_successor);
+    KEEL_CHECK((write->state == State::queued || write->state == State::rejected) && !write->has_successor);
     write->is_invalidated = false;
     move(write, State::running);
 }
@@ -62,6 +84,8 @@ void PendingWrites::absorb_successor(Position write) {
     if (!std::exchange(write->has_successor, false)) return;
     Key& key = write->keys.front();
     const Position later = by_key_.erase(key.name, hash_bytes(key.name))->write;
+    if (key.hash) absorb_hash(*key.hash, *later->keys.front().hash);
+    write->first_in_journal = std::min(write->first_in_journal, later->first_in_journal);
     list_of(later->state).erase(later->link);
     writes_.erase(later);
     by_key_.insert(&key, hash_bytes(key.name));
@@ -74,6 +98,10 @@ void PendingWrites::requeue(Position write, bool is_first) {
 
 void PendingWrites::reject(Position write, Bytes message) {
     rejections_[write->keys.front().name] = message;
+    reject_again(write);
+}
+
+void PendingWrites::reject_again(Position write) {
     write->is_isolated = true;
     if (!write->has_successor) return move(write, State::rejected);
     write->due_us = find_key(write->keys.front().name)->write->due_us;

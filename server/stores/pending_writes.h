@@ -21,8 +21,19 @@
 
 #include "datatypes/encodings/table.h"
 #include "datatypes/keyspace/key_load.h"
+#include "server/stores/row_changes.h"
 
 namespace keel::stores {
+
+// What one write of a hash store knows of its key. See pending_hashes.h.
+struct PendingHash {
+    RowChanges changes{};
+    PendingHash* earlier = nullptr;      // of the write that is running or saved
+    UnixMs stale_at = INT64_MAX;         // of the loaded fields; 0 after an invalidation of the key
+    std::uint64_t epoch = 0;             // an old one makes them stale
+    std::uint64_t found_generation = 0;  // of an adopted marker, until it has been verified
+    bool is_deleted = false;
+};
 
 class PendingWrites {
   public:
@@ -32,6 +43,7 @@ class PendingWrites {
     struct Key {
         std::string name;
         Position write;
+        std::unique_ptr<PendingHash> hash{};  // null in a store of strings
     };
     // One key; or under write-through, the keys of one request.
     struct Write {
@@ -41,7 +53,9 @@ class PendingWrites {
         std::forward_list<Key> keys{};
         std::shared_ptr<KeyLoad> commit{};     // what the reply waits for
         std::list<Position>::iterator link{};  // in the list of its state
+        std::uint64_t first_in_journal = UINT64_MAX;
         State state = State::queued;
+        std::uint8_t rejection_count = 0;  // by the database
         std::uint8_t lone_failures = 0;
         bool has_successor = false;
         bool is_isolated = false;     // it has failed alone, and gets a batch of its own
@@ -51,6 +65,7 @@ class PendingWrites {
     };
 
     [[nodiscard]] std::optional<Position> find(Bytes key) const;
+    [[nodiscard]] Key* find_key(Bytes name) const { return by_key_.find(name, hash_bytes(name)); }
     // Notes a change. Offsets never decrease, except for 0, which means "unknown".
     Position add(Bytes key, std::uint64_t offset, std::int64_t now_us, std::int64_t due_us);
     // Adds a key, unless it is there already, to a queued write.
@@ -61,6 +76,8 @@ class PendingWrites {
     void requeue(Position write, bool is_first);
     // If the key has changed meanwhile, it is listed, but tried again.
     void reject(Position write, Bytes message);
+    // The same with its last message.
+    void reject_again(Position write);
     void retry(Position write);
     void abandon(Position write) { move(write, State::abandoned); }
     // Moves a queued write to the front.
@@ -84,7 +101,6 @@ class PendingWrites {
         using Item = Key;
         static Bytes key(const Key* key) { return key->name; }
     };
-    [[nodiscard]] Key* find_key(Bytes name) const { return by_key_.find(name, hash_bytes(name)); }
     void add_key(Position write, Bytes name);
     std::list<Position>& list_of(State state) { return lists_[static_cast<std::size_t>(state)]; }
     void move(Position write, State state, bool is_first = false);

@@ -56,12 +56,12 @@ KeyState RowCache::state_of(const Key& key) const {
 }
 
 // A stale value may be cached until the next whole second.
-void RowCache::note_tracked_read(const Key& key) {
+void RowCache::note_tracked_read(const Key& key, UnixMs pending_stale_at) {
     const Entry* const entry = settings_.stale_s == 0 ? nullptr : db().table().find(key.text, key.hash);
     if (entry == nullptr || (!entry->has_deadline() && !settings_.is_writable())) return;
     const UnixMs now = deps_.keyspace.now();
-    if (!entry->has_deadline()) return timers_.add(key.text, (now / 1000 + settings_.fresh_s) * 1000);
-    const UnixMs stale_at = entry->deadline() - UnixMs{settings_.stale_s} * 1000;
+    const UnixMs stale_at = entry->has_deadline() ? entry->deadline() - UnixMs{settings_.stale_s} * 1000
+                                                  : std::min(pending_stale_at, (now / 1000 + settings_.fresh_s) * 1000);
     timers_.add(key.text, stale_at > now ? stale_at : (now / 1000 + 1) * 1000);
 }
 
@@ -103,14 +103,24 @@ void RowCache::replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline)
     effects.replicate_as(settings_.db, {"PEXPIREAT", key, at});
 }
 
-// The value stays, so WATCH and client-side caches are not affected.
-bool RowCache::make_fresh(Bytes key) {
+// WATCH and client-side caches are affected only if the value is no longer fresh.
+bool RowCache::make_clean(Bytes key, UnixMs stale_at) {
     const Key name{key};
     Entry* const entry = find_to_change(name);
     if (entry == nullptr) return false;
-    const UnixMs deadline = stale_from_now() + UnixMs{settings_.fresh_s} * 1000;
+    const UnixMs now = deps_.keyspace.now();
+    const UnixMs deadline =
+        std::min(stale_at, now + UnixMs{settings_.fresh_s} * 1000) + UnixMs{settings_.stale_s} * 1000;
+    if (stale_at > now)
+        deps_.effects.count(1);
+    else
+        deps_.effects.changed(settings_.db, deps_.effects.keep(key), deadline > now ? events::kNone : events::kExpired);
+    if (deadline <= now) {
+        db().erase(name, entry, true);
+        deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
+        return true;
+    }
     db().set_deadline(name, entry, deadline);
-    deps_.effects.count(1);
     deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});
     if (is_sweeping_) loaded_in_sweep_.emplace(key);
     return true;
@@ -174,7 +184,7 @@ void RowCache::forget_loaded_in_sweep() {
 }
 
 void RowCache::warn_if_marker(Bytes name) {
-    const std::optional<Bytes> key = key_of_marker(name);
+    const std::optional<Bytes> key = name.starts_with(kMarkerPrefix) ? key_of_marker(name) : std::nullopt;
     if (!key || !key->starts_with(settings_.prefix) || std::exchange(has_warned_of_marker_, true)) return;
     log_warning(
         "Backing store '{}' is read-through, but has unsaved deletes, such as {}. Delete these keys, or a later switch "

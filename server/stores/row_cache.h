@@ -29,8 +29,8 @@ class RowCache {
 
     [[nodiscard]] KeyState state_of(const Key& key) const;
     [[nodiscard]] bool is_in_memory(const Key& key) const { return db().peek(key) != nullptr; }
-    // A client with a cache of its own reads the key.
-    void note_tracked_read(const Key& key);
+    // A client with a cache of its own reads the key. If that is pending, it turns stale no later than the given time.
+    void note_tracked_read(const Key& key, UnixMs pending_stale_at);
 
     // The changes below leave effects for the caller to drain. `key` must live until then.
 
@@ -42,8 +42,8 @@ class RowCache {
     void forget_absent(Bytes key);
     void forget_all_absent() { absent_.expire_all(); }
     void note_pending(Bytes key) { absent_.remove(key); }
-    // A pending key has been saved. Returns false if it has no value.
-    bool make_fresh(Bytes key);
+    // A pending key has been saved. It turns stale at this time, or after `fresh`. Returns false if it has no value.
+    bool make_clean(Bytes key, UnixMs stale_at);
     void make_all_stale();
     void stop_sweep();
 

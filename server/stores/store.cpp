@@ -43,6 +43,12 @@ KeyState Store::state_for(Bytes key, Access access) const {
     return state == KeyState::fresh && settings.stale_s != 0 ? KeyState::stale : KeyState::missing;
 }
 
+void Store::note_tracked_read(Bytes key) {
+    const PendingWrites::Key* const pending = writes ? writes->writer.pending().find_key(key) : nullptr;
+    const bool is_hash = pending != nullptr && pending->hash;
+    cache.note_tracked_read(key, is_hash ? writes->writer.hashes().stale_at(*pending->hash) : INT64_MAX);
+}
+
 Status Store::check_on_replica(KeyState state, Access access) {
     if (is_write(access) || access == Access::migrate)
         return Error{fmt::format("READONLY the keys of backing store '{}' are written on the primary", settings.name)};

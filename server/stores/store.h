@@ -34,8 +34,15 @@ struct Store {
     // Unlike RowCache::state_of(), nothing is current on a primary that lacks the fence.
     [[nodiscard]] KeyState state_for(Bytes key, Access access) const;
     [[nodiscard]] Step step_for(Bytes key, KeyState state, Access access) const {
-        return next_step(settings.mode, writes && writes->writer.has_fence(), slots.of(key), state, access);
+        return next_step(settings.mode, writes && writes->writer.has_fence(), slots.of(key), state, access,
+                         state == KeyState::pending && needs_refresh(key));
     }
+    [[nodiscard]] bool needs_refresh(Bytes key) const {
+        return settings.holds_hashes && writes && writes->writer.needs_refresh(key) && !connectors.empty() &&
+               !loads.is_breaker_open();
+    }
+    // A client with a cache of its own reads the key.
+    void note_tracked_read(Bytes key);
     Status check_on_replica(KeyState state, Access access);
     [[nodiscard]] Error miss_error(bool is_replica) const;
     // For a step other than `run` and `load`.
@@ -59,6 +66,7 @@ struct Store {
     const std::unique_ptr<Writes> writes;  // null under read-through
     std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
     bool is_reported_down = false;
+    bool has_warned_of_whole_rows = false;
     bool has_untaken_write = false;  // a job of the writer is due, and no connector waits
     bool serves_stale = false;       // to the running request, for which a load has failed
     bool admits_writes = false;      // of the running request, which has passed the limit on pending keys

@@ -34,7 +34,7 @@ Status StoreCommands::describe(Context& cx) {
     KEEL_TRY(const stores::Store* const store, find(cx));
     const StoreSettings& settings = store->settings;
     Reply& out = cx.reply();
-    out.map(5);
+    out.map(6);
     for (const Bytes word : std::initializer_list<Bytes>{"prefix", settings.prefix, "mode", settings.mode_name(),
                                                          "type", settings.type_name()})
         out.bulk(word);
@@ -42,19 +42,24 @@ Status StoreCommands::describe(Context& cx) {
     out.integer(settings.db);
     out.bulk("timeout");
     out.integer(settings.timeout_ms);
+    out.bulk("protocol");
+    out.integer(stores::kConnectorProtocol);
     return {};
 }
 
-// STORE NEXT name [COUNT count] [BLOCK milliseconds]
+// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES]
 Status StoreCommands::next(Context& cx) {
     KEEL_TRY(stores::Store* const store, find(cx));
     std::int64_t count = 1;
     std::optional<std::int64_t> block_ms;
+    bool has_changes = false;
     while (cx.args.more()) {
         if (cx.args.accept_with_value("COUNT"))
             count = cx.args.next<std::int64_t>();
         else if (cx.args.accept_with_value("BLOCK"))
             block_ms = cx.args.next<std::int64_t>();
+        else if (cx.args.accept("CHANGES"))
+            has_changes = true;
         else
             return errors::kSyntax;
         KEEL_TRY(cx.args.checked());
@@ -64,8 +69,8 @@ Status StoreCommands::next(Context& cx) {
     auto& session = static_cast<Session&>(*cx.caller);
     const stores::Dependencies& deps = stores_->deps;
     store->connectors.insert(session.id);
-    const auto take = [store, count, id = session.id](Reply& out) {
-        stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count));
+    const auto take = [store, count, has_changes, id = session.id](Reply& out) {
+        stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), has_changes);
     };
     if (!block_ms || session.deny_blocking || store->has_job(deps.clock.steady_us())) {
         take(cx.reply());
@@ -175,7 +180,7 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the number of jobs",
          .summary = "Gives a connector the next keys to load or save. Can block until there is one.",
-         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer]"},
+         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES]"},
         {.name = "retry",
          .run = method<&StoreCommands::retry>,
          .arity = at_least(3),

@@ -21,12 +21,13 @@ bool StoreGate::admits_at_once(const Session& session, const Call& call) {
         return false;
     const Key key{call.words[call.first_key_at], call.first_key_hash};
     Store* const store = keys_.store_of(session.db_index, key.text);
-    if (store == nullptr) return !key.text.starts_with(kMarkerPrefix);
+    if (store == nullptr) return !has_marker_prefix(key.text);
     if (!command.is(Flag::readonly) || (!waits_.empty() && waits_.contains(session.id))) return false;
     deps_.keyspace.db(session.db_index).expected.set(call.entry, call.entry_version);
     const KeyState state = store->cache.state_of(key);
     const bool is_behind = store->settings.mode == StoreMode::write_behind;
     if ((state != KeyState::fresh && (state != KeyState::pending || !is_behind)) || store->lacks_fence()) return false;
+    if (state == KeyState::pending && store->needs_refresh(key.text)) return false;
     ++store->counters.hits;
     return true;
 }
@@ -82,7 +83,7 @@ void StoreGate::end_request(const Session& session, bool runs) {
         const bool was_miss =
             wait != waits_.end() && wait->second.loads.erase({need.store, std::string{need.key}}) != 0;
         if (!runs) continue;
-        if (session.tracker) need.store->cache.note_tracked_read(need.key);
+        if (session.tracker) need.store->note_tracked_read(need.key);
         if (is_write(need.access) && need.state != KeyState::pending) need.store->admits_writes = true;
         if (need.access == Access::overwrite || need.access == Access::migrate) continue;
         Store::Counters& counters = need.store->counters;
@@ -103,9 +104,13 @@ void StoreGate::end_request(const Session& session, bool runs) {
 Status StoreGate::prepare(const Session& session, const Need& need) {
     Store& store = *need.store;
     const Step step = store.step_for(need.key, need.state, need.access);
-    if (step != Step::run && deps_.loading.active()) return errors::kLoading;  // WATCH
+    if (step != Step::run && step != Step::await_refresh && deps_.loading.active()) return errors::kLoading;  // WATCH
     if (deps_.role.is_replica) return store.check_on_replica(need.state, need.access);
     if (step == Step::run) return {};
+    if (step == Step::await_refresh) {
+        if (session.deny_blocking || !await_progress(session, need, step)) store.writes->writer.give_up_refreshes();
+        return {};
+    }
     if (session.deny_blocking) return store.miss_error(true);
     Status status = step == Step::load ? load(session, need) : await_progress(session, need, step);
     const bool may_be_stale = step == Step::load || (step == Step::await_fence && !store.is_fenced());
@@ -124,7 +129,7 @@ Status StoreGate::await_progress(const Session& session, const Need& need, Step 
     Store& store = *need.store;
     StoreWriter& writer = store.writes->writer;
     writer.want_fence();
-    if (step == Step::await_save) {
+    if (step == Step::await_save || step == Step::await_refresh) {
         KEEL_TRY(writer.expedite(need.key));
     }
     const std::int64_t now_us = deps_.clock.steady_us();

@@ -16,10 +16,16 @@ constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
 constexpr std::int64_t kHungDiskBackoffUs = 500'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
-constexpr std::int64_t kSetAsideUs = 10'000'000;
 
 // Keys that were pending when the server became a primary are from before this offset.
 std::uint64_t first_own_offset(const repl::History& history) { return std::max<std::uint64_t>(history.first(), 1); }
+
+// A holder whose row has vanished keeps its own.
+std::uint64_t generation_after(const FenceRow& row, std::uint64_t own, Random& random) {
+    const std::optional<FenceState> state = FenceState::parse(row.state);
+    const std::uint64_t inherited = state ? state->generation : own;
+    return inherited != 0 ? inherited : random.next() | 1U;
+}
 }  // namespace
 
 StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& loads, Random& random,
@@ -33,8 +39,10 @@ StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& l
 
 // ---- The role
 
-void StoreWriter::adopt(Bytes key, std::int64_t now_us) {
-    if (!writes_.find(key)) writes_.add(key, 0, now_us, now_us);
+void StoreWriter::adopt(const FoundKey& found, std::int64_t now_us) {
+    if (writes_.find(found.name)) return;
+    const auto write = writes_.add(found.name, 0, now_us, now_us);
+    if (settings_.holds_hashes) hashes_.adopt(write->keys.front(), found);
 }
 
 void StoreWriter::start() {
@@ -48,11 +56,15 @@ PendingWrites StoreWriter::stop() {
     end_job();
     fence_.stop();
     request_.reset();
-    saved_offset_ = sync_offset_ = 0;
-    may_commit_late_ = drops_pending_ = must_check_ = false;
+    saved_offset_ = sync_offset_ = generation_ = 0;
+    may_commit_late_ = drops_pending_ = must_check_ = is_slow_ = false;
     backoff_until_us_ = 0;
     failures_in_a_row_ = 0;
-    return std::exchange(writes_, {});
+    PendingWrites index = std::exchange(writes_, {});
+    hashes_.set_generation(0);
+    journal_.clear();
+    replays_.clear();
+    return index;
 }
 
 // ---- Requests
@@ -70,15 +82,18 @@ Status StoreWriter::check_capacity() const {
                              settings_.name, writes_.key_count())};
 }
 
-void StoreWriter::on_write(Bytes key, std::int64_t now_us) {
+void StoreWriter::on_write(Bytes key, const KeyChange& change, std::int64_t now_us) {
     KEEL_CHECK(has_fence());
     loads_.cancel(key);
     // Offset 0 stands for the adopted keys, and may count as saved already. A write is longer than one byte.
     const std::uint64_t offset = std::max({host_.offset(), end_offset_ - 1, std::uint64_t{1}});
     end_offset_ = offset + 1;
     if (settings_.mode == StoreMode::write_behind) {
-        writes_.add(key, offset, now_us, now_us + std::int64_t{settings_.delay_ms} * 1000);
-    } else if (request_) {
+        const auto write = writes_.add(key, offset, now_us, now_us + std::int64_t{settings_.delay_ms} * 1000);
+        const bool is_created = settings_.holds_hashes && hashes_.on_write(write->keys.front(), change);
+        return journal_.add(*write, change, is_created);
+    }
+    if (request_) {
         writes_.join(*request_, key);
     } else {
         KEEL_CHECK(!writes_.find(key));
@@ -87,6 +102,7 @@ void StoreWriter::on_write(Bytes key, std::int64_t now_us) {
         replies_.push_back({0, write->commit, write});
         request_ = write;
     }
+    if (settings_.holds_hashes) hashes_.on_write(*writes_.find_key(key), change);
 }
 
 std::shared_ptr<const KeyLoad> StoreWriter::end_request() {
@@ -105,11 +121,25 @@ Status StoreWriter::expedite(Bytes key) {
     return {};
 }
 
+bool StoreWriter::needs_refresh(Bytes key) const {
+    const PendingWrites::Key* const found = writes_.find_key(key);
+    if (found == nullptr || !found->hash || found->hash->is_deleted) return false;
+    return hashes_.stale_at(*found->hash) <= host_.now_ms() && has_fence() && failures_in_a_row_ == 0 && !is_slow_ &&
+           !writes_.rejections().contains(key);
+}
+
+// A save replaces a string, but not all fields of a hash. Replicas and client-side caches learn of those after it.
 void StoreWriter::invalidate(Bytes key) {
-    if (const std::optional<Position> write = writes_.find(key)) (*write)->is_invalidated = true;
+    const PendingWrites::Key* const found = writes_.find_key(key);
+    if (found == nullptr) return;
+    found->write->is_invalidated = true;
+    if (!found->hash || found->hash->is_deleted) return;
+    found->hash->stale_at = 0;
+    writes_.expedite(found->write);
 }
 
 void StoreWriter::invalidate_all() {
+    hashes_.invalidate_all();
     for (const State state : {State::running, State::saved}) {
         for (const auto write : writes_.in(state)) write->is_invalidated = true;
     }
@@ -132,6 +162,7 @@ Error StoreWriter::uncertain_error(Bytes cause) const {
 // ---- Operators
 
 bool StoreWriter::is_sync_stuck(std::uint64_t offset) const {
+    if (replays_.is_open_before(offset)) return false;
     const auto& all = writes_.all();
     const auto other = std::ranges::find_if(all, [](const auto& write) { return write.state != State::rejected; });
     return !all.empty() && all.front().offset < offset && (other == all.end() || other->offset >= offset);
@@ -145,6 +176,7 @@ bool StoreWriter::retry(Bytes key) {
 }
 
 Result<bool> StoreWriter::discard(Bytes key) {
+    clean_saved();
     const std::optional<Position> write = writes_.find(key);
     if (!write || !writes_.rejections().contains(key)) return false;
     if ((*write)->state != State::rejected && (may_commit_late_ || running_.is_save))
@@ -170,6 +202,7 @@ std::uint64_t StoreWriter::offset_saved_by_batch() const {
 
 std::int64_t StoreWriter::next_batch_us() const {
     if (may_commit_late_ || (saved_offset_ < sync_offset_ && offset_saved_by_batch() >= sync_offset_)) return 0;
+    if (replays_.has_group()) return 0;
     const std::list<Position>& queued = writes_.in(State::queued);
     if (settings_.mode == StoreMode::write_through && writes_.all().empty())
         return saved_offset_ < first_own_offset(host_.history()) ? 0 : INT64_MAX;  // for check_capacity()
@@ -193,7 +226,7 @@ std::int64_t StoreWriter::next_job_us() const {
     return std::max(backoff_until_us_, std::min(next_check_us_, next_batch_us()));
 }
 
-StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us, Encoder encode) {
+StoreWriter::Job StoreWriter::take(std::uint64_t connector, bool allows_repeats, std::int64_t now_us, Encoder encode) {
     KEEL_CHECK(has_job(now_us) && !request_ && writes_.in(State::running).empty());
     fence_.follow(host_.history());
     end_offset_ = std::max(end_offset_, first_own_offset(host_.history()));
@@ -202,18 +235,21 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, std::int64_t now_us,
             .is_save = !must_check_ && (is_claimed || (has_fence() && next_batch_us() <= now_us)),
             .token = fence_.token(),
             .expected = fence_.expected()};
-    running_ = {job.id, connector, job.is_save};
+    running_ = {job.id, connector, job.is_save, allows_repeats};
     job_deadline_us_ = now_us + 2 * timeout_us();  // the connector's own limit comes first, and names the cause
     if (!job.is_save) return job;
 
     // A successor that has missed the drops must repeat them.
     if (is_claimed && drops_pending_) end_offset_ = std::max(end_offset_, host_.offset());
-    if (!is_claimed && !may_commit_late_) fill_batch(job, encode, now_us);
+    if (!allows_repeats) replays_.clear();
+    if (!is_claimed && !may_commit_late_ && !fill_replay(job, encode)) fill_batch(job, encode, now_us);
     const PendingWrites::Write* const oldest = writes_.oldest_waiting();
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
-    job.state = FenceState{has_acknowledged, running_.saved_offset, host_.history().ids(), host_.config_epoch()}.text();
+    job.state =
+        FenceState{has_acknowledged, running_.saved_offset, host_.history().ids(), host_.config_epoch(), generation_}
+            .text();
     return job;
 }
 
@@ -224,13 +260,16 @@ void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
         const auto write = queued.front();
         if (cost >= kMaxBatchBytes || job.row_count >= kMaxBatchWrites || (write->is_isolated && i > 0)) return;
         if (write->lone_failures == kMaxLoneFailures) {
-            set_aside(write, now_us);
+            // Empty batches have committed between its failures, so the cause may be this row: locked, or too slow.
+            --write->lone_failures;
+            writes_.reject(write, last_failure_ + " (retried automatically)");
+            retries_.set_aside(write->keys.front().name, now_us);
             continue;
         }
         const std::size_t old_size = job.rows.size();
         const auto encode_all = [&]() -> Status {
             for (const PendingWrites::Key& key : write->keys) {
-                KEEL_TRY(const std::size_t bytes, encode(key.name, write->is_forced, job.rows));
+                KEEL_TRY(const std::size_t bytes, encode(key, nullptr, job.rows));
                 cost += bytes;
             }
             return {};
@@ -250,11 +289,24 @@ void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
     }
 }
 
-// Empty batches have committed between its failures, so the cause may be this row: it is locked, or too slow.
-void StoreWriter::set_aside(Position write, std::int64_t now_us) {
-    --write->lone_failures;
-    writes_.reject(write, last_failure_ + " (retried automatically)");
-    set_aside_.emplace_back(now_us + kSetAsideUs, write->keys.front().name);
+// Returns false, and leaves the job empty, if there is nothing to replay.
+bool StoreWriter::fill_replay(Job& job, Encoder encode) {
+    const std::vector<WriteJournal::Step> steps = replays_.take_group();
+    std::size_t cost = 0;
+    for (const WriteJournal::Step& step : steps) {
+        const Result<std::size_t> bytes = encode(step.write->keys.front(), step.is_last ? nullptr : &step, job.rows);
+        cost += bytes ? *bytes : kMaxBatchBytes;
+        if (cost < kMaxBatchBytes) continue;
+        job.rows.clear();
+        return false;
+    }
+    job.row_count = steps.size();
+    for (const WriteJournal::Step& step : steps) {
+        if (!step.is_last) continue;
+        running_.replayed.emplace(&*step.write, step.write->state);
+        writes_.start(step.write);
+    }
+    return !steps.empty();
 }
 
 // ---- Results
@@ -276,6 +328,10 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
         drops_pending_ = succession->drops_pending;
         saved_offset_ = std::max(saved_offset_, succession->saved_offset);  // a holder may have claimed again
         may_commit_late_ = false;
+        if (settings_.holds_hashes) {
+            generation_ = generation_after(row, generation_, random_);
+            hashes_.set_generation(generation_);
+        }
     }
     if (had_fence && !has_fence()) {
         may_commit_late_ = false;
@@ -294,6 +350,7 @@ void StoreWriter::on_saved(std::int64_t now_us) {
     if (!has_fence()) {  // the previous holder may have changed any row
         fence_.on_commit();
         loads_.invalidate_all();
+        hashes_.invalidate_all();
         host_.make_all_stale();
     }
     const std::list<Position>& batch = writes_.in(State::running);
@@ -301,11 +358,14 @@ void StoreWriter::on_saved(std::int64_t now_us) {
     if (!batch.empty() || writes_.in(State::queued).empty()) failures_in_a_row_ = 0;
     if (batch.empty()) return;
     ++counters.batches;
+    is_slow_ = false;
     batch_limit_ = std::min(2 * batch_limit_, kMaxBatchWrites);
     while (!batch.empty()) {
         counters.saved += static_cast<std::uint64_t>(std::ranges::distance(batch.front()->keys));
         writes_.commit(batch.front());
     }
+    retries_.on_commit();
+    retries_.tick(now_us);
     // Otherwise the keys become clean while the database works on the next batch.
     if (settings_.mode == StoreMode::write_through || writes_.in(State::queued).empty()) clean_saved();
 }
@@ -326,14 +386,28 @@ void StoreWriter::on_rejected(Bytes message, std::int64_t now_us) {
     const std::list<Position>& batch = writes_.in(State::running);
     if (batch.empty()) return on_failure(message, now_us);
     KEEL_CHECK(!may_commit_late_);
+    const Running job = std::move(running_);
     end_job();
     ++counters.errors;
     failures_in_a_row_ = 0;
+    if (!job.replayed.empty()) {
+        for (const auto write : std::vector<Position>{batch.begin(), batch.end()}) {
+            const bool was_rejected = job.replayed.at(&*write) == State::rejected;
+            was_rejected ? writes_.reject_again(write) : writes_.requeue(write, false);
+            if (was_rejected) retries_.resume(*write, now_us);
+        }
+        return replays_.on_group_rejected(now_us);
+    }
     if (batch.size() > 1) return requeue_batch(false);
     const auto write = batch.front();
-    if (!write->commit) return writes_.reject(write, message);
-    finish(write, false,
-           write->may_be_saved ? uncertain_error(message) : Error{fmt::format("STOREREJECTED {}", message)});
+    if (write->commit) {
+        return finish(write, false,
+                      write->may_be_saved ? uncertain_error(message) : Error{fmt::format("STOREREJECTED {}", message)});
+    }
+    if (write->rejection_count < UINT8_MAX) ++write->rejection_count;
+    writes_.reject(write, message);
+    retries_.add(*write, now_us);
+    if (job.allows_repeats) replays_.on_rejected(*write);
 }
 
 void StoreWriter::on_failure(Bytes cause, std::int64_t now_us) {
@@ -375,9 +449,11 @@ void StoreWriter::requeue_batch(bool may_be_saved) {
 
 void StoreWriter::finish(Position write, bool is_clean, Status reply) {
     for (const PendingWrites::Key& key : write->keys) {
+        if (write->has_successor && key.hash) hashes_.pass_to_successor(key);
         if (write->has_successor) break;
         loads_.cancel(key.name);
-        is_clean ? host_.mark_saved(key.name) : host_.discard(key.name);
+        const UnixMs stale_at = key.hash ? hashes_.stale_at_after_save(*key.hash) : INT64_MAX;
+        is_clean ? host_.mark_saved(key.name, stale_at) : host_.discard(key.name);
     }
     if (write->commit && !write->commit->is_done) *write->commit = {true, std::move(reply)};
     writes_.remove(write);
@@ -405,10 +481,9 @@ void StoreWriter::tick(std::int64_t now_us, bool is_paused) {
     for (auto reply = replies_.rbegin(); reply != replies_.rend() && reply->deadline_us == 0; ++reply)
         reply->deadline_us = now_us + timeout_us();
     expire_replies(now_us, failures_in_a_row_ == 0 ? "the commit was not acknowledged in time" : Bytes{last_failure_});
-    for (; !set_aside_.empty() && set_aside_.front().first <= now_us; set_aside_.pop_front()) {
-        const std::optional<Position> write = writes_.find(set_aside_.front().second);
-        if (write && (*write)->state == State::rejected) writes_.requeue(*write, false);
-    }
+    if (replays_.tick(now_us)) ++progress_;
+    retries_.tick(now_us);
+    if (writes_.all().empty()) journal_.clear();
     if (running_.id == 0 && !has_job(now_us)) {
         job_deadline_us_ = INT64_MAX;
     } else if (job_deadline_us_ == INT64_MAX || (is_paused && job_deadline_us_ <= now_us)) {

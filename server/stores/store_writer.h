@@ -11,6 +11,8 @@
 //   2. A key stays pending while a batch with its value could still commit.
 //   3. A load of a key never outlives a write of it, nor the end of its pending state.
 //   4. A write-through reply is decided within the timeout, and succeeds only after the commit.
+//
+// Not here: changed fields and their age (pending_hashes.h); what follows a rejection (retry_schedule.h, replay_plan.h).
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -20,7 +22,9 @@
 #include "conf/settings/stores.h"
 #include "server/stores/fence.h"
 #include "server/stores/load_queue.h"
-#include "server/stores/pending_writes.h"
+#include "server/stores/pending_hashes.h"
+#include "server/stores/replay_plan.h"
+#include "server/stores/retry_schedule.h"
 
 namespace keel::stores {
 
@@ -29,7 +33,7 @@ class StoreWriter {
     // A write that has failed so often in a batch of its own is set aside, and later gets one attempt at a time.
     static constexpr std::uint8_t kMaxLoneFailures = 8;
 
-    class Host {
+    class Host : public PendingHashes::Host {
       public:
         [[nodiscard]] virtual const repl::History& history() const = 0;
         // The replication offset at which the next change begins.
@@ -37,7 +41,7 @@ class StoreWriter {
         // 0 without cluster mode.
         [[nodiscard]] virtual std::uint64_t config_epoch() const = 0;
         // Each is a replicated change of a pending key: it becomes clean, or leaves memory.
-        virtual void mark_saved(Bytes key) = 0;
+        virtual void mark_saved(Bytes key, UnixMs stale_at) = 0;  // INT64_MAX: as after a load
         virtual void discard(Bytes key) = 0;
         virtual void make_all_stale() = 0;
 
@@ -48,8 +52,7 @@ class StoreWriter {
 
     // ---- The role
 
-    // A pending key that was found in the data.
-    void adopt(Bytes key, std::int64_t now_us);
+    void adopt(const FoundKey& found, std::int64_t now_us);
     // On a primary, once all pending keys are adopted and its replication id would survive a crash.
     void start();
     // Forgets everything, and changes no data. Returns the old index, which may take long to free.
@@ -63,12 +66,16 @@ class StoreWriter {
     // Whether a request may make further keys pending.
     [[nodiscard]] Status check_capacity() const;
     // Before the change enters the replication stream. Requires has_fence().
-    void on_write(Bytes key, std::int64_t now_us);
+    void on_write(Bytes key, const KeyChange& change, std::int64_t now_us);
     // What the reply must wait for; null if nothing.
     [[nodiscard]] std::shared_ptr<const KeyLoad> end_request();
     [[nodiscard]] bool is_written_by_request(Bytes key) const { return request_ && writes_.find(key) == request_; }
     // A request waits for the key to be saved. Fails if it was rejected.
     Status expedite(Bytes key);
+    // Whether the key is a pending hash with stale fields, and its save can be expected soon. Only then can it be loaded.
+    [[nodiscard]] bool needs_refresh(Bytes key) const;
+    // A request has waited for that in vain. No further one does until a row has been saved.
+    void give_up_refreshes() { is_slow_ = true; }
     void invalidate(Bytes key);
     void invalidate_all();
 
@@ -97,11 +104,13 @@ class StoreWriter {
         std::size_t row_count = 0;
         std::string rows{};
     };
-    // Appends the present value of a key to `rows`, and returns its cost in bytes. An error rejects the key.
-    using Encoder = absl::FunctionRef<Result<std::size_t>(Bytes key, bool is_forced, std::string& rows)>;
+    // Appends the present value of a key to `rows`, or else that of `earlier`. Returns its cost in bytes. An error
+    // rejects the key.
+    using Encoder = absl::FunctionRef<Result<std::size_t>(const PendingWrites::Key& key,
+                                                          const WriteJournal::Step* earlier, std::string& rows)>;
     [[nodiscard]] bool has_job(std::int64_t now_us) const { return next_job_us() <= now_us; }
-    // Requires has_job().
-    [[nodiscard]] Job take(std::uint64_t connector, std::int64_t now_us, Encoder encode);
+    // Requires has_job(). `allows_repeats`: a key may occur several times in a batch of this connector.
+    [[nodiscard]] Job take(std::uint64_t connector, bool allows_repeats, std::int64_t now_us, Encoder encode);
     [[nodiscard]] bool is_running(std::uint64_t job, std::uint64_t connector) const {
         return job != 0 && running_.id == job && running_.connector == connector;
     }
@@ -130,6 +139,8 @@ class StoreWriter {
 
     [[nodiscard]] const Fence& fence() const { return fence_; }
     [[nodiscard]] const PendingWrites& pending() const { return writes_; }
+    [[nodiscard]] const PendingHashes& hashes() const { return hashes_; }
+    [[nodiscard]] RetrySchedule& retries() { return retries_; }
     [[nodiscard]] bool is_breaker_open() const { return failures_in_a_row_ >= kBreakerFailures; }
     [[nodiscard]] Bytes last_failure() const { return last_failure_; }
     // Why a request cannot wait any longer for `what`: STOREFENCED or STOREDOWN.
@@ -153,8 +164,8 @@ class StoreWriter {
     [[nodiscard]] std::int64_t next_batch_us() const;
     [[nodiscard]] std::uint64_t offset_saved_by_batch() const;
     void fill_batch(Job& job, Encoder encode, std::int64_t now_us);
+    bool fill_replay(Job& job, Encoder encode);
     void end_job();
-    void set_aside(Position write, std::int64_t now_us);
     void requeue_batch(bool may_be_saved);
     void note_failure(Bytes cause);
     void finish(Position write, bool is_clean, Status reply);
@@ -169,6 +180,10 @@ class StoreWriter {
     std::uint64_t& last_job_;
     Fence fence_;
     PendingWrites writes_;
+    PendingHashes hashes_{settings_, host_, writes_};
+    RetrySchedule retries_{writes_};
+    WriteJournal journal_;
+    ReplayPlan replays_{writes_, journal_, settings_.holds_hashes};
     std::optional<Position> request_;  // under write-through, the write of the running request
     struct HeldReply {
         std::int64_t deadline_us;  // 0 until the next tick, so that the time of a slow script does not count
@@ -176,12 +191,13 @@ class StoreWriter {
         Position write;  // valid until the commit is done
     };
     std::deque<HeldReply> replies_;
-    std::deque<std::pair<std::int64_t, std::string>> set_aside_;  // keys, by the time of their next attempt
     struct Running {
         std::uint64_t id = 0;
         std::uint64_t connector = 0;
         bool is_save = false;
+        bool allows_repeats = false;
         std::uint64_t saved_offset = 0;
+        std::map<const PendingWrites::Write*, State> replayed{};  // with their states before
     } running_;
     std::int64_t job_deadline_us_ = INT64_MAX;  // for the running job's result, or for a connector to take the next
     std::uint64_t last_batch_ = 0;
@@ -189,6 +205,8 @@ class StoreWriter {
     std::uint64_t end_offset_ = 0;    // all writes begin before it
     std::uint64_t saved_offset_ = 0;  // as in the fence row
     std::uint64_t sync_offset_ = 0;
+    std::uint64_t generation_ = 0;  // as in the fence row
+    bool is_slow_ = false;
     bool may_commit_late_ = false;  // a batch with an unknown outcome
     bool drops_pending_ = false;    // while the fence is claimed
     bool must_check_ = false;       // the fence row, before the next batch

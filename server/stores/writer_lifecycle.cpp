@@ -15,6 +15,11 @@ void WriterLifecycle::scan_again() {
     cursor_ = 0;
 }
 
+void WriterLifecycle::adopt_early(Bytes key) {
+    if (!is_scanning_ || !writer_.has_fence()) return;
+    rows_.inspect(key, [this](const FoundKey& found) { writer_.adopt(found, deps_.clock.steady_us()); });
+}
+
 void WriterLifecycle::stop() {
     if (const std::size_t count = writer_.pending().key_count(); count != 0 && deps_.role.is_replica) {
         log_warning(
@@ -49,7 +54,7 @@ void WriterLifecycle::work(std::int64_t now_us) {
         shard_ = slots_.shard();
     }
     if (is_scanning_) {
-        cursor_ = rows_.scan(cursor_, [&](Bytes key) { writer_.adopt(key, now_us); });
+        cursor_ = rows_.scan(cursor_, [&](const FoundKey& key) { writer_.adopt(key, now_us); });
         is_scanning_ = cursor_ != 0;
     }
     if (writer_.fence().phase() == Fence::Phase::off && slots_.is_up() && is_history_durable() && !is_scanning_)

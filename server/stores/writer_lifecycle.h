@@ -20,6 +20,8 @@ class WriterLifecycle {
 
     // The data may have pending keys that the writer does not know.
     void scan_again();
+    // Before a write of a key that the scan may not have reached.
+    void adopt_early(Bytes key);
     void stop();
     // Only on a primary that may write.
     void work(std::int64_t now_us);

@@ -7,7 +7,8 @@
     job.finish("FAILED", "timeout")          # without arguments, the job runs on the database
     job.execute()                            # a late commit
 
-Rows have the full key names, and are bytes or dicts. The database rejects a batch that has the value BAD.
+Rows have the full key names, and are bytes or dicts. The database rejects a batch that has the value BAD, or a row
+after which `is_valid` fails. The connector asks for CHANGES, unless it plays a released one.
 """
 import collections
 import contextlib
@@ -25,6 +26,7 @@ BEHIND, THROUGH = "write-behind", "write-through"
 BAD = b"bad"
 VIOLATION = b"violates a constraint"
 Fence = collections.namedtuple("Fence", "token batch state", defaults=(b"", 0, b""))
+Step = collections.namedtuple("Step", "key value changed is_new", defaults=(None, None))  # a row of a save job
 
 
 def store_config(mode, options="", names="s"):
@@ -51,10 +53,10 @@ def disconnect(primary, replica):
     wait_for(lambda: not is_up(replica.server))
 
 
-def marker(key):
-    """The key that represents a pending delete."""
+def marker(key, kind="deleted"):
+    """The key that represents a pending delete, or the `changed` fields of a pending hash."""
     slot = slot_of(key)
-    return f"keel:deleted:{{{next(n for n in itertools.count() if slot_of(n) == slot)}}}{key}".encode()
+    return f"keel:{kind}:{{{next(n for n in itertools.count() if slot_of(n) == slot)}}}{key}".encode()
 
 
 def has_no_reply(client):
@@ -67,6 +69,8 @@ class Database:
         self.rows = {}
         self.fences = collections.defaultdict(Fence)
         self.rejected_values = [BAD]
+        self.is_valid = lambda rows: True
+        self.defaults = {}  # of an inserted hash
         self.loads = []
         self.batches = []  # committed, and not empty
 
@@ -83,32 +87,44 @@ class Database:
             row = self.fences[name, shard] = Fence(token, 0, row.state)
         return ["FENCE", row.token, row.state]
 
-    def save(self, name, shard, fence, rows):
+    def save(self, name, shard, fence, steps):
         current = self.fences[name, shard]
         if current.token != fence.token or current.batch >= fence.batch:
             return ["FENCED"]
-        if any(value in self.rejected_values for value in rows.values()):
-            return ["REJECTED", VIOLATION]
+        after = dict(self.rows)
+        for step in steps:
+            if step.value in self.rejected_values or not self._apply(after, step) or not self.is_valid(after):
+                return ["REJECTED", VIOLATION]
         self.fences[name, shard] = fence
-        for key, value in rows.items():
-            if value is None:
-                self.rows.pop(key, None)
+        for key in {step.key for step in steps}:
+            if key in after:
+                self.rows[key] = after[key]
             else:
-                self.rows[key] = value
-        if rows:
-            self.batches.append(rows)
+                self.rows.pop(key, None)
+        if steps:
+            self.batches.append({step.key: step.value for step in steps})
         return ["SAVED"]
+
+    def _apply(self, rows, step):
+        if step.value is None:
+            rows.pop(step.key, None)
+        elif step.changed is None:
+            rows[step.key] = step.value
+        elif step.key in rows or step.is_new:
+            kept = {field: value for field, value in rows.get(step.key, self.defaults).items() if field not in step.changed}
+            rows[step.key] = kept | {field: value for field, value in step.value.items() if field in step.changed}
+        else:
+            return False
+        return True
 
 
 class Job:
     def __init__(self, connector, client, fields):
         self.name, self.database, self.client = connector.name, connector.database, client
         self.id, self.kind, *self.arguments = fields
-        self.rows = {}
-        if self.kind == b"save":
-            for key, value in self.arguments[-1]:
-                assert self._full(key) not in self.rows
-                self.rows[self._full(key)] = dict(zip(value[::2], value[1::2])) if isinstance(value, list) else value
+        self.steps = [Step(self._full(key), dict(zip(value[::2], value[1::2])) if isinstance(value, list) else value, *rest)
+                      for key, value, *rest in (self.arguments[-1] if self.kind == b"save" else [])]
+        self.rows = {step.key: step.value for step in self.steps}
 
     def _full(self, key):
         return self.name + ":" + key.decode(errors="surrogateescape")
@@ -119,7 +135,7 @@ class Job:
                 return self.database.load(self._full(*self.arguments))
             if self.kind == b"fence":
                 return self.database.fence(self.name, *self.arguments)
-            return self.database.save(self.name, self.arguments[0], Fence(*self.arguments[1:4]), self.rows)
+            return self.database.save(self.name, self.arguments[0], Fence(*self.arguments[1:4]), self.steps)
 
     def finish(self, *result):
         return self.client("STORE", "DONE", self.id, *(result or self.execute()))
@@ -128,10 +144,11 @@ class Job:
 class ModelConnector(PlayedConnector):
     """It reconnects after a restart. A held job keeps its connection, and the thread continues on a new one."""
 
-    def __init__(self, server, database, name="s", hold=None, login=()):
+    def __init__(self, server, database, name="s", hold=None, login=(), is_released=False):
         super().__init__(server, name)
         self.database, self.rows = database, database.rows
         self.is_down = False  # all jobs fail
+        self.options = [] if is_released else ["CHANGES"]
         self._login = login
         self._should_hold = hold
         self._held = collections.deque()
@@ -151,9 +168,10 @@ class ModelConnector(PlayedConnector):
     def _work(self, client):
         if self._login:
             assert client("AUTH", *self._login) == "OK"
-        while isinstance(jobs := client("STORE", "NEXT", self.name, "BLOCK", 0), list):
+        while isinstance(jobs := client("STORE", "NEXT", self.name, "BLOCK", 0, *self.options), list):
             for fields in jobs:
                 job = Job(self, client, fields)
+                assert self.options or (len(job.rows) == len(job.steps) and all(step.changed is None for step in job.steps))
                 with self._lock:
                     if self._should_hold and self._should_hold(job):
                         self._held.append(job)

@@ -123,7 +123,9 @@ def test_a_written_key_has_no_ttl_on_the_primary_the_replica_and_after_a_crash(s
     together(server, replica)
     check(server)
     check(replica)
-    check(restarted(server, signal.SIGKILL))
+    pending = [store.info()["pending"] for store in stores]
+    restarted(server, signal.SIGKILL)
+    assert [store.ready().info()["pending"] for store in stores] == pending  # PTTL would wait for the save of a hash
     for store in stores:
         store.release()
         assert store.ready().sync() == 0
@@ -146,7 +148,7 @@ def test_each_write_reaches_the_database(start, mode):
 def test_ttls_renames_and_other_types_are_refused(start, mode):
     server, _, _ = start_stores(start, mode)
     with server.client() as c:
-        assert c("SET", "s:1", 1) == "OK" and c("HSET", "h:1", "a", 1) == 1
+        assert c("SET", "s:1", 1) == "OK" and c("HSET", "h:1", "a", 1) == 1 and c("EXISTS", "h:1") == 1
         before = digest(server)
         for name, requests in REFUSED.items():
             for request, form, row in itertools.product(requests, FORMS, "12"):

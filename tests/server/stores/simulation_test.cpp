@@ -13,12 +13,13 @@ constexpr StoreMode kBehind = StoreMode::write_behind;
 constexpr StoreMode kThrough = StoreMode::write_through;
 
 // Returns how often each event occurred.
-std::map<Bytes, std::uint64_t> simulate_seeds(StoreMode mode, std::size_t shards, std::uint64_t count) {
+std::map<Bytes, std::uint64_t> simulate_seeds(StoreMode mode, std::size_t shards, std::uint64_t count,
+                                              bool has_hashes = false) {
     std::map<Bytes, std::uint64_t> events;
     for (std::uint64_t seed = test_seed(); seed < test_seed() + count; ++seed) {
-        const Outcome outcome = World{{seed, mode, shards}}.simulate();
+        const Outcome outcome = World{{seed, mode, shards, Rule::none, false, has_hashes}}.simulate();
         if (!outcome.violation.empty()) {
-            const std::string trace = World{{seed, mode, shards, Rule::none, true}}.simulate().trace;
+            const std::string trace = World{{seed, mode, shards, Rule::none, true, has_hashes}}.simulate().trace;
             FAIL(trace << "\nRepeat it with --rng-seed " << seed);
         }
         for (const auto& [event, times] : outcome.events) events[event] += times;
@@ -77,9 +78,20 @@ TEST_CASE("store simulation: write-through keeps its guarantees under faults and
                         {"write-through OK", "UNCERTAIN", "STOREREJECTED", "abandoned write dropped"});
 }
 
+TEST_CASE("store simulation: saves of hashes leave other columns intact, and those stay fresh") {
+    const StoreMode mode = GENERATE(kBehind, kThrough);
+    const auto events = simulate_seeds(mode, GENERATE(1U, 2U), 50, true);
+    CHECK(events.contains("outside update"));
+    CHECK(events.contains("refresh awaited") == (mode == kBehind));
+    CHECK(events.contains("earlier value replayed") == (mode == kBehind));
+}
+
 TEST_CASE("long store simulation", "[.][store-seeds]") {
     for (const StoreMode mode : {kBehind, kThrough}) {
-        for (const std::size_t shards : {1U, 2U}) CHECK(simulate_seeds(mode, shards, 15'000).contains("TAKEOVER KEEP"));
+        for (const std::size_t shards : {1U, 2U}) {
+            CHECK(simulate_seeds(mode, shards, 15'000).contains("TAKEOVER KEEP"));
+            CHECK(simulate_seeds(mode, shards, 3000, true).contains("outside update"));
+        }
     }
 }
 
@@ -96,6 +108,7 @@ struct Control {
     StoreMode mode = kBehind;
     std::uint8_t shards = 1;
     std::uint64_t first_seed = 1;  // of the search, where the violation is rare; an outdated one only costs time
+    bool has_hashes = false;
 };
 
 constexpr Control kControls[] = {
@@ -120,6 +133,16 @@ constexpr Control kControls[] = {
     {"8: a failed job is retried at once", kRetryStorm, Rule::backoff},
     {"8: the breaker never opens", kRetryStorm, Rule::breaker},
     {"9: a rejected batch is sent again whole", kWrongRejection, Rule::rejected_batch_split},
+    {"10: whole rows are saved", kDamagedColumn, Rule::changed_columns_only, kBehind, 1, 1, true},
+    {"10: the changed fields are known only in memory", kDamagedColumn, Rule::change_marker, kBehind, 1, 1, true},
+    {"10: a marker has only the first write", kLostColumn, Rule::change_marker_extended, kBehind, 1, 1, true},
+    {"10: an older release passes on the generation", kLostColumn, Rule::marker_generation, kBehind, 1, 1, true},
+    {"11: a save makes a hash fresh", kOldColumn, Rule::save_keeps_age, kThrough, 1, 1, true},
+    {"11: an invalidation of a queued hash is ignored", kOldColumn, Rule::invalidation_reaches_queue, kBehind, 1, 1,
+     true},
+    {"11: a request uses an outdated pending hash", kOldColumnServed, Rule::refresh_awaited, kBehind, 1, 1, true},
+    {"12: a rejection is final", kUnsavedSequence, Rule::rejection_retried},
+    {"12: only final values are saved", kUnsavedSequence, Rule::writes_replayed},
     {"STOREFULL is ignored", kQueueOverflow, Rule::max_pending},
     {"a pending delete has no marker", kDeletedRowReturned, Rule::delete_marker},
     {"the row has no saved offset", kUndoneWrite, Rule::saved_offset},
@@ -136,7 +159,9 @@ TEST_CASE("store simulation: each disabled rule causes its violation") {
     for (const Control& control : kControls) {
         INFO(control.change);
         const auto violation = [&control](std::uint64_t seed, Rule disabled) {
-            return World{{seed, control.mode, control.shards, disabled}}.simulate().violation;
+            return World{{seed, control.mode, control.shards, disabled, false, control.has_hashes}}
+                .simulate()
+                .violation;
         };
         std::uint64_t seed = control.first_seed;
         while (seed < kMaxSeed && violation(seed, control.rule) != control.violation) ++seed;

@@ -22,8 +22,9 @@ struct Successor {
 
     StoreWriter::Job take() {
         REQUIRE(writer.has_job(run.now_us));
-        Versions rows;
-        return host.take_job(1, rows);
+        Statement statement;
+        host.take_job(1, statement);
+        return statement.job;
     }
     void commit() {
         state = take().state;
@@ -85,6 +86,32 @@ TEST_CASE("store writer: a row that keeps failing alone is listed, and can be di
         successor.commit();
     }
     CHECK(writer.pending().key_count() == 0);
+}
+
+TEST_CASE("store writer: retries of an invalid row back off, also while other rows commit") {
+    Successor successor{StoreMode::write_behind};
+    StoreWriter& writer = successor.writer;
+    std::int64_t& now_us = successor.run.now_us;
+    const bool has_commits = GENERATE(false, true);
+    int attempts = 0;
+    for (const std::int64_t end_us = now_us + 60 * kSecondUs; now_us < end_us; now_us += kStepUs) {
+        if (has_commits) writer.retries().on_commit();
+        writer.tick(now_us);
+        if (!writer.has_job(now_us)) continue;
+        const StoreWriter::Job job = successor.take();
+        attempts += static_cast<int>(job.row_count);
+        job.is_save ? writer.on_rejected("constraint", now_us) : writer.on_row({job.token, successor.state}, now_us);
+    }
+    CHECK(attempts == (has_commits ? 11 : 6));
+}
+
+TEST_CASE("store row changes: a marker's text keeps any field names, and other texts mean the whole row") {
+    const RowChanges changes{RowChanges::Kind::insert, {"", "1:a", "a b", std::string(3, '\0')}};
+    std::uint64_t generation = 0;
+    const RowChanges parsed = RowChanges::parse(changes.text(0xabc), generation);
+    CHECK((parsed.kind == changes.kind && parsed.fields == changes.fields && generation == 0xabc));
+    for (const Bytes text : {"", "4:name", "update", "update x 1:a", "update 1 2:a", "update 1 1:ab", "other 1 1:a"})
+        CHECK(RowChanges::parse(text, generation).kind == RowChanges::Kind::whole);
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ class Connector {
     }
     // Whether the server has received all invalidations of the key.
     [[nodiscard]] bool is_up_to_date(KeyId key) const {
-        if (!run_.others_write(key)) return true;
+        if (!run_.others_write(key) && !run_.scenario.has_hashes) return true;
         return is_listening_ && std::ranges::none_of(notifications_, [key](const auto& n) { return n.second == key; });
     }
     void on_promotion() {
@@ -36,7 +36,7 @@ class Connector {
             send({.job = {.id = job.id}, .is_load = true, .key = key_named(job.key)});
         if (!host_.writer().has_job(run_.now_us)) return;
         Statement statement{.shard = shard_};
-        statement.job = host_.take_job(id_, statement.rows);
+        host_.take_job(id_, statement);
         if (!run_.obeys(Rule::fence_checked) && !statement.job.is_save && host_.writer().has_fence())
             return host_.writer().on_row({statement.job.token, ""}, run_.now_us);
         if (!statement.rows.empty() && !unsplit_.empty()) statement.rows = unsplit_;
@@ -119,7 +119,7 @@ class Connector {
         LoadQueue& loads = host_.loads();
         if (statement.answer == Answer::failed) return loads.on_failure(statement.job.id, "down", run_.now_us);
         if (!loads.on_answer(statement.job.id, run_.now_us)) return run_.count("load invalidated");
-        host_.on_loaded(statement.key, statement.rows.front());
+        host_.on_loaded(statement.key, statement.rows.front(), statement.images.front().columns);
         loads.finish(statement.job.id, {});
     }
     void finish_write(const Statement& statement) {

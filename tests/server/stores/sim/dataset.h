@@ -13,6 +13,11 @@ struct Cell {
     KeyState state = KeyState::missing;  // a pending version that is a delete stands for the marker key
     Version value = 0;
     Version last_write = 0;  // for the checks: the last one in the stream that led to this data
+    Columns columns{};
+    std::uint32_t marker = 0;  // the change marker, in Run::marker_texts
+    std::uint32_t stale_ms = 0;
+    std::uint32_t loaded_ms = 0;  // for the checks: 0 if a client has created the key
+    bool was_deleted = false;     // for the checks: since it was clean
 };
 
 class Dataset {

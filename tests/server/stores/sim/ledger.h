@@ -8,7 +8,7 @@
 #include <array>
 #include <vector>
 
-#include "tests/server/stores/sim/run.h"
+#include "tests/server/stores/sim/columns.h"
 
 namespace keel::stores::model {
 
@@ -24,6 +24,9 @@ class Ledger {
         Version partner = 0;      // of the same write-through request
         bool was_committed = false;
         bool was_refused = false;
+        bool has_reached_column = false;
+        std::size_t column = 0;
+        Version needs = 0;  // a constraint holds only after that write
     };
 
     explicit Ledger(Run& run) : run_(run) {}

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "conf/settings/stores.h"
 #include "protocol/base/bytes.h"
@@ -58,6 +59,15 @@ enum class Rule : std::uint8_t {
     stale_after_handover,
     foreign_not_saved,
     config_epoch,
+    changed_columns_only,
+    change_marker,
+    change_marker_extended,
+    marker_generation,
+    save_keeps_age,
+    invalidation_reaches_queue,
+    refresh_awaited,
+    rejection_retried,
+    writes_replayed,
 };
 
 constexpr Bytes kLostWrite = "an acknowledged write is neither pending nor saved";
@@ -77,6 +87,11 @@ constexpr Bytes kRetryStorm = "failed jobs were retried too often";
 constexpr Bytes kLateReply = "a reply was held beyond the timeout";
 constexpr Bytes kNeedlessRefusal = "a single restart or failover needs the operator";
 constexpr Bytes kTwoHolders = "a primary did not notice the loss of the fence";
+constexpr Bytes kDamagedColumn = "a save changed a column that no client had written";
+constexpr Bytes kLostColumn = "a key became clean, but one of its written columns was not saved";
+constexpr Bytes kOldColumn = "a column counts as fresh after its invalidation, or for longer than `fresh`";
+constexpr Bytes kOldColumnServed = "an outdated column was served although the database works";
+constexpr Bytes kUnsavedSequence = "a valid sequence of writes was not saved";
 constexpr Bytes kNoRecovery = "the store did not recover after the faults ended";
 
 struct Scenario {
@@ -85,6 +100,7 @@ struct Scenario {
     std::size_t shards;
     Rule disabled = Rule::none;
     bool is_traced = false;
+    bool has_hashes = false;  // see columns.h
 };
 
 struct Outcome {
@@ -99,11 +115,15 @@ struct Run {
         settings.timeout_ms = kTimeoutUs / 1000;
         settings.delay_ms = one_in(3) ? 0 : 150;
         settings.max_pending = one_in(3) ? 4 : 100;
+        settings.holds_hashes = scenario.has_hashes;
+        settings.fresh_s = 2;
     }
 
     [[nodiscard]] bool obeys(Rule rule) const { return scenario.disabled != rule; }
     [[nodiscard]] bool is_write_behind() const { return scenario.mode == StoreMode::write_behind; }
-    // Write-behind requires that a row has no other writer.
+    // Some servers then know nothing of changed fields.
+    [[nodiscard]] bool has_older_releases() const { return scenario.has_hashes && scenario.seed % 2 == 0; }
+    // Of whole rows, for which write-behind allows no other writer.
     [[nodiscard]] bool clients_write(KeyId key) const { return !is_write_behind() || key != 0; }
     [[nodiscard]] bool others_write(KeyId key) const { return key == 0 || (!is_write_behind() && key < 3); }
 
@@ -140,6 +160,7 @@ struct Run {
     std::int64_t now_us = kSecondUs;
     bool has_faults = true;
     std::uint64_t last_id = 0;
+    std::vector<std::string> marker_texts{""};  // so that cells are cheap to copy
     Outcome outcome;
 };
 

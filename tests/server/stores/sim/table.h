@@ -25,6 +25,7 @@ struct Statement {
     bool is_load = false;
     KeyId key = 0;
     Versions rows{};       // to save, or as loaded
+    std::vector<RowImage> images{};
     bool is_late = false;  // the server no longer waits for it
     Answer answer = Answer::none;
     StoredFence fence{};
@@ -39,6 +40,16 @@ class Table {
     void write_directly(KeyId key) {
         rows_[key] = ledger_.add({.key = key, .is_delete = run_.one_in(4), .was_committed = true});
         run_.count("outside write", key, "=", rows_[key]);
+        ledger_[rows_[key]].has_reached_column = true;
+        has_row_[key] = !ledger_[rows_[key]].is_delete;
+        columns_[key].fill(ledger_[rows_[key]].is_delete ? 0 : static_cast<std::uint32_t>(rows_[key]));
+    }
+    // Returns false if there is no row.
+    bool update_column(KeyId key) {
+        if (ledger_[rows_[key]].is_delete) return false;
+        columns_[key][kApplicationColumn] = new_column_value();
+        run_.count("outside update", key, "=", columns_[key][kApplicationColumn]);
+        return true;
     }
     void send(const std::shared_ptr<Statement>& statement, std::int64_t at_us) { sent_.emplace(at_us, statement); }
     // The ledger learns of a TAKEOVER when it takes effect.
@@ -61,6 +72,7 @@ class Table {
     }
 
     [[nodiscard]] Version row(KeyId key) const { return rows_[key]; }
+    [[nodiscard]] const Columns& columns(KeyId key) const { return columns_[key]; }
     [[nodiscard]] const std::string& token(std::size_t shard) const { return fences_[shard].token; }
 
   private:
@@ -71,6 +83,7 @@ class Table {
         if (statement.job.is_save) return save(statement);
         if (statement.is_load) {
             statement.rows = {rows_[statement.key]};
+            statement.images = {{columns_[statement.key]}};
         } else {
             if (statement.job.expected != statement.job.token) claim(statement);
             statement.fence = fences_[statement.shard];
@@ -102,7 +115,10 @@ class Table {
         if (has_constraint_ &&
             std::ranges::any_of(statement.rows, [&](Version row) { return ledger_[row].is_invalid; }))
             return Answer::rejected;
-        if (has_token) fence = {job.token, job.batch, stored_state(job.state)};
+        if (!is_in_valid_order(statement.rows)) return Answer::rejected;
+        if (has_token) fence = {job.token, job.batch, stored_state(job.state, fence.state)};
+        for (std::size_t i = 0; run_.scenario.has_hashes && i < statement.rows.size(); ++i)
+            save_columns(ledger_[statement.rows[i]].key, statement.images[i]);
         run_.count(statement.is_late ? "late commit" : "commit", job.state);
         for (const Version row : statement.rows) {
             rows_[ledger_[row].key] = row;
@@ -112,7 +128,37 @@ class Table {
         return Answer::done;
     }
 
-    [[nodiscard]] std::string stored_state(const std::string& text) const {
+    [[nodiscard]] bool is_in_valid_order(const Versions& rows) const {
+        for (auto row = rows.begin(); row != rows.end(); ++row) {
+            const Version needs = ledger_[*row].needs;
+            if (needs != 0 && !ledger_[needs].was_committed && std::find(rows.begin(), row, needs) == row) return false;
+        }
+        return true;
+    }
+
+    std::uint32_t new_column_value() { return static_cast<std::uint32_t>(ledger_.add({})); }
+    // An inserted row gets a default in the application's column.
+    void save_columns(KeyId key, const RowImage& image) {
+        Columns& row = columns_[key];
+        const Columns before = row;
+        const bool had_row = std::exchange(has_row_[key], !image.is_delete);
+        for (std::size_t column = 0; column < row.size(); ++column) {
+            if (!image.changed[column] && !image.is_delete) continue;
+            row[column] = image.is_delete ? 0 : image.columns[column];
+            ledger_[row[column]].has_reached_column = true;
+        }
+        if (image.is_delete) return;
+        if (!had_row && row[kApplicationColumn] == 0) row[kApplicationColumn] = new_column_value();
+        const bool is_intact = !had_row || before[kApplicationColumn] == row[kApplicationColumn];
+        run_.check(is_intact || image.may_replace || run_.has_older_releases(), kDamagedColumn, key);
+    }
+
+    [[nodiscard]] std::string stored_state(const std::string& text, const std::string& previous) const {
+        if (!run_.obeys(Rule::marker_generation)) {
+            FenceState state = FenceState::parse(text).value_or(FenceState{});
+            if (state.generation == 0) state.generation = FenceState::parse(previous).value_or(state).generation;
+            return state.text();
+        }
         if (run_.obeys(Rule::saved_offset) && run_.obeys(Rule::write_through_drops)) return text;
         return FenceState{true, 0, FenceState::parse(text).value_or(FenceState{}).ids}.text();
     }
@@ -120,6 +166,8 @@ class Table {
     Run& run_;
     Ledger& ledger_;
     std::array<Version, kKeys> rows_{};
+    std::array<Columns, kKeys> columns_{};
+    std::array<bool, kKeys> has_row_{};
     std::array<StoredFence, 2> fences_{};
     std::multimap<std::int64_t, std::shared_ptr<Statement>> sent_;
     std::map<std::string, bool> takeovers_;

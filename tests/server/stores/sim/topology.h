@@ -66,7 +66,7 @@ class Topology {
         const KeyId key = keys()[run_.random.below(2)];
         StoreWriter& writer = from.host->writer();
         const Step step =
-            next_step(run_.scenario.mode, writer.has_fence(), state(), from.host->state(key), Access::migrate);
+            next_step(run_.scenario.mode, writer.has_fence(), state(), from.host->state(key), Access::migrate, false);
         if (step == Step::await_fence) return writer.want_fence();
         if (step == Step::run || !run_.obeys(Rule::migrate_waits)) return from.host->drop(key);
         run_.count(writer.expedite(name_of(key)) ? "MIGRATE waits" : "MIGRATE rejected", key);

@@ -61,6 +61,7 @@ class Workload {
     void send(Member& member, std::vector<Use> uses, Access access) {
         if (!member.is_serving()) return;
         if (!run_.clients_write(uses.front().key) || !run_.clients_write(uses.back().key)) access = Access::read;
+        if (access == Access::overwrite && run_.scenario.has_hashes) access = Access::modify;
         requests_.push_back({member, member.term, std::move(uses), access, run_.now_us + kTimeoutUs});
     }
 
@@ -89,7 +90,9 @@ class Workload {
         const KeyState state = host.state(use.key);
         const StoreMode mode = run_.scenario.mode;
         bool has_failed = run_.now_us >= request.deadline_us;
-        switch (next_step(mode, host.writer().has_fence(), host.slot_state(use.key), state, request.access)) {
+        const bool is_outdated = run_.obeys(Rule::refresh_awaited) && host.writer().needs_refresh(name_of(use.key));
+        switch (
+            next_step(mode, host.writer().has_fence(), host.slot_state(use.key), state, request.access, is_outdated)) {
             case Step::run: return Verdict::run;
             case Step::load:
                 if (state == KeyState::stale && is_write(request.access) && !run_.obeys(Rule::modify_needs_fresh))
@@ -105,6 +108,11 @@ class Workload {
             case Step::await_save:
                 if (!host.writer().expedite(name_of(use.key))) return Verdict::refuse;
                 break;
+            case Step::await_refresh:
+                run_.count("refresh awaited", use.key);
+                if (!has_failed && host.writer().expedite(name_of(use.key))) return Verdict::wait;
+                host.writer().give_up_refreshes();
+                return Verdict::run;
             case Step::await_handover: break;
         }
         if (!has_failed) return Verdict::wait;
@@ -118,6 +126,8 @@ class Workload {
         const Version value = member.host->value(key);
         run_.check(value != 0, kWrongNull, key);
         run_.check(run_.is_write_behind() || ledger_[value].was_committed, kDirtyRead, value);
+        if (member.host->writer().needs_refresh(name_of(key)) && !is_database_down)
+            run_.check(!member.host->has_old_column(key, table_, false), kOldColumnServed, key);
         if (is_database_down && !is_write(request.access)) return;
         if (member.host->state(key) != KeyState::pending && member.holds_fence(table_) &&
             member.connector->is_up_to_date(key))
@@ -137,6 +147,7 @@ class Workload {
         for (const Use& use : request.uses) {
             const bool is_delete = request.access == Access::modify && run_.has_faults && run_.one_in(3);
             request.written.push_back(ledger_.add({use.key, is_delete, run_.fault(15)}));
+            if (run_.scenario.has_hashes) ledger_[request.written.back()].column = run_.random.below(2);
         }
         if (request.written.size() == 2 && !run_.is_write_behind()) {
             ledger_[request.written[0]].partner = request.written[1];

@@ -10,6 +10,7 @@
 //   1. Under write-behind, each write in its replication stream is pending, or the row is at least as new.
 //   2. A fresh or absent key equals its row, unless an invalidation is on its way.
 //   3. The writer knows exactly the pending keys, and a key that it has set aside as rejected cannot be saved.
+//   4. A hash with an old column counts as stale, also while it is pending.
 #pragma once
 
 #include "tests/server/stores/sim/operator.h"
@@ -34,6 +35,7 @@ class World {
         await(kNoRecovery, [&] { return workload_.is_idle() && !topology_.is_migrating(); });
         for (KeyId key = 0; key < kKeys; ++key) await_success(key);
         for (Shard& shard : topology_.shards) await_sync(shard.primary());
+        if (run_.is_write_behind()) await_dependent_writes();
         return std::move(run_.outcome);
     }
 
@@ -51,6 +53,7 @@ class World {
         run_.now_us += kStepUs;
         table_.step();
         if (run_.fault(3)) write_from_outside(run_.random.below(kKeys));
+        if (run_.scenario.has_hashes && run_.fault(3)) update_from_outside(run_.random.below(kKeys));
         topology_.step();
         workload_.step();
         for (Operator& one : operators_) one.step();
@@ -64,6 +67,12 @@ class World {
     void write_from_outside(KeyId key) {
         if (!run_.others_write(key)) return;
         table_.write_directly(key);
+        notify(key);
+    }
+    void update_from_outside(KeyId key) {
+        if (table_.update_column(key)) notify(key);
+    }
+    void notify(KeyId key) {
         for (Shard& shard : topology_.shards) {
             for (Member& member : shard.members) {
                 if (member.is_serving()) member.connector->notify(key);
@@ -79,11 +88,14 @@ class World {
             ledger_.check_saved(member.data[key].last_write, table_.row(key));
         if (is_served && (state == KeyState::fresh || state == KeyState::absent) && host.value(key) != table_.row(key))
             run_.check(!member.connector->is_up_to_date(key), kWrongCopy, key, "=", host.value(key));
+        if (is_served && host.counts_as_fresh(key))
+            run_.check(!host.has_old_column(key, table_, member.connector->is_up_to_date(key)), kOldColumn, key);
         const auto write = host.writer().pending().find(name_of(key));
         run_.check(write.has_value() == (state == KeyState::pending), kWrongIndex, key);
         const bool may_be_set_aside = write && (*write)->lone_failures + 1 >= StoreWriter::kMaxLoneFailures;
         if (write && (*write)->state == PendingWrites::State::rejected && !may_be_set_aside)
-            run_.check(ledger_[host.value(key)].is_invalid || !is_served, kWrongRejection, key);
+            run_.check(ledger_[host.value(key)].is_invalid || ledger_[host.value(key)].needs != 0 || !is_served,
+                       kWrongRejection, key);
     }
 
     // ---- Recovery
@@ -127,6 +139,25 @@ class World {
             one.begin_sync(primary);
             return false;
         });
+    }
+    // A child row before its parent; then two rows exchange a unique value through a temporary one.
+    void await_dependent_writes() {
+        constexpr KeyId kFirst = 2;
+        StoreHost& host = *topology_.shards[topology_.shard_of(kFirst)].primary().host;
+        const auto is_saved = [&] { return host.writer().pending().key_count() == 0; };
+        const auto write_all = [&](const Versions& versions) {
+            for (const Version version : versions) host.write({version});
+            run_.check(run_until(2 * kSecondUs, is_saved), kUnsavedSequence);
+        };
+        if (!run_.outcome.violation.empty()) return;
+        const Version child = ledger_.add({.key = kFirst});
+        const Version parent = ledger_.add({.key = neighbor_of(kFirst)});
+        ledger_[child].needs = parent;
+        write_all({child, parent});
+        if (host.tracks_fields() != run_.scenario.has_hashes) return;
+        const Version temporary = ledger_.add({.key = kFirst});
+        const Version taken = ledger_.add({.key = neighbor_of(kFirst), .needs = temporary});
+        write_all({temporary, taken, ledger_.add({.key = kFirst, .needs = taken})});
     }
 
     Run run_;

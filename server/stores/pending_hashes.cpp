@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/stores/pending_hashes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel::stores {
+
+namespace {
+
+using ChangeKind = RowChanges::Kind;
+
+bool has_changed_field(const PendingHash* hash, Bytes field) {
+    return hash != nullptr && (hash->changes.fields.contains(field) || has_changed_field(hash->earlier, field));
+}
+
+RowChanges merged_changes(const PendingHash& last) {
+    if (last.earlier == nullptr) return last.changes;
+    RowChanges changes = merged_changes(*last.earlier);
+    changes.merge(last.changes);
+    return changes;
+}
+
+}  // namespace
+
+// Its age is unknown, so it keeps epoch 0.
+void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
+    key.hash = std::make_unique<PendingHash>(PendingHash{.is_deleted = found.is_delete});
+    if (!found.is_delete) key.hash->changes = RowChanges::parse(found.marker, key.hash->found_generation);
+    if (key.hash->found_generation == 0) key.hash->changes = {};
+    verify(*key.hash);
+}
+
+void PendingHashes::set_generation(std::uint64_t generation) {
+    if (std::exchange(generation_, generation) == generation) return;
+    for (const PendingWrites::Write& write : writes_.all()) verify(*write.keys.front().hash);
+}
+
+// A release without change markers may have written the key since its marker was made.
+void PendingHashes::verify(PendingHash& hash) const {
+    if (generation_ == 0 || hash.found_generation == 0) return;
+    if (std::exchange(hash.found_generation, 0) != generation_) hash.changes = {};
+}
+
+bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
+    const bool is_first = !key.hash;
+    if (is_first) {
+        key.hash = std::make_unique<PendingHash>(
+            PendingHash{.changes = {change.stale_at ? ChangeKind::update : ChangeKind::insert},
+                        .stale_at = change.stale_at.value_or(0),
+                        .epoch = epoch_,
+                        .is_deleted = !change.stale_at});
+    }
+    PendingHash& hash = *key.hash;
+    const bool is_created = std::exchange(hash.is_deleted, change.is_delete) && !change.is_delete;
+    if (change.is_delete) {
+        hash.changes = {};
+        host_.set_change_marker(key.name, "");
+        return false;
+    }
+    if (is_created) {  // it has no loaded field
+        hash.stale_at = host_.now_ms() + UnixMs{settings_.fresh_s} * 1000;
+        hash.epoch = epoch_;
+    }
+    if (hash.changes.kind == ChangeKind::whole) return is_created;
+    std::string added;
+    for (const Bytes field : change.fields) {
+        if (hash.changes.fields.contains(field)) continue;
+        if (!is_first && !has_changed_field(hash.earlier, field)) append_counted(added, field);
+        hash.changes.fields.emplace(field);
+    }
+    if (is_first) host_.set_change_marker(key.name, hash.changes.text(generation_));
+    if (!added.empty()) host_.extend_change_marker(key.name, added);
+    return is_created;
+}
+
+void PendingHashes::pass_to_successor(const PendingWrites::Key& saved) {
+    PendingHash& last = *writes_.find_key(saved.name)->hash;
+    PendingHash* next = &last;
+    while (next->earlier != saved.hash.get()) next = next->earlier;
+    next->earlier = nullptr;
+    if (saved.hash->changes.kind != ChangeKind::update && !saved.hash->is_deleted) last.epoch = 0;
+    host_.set_change_marker(saved.name, merged_changes(last).text(generation_));
+}
+
+UnixMs PendingHashes::stale_at(const PendingHash& hash) const {
+    return hash.epoch == epoch_ ? hash.stale_at : std::min(hash.stale_at, host_.now_ms());
+}
+
+// An inserted or replaced row may have columns that the hash lacks: defaults, and the results of triggers.
+UnixMs PendingHashes::stale_at_after_save(const PendingHash& hash) const {
+    return hash.changes.kind == ChangeKind::update ? stale_at(hash) : std::min(hash.stale_at, host_.now_ms());
+}
+
+}  // namespace keel::stores

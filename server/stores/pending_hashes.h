@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Keeps track of the changed fields of pending hashes, and of the age of their other fields. A state machine without
+// sockets or a keyspace.
+//
+// Invariants:
+//   1. The change marker of a key has the merged changes of all its writes. Without one, the whole row is saved.
+//   2. A marker that was found in the data counts only if it has the generation of the fence.
+//   3. Neither a write nor a save makes a loaded field fresh, or undoes an invalidation.
+#pragma once
+
+#include "conf/settings/stores.h"
+#include "server/stores/pending_writes.h"
+
+namespace keel::stores {
+
+// A pending key that was found in the data.
+struct FoundKey {
+    Bytes name;
+    bool is_delete = false;
+    Bytes marker{};  // the value of its change marker
+};
+
+class PendingHashes {
+  public:
+    class Host {
+      public:
+        [[nodiscard]] virtual UnixMs now_ms() const = 0;
+        // Both are replicated. An empty text removes the marker, and a missing marker is not extended.
+        virtual void set_change_marker(Bytes key, Bytes text) = 0;
+        virtual void extend_change_marker(Bytes key, Bytes text) = 0;
+
+      protected:
+        ~Host() = default;
+    };
+    PendingHashes(const StoreSettings& settings, Host& host, PendingWrites& writes)
+        : settings_(settings), host_(host), writes_(writes) {}
+
+    void adopt(PendingWrites::Key& key, const FoundKey& found) const;
+    // 0 while the fence has not been claimed.
+    void set_generation(std::uint64_t generation);
+    // Returns true if the change has created the key.
+    bool on_write(PendingWrites::Key& key, const KeyChange& change);
+    // The first write of a key has been saved, and another follows.
+    void pass_to_successor(const PendingWrites::Key& saved);
+    void invalidate_all() { ++epoch_; }
+
+    // When the value turns stale if it stays pending, and if it is saved now.
+    [[nodiscard]] UnixMs stale_at(const PendingHash& hash) const;
+    [[nodiscard]] UnixMs stale_at_after_save(const PendingHash& hash) const;
+
+  private:
+    void verify(PendingHash& hash) const;
+
+    const StoreSettings& settings_;
+    Host& host_;
+    PendingWrites& writes_;
+    std::uint64_t generation_ = 0;
+    std::uint64_t epoch_ = 1;  // grows with each invalidation of all keys
+};
+
+}  // namespace keel::stores
