@@ -136,7 +136,7 @@ constexpr Control kControls[] = {
     {"10: whole rows are saved", kDamagedColumn, Rule::changed_columns_only, kBehind, 1, 1, true},
     {"10: the changed fields are known only in memory", kDamagedColumn, Rule::change_marker, kBehind, 1, 1, true},
     {"10: a marker has only the first write", kLostColumn, Rule::change_marker_extended, kBehind, 1, 1, true},
-    {"10: an older release passes on the generation", kLostColumn, Rule::marker_generation, kBehind, 1, 1, true},
+    {"10: an older release passes on the generation", kLostColumn, Rule::marker_generation, kBehind, 1, 542, true},
     {"11: a save makes a hash fresh", kOldColumn, Rule::save_keeps_age, kThrough, 1, 1, true},
     {"11: an invalidation of a queued hash is ignored", kOldColumn, Rule::invalidation_reaches_queue, kBehind, 1, 1,
      true},
