@@ -72,7 +72,7 @@ class StoreWriter {
     [[nodiscard]] bool is_written_by_request(Bytes key) const { return request_ && writes_.find(key) == request_; }
     // A request waits for the key to be saved. Fails if it was rejected.
     Status expedite(Bytes key);
-    // Whether the key is a pending hash with stale fields, and its save can be expected soon. Only then can it be loaded.
+    // Whether the key is a pending hash with stale fields, and its save, which a load needs, is likely soon.
     [[nodiscard]] bool needs_refresh(Bytes key) const;
     // A request has waited for that in vain. No further one does until a row has been saved.
     void give_up_refreshes() { is_slow_ = true; }
