@@ -283,6 +283,7 @@ list(APPEND e2e_without_tsan test_stalls)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
 set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions test_store_connections
+              test_store_columns
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
@@ -300,7 +301,7 @@ set(e2e_newest test_settings_cluster test_settings_comparison test_admission_mat
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
              test_store_connections test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
-             test_busy_scripts test_script_rights test_scripts test_backing_stores
+             test_busy_scripts test_script_rights test_scripts test_backing_stores test_store_columns
              test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster
              test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
              test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries

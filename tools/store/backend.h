@@ -21,7 +21,8 @@ struct StoreDescription {
     std::string prefix;
     bool is_hash = true;
     std::int64_t timeout_ms = 1000;
-    bool is_writable = false;  // write-through or write-behind
+    bool is_writable = false;    // write-through or write-behind
+    bool sends_changes = false;  // the server knows STORE NEXT ... CHANGES
 
     bool operator==(const StoreDescription&) const = default;
 };
@@ -54,6 +55,10 @@ class Backend {
     [[nodiscard]] virtual Status load(std::span<const std::string> keys, const Report& report) = 0;
     // Changes with a restart or failover of the database, which may lose commits. Empty if that cannot be detected.
     [[nodiscard]] virtual Bytes server_identity() const { return {}; }
+    // The columns, as far as the backend has noticed them. If they change, the cached rows are outdated.
+    [[nodiscard]] virtual Bytes signature() const { return {}; }
+    // For a store with a table line: reads the catalog. If the table has changed, the backend must be discarded.
+    [[nodiscard]] virtual Result<bool> is_table_unchanged() { return true; }
 };
 
 using BackendPtr = std::unique_ptr<Backend>;

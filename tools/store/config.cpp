@@ -96,6 +96,38 @@ Status set_statement(const StoreConfig& store, SqlLine& line, const std::string&
     return {};
 }
 
+// Double quotes protect a separator within a name.
+Result<Words> split_names(Bytes text, char separator) {
+    Words names(1);
+    bool is_quoted = false;
+    for (const char c : text) {
+        is_quoted ^= c == '"';
+        if (c == separator && !is_quoted)
+            names.emplace_back();
+        else
+            names.back() += c;
+    }
+    for (std::string& name : names) name = unquote_name(name);
+    if (is_quoted || std::ranges::count(names, "") > 0 || text.find('\0') != Bytes::npos)
+        return Error{"a name is empty, or has unbalanced quotes; write no space after a comma"};
+    return names;
+}
+
+Status set_table(StoreConfig& store, std::span<const std::string> values, const Place& place) {
+    constexpr Bytes kSyntax = "expected table NAME [SCHEMA.]TABLE [key COLUMN,...] [columns COLUMN,...]";
+    if (store.driver == Driver::redis) return Error{"a redis:// store has no table"};
+    KEEL_TRY(store.table.name, split_names(values[0], '.'));
+    if (store.table.name.size() > 2) return Error{std::string{kSyntax}};
+    for (values = values.subspan(1); !values.empty(); values = values.subspan(2)) {
+        Words& list = equal_nocase(values[0], "key") ? store.table.key : store.table.columns;
+        if (values.size() < 2 || !is_one_of(values[0], {"key", "columns"}) || !list.empty())
+            return Error{std::string{kSyntax}};
+        KEEL_TRY(list, split_names(values[1], ','));
+    }
+    store.load.place = store.save.place = store.remove.place = place;
+    return {};
+}
+
 Status set_listen(StoreConfig& store, const Words& words, const Place& place) {
     const std::string& channel = words[2];
     if (store.driver != Driver::postgres) return Error{"listen needs a PostgreSQL store"};
@@ -116,7 +148,7 @@ class ConfigReader {
         const std::string name = lower(words[0]);
         if (name == "server" || Endpoint::is_option(name)) return set_server(name, words);
         if (name == "store") return add_store(words, place);
-        if (name == "load" || name == "save" || name == "delete" || name == "listen" || name == "connections")
+        if (is_one_of(name, {"table", "load", "save", "delete", "listen", "connections"}))
             return extend_store(name, words, place);
         if (name == "backing-store") return Error{"backing-store belongs in keel.conf"};
         return Error{"unknown directive; see keel-store --help"};
@@ -128,8 +160,10 @@ class ConfigReader {
         if (const Status valid = config_.server.validate(); !valid)
             return Error{fmt::format("{}: {}", path, valid.error().text())};
         for (const StoreConfig& store : config_.stores) {
-            if (store.driver != Driver::redis && store.load.sql.empty())
-                return store.place.error("this store has no load line");
+            if (store.has_table() && !(store.load.sql.empty() && store.save.sql.empty() && store.remove.sql.empty()))
+                return store.place.error("a store with a table line takes no load, save or delete line");
+            if (store.driver != Driver::redis && !store.has_table() && store.load.sql.empty())
+                return store.place.error("this store has no load line and no table line");
             if (store.save.sql.empty() != store.remove.sql.empty())
                 return store.place.error("this store needs both a save and a delete line, or neither");
         }
@@ -160,13 +194,14 @@ class ConfigReader {
     }
 
     Status extend_store(const std::string& name, const Words& words, const Place& place) {
-        const bool has_listen_url = name == "listen" && words.size() == 4;
-        if (words.size() != 3 && !has_listen_url)
+        const bool has_options = (name == "listen" && words.size() == 4) || (name == "table" && words.size() > 3);
+        if (words.size() != 3 && !has_options)
             return Error{name + " needs a store's name and one value; quote it if it has spaces"};
         const auto store = std::ranges::find(config_.stores, words[1], &StoreConfig::name);
         if (store == config_.stores.end()) return Error{"no earlier store line has this name"};
         KEEL_TRY(once(name + " " + store->name));
         if (name != "connections") store->lines.push_back(words);
+        if (name == "table") return set_table(*store, std::span{words}.subspan(2), place);
         if (name == "load") return set_statement(*store, store->load, words[2], place);
         if (name == "save") return set_statement(*store, store->save, words[2], place);
         if (name == "delete") return set_statement(*store, store->remove, words[2], place);
@@ -184,9 +219,10 @@ class ConfigReader {
 
 Status StoreConfig::check_mode(bool is_writable) const {
     KEEL_CHECK(save.sql.empty() == remove.sql.empty());
-    if (driver == Driver::redis || is_writable == !save.sql.empty()) return {};
-    return is_writable ? place.error("a write-through or write-behind store needs a save and a delete line")
-                       : save.place.error("the store is read-through in keel.conf, so it takes no save or delete line");
+    if (driver == Driver::redis || has_table() || is_writable == !save.sql.empty()) return {};
+    return is_writable
+               ? place.error("a write-through or write-behind store needs a save and a delete line, or a table line")
+               : save.place.error("the store is read-through in keel.conf, so it takes no save or delete line");
 }
 
 Result<Config> read_config(const std::string& path) {

@@ -30,6 +30,13 @@ struct SqlLine {
     Place place;
 };
 
+// table NAME [SCHEMA.]TABLE [key COLUMN,...] [columns COLUMN,...]. The names have no quotes.
+struct TableLine {
+    std::vector<std::string> name{};     // empty without the line
+    std::vector<std::string> key{};      // empty for the primary key
+    std::vector<std::string> columns{};  // empty for all
+};
+
 enum class Driver : std::uint8_t { sqlite, postgres, redis };
 
 struct StoreConfig {
@@ -41,6 +48,7 @@ struct StoreConfig {
     std::uint64_t redis_db = 0;
     std::uint64_t connections = 2;
 
+    TableLine table;  // with it, the statements are empty, and have its place
     SqlLine load;
     SqlLine save;
     SqlLine remove;          // `delete`, present exactly if `save` is
@@ -49,6 +57,7 @@ struct StoreConfig {
     Place listen_place;
     std::vector<std::vector<std::string>> lines;  // without `connections`; a reload compares them
 
+    [[nodiscard]] bool has_table() const { return !table.name.empty(); }
     // Compares the lines with the store's mode, which only the server knows.
     [[nodiscard]] Status check_mode(bool is_writable) const;
 };

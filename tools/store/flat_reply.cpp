@@ -9,12 +9,17 @@ Status FlatReply::receive(client::Connection& connection) {
     while (true) {
         const Bytes input = connection.input();
         const std::size_t earlier_bytes = bytes_.size();
-        bytes_.insert(bytes_.end(), input.begin(), input.end());
-        KEEL_TRY(scan());
-        connection.consume(missing_items_ == 0 ? scanned_bytes_ - earlier_bytes : input.size());
-        if (missing_items_ == 0) return {};
+        KEEL_TRY(const bool is_complete, append(input));
+        connection.consume(is_complete ? scanned_bytes_ - earlier_bytes : input.size());
+        if (is_complete) return {};
         KEEL_TRY(connection.read_more());
     }
+}
+
+Result<bool> FlatReply::append(Bytes input) {
+    bytes_.insert(bytes_.end(), input.begin(), input.end());
+    KEEL_TRY(scan());
+    return missing_items_ == 0;
 }
 
 // Stops before an incomplete item.

@@ -15,6 +15,8 @@ class FlatReply {
   public:
     // An error reply is an Error.
     [[nodiscard]] Status receive(client::Connection& connection);
+    // Takes the next bytes, and returns whether the reply is complete.
+    [[nodiscard]] Result<bool> append(Bytes input);
 
     // ---- Reading in order. An item of another type reads as 0 or empty, and makes the reply invalid.
 

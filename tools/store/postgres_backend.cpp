@@ -2,7 +2,7 @@
 //
 // Loads from PostgreSQL with a prepared statement. A batch is pipelined. Each key has its own synchronization point,
 // and so its own transaction: an error does not abort the queries after it.
-#include "tools/store/postgres_pipeline.h"
+#include "tools/store/postgres_layout.h"
 
 namespace keel::connector {
 
@@ -16,43 +16,25 @@ bool is_caused_by_key(const PGresult* result) {
     return kind == "21" || kind == "22" || kind == "54" || kind == "P0";
 }
 
-Result<std::string> decode_bytea(const char* text) {
-    std::size_t size = 0;
-    const std::unique_ptr<void, void (*)(void*)> bytes{
-        PQunescapeBytea(reinterpret_cast<const unsigned char*>(text), &size), PQfreemem};
-    if (!bytes) return Error{"out of memory"};
-    return std::string{static_cast<const char*>(bytes.get()), size};
-}
-
-Result<Row> first_row(const PGresult* result) {
-    Row row;
-    for (int i = 0; i < PQnfields(result); ++i) {
-        Column& column = row.emplace_back(Column{PQfname(result, i), std::nullopt});
-        if (PQgetisnull(result, 0, i) == 1) continue;
-        const char* const text = PQgetvalue(result, 0, i);
-        KEEL_TRY(column.value, PQftype(result, i) == kBytea ? decode_bytea(text) : std::string{text});
-    }
-    return row;
-}
-
 class PostgresBackend final : public Backend {
   public:
-    PostgresBackend(PostgresConnection db, bool is_hash) : db_(std::move(db)), is_hash_(is_hash) {}
+    PostgresBackend(const StoreConfig& store, PostgresConnection db, bool is_hash)
+        : store_(store), db_(std::move(db)), is_hash_(is_hash) {}
 
-    Status prepare(const std::string& sql) {
-        KEEL_TRY(shape_, pipeline_.prepare_load(kPreparedName, sql, is_hash_));
-        id_type_ = id_type_of(shape_.parameters[0]);
+    Status prepare() {
+        KEEL_TRY(load_, prepare_postgres_load(db_, pipeline_, kPreparedName, store_, is_hash_));
         return {};
     }
 
     Status load(std::span<const std::string> keys, const Report& report) override {
         const auto add = [&](std::size_t index) {
-            const Bytes key = keys[index];
-            const Bytes* const value = &key;
-            if (check_id(key, id_type_)) pipeline_.add_prepared(kPreparedName, {&value, 1}, shape_);
+            if (!key_.assign(keys[index], load_.layout.id_types)) return;
+            values_.clear();
+            for (const Bytes& part : key_.get()) values_.push_back(&part);
+            pipeline_.add_prepared(kPreparedName, values_, load_.shape);
         };
         return pipeline_.run_separately(keys.size(), add, [&](std::size_t index, const PGresult* result) -> Status {
-            const Status valid = check_id(keys[index], id_type_);
+            const Status valid = key_.assign(keys[index], load_.layout.id_types);
             KEEL_TRY(const Outcome outcome, valid ? outcome_from(result) : Outcome::rejected(valid.error().text()));
             report(outcome);
             return {};
@@ -60,6 +42,12 @@ class PostgresBackend final : public Backend {
     }
 
     [[nodiscard]] Bytes server_identity() const override { return db_.server_identity(); }
+    [[nodiscard]] Bytes signature() const override { return load_.layout.signature; }
+
+    Result<bool> is_table_unchanged() override {
+        KEEL_TRY(const Table table, read_postgres_table(db_, pipeline_, store_.table, is_hash_));
+        return table == load_.layout.table;
+    }
 
   private:
     Result<Outcome> outcome_from(const PGresult* result) {
@@ -70,22 +58,25 @@ class PostgresBackend final : public Backend {
         if (PQntuples(result) == 0) return Outcome::absent();
         if (PQntuples(result) > 1) return Outcome::rejected(kSeveralRows);
         KEEL_TRY(Row row, first_row(result));
-        return outcome_of(std::move(row), is_hash_);
+        const Status spelled = load_.layout.check_spelling(row, key_);
+        return spelled ? outcome_of(std::move(row), is_hash_) : Outcome::rejected(spelled.error().text());
     }
 
+    const StoreConfig& store_;
     PostgresConnection db_;
     PostgresPipeline pipeline_{db_};
-    StatementShape shape_;
+    PostgresLoad load_;
     bool is_hash_;
-    IdType id_type_ = IdType::text;
+    KeyParts key_;
+    std::vector<const Bytes*> values_;
 };
 
 }  // namespace
 
 Result<BackendPtr> open_postgres(const StoreConfig& store, const StoreDescription& description) {
     KEEL_TRY(auto db, store.place.locate(PostgresConnection::open(store, description, PostgresConnection::Use::read)));
-    auto backend = std::make_unique<PostgresBackend>(std::move(db), description.is_hash);
-    KEEL_TRY(store.load.place.locate(backend->prepare(store.load.sql)));
+    auto backend = std::make_unique<PostgresBackend>(store, std::move(db), description.is_hash);
+    KEEL_TRY(backend->prepare());
     return BackendPtr{std::move(backend)};
 }
 

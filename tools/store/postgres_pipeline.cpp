@@ -63,6 +63,14 @@ bool PostgresPipeline::begin_command() {
     return is_sending_;
 }
 
+// The isolation level cannot change after a query, so the preamble follows.
+void PostgresPipeline::begin_snapshot() {
+    KEEL_CHECK(commands_.empty());
+    const char* const sql = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+    if (is_sending_) count(PQsendQueryParams(db_.get(), sql, 0, nullptr, nullptr, nullptr, nullptr, 0), {});
+    has_ended_transaction_ = true;
+}
+
 void PostgresPipeline::add_sql(const char* sql, Texts values) {
     const int size = set_texts(values);
     if (!begin_command()) return;

@@ -13,7 +13,18 @@
 namespace keel::connector {
 
 // From the catalog pg_type.
-enum TypeOid : Oid { kBytea = 17, kInt8 = 20, kInt2 = 21, kInt4 = 23, kNumeric = 1700, kUuid = 2950 };
+enum TypeOid : Oid {
+    kBool = 16,
+    kBytea = 17,
+    kInt8 = 20,
+    kInt2 = 21,
+    kInt4 = 23,
+    kText = 25,
+    kInet = 869,
+    kVarchar = 1043,
+    kNumeric = 1700,
+    kUuid = 2950
+};
 
 [[nodiscard]] IdType id_type_of(Oid type);
 // A PG_DIAG field of an error, or empty.
@@ -40,6 +51,8 @@ class PostgresPipeline {
 
     // ---- These add a command. finish() reports a failure to send it. A NUL must follow each value.
 
+    // Starts a REPEATABLE READ transaction. It must be the first command.
+    void begin_snapshot();
     void add_sql(const char* sql, Texts values = {});
     void add_prepared(const char* name, Texts values = {});
     void add_prepared(const char* name, std::span<const Bytes* const> values, const StatementShape& shape);

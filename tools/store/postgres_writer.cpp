@@ -2,23 +2,25 @@
 //
 // Saves to PostgreSQL. A batch takes one round trip:
 //
-//     BEGIN | advance the fence, or raise an error | a statement for each row | COMMIT
+//     BEGIN | advance the fence, or raise an error | a statement for each row | check the column types | COMMIT
 //
-// If a statement may miss its row, as UPDATE and DELETE do, COMMIT is sent after the row counts have arrived.
+// If a statement may miss its row, as UPDATE and DELETE do, COMMIT is sent after the row counts have arrived. Each row
+// that BatchWriter reads first adds a round trip.
+//
+// Prepared statements keep their parameter types. After a schema change, they are prepared again, and the batch is
+// repeated.
+#include "tools/store/batch_writer.h"
 #include "tools/store/fence_table.h"
-#include "tools/store/parameters.h"
-#include "tools/store/postgres_pipeline.h"
-#include "tools/store/statement.h"
+#include "tools/store/postgres_layout.h"
+#include "tools/store/postgres_session.h"
 
 namespace keel::connector {
 
 namespace {
 
-constexpr std::size_t kAdvanceIndex = 1;
-constexpr std::size_t kFirstRowIndex = 2;
+constexpr std::size_t kCommandsBeforeRows = 2;
 constexpr Bytes kDivisionByZero = "22012";
-constexpr Bytes kInsufficientPrivilege = "42501";
-constexpr std::size_t kMaxRowBytes = 1'000'000'000;  // PostgreSQL closes the connection at 1 GiB
+constexpr Bytes kSerializationFailure = "40001";
 
 constexpr Bytes kAdvanceOrFailSql =
     "WITH held AS ({} RETURNING 1) SELECT 1 / count(*) /* fails if this keel server is fenced */ FROM held";
@@ -43,31 +45,15 @@ bool is_caused_by_row(const PGresult* error) {
            error_field(error, PG_DIAG_CONTEXT).starts_with("unnamed portal parameter");
 }
 
-// Like a load, it takes a row of NULLs for a missing one.
-bool has_value(const PGresult* rows) {
-    for (int i = 0; PQntuples(rows) > 0 && i < PQnfields(rows); ++i) {
-        if (PQgetisnull(rows, 0, i) == 0) return true;
-    }
-    return false;
-}
-
 class PostgresWriter final : public Writer {
   public:
     PostgresWriter(const StoreConfig& store, PostgresConnection db, const StoreDescription& description)
-        : store_(store),
-          timeout_ms_(std::to_string(description.timeout_ms)),
-          is_hash_(description.is_hash),
-          counts_rows_(Statement{store.save.sql}.may_miss_row()),
-          db_(std::move(db)) {}
+        : store_(store), timeout_ms_(description.timeout_ms), is_hash_(description.is_hash), db_(std::move(db)) {}
 
     Status open(Purpose purpose) {
-        KEEL_TRY(load_.shape, load_.line.place.locate(pipeline_.prepare_load(load_.name, load_.line.sql, is_hash_)));
-        KEEL_TRY(save_.line.place.locate(prepare_write(save_)));
-        KEEL_TRY(remove_.line.place.locate(prepare_write(remove_)));
+        KEEL_TRY(prepare_statements());
         if (purpose == Purpose::check) {
-            for (const RowStatement* statement : {&load_, &save_, &remove_}) {
-                KEEL_TRY(statement->line.place.locate(check_privileges(statement->name)));
-            }
+            KEEL_TRY(check_statements());
             pipeline_.add_sql("BEGIN");  // never committed
         }
         const Status ready = prepare_fence(purpose);
@@ -87,41 +73,61 @@ class PostgresWriter final : public Writer {
 
     Result<Outcome> run(const SaveJob& job) override {
         KEEL_TRY(end_stalled_session(job.shard));
-        KEEL_TRY(Outcome outcome, write_and_commit(job));
-        if (outcome.is_saved()) return outcome;
-        if (PQtransactionStatus(db_.get()) != PQTRANS_IDLE) pipeline_.add_sql("ROLLBACK");
-        // Prepared statements keep their parameter types, so they would reject a value that a widened column accepts.
-        for (const RowStatement* statement : {&load_, &save_}) {
-            KEEL_TRY(const StatementShape shape, pipeline_.prepare("", statement->line.sql));
-            if (shape != statement->shape) return Error{"the columns of the table have changed"};
+        if (batch_->plans().is_full()) {
+            KEEL_TRY(prepare_statements());
         }
-        return outcome;
+        const Deadline retry_limit{timeout_ms_ / 2};
+        for (bool is_prepared_again = false;;) {
+            auto outcome = write_and_commit(job);
+            if ((outcome && outcome->is_saved()) || !session_.connection()) return outcome;
+            if (PQtransactionStatus(db_.get()) != PQTRANS_IDLE) pipeline_.add_sql("ROLLBACK");
+            KEEL_TRY(pipeline_.fetch());
+            const PGresult* const failure = session_.failure();
+            const Bytes state = failure != nullptr ? error_field(failure, PG_DIAG_SQLSTATE) : "";
+            if (state == kSerializationFailure && !retry_limit.has_passed()) continue;
+            if (std::exchange(is_prepared_again, true)) return outcome;
+            if (outcome) {  // a new schema may accept the row
+                KEEL_TRY(const bool is_current, is_schema_unchanged());
+                if (is_current) return outcome;
+            } else if (!state.empty() && !state.starts_with("42") && !state.starts_with("0A")) {
+                return outcome;  // neither an unknown name nor a changed type
+            }
+            KEEL_TRY(prepare_statements());
+        }
     }
 
     [[nodiscard]] Bytes server_identity() const override { return db_.server_identity(); }
 
   private:
-    struct RowStatement {
-        const char* name;
-        const SqlLine& line;
-        StatementShape shape{};
-        Parameters parameters{};
-    };
+    // The new statements take the names of the old ones.
+    Status prepare_statements() {
+        batch_.reset();
+        session_.forget_statements();
+        KEEL_TRY(PostgresLoad load, prepare_postgres_load(db_, pipeline_, "", store_, is_hash_));
+        KEEL_TRY(batch_.emplace(std::move(load.layout), session_, is_hash_).plans().open(store_, is_hash_));
+        if (is_hash_ || store_.has_table()) {
+            const std::string types = fmt::format("SELECT * FROM ({}) AS types LIMIT 0", batch_->layout().sql);
+            KEEL_TRY(types_shape_, store_.load.place.locate(pipeline_.prepare("keel_types", types)));
+        }
+        return session_.connection();
+    }
 
-    Status prepare_write(RowStatement& statement) {
-        const Parameters::Names names = Statement{statement.line.sql}.parameters();
-        KEEL_TRY(statement.shape, pipeline_.prepare(statement.name, statement.line.sql));
-        KEEL_TRY(statement.parameters, &statement == &save_ ? Parameters::of_save(names, load_.shape.columns, is_hash_)
-                                                            : Parameters::of_delete(names));
+    Status check_statements() {
+        KEEL_TRY(store_.save.place.locate(batch_->plans().check()));
+        for (const std::string& sql : session_.statements()) {
+            const SqlLine& line = sql == store_.remove.sql ? store_.remove : store_.save;
+            KEEL_TRY((sql == batch_->layout().sql ? store_.load : line).place.locate(session_.check_statement(sql)));
+        }
         return {};
     }
 
-    // Unlike preparing, EXPLAIN checks privileges. Its other errors may come from the NULLs.
-    Status check_privileges(const char* name) {
-        pipeline_.add_explain(name);
-        KEEL_TRY(const auto failure, pipeline_.finish());
-        if (!failure || error_field(failure->result.get(), PG_DIAG_SQLSTATE) != kInsufficientPrivilege) return {};
-        return db_.error_of(failure->result.get());
+    Result<bool> is_schema_unchanged() {
+        if (store_.has_table()) {
+            KEEL_TRY(const Table table, read_postgres_table(db_, pipeline_, store_.table, is_hash_));
+            return table == batch_->layout().table;
+        }
+        KEEL_TRY(const bool has_same_load, session_.has_same_shape(batch_->layout().sql));
+        return has_same_load ? session_.has_same_shape(store_.save.sql) : false;
     }
 
     Status prepare_fence(Purpose purpose) {
@@ -134,7 +140,7 @@ class PostgresWriter final : public Writer {
         for (const auto& [name, sql] : statements) {
             KEEL_TRY(pipeline_.prepare(name, sql));
             if (purpose == Purpose::check) {
-                KEEL_TRY(check_privileges(name));
+                KEEL_TRY(check_privileges(db_, pipeline_, name));
             }
         }
         return {};
@@ -158,73 +164,57 @@ class PostgresWriter final : public Writer {
     // Once is enough: a job that times out behind the lock is followed by a new connection.
     Status end_stalled_session(const std::string& shard) {
         if (std::exchange(has_written_, true)) return {};
-        pipeline_.add_sql(kEndStalledSql, {store_.name, shard, timeout_ms_});
+        pipeline_.add_sql(kEndStalledSql, {store_.name, shard, std::to_string(timeout_ms_)});
         KEEL_TRY(pipeline_.finish());  // the role may lack the permission
         return {};
     }
 
     Result<Outcome> write_and_commit(const SaveJob& job) {
-        pipeline_.add_sql("BEGIN");
+        session_.begin_batch(kCommandsBeforeRows);
+        KEEL_TRY(batch_->prepare(job.changes));
+        KEEL_TRY(session_.connection());
+        if (batch_->needs_snapshot())
+            pipeline_.begin_snapshot();
+        else
+            pipeline_.add_sql("BEGIN");
         pipeline_.add_prepared("keel_advance", {job.batch, job.state, store_.name, job.shard, job.token});
-        Status valid;
-        for (std::size_t i = 0; valid && i < job.changes.size(); ++i) valid = add_row(job.changes[i]);
-        const auto is_counted = [this](const Change& change) { return counts_rows_ || change.is_delete(); };
-        const bool commits_at_once = valid && std::ranges::none_of(job.changes, is_counted);
-        if (commits_at_once) pipeline_.add_sql("COMMIT");
-
-        std::vector<const Change*> unchanged;
-        const auto note_unchanged = [&](std::size_t index, PGresult* result) {
-            if (commits_at_once || index < kFirstRowIndex) return;
-            const Change& change = job.changes[index - kFirstRowIndex];
-            if (is_counted(change) && Bytes{PQcmdTuples(result)} == "0") unchanged.push_back(&change);
-        };
-        KEEL_TRY(const auto failure, pipeline_.finish(note_unchanged));
-        if (failure) {
-            const PGresult* const error = failure->result.get();
-            if (failure->index > kAdvanceIndex && !job.changes.empty()) return classify(error);
+        const Status written = write_rows(job);
+        // The fence, or an earlier row, may give a better reason.
+        if (!written && session_.connection() && session_.failure() == nullptr) static_cast<void>(session_.flush());
+        KEEL_TRY(session_.connection());
+        if (const PGresult* const error = session_.failure()) {
+            if (!session_.has_failed_before_rows() && !job.changes.empty()) return classify(error);
             if (error_field(error, PG_DIAG_SQLSTATE) == kDivisionByZero) return Outcome::fenced();
             return db_.error_of(error);
         }
-        if (!valid) return Outcome::rejected(valid.error().text());
-        return commits_at_once ? Outcome::saved() : commit_unless_missed(unchanged);
+        return written ? Outcome::saved() : Outcome::rejected(written.error().text());
     }
 
-    // An Error is the reason to reject the change.
-    Status add_row(const Change& change) {
-        RowStatement& statement = change.is_delete() ? remove_ : save_;
-        const std::vector<Oid>& types = statement.shape.parameters;
-        KEEL_TRY(check_id(change.key, id_type_of(load_.shape.parameters[0])));
-        KEEL_TRY(check_id(change.key, id_type_of(types[statement.parameters.key_index()])));
-        KEEL_TRY(const Parameters::Values values, statement.parameters.values_of(change));
-        std::size_t bytes = 0;
-        for (std::size_t i = 0; i < values.size(); ++i) {
-            if (values[i] == nullptr) continue;
-            bytes += values[i]->size();
-            if (types[i] != kBytea && values[i]->find('\0') != std::string::npos)  // libpq would truncate it
-                return Error{"a value with a NUL byte needs a bytea column"};
+    // Ends with the commit.
+    Status write_rows(const SaveJob& job) {
+        KEEL_TRY(batch_->write());
+        const bool checks_types = types_shape_ && !job.changes.empty();
+        if (checks_types) {
+            KEEL_TRY(add_type_check(*types_shape_, job.changes[0].key));
         }
-        if (bytes > kMaxRowBytes) return Error{"the row is larger than 1 GB"};
-        pipeline_.add_prepared(statement.name, values, statement.shape);
+        // Behind a pooler, it is the connector that compares the types.
+        if (batch_->needs_verification() || (checks_types && db_.is_pooled())) {
+            KEEL_TRY(batch_->verify());
+        }
+        pipeline_.add_sql("COMMIT");
+        KEEL_TRY(session_.flush());
         return {};
     }
 
-    Result<Outcome> commit_unless_missed(const std::vector<const Change*>& unchanged) {
-        if (!unchanged.empty()) {
-            for (const Change* const change : unchanged) {
-                const Bytes* const key = &change->key;
-                pipeline_.add_prepared(load_.name, {&key, 1}, load_.shape);
-            }
-            const Change* missed = nullptr;
-            const auto note_missed = [&](std::size_t index, const PGresult* rows) {
-                if (has_value(rows) == unchanged[index]->is_delete()) missed = unchanged[index];
-            };
-            KEEL_TRY(const auto failure, pipeline_.finish(note_missed));
-            if (failure) return classify(failure->result.get());
-            if (missed != nullptr) return Outcome::rejected(missed->is_delete() ? kNoRowDeleted : kNoRowSaved);
-        }
-        pipeline_.add_sql("COMMIT");
-        KEEL_TRY(const auto failure, pipeline_.finish());
-        return failure ? classify(failure->result.get()) : Outcome::saved();
+    // A statement whose columns have changed fails. The rows hold the table's lock, so no change can follow. Without
+    // this, a value would pass through its old type: 007 would become 7 in a column that is now text.
+    Status add_type_check(const StatementShape& shape, Bytes key) {
+        KeyParts parts;
+        KEEL_TRY(parts.assign(key, batch_->layout().id_types));
+        std::vector<const Bytes*> values;
+        for (const Bytes& part : parts.get()) values.push_back(&part);
+        pipeline_.add_prepared("keel_types", values, shape);
+        return {};
     }
 
     Result<Outcome> classify(const PGresult* error) const {
@@ -233,15 +223,14 @@ class PostgresWriter final : public Writer {
     }
 
     const StoreConfig& store_;
-    std::string timeout_ms_;
+    std::int64_t timeout_ms_;
     bool is_hash_;
-    bool counts_rows_;
     bool has_written_ = false;
     PostgresConnection db_;
     PostgresPipeline pipeline_{db_};
-    RowStatement load_{"keel_load", store_.load};
-    RowStatement save_{"keel_save", store_.save};
-    RowStatement remove_{"keel_delete", store_.remove};
+    PostgresSession session_{db_, pipeline_, !store_.has_table()};
+    std::optional<BatchWriter> batch_;
+    std::optional<StatementShape> types_shape_;
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 // types and ACL permissions before its first write. With a #! line, the server checks maxmemory only at the start.
 #include <algorithm>
 #include <deque>
+#include <set>
 
 #include "protocol/resp/request_writer.h"
 #include "tools/store/redis_connection.h"
@@ -24,30 +25,58 @@ end
 return {'FENCE', token, fence[2] or ''})";
 
 // KEYS: the fence, then the rows. ARGV: token, batch, state, type, then for each row a count and as many values.
+// A hash has its Change::Kind before them, and a count and as many fields to delete after them.
+// Users of earlier releases may lack the permission for HDEL.
 // Batch numbers are compared as text, because Lua's numbers have 53 bits. unpack() is limited by Lua's stack.
 constexpr Bytes kSaveScript = R"(
 local call, may, batch, kind = redis.call, redis.acl_check_cmd, ARGV[2], ARGV[4]
 local fence = call('HMGET', KEYS[1], 'token', 'batch')
 local last = fence[2] or '0'
 if fence[1] ~= ARGV[1] or #last > #batch or (#last == #batch and last >= batch) then return {'FENCED'} end
+local at, exists = 5, {}
 for i = 2, #KEYS do
     local key = KEYS[i]
     local found = call('TYPE', key).ok
     if found ~= kind and found ~= 'none' then return {'REJECTED', 'the key holds a ' .. found .. ' in the database'} end
     local may_write = kind == 'hash' and may('HSET', key, '', '') or kind == 'string' and may('SET', key, '')
     if not (may_write and may('DEL', key)) then return redis.error_reply('NOPERM saving needs DEL, and SET or HSET') end
+    if kind == 'hash' then
+        local how, count = ARGV[at], ARGV[at + 1] + 0
+        local deletes = ARGV[at + count + 2] + 0
+        if deletes > 0 and not (may('HDEL', key, '') or may('HGETALL', key)) then
+            return redis.error_reply('NOPERM deleting a field needs HDEL')
+        end
+        if how == 'update' and (exists[key] == false or exists[key] == nil and found == 'none') then
+            return {'REJECTED', 'the row was deleted in the database after it was loaded'}
+        end
+        exists[key] = how ~= 'replace' or count > 0
+        at = at + count + deletes + 3
+    end
+end
+local function send(command, key, list, first, last)
+    for from = first, last, 1000 do call(command, key, unpack(list, from, math.min(from + 999, last))) end
+end
+local function delete_fields(key, first, last)
+    if may('HDEL', key, '') then return send('HDEL', key, ARGV, first, last) end
+    local row, gone = call('HGETALL', key), {}
+    for j = first, last do gone[ARGV[j]] = true end
+    call('DEL', key)
+    for j = 1, #row, 2 do if not gone[row[j]] then call('HSET', key, row[j], row[j + 1]) end end
 end
 call('HSET', KEYS[1], 'batch', batch, 'state', ARGV[3])
-local at = 5
+at = 5
 for i = 2, #KEYS do
-    local stop = at + ARGV[at]
-    if kind == 'string' and stop > at then
-        call('SET', KEYS[i], ARGV[stop])
+    if kind == 'string' then
+        if ARGV[at] == '1' then call('SET', KEYS[i], ARGV[at + 1]) else call('DEL', KEYS[i]) end
+        at = at + ARGV[at] + 1
     else
-        call('DEL', KEYS[i])
-        for from = at + 1, stop, 1000 do call('HSET', KEYS[i], unpack(ARGV, from, math.min(from + 999, stop))) end
+        local stop = at + 1 + ARGV[at + 1]
+        local last_field = stop + 1 + ARGV[stop + 1]
+        if ARGV[at] == 'replace' then call('DEL', KEYS[i]) end
+        send('HSET', KEYS[i], ARGV, at + 2, stop)
+        if last_field > stop + 1 then delete_fields(KEYS[i], stop + 2, last_field) end
+        at = last_field + 1
     end
-    at = stop + 1
 end
 return {'SAVED'})";
 
@@ -58,6 +87,21 @@ for _, command in ipairs{{'HMGET', fence, ''}, {'HSET', fence, '', ''}, {'TYPE',
     if not redis.acl_check_cmd(unpack(command)) then return redis.error_reply('NOPERM for ' .. command[1]) end
 end
 return {'OK'})";
+
+void append_hash(const Change& change, std::vector<Bytes>& command, std::deque<std::string>& texts) {
+    const bool is_whole = change.kind == Change::Kind::replace;
+    std::set<Bytes> deleted(change.changed.begin(), change.changed.end());
+    std::vector<Bytes> written;
+    for (std::size_t at = 0; at + 1 < change.values.size(); at += 2) {
+        if (is_whole || deleted.erase(change.values[at]) > 0)
+            written.insert(written.end(), {change.values[at], change.values[at + 1]});
+    }
+    const Bytes partial = change.kind == Change::Kind::update ? "update" : "create";
+    command.insert(command.end(), {is_whole ? "replace" : partial, texts.emplace_back(std::to_string(written.size()))});
+    command.insert(command.end(), written.begin(), written.end());
+    command.emplace_back(texts.emplace_back(std::to_string(deleted.size())));
+    command.insert(command.end(), deleted.begin(), deleted.end());
+}
 
 class RedisWriter final : public Writer {
   public:
@@ -93,8 +137,13 @@ class RedisWriter final : public Writer {
         }
         command.insert(command.end(), {job.token, job.batch, job.state, description_.is_hash ? "hash" : "string"});
         for (const Change& change : job.changes) {
-            command.push_back(keep(std::to_string(change.values.size())));
-            command.insert(command.end(), change.values.begin(), change.values.end());
+            if (description_.is_hash) {
+                append_hash(change, command, texts);
+            } else if (change.is_delete()) {
+                command.emplace_back("0");
+            } else {
+                command.insert(command.end(), {"1", change.values[0]});
+            }
         }
         return call(command);
     }

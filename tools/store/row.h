@@ -9,9 +9,15 @@ namespace keel::connector {
 
 enum class IdType : std::uint8_t { text, binary, integer, uuid };
 
+// SQLite's storage class of a value. None for NULL, and in PostgreSQL.
+enum class Storage : std::uint8_t { none, text, blob, integer, real };
+
 struct Column {
     std::string name;
     std::optional<std::string> value;  // none for NULL
+    Storage storage = Storage::none;
+
+    bool operator==(const Column&) const = default;
 };
 using Row = std::vector<Column>;
 

@@ -22,12 +22,18 @@ Result<SaveJob> read_save_job(FlatReply& reply, std::vector<Bytes>& values) {
     job.state = reply.text();
     job.changes.resize(reply.array());
     values.reserve(reply.item_count());  // so that the spans stay valid
-    for (Change& change : job.changes) {
-        if (reply.array() != 2) return kUnknownJob;
-        change.key = reply.text();
-        const std::size_t count = reply.is_at_text() ? 1 : reply.array();
+    const auto read_texts = [&](std::size_t count) {
         for (std::size_t i = 0; i < count; ++i) values.push_back(reply.text());
-        change.values = std::span{values}.last(count);
+        return std::span{values}.last(count);
+    };
+    for (Change& change : job.changes) {
+        const std::size_t size = reply.array();
+        if (size != 2 && size != 4) return kUnknownJob;
+        change.key = reply.text();
+        change.values = read_texts(reply.is_at_text() ? 1 : reply.array());
+        if (size == 2) continue;
+        change.changed = read_texts(reply.array());
+        change.kind = reply.integer() == 0 ? Change::Kind::update : Change::Kind::create;
     }
     return job;
 }
@@ -54,6 +60,15 @@ Status read_job(Jobs& jobs) {
 
 }  // namespace
 
+Status read_jobs(Jobs& jobs) {
+    for (std::size_t count = jobs.reply.array(); count > 0; --count) {
+        KEEL_TRY(read_job(jobs));
+    }
+    if (!jobs.reply.was_read_exactly()) return kUnknownJob;
+    KEEL_CHECK(jobs.ids.size() == jobs.keys.size());
+    return {};
+}
+
 Result<ServerLink> ServerLink::open(const Endpoint& server, const std::string& store) {
     ServerLink link;
     link.store_ = store;
@@ -66,22 +81,22 @@ Result<StoreDescription> ServerLink::describe() {
     const std::string mode = client::field(reply, "mode").text;
     const bool is_writable = mode == "write-through" || mode == "write-behind";
     if (!is_writable && mode != "read-through") return Error{"the store has an unknown mode; upgrade keel-store"};
+    asks_for_changes_ = is_writable && client::field(reply, "protocol").integer >= 2;
     return StoreDescription{.prefix = client::field(reply, "prefix").text,
                             .is_hash = client::field(reply, "type").text == "hash",
                             .timeout_ms = client::field(reply, "timeout").integer,
-                            .is_writable = is_writable};
+                            .is_writable = is_writable,
+                            .sends_changes = asks_for_changes_};
 }
 
 Result<Jobs> ServerLink::next_jobs() {
-    KEEL_TRY(send({"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000"}));
+    std::vector<Bytes> command{"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000", "CHANGES"};
+    if (!asks_for_changes_) command.pop_back();
+    KEEL_TRY(send(command));
     Jobs jobs;
     if (const Status received = jobs.reply.receive(*connection_); !received)
         return Error{fmt::format("STORE DONE or STORE NEXT {} failed: {}", store_, received.error().text())};
-    for (std::size_t count = jobs.reply.array(); count > 0; --count) {
-        KEEL_TRY(read_job(jobs));
-    }
-    if (!jobs.reply.was_read_exactly()) return kUnknownJob;
-    KEEL_CHECK(jobs.ids.size() == jobs.keys.size());
+    KEEL_TRY(read_jobs(jobs));
     return jobs;
 }
 

@@ -19,12 +19,15 @@ struct Jobs {
     std::vector<Bytes> values;
 };
 
+// Reads the jobs from `jobs.reply`, the reply to STORE NEXT.
+[[nodiscard]] Status read_jobs(Jobs& jobs);
+
 class ServerLink {
   public:
     [[nodiscard]] static Result<ServerLink> open(const Endpoint& server, const std::string& store);
 
     [[nodiscard]] Result<StoreDescription> describe();
-    // Empty after a second without jobs.
+    // Follows describe(). Empty after a second without jobs.
     [[nodiscard]] Result<Jobs> next_jobs();
     // Only buffers the request, until flush() or the next command.
     void finish(std::int64_t id, const Outcome& outcome);
@@ -40,6 +43,7 @@ class ServerLink {
 
     std::unique_ptr<client::Connection> connection_;
     std::string store_;
+    bool asks_for_changes_ = false;
     std::string output_;
     Status written_;
 };

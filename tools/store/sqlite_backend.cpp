@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Loads from an SQLite file. No lock is held between loads.
+#include "tools/store/sqlite_catalog.h"
 #include "tools/store/sqlite_query.h"
+#include "tools/store/sqlite_values.h"
 
 namespace keel::connector {
 
@@ -9,10 +11,11 @@ namespace {
 
 class SqliteBackend final : public Backend {
   public:
-    Status open(const StoreConfig& store, const StoreDescription& description) {
-        is_hash_ = description.is_hash;
-        KEEL_TRY(store.place.locate(db_.open(store.location, description)));
-        KEEL_TRY(store.load.place.locate(query_.prepare(db_, store.load.sql, is_hash_)));
+    SqliteBackend(const StoreConfig& store, bool is_hash) : store_(store), is_hash_(is_hash) {}
+
+    Status open(const StoreDescription& description) {
+        KEEL_TRY(store_.place.locate(db_.open(store_.location, description)));
+        KEEL_TRY(query_.prepare(db_, store_, is_hash_));
         db_.end_job();
         return {};
     }
@@ -23,15 +26,29 @@ class SqliteBackend final : public Backend {
             KEEL_TRY(const Outcome outcome, load_one(key));
             report(outcome);
         }
+        // SQLite has adapted the query to a new schema, so `*` may stand for other columns.
+        if (sqlite3_stmt_status(query_.get(), SQLITE_STMTSTATUS_REPREPARE, 0) > 0) {
+            KEEL_TRY(query_.prepare(db_, store_, is_hash_));
+        }
         db_.end_job();
         return {};
     }
 
+    [[nodiscard]] Bytes signature() const override { return query_.layout().signature; }
+
+    Result<bool> is_table_unchanged() override {
+        KEEL_TRY(db_.begin_job());
+        KEEL_TRY(const RowLayout layout, read_sqlite_layout(db_, store_.table, is_hash_));
+        db_.end_job();
+        return layout.table == query_.layout().table;
+    }
+
   private:
     Result<Outcome> load_one(const std::string& key) {
-        if (const Status valid = query_.check_key(key); !valid) return Outcome::rejected(valid.error().text());
+        const Status valid = key_.assign(key, query_.layout().id_types);
+        if (!valid) return Outcome::rejected(valid.error().text());
         db_.restart_timer();
-        auto outcome = finish_query(query_.start(key));
+        auto outcome = finish_query(query_.start(key_.get()));
         sqlite3_reset(query_.get());
         return outcome;
     }
@@ -40,10 +57,13 @@ class SqliteBackend final : public Backend {
     Result<Outcome> finish_query(int code) {
         Row row;
         if (code == SQLITE_ROW) {
-            KEEL_TRY(row, read_row());
+            KEEL_TRY(row, read_sqlite_row(query_.get()));
             code = sqlite3_step(query_.get());
         }
-        if (code == SQLITE_DONE) return outcome_of(std::move(row), is_hash_);
+        if (code == SQLITE_DONE) {
+            const Status spelled = query_.layout().check_spelling(row, key_);
+            return spelled ? outcome_of(std::move(row), is_hash_) : Outcome::rejected(spelled.error().text());
+        }
         if (code == SQLITE_ROW) return Outcome::rejected(kSeveralRows);
         Error error = db_.last_error();
         if (code != SQLITE_ERROR && code != SQLITE_TOOBIG && code != SQLITE_MISMATCH) return error;
@@ -52,26 +72,9 @@ class SqliteBackend final : public Backend {
         return Outcome::rejected(error.text());
     }
 
-    Result<Row> read_row() {
-        sqlite3_stmt* const query = query_.get();
-        Row row;
-        for (int i = 0; i < sqlite3_column_count(query); ++i) {
-            Column& column = row.emplace_back(Column{sqlite3_column_name(query, i), std::nullopt});
-            const int type = sqlite3_column_type(query, i);
-            if (type == SQLITE_FLOAT) {
-                column.value = fmt::format("{}", sqlite3_column_double(query, i));  // SQLite would round to 15 digits
-            } else if (type != SQLITE_NULL) {
-                const void* const data =
-                    type == SQLITE_BLOB ? sqlite3_column_blob(query, i) : sqlite3_column_text(query, i);
-                if (sqlite3_errcode(db_.get()) == SQLITE_NOMEM) return Error{"out of memory"};
-                const auto size = static_cast<std::size_t>(sqlite3_column_bytes(query, i));
-                column.value = size == 0 ? "" : std::string{static_cast<const char*>(data), size};
-            }
-        }
-        return row;
-    }
-
-    bool is_hash_ = false;
+    const StoreConfig& store_;
+    bool is_hash_;
+    KeyParts key_;
     SqliteConnection db_;
     SqliteQuery query_;
 };
@@ -79,8 +82,8 @@ class SqliteBackend final : public Backend {
 }  // namespace
 
 Result<BackendPtr> open_sqlite(const StoreConfig& store, const StoreDescription& description) {
-    auto backend = std::make_unique<SqliteBackend>();
-    KEEL_TRY(backend->open(store, description));
+    auto backend = std::make_unique<SqliteBackend>(store, description.is_hash);
+    KEEL_TRY(backend->open(description));
     return BackendPtr{std::move(backend)};
 }
 

@@ -2,6 +2,7 @@
 #include "tools/store/sqlite_query.h"
 
 #include "protocol/base/number.h"
+#include "tools/store/sqlite_catalog.h"
 #include "tools/store/statement.h"
 
 namespace keel::connector {
@@ -38,6 +39,18 @@ class IdColumn {
         return found;
     }
 
+    [[nodiscard]] bool has_binary_collation(sqlite3* db) const {
+        bool is_known = false;
+        for (const std::string& table : tables_) {
+            const char* collation = nullptr;
+            sqlite3_table_column_metadata(db, nullptr, table.c_str(), name_.c_str(), nullptr, &collation, nullptr,
+                                          nullptr, nullptr);
+            if (collation != nullptr && !equal_nocase(collation, "binary")) return false;
+            is_known |= collation != nullptr;
+        }
+        return is_known;
+    }
+
   private:
     static std::optional<IdType> type_named(Bytes declared) {
         const auto has = [declared](Bytes part) { return declared.find(part) != Bytes::npos; };
@@ -52,39 +65,61 @@ class IdColumn {
 
 }  // namespace
 
-Status SqliteQuery::prepare(const SqliteConnection& db, const std::string& sql, bool is_hash) {
-    IdColumn id{Statement{sql}.key_column()};
-    sqlite3_set_authorizer(db.get(), IdColumn::authorize, &id);
-    auto compiled = db.compile(sql.c_str());
+// SQLITE_DBCONFIG_DQS_DML would also affect the database's own views and triggers.
+Result<SqliteStatement> compile_strictly(const SqliteConnection& db, const std::string& sql) {
+    auto compiled = db.compile(Statement{sql}.with_backticks().c_str());
+    if (compiled || !db.compile(sql.c_str())) return compiled;
+    return Error{fmt::format("{}; if it is a string, write it in single quotes", compiled.error().text())};
+}
+
+std::vector<std::string> column_names(sqlite3_stmt* statement) {
+    std::vector<std::string> names(static_cast<std::size_t>(sqlite3_column_count(statement)));
+    int i = 0;
+    for (std::string& name : names) name = sqlite3_column_name(statement, i++);
+    return names;
+}
+
+Status SqliteQuery::prepare(const SqliteConnection& db, const StoreConfig& store, bool is_hash) {
+    return store.load.place.locate(store.has_table() ? prepare_table(db, store.table, is_hash)
+                                                     : prepare_statement(db, store.load.sql, is_hash));
+}
+
+Status SqliteQuery::prepare_table(const SqliteConnection& db, const TableLine& line, bool is_hash) {
+    KEEL_TRY(layout_, read_sqlite_layout(db, line, is_hash));
+    KEEL_TRY(statement_, compile_strictly(db, layout_.sql));
+    return {};
+}
+
+Status SqliteQuery::prepare_statement(const SqliteConnection& db, const std::string& sql, bool is_hash) {
+    IdColumn column{Statement{sql}.key_column()};
+    sqlite3_set_authorizer(db.get(), IdColumn::authorize, &column);
+    auto compiled = compile_strictly(db, sql);
     sqlite3_set_authorizer(db.get(), nullptr, nullptr);
     KEEL_TRY(statement_, std::move(compiled));
     if (sqlite3_stmt_readonly(get()) == 0) return kNotAQuery;
     if (sqlite3_bind_parameter_count(get()) != 1) return kOtherParameter;
-    id_type_ = id.type(db.get());
-    return check_columns(columns(), is_hash);
+    const std::vector<std::string> names = column_names(get());
+    KEEL_TRY(check_columns(names, is_hash));
+
+    const std::optional<IdType> type = column.type(db.get());
+    is_id_untyped_ = !type;
+    const RowLayout::Id id{.type = type.value_or(IdType::text),
+                           .is_exact = type && (type != IdType::text || column.has_binary_collation(db.get()))};
+    const LoadForm form{sql};
+    layout_ = RowLayout::of_statement(form, names, id, Driver::sqlite, is_hash);
+    if (!compile_strictly(db, layout_.sql)) layout_.drop_spellings(form);
+    KEEL_TRY(statement_, compile_strictly(db, layout_.sql));  // removing the authorizer has expired the first one
+    return {};
 }
 
-std::vector<std::string> SqliteQuery::columns() const {
-    std::vector<std::string> names(static_cast<std::size_t>(sqlite3_column_count(get())));
-    int i = 0;
-    for (std::string& name : names) name = sqlite3_column_name(get(), i++);
-    return names;
-}
-
-bool SqliteQuery::is_blob_column(Bytes name) const {
-    for (int i = 0; i < sqlite3_column_count(get()); ++i) {
-        const char* const declared = sqlite3_column_decltype(get(), i);
-        if (sqlite3_column_name(get(), i) == name && declared != nullptr)
-            return upper(declared).find("BLOB") != std::string::npos;
+int SqliteQuery::start(std::span<const Bytes> key) {
+    for (std::size_t i = 0; i < key.size(); ++i) {
+        const int bound = bind_bytes(get(), static_cast<int>(i) + 1, key[i], layout_.id_types[i] == IdType::binary);
+        if (bound != SQLITE_OK) return bound;
     }
-    return false;
-}
-
-int SqliteQuery::start(Bytes key) {
-    if (const int bound = bind_bytes(get(), 1, key, id_type_ == IdType::binary); bound != SQLITE_OK) return bound;
     const int code = sqlite3_step(get());
     // In a column without a type, 7 differs from '7'.
-    const auto number = code == SQLITE_DONE && !id_type_ ? parse_integer(key) : std::nullopt;
+    const auto number = code == SQLITE_DONE && is_id_untyped_ ? parse_integer(key[0]) : std::nullopt;
     tried_integer_ = number.has_value();
     if (!number) return code;
     sqlite3_reset(get());
@@ -92,30 +127,17 @@ int SqliteQuery::start(Bytes key) {
     return sqlite3_step(get());
 }
 
-int SqliteQuery::find(Bytes key) {
-    const int code = start(key);
-    sqlite3_reset(get());
-    return code;
-}
-
-int SqliteQuery::find_value(Bytes key) {
-    const int code = start(key);
-    bool has_value = false;
-    for (int i = 0; i < sqlite3_data_count(get()); ++i) has_value |= sqlite3_column_type(get(), i) != SQLITE_NULL;
-    sqlite3_reset(get());
-    return code == SQLITE_ROW && !has_value ? SQLITE_DONE : code;
-}
-
-int SqliteQuery::bind_key(sqlite3_stmt* statement, int number, Bytes key) {
-    const auto integer = parse_integer(key);
-    bool is_integer = id_type_ == IdType::integer;
-    if (integer && !id_type_) {
-        const int code = find(key);
+int SqliteQuery::bind_key(sqlite3_stmt* statement, int number, std::size_t part, Bytes value) {
+    const auto integer = parse_integer(value);
+    bool is_integer = layout_.id_types[part] == IdType::integer;
+    if (integer && is_id_untyped_) {
+        const int code = start({&value, 1});
+        sqlite3_reset(get());
         if (code != SQLITE_ROW && code != SQLITE_DONE) return code;
         is_integer = code == SQLITE_ROW && tried_integer_;
     }
     return integer && is_integer ? sqlite3_bind_int64(statement, number, *integer)
-                                 : bind_bytes(statement, number, key, id_type_ == IdType::binary);
+                                 : bind_bytes(statement, number, value, layout_.id_types[part] == IdType::binary);
 }
 
 }  // namespace keel::connector

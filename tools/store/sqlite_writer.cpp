@@ -2,30 +2,13 @@
 //
 // Saves to an SQLite file. After an Error, closing the connection rolls the transaction back.
 #include "protocol/base/check.h"
-#include "protocol/base/utf8.h"
+#include "tools/store/batch_writer.h"
 #include "tools/store/fence_table.h"
-#include "tools/store/parameters.h"
-#include "tools/store/sqlite_query.h"
+#include "tools/store/sqlite_session.h"
 
 namespace keel::connector {
 
 namespace {
-
-// Other bytes are bound as a BLOB: SQL functions stop at a NUL, and drivers fail to decode invalid UTF-8.
-bool is_sqlite_text(Bytes bytes) {
-    constexpr std::uint64_t kOnes = 0x0101010101010101;
-    for (std::uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
-        std::memcpy(&word, bytes.data(), sizeof word);
-        if (((word | (word - kOnes)) & kOnes * 0x80) != 0) break;  // a byte is 0, or not ASCII
-    }
-    while (!bytes.empty()) {
-        const auto first = static_cast<unsigned char>(bytes.front());
-        const std::size_t size = first < 0x80 ? 1 : utf8_character_size(bytes);
-        if (first == 0 || size == 0) return false;
-        bytes.remove_prefix(size);
-    }
-    return true;
-}
 
 class SqliteWriter final : public Writer {
   public:
@@ -37,6 +20,9 @@ class SqliteWriter final : public Writer {
         // With FULL, a power failure could restore the deleted journal, and so undo a commit.
         KEEL_TRY(store_.place.locate(db_.execute("PRAGMA synchronous = EXTRA; PRAGMA foreign_keys = ON")));
         KEEL_TRY(prepare_statements());
+        if (purpose == Purpose::check) {
+            KEEL_TRY(store_.save.place.locate(batch_->plans().check()));
+        }
         if (const Status ready = prepare_fence(purpose); !ready) return fence_table::unusable(store_, ready.error());
         db_.end_job();
         return {};
@@ -68,35 +54,10 @@ class SqliteWriter final : public Writer {
   private:
     using Texts = std::vector<std::string>;
 
-    struct RowStatement {
-        SqliteStatement compiled;
-        Parameters parameters;
-        std::vector<bool> is_blob;  // for each parameter
-    };
-
     Status prepare_statements() {
-        KEEL_TRY(store_.load.place.locate(load_.prepare(db_, store_.load.sql, is_hash_)));
-        KEEL_TRY(save_, store_.save.place.locate(prepare(store_.save.sql, false)));
-        KEEL_TRY(remove_, store_.remove.place.locate(prepare(store_.remove.sql, true)));
-        return {};
-    }
-
-    Result<RowStatement> prepare(const std::string& sql, bool is_delete) {
-        RowStatement statement;
-        KEEL_TRY(statement.compiled, db_.compile(sql.c_str()));
-        sqlite3_stmt* const compiled = statement.compiled.get();
-        if (sqlite3_stmt_readonly(compiled) != 0 || sqlite3_stmt_isexplain(compiled) != 0)
-            return Error{"the statement must change the database"};
-        const Texts columns = load_.columns();
-        Texts names;
-        for (int number = 1; number <= sqlite3_bind_parameter_count(compiled); ++number) {
-            const char* const name = sqlite3_bind_parameter_name(compiled, number);
-            names.emplace_back(name != nullptr ? name : "?");
-            statement.is_blob.push_back(load_.is_blob_column(is_hash_ ? names.back().substr(1) : columns[0]));
-        }
-        KEEL_TRY(statement.parameters,
-                 is_delete ? Parameters::of_delete(names) : Parameters::of_save(names, columns, is_hash_));
-        return statement;
+        batch_.reset();
+        KEEL_TRY(session_.emplace(db_).open(store_, is_hash_));
+        return batch_.emplace(session_->layout(), *session_, is_hash_).plans().open(store_, is_hash_);
     }
 
     Status prepare_fence(Purpose purpose) {
@@ -154,58 +115,26 @@ class SqliteWriter final : public Writer {
         KEEL_TRY(query(advance_, {job.batch, job.state, store_.name, job.shard, job.token}));
         if (sqlite3_changes(db_.get()) == 0) return Outcome::fenced();
         KEEL_TRY(const Texts version, query(read_version_, {}));
-        if (std::exchange(schema_version_, version[0]) != version[0]) {
+        if (std::exchange(schema_version_, version[0]) != version[0] || batch_->plans().is_full()) {
             KEEL_TRY(prepare_statements());
         }
-        for (const Change& change : job.changes) {
-            RowStatement& statement = change.is_delete() ? remove_ : save_;
-            const Status valid = load_.check_key(change.key);
-            const auto values = valid ? statement.parameters.values_of(change) : valid.error();
-            if (!values) return Outcome::rejected(values.error().text());
-            if (const int code = write_row(statement, *values); code != SQLITE_DONE) return classify(code);
-            if (sqlite3_changes(db_.get()) > 0) continue;
-            const int found = load_.find_value(change.key);
-            if (found != SQLITE_ROW && found != SQLITE_DONE) return classify(found);
-            if ((found == SQLITE_ROW) == change.is_delete())
-                return Outcome::rejected(change.is_delete() ? kNoRowDeleted : kNoRowSaved);
-        }
+        KEEL_TRY(batch_->prepare(job.changes));
+        session_->begin_batch();
+        Status written = batch_->write();
+        if (written) written = batch_->verify();
+        if (!written && session_->has_failed()) return written.error();
+        if (!written) return Outcome::rejected(written.error().text());
         if (db_.execute("COMMIT")) return Outcome::saved();
-        return sqlite3_errcode(db_.get()) == SQLITE_CONSTRAINT ? classify(SQLITE_CONSTRAINT) : db_.last_error();
-    }
-
-    int write_row(const RowStatement& statement, Parameters::Values values) {
-        sqlite3_stmt* const compiled = statement.compiled.get();
-        int code = SQLITE_OK;
-        for (std::size_t i = 0; i < values.size(); ++i) {
-            const int number = static_cast<int>(i) + 1;
-            if (values[i] == nullptr)
-                code = sqlite3_bind_null(compiled, number);
-            else if (i == statement.parameters.key_index())
-                code = load_.bind_key(compiled, number, *values[i]);
-            else
-                code = bind_bytes(compiled, number, *values[i], statement.is_blob[i] || !is_sqlite_text(*values[i]));
-            if (code != SQLITE_OK) return code;
-        }
-        do {
-            code = sqlite3_step(compiled);
-        } while (code == SQLITE_ROW);  // of RETURNING
-        sqlite3_reset(compiled);
-        return code;
-    }
-
-    // The statements were compiled for the current schema, so SQLITE_ERROR comes from a function such as json().
-    Result<Outcome> classify(int code) const {
-        if (code == SQLITE_CONSTRAINT || code == SQLITE_MISMATCH || code == SQLITE_TOOBIG || code == SQLITE_ERROR)
-            return Outcome::rejected(db_.last_error().text());
-        return db_.last_error();
+        if (sqlite3_errcode(db_.get()) != SQLITE_CONSTRAINT) return db_.last_error();
+        return Outcome::rejected(db_.last_error().text());
     }
 
     const StoreConfig& store_;
     bool is_hash_ = false;
     std::string schema_version_;
     SqliteConnection db_;
-    SqliteQuery load_;
-    RowStatement save_, remove_;
+    std::optional<SqliteSession> session_;
+    std::optional<BatchWriter> batch_;
     SqliteStatement read_, add_, claim_, advance_, read_version_;
 };
 

@@ -10,17 +10,8 @@ namespace {
 
 constexpr Bytes kKeyParameter = "$key";
 
-bool is_word_byte(char c) {
-    const auto byte = static_cast<unsigned char>(c);
-    return std::isalnum(byte) != 0 || c == '_' || byte >= 0x80;
-}
-
 bool is_identifier(Bytes token) {
     return !token.empty() && (is_word_byte(token[0]) || token[0] == '"' || token[0] == '`');
-}
-
-bool is_one_of(Bytes token, std::initializer_list<Bytes> words) {
-    return std::ranges::any_of(words, [token](Bytes word) { return equal_nocase(token, word); });
 }
 
 std::size_t size_through(Bytes text, Bytes end, std::size_t from) {
@@ -61,6 +52,12 @@ Statement::Statement(Bytes sql) : sql_(sql) {
     }
 }
 
+Tokens Statement::tokens() const {
+    Tokens all{tokens_};
+    while (!all.empty() && all.back() == ";") all = all.first(all.size() - 1);
+    return all;
+}
+
 bool Statement::uses_key() const { return std::ranges::count(tokens_, kKeyParameter) > 0; }
 
 Bytes Statement::quoted_parameter(Bytes quotes) const {
@@ -84,6 +81,21 @@ std::vector<std::string> Statement::parameters() const {
 bool Statement::may_miss_row() const {
     if (!equal_nocase(token(0), "insert")) return !is_one_of(token(0), {"select", "call"});
     return std::ranges::any_of(tokens_, [](Bytes word) { return is_one_of(word, {"select", "nothing"}); });
+}
+
+bool Statement::has_several_rows() const {
+    constexpr Bytes kBetweenRows[] = {")", ",", "("};
+    return !std::ranges::search(tokens_, kBetweenRows).empty();
+}
+
+std::string Statement::with_backticks() const {
+    std::string text{sql_};
+    for (auto it = tokens_.rbegin(); it != tokens_.rend(); ++it) {
+        if (it->size() < 2 || !it->starts_with('"') || !it->ends_with('"')) continue;
+        text.replace(static_cast<std::size_t>(it->data() - sql_.data()), it->size(),
+                     quote_name(unquote_name(*it), '`'));
+    }
+    return text;
 }
 
 std::string Statement::numbered() const {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/base/bytes.h"
+#include "tools/store/clauses.h"
 
 namespace keel::connector {
 
@@ -16,6 +16,8 @@ class Statement {
     // `sql` must outlive the object.
     explicit Statement(Bytes sql);
 
+    // Without a final semicolon. They view `sql`, and the span views this object.
+    [[nodiscard]] Tokens tokens() const;
     [[nodiscard]] bool uses_key() const;
     // A token such as '$name', in one of these kinds of quotes. Empty if there is none.
     [[nodiscard]] Bytes quoted_parameter(Bytes quotes) const;
@@ -23,6 +25,10 @@ class Statement {
     [[nodiscard]] std::vector<std::string> parameters() const;
     // Whether a row count of 0 can mean that the row is missing. Not for an upsert of VALUES, or a call of a routine.
     [[nodiscard]] bool may_miss_row() const;
+    // Whether it may have a list such as VALUES (...), (...).
+    [[nodiscard]] bool has_several_rows() const;
+    // The text with backticks in place of the double quotes around names.
+    [[nodiscard]] std::string with_backticks() const;
     // The text with $1, $2 and so on for parameters().
     [[nodiscard]] std::string numbered() const;
     // The column that is compared with $key, as it is written but without its table. Empty if there is none.

@@ -15,6 +15,7 @@
 #include "tools/store/server_link.h"
 #include "tools/store/statement.h"
 #include "tools/store/subscription.h"
+#include "tools/store/table.h"
 #include "tools/store/trigger.h"
 
 namespace keel::connector {
@@ -25,7 +26,7 @@ constexpr Bytes kUsage = R"(Usage: keel-store [--check | --print-sql] FILE
 Loads and saves the keys of a keel server's backing stores in SQLite, PostgreSQL or Redis.
 
   --check      connect to the server and the databases, prepare each statement, and exit; changes nothing
-  --print-sql  print the table keel_fence for save lines and the triggers for listen lines, and exit
+  --print-sql  print the table keel_fence for table and save lines and the triggers for listen lines, and exit
   --help       print this text
   --version    print the version
 
@@ -35,7 +36,8 @@ Lines of FILE:
   pass PASSWORD
   tls yes                   also: cacert FILE, cacertdir DIRECTORY, cert FILE, key FILE, sni NAME
   store NAME URL            sqlite:FILE, postgresql://USER@HOST/DATABASE or redis[s]://HOST[:PORT][/DB]
-  load NAME "SELECT ..."    returns at most one row; $key is the key without its prefix
+  table NAME TABLE          loads and saves the rows of a table; options: key COLUMN,... and columns COLUMN,...
+  load NAME "SELECT ..."    without table: returns at most one row; $key is the key without its prefix
   save NAME "INSERT ..."    for the write modes: writes a row from $key, and $value or a $FIELD for each column
   delete NAME "DELETE ..."  for the write modes: deletes the row of $key
   listen NAME CHANNEL [URL] invalidate keys on PostgreSQL's NOTIFY; URL bypasses a transaction pooler
@@ -81,6 +83,12 @@ Status check_store(const Endpoint& server, const StoreConfig& store) {
         const std::string problem = found ? *found : fmt::format("cannot check the triggers: {}", found.error().text());
         if (!problem.empty()) print_error(store.listen_place.error("warning: " + problem));
     }
+    if (store.has_table()) {
+        const auto inspect = store.driver == Driver::sqlite ? inspect_sqlite_table : inspect_postgres_table;
+        KEEL_TRY(const Table table, inspect(store, settings));
+        for (const std::string& name : table.missing)
+            print_error(store.load.place.error(fmt::format("warning: {} has no column '{}'", table.name, name)));
+    }
     if (description) return {};
     return store.place.error(fmt::format("the database is ready, but keel is not: {}", description.error().text()));
 }
@@ -100,7 +108,8 @@ bool check_stores(const Config& config) {
 
 Status print_sql(const Config& config) {
     std::string script;
-    if (std::ranges::any_of(config.stores, [](const StoreConfig& store) { return !store.save.sql.empty(); }))
+    if (std::ranges::any_of(config.stores,
+                            [](const StoreConfig& store) { return store.has_table() || !store.save.sql.empty(); }))
         script =
             fmt::format("-- keel-store needs SELECT, INSERT and UPDATE on this table.\n{};\n", fence_table::kCreate);
     for (const StoreConfig& store : config.stores) {
@@ -108,7 +117,7 @@ Status print_sql(const Config& config) {
         KEEL_TRY(const std::string sql, trigger_sql(store));
         script += sql;
     }
-    if (script.empty()) return Error{"no store has a save or listen line"};
+    if (script.empty()) return Error{"no store has a table, save or listen line"};
     fmt::print("{}", script);
     return {};
 }

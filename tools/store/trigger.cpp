@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "tools/store/postgres_pipeline.h"
+#include "tools/store/postgres_layout.h"
 #include "tools/store/statement.h"
 
 namespace keel::connector {
@@ -97,12 +97,22 @@ problems (rank, id, problem) AS (
 SELECT problem FROM problems ORDER BY rank, id, problem LIMIT 1)";
 
 // Takes the table and its id column from the load statement.
-std::optional<TriggerTarget> trigger_target(const StoreConfig& store) {
+std::optional<TriggerTarget> statement_target(const StoreConfig& store) {
     const Statement statement{store.load.sql};
     std::string table = statement.table();
     const std::string column{statement.key_column()};
     if (table.empty() || column.empty()) return std::nullopt;
-    return TriggerTarget{std::move(table), [column](Bytes row) { return fmt::format("{}.{}::text", row, column); }};
+    return TriggerTarget{std::move(table), [column](Bytes row) { return key_expression(row, {column}); }};
+}
+
+// None for a view, or a key that a notification cannot carry.
+Result<std::optional<TriggerTarget>> trigger_target(const StoreConfig& store, const StoreDescription& description) {
+    if (!store.has_table()) return statement_target(store);
+    KEEL_TRY(const Table table, inspect_postgres_table(store, description));
+    const auto is_binary = [&table](std::size_t index) { return table.columns[index].type == "bytea"; };
+    if (table.is_view || std::ranges::any_of(table.key, is_binary)) return std::optional<TriggerTarget>{};
+    const auto key_of = [columns = table.key_names()](Bytes row) { return key_expression(row, columns); };
+    return std::optional{TriggerTarget{table.name, key_of}};
 }
 
 std::string trigger_script(const StoreConfig& store, const TriggerTarget& target) {
@@ -126,7 +136,10 @@ bool writes_only_own_rows(const StoreConfig& store) {
 }
 
 Result<std::string> trigger_sql(const StoreConfig& store) {
-    if (const auto target = trigger_target(store)) return trigger_script(store, *target);
+    KEEL_TRY(const auto target, trigger_target(store, {}));
+    if (target) return trigger_script(store, *target);
+    if (store.has_table())
+        return store.load.place.error("for a view or a bytea key, write triggers that call pg_notify(channel, id)");
     return store.load.place.error(
         "--print-sql needs the form SELECT ... FROM table WHERE column = $key; "
         "otherwise write triggers that call pg_notify(channel, id)");
@@ -135,7 +148,8 @@ Result<std::string> trigger_sql(const StoreConfig& store) {
 Result<std::string> find_trigger_problem(const StoreConfig& store, const StoreDescription& description) {
     KEEL_TRY(auto db, PostgresConnection::open(store, description, PostgresConnection::Use::read));
     PostgresPipeline pipeline{db};
-    if (const auto target = trigger_target(store)) {
+    KEEL_TRY(const auto target, trigger_target(store, description));
+    if (target) {
         const std::string sql = fmt::format(fmt::runtime(kTriggerProblemSql), fmt::arg("notifying", kNotifyingSql),
                                             fmt::arg("tree", fmt::format(kTableTreeSql, "to_regclass($2)")));
         pipeline.add_sql(sql.c_str(), {store.channel, target->table, target->key_of("t")});

@@ -9,11 +9,14 @@ namespace keel::connector {
 
 namespace {
 
+constexpr std::int64_t kTableCheckIntervalMs = 900;  // less than an idle STORE NEXT takes
+
 class Worker {
   public:
     Worker(const Endpoint& server, RunningStore& store, std::uint64_t number, std::stop_token stop)
         : server_(server),
           store_(store),
+          number_(number),
           version_(store.version()),
           stop_(std::move(stop)),
           server_health_(fmt::format("Store '{}', connection {}: the server", version_->config.name, number)),
@@ -36,6 +39,11 @@ class Worker {
         KEEL_TRY(description_, link.describe());
         server_health_.up();
         follow_reload();
+        if (description_.is_writable && description_.is_hash && !description_.sends_changes && number_ == 1)
+            log_warning(
+                "Store '{}': the server does not say which fields have changed, so whole rows are saved. "
+                "Upgrade keel-server",
+                version_->config.name);
         record(connect());
         while (!stop_.stop_requested()) {
             KEEL_TRY(const Jobs jobs, link.next_jobs());
@@ -50,6 +58,7 @@ class Worker {
                 link.flush();
                 return invalidated;
             }
+            watch_table();
             KEEL_TRY(invalidate_if_stale(link));
         }
         KEEL_TRY(link.describe());  // the server has then read the last results
@@ -60,8 +69,25 @@ class Worker {
         auto latest = store_.version();
         if (latest == version_) return false;
         backend_.reset();
+        signature_.clear();
         version_ = std::move(latest);
         return true;
+    }
+
+    // A schema change must also reach a cache in which every read is a hit.
+    void watch_table() {
+        if (!version_->config.has_table() || !next_table_check_.has_passed()) return;
+        if (backend_ && !backend_->is_table_unchanged().value_or(false)) backend_.reset();
+        if (!backend_) record(connect());
+        next_table_check_ = Deadline{kTableCheckIntervalMs};
+    }
+
+    // Each worker reports a change, because it may have loaded rows with the old columns until now.
+    void note_columns() {
+        const Bytes signature = backend_->signature();
+        if (signature == signature_) return;
+        if (!signature_.empty()) store_.staleness().set("the columns have changed");
+        signature_ = signature;
     }
 
     Status invalidate_if_stale(ServerLink& link) {
@@ -98,6 +124,7 @@ class Worker {
         if (backend_) return {};
         KEEL_TRY(backend_, open_backend(version_->config, description_));
         store_.staleness().note_server(backend_->server_identity());
+        note_columns();
         return {};
     }
 
@@ -105,6 +132,7 @@ class Worker {
         KEEL_TRY(connect());
         Status status = backend_->load(keys, report);
         store_.staleness().note_server(backend_->server_identity());
+        note_columns();
         if (!status) backend_.reset();
         return status;
     }
@@ -118,10 +146,13 @@ class Worker {
 
     const Endpoint& server_;
     RunningStore& store_;
+    std::uint64_t number_;
     std::shared_ptr<RunningStore::Version> version_;
     std::stop_token stop_;
     StoreDescription description_;
     BackendPtr backend_;
+    std::string signature_;
+    Deadline next_table_check_{kTableCheckIntervalMs};
     Health server_health_;
     Health database_health_;
 };

@@ -24,10 +24,18 @@ struct FenceJob {
 
 // Views of the server's reply. Each text is followed by a NUL.
 struct Change {
-    Bytes key;                      // without its prefix
-    std::span<const Bytes> values;  // a string, or fields and values
+    enum class Kind : std::uint8_t {
+        replace,  // the whole row, or a delete
+        update,   // the changed fields of a row that was loaded
+        create,   // likewise, but the server knew of no row
+    };
 
-    [[nodiscard]] bool is_delete() const { return values.empty(); }
+    Bytes key{};                      // without its prefix
+    std::span<const Bytes> values{};  // a string, or fields and values
+    Kind kind = Kind::replace;
+    std::span<const Bytes> changed{};  // names of fields. Those that `values` lacks were deleted
+
+    [[nodiscard]] bool is_delete() const { return kind == Kind::replace && values.empty(); }
 };
 
 struct SaveJob {

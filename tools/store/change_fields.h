@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A Change in the terms of a RowLayout: the parts of its key, and which fields get which values.
+#pragma once
+
+#include <map>
+
+#include "tools/store/save_plan.h"
+
+namespace keel::connector {
+
+class ChangeFields {
+  public:
+    ChangeFields(const RowLayout& layout, bool is_hash);
+
+    // `change` must stay valid. An Error is the reason to reject it.
+    [[nodiscard]] Status assign(const Change& change);
+
+    [[nodiscard]] const KeyParts& key() const { return key_; }
+    [[nodiscard]] const FieldSet& changed() const { return changed_; }
+    // Null for NULL. The value of a field that has not changed may be outdated.
+    [[nodiscard]] const Bytes* value(std::size_t field) const { return values_[field]; }
+
+  private:
+    Status assign_hash(const Change& change);
+    [[nodiscard]] Status check_key_field(std::size_t index) const;
+
+    const RowLayout& layout_;
+    bool is_hash_;
+    std::map<std::string, std::size_t, std::less<>> indexes_;
+    KeyParts key_;
+    FieldSet changed_;
+    std::vector<const Bytes*> values_;
+};
+
+}  // namespace keel::connector

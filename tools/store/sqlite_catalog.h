@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Reads the table of a `table` line from SQLite's catalog.
+#pragma once
+
+#include "tools/store/row_layout.h"
+#include "tools/store/sqlite_connection.h"
+
+namespace keel::connector {
+
+[[nodiscard]] Result<RowLayout> read_sqlite_layout(const SqliteConnection& db, const TableLine& line, bool is_hash);
+
+}  // namespace keel::connector
