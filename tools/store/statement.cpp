@@ -85,7 +85,8 @@ bool Statement::may_miss_row() const {
 
 bool Statement::has_several_rows() const {
     constexpr Bytes kBetweenRows[] = {")", ",", "("};
-    return !std::ranges::search(tokens_, kBetweenRows).empty();
+    return std::search(tokens_.begin(), tokens_.end(), std::begin(kBetweenRows), std::end(kBetweenRows)) !=
+           tokens_.end();
 }
 
 std::string Statement::with_backticks() const {
