@@ -84,29 +84,30 @@ std::uint64_t memory_against_limit(const script::Scripting& scripting, std::uint
 }
 
 std::unique_ptr<BackingStores> make_stores(Server& server) {
-    if (server.settings.stores.all.empty() || server.sentinel) return nullptr;
     const auto admit_write = [&server] { return server.dispatcher.admit_own_write(); };
     cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
-    return std::make_unique<BackingStores>(stores::Dependencies{.settings = server.settings,
-                                                                .clock = server.clock,
-                                                                .random = server.random,
-                                                                .keyspace = server.keyspace,
-                                                                .effects = server.effects,
-                                                                .clients = server.clients,
-                                                                .waiters = server.waiters,
-                                                                .executor = server.dispatcher,
-                                                                .role = server.role,
-                                                                .loading = server.loading,
-                                                                .pause = server.pause,
-                                                                .lazy_free = server.lazy_free,
-                                                                .held_replies = server.clients.held_replies(),
-                                                                .stream = server.stream,
-                                                                .append_log = server.append_log,
-                                                                .replicator = server.replicator,
-                                                                .quorum = server.voter_quorum,
-                                                                .audit = server.audit,
-                                                                .cluster = node,
-                                                                .admit_write = admit_write});
+    return std::make_unique<BackingStores>(
+        stores::Dependencies{.settings = server.settings,
+                             .clock = server.clock,
+                             .random = server.random,
+                             .keyspace = server.keyspace,
+                             .effects = server.effects,
+                             .clients = server.clients,
+                             .waiters = server.waiters,
+                             .executor = server.dispatcher,
+                             .role = server.role,
+                             .loading = server.loading,
+                             .pause = server.pause,
+                             .lazy_free = server.lazy_free,
+                             .held_replies = server.clients.held_replies(),
+                             .stream = server.stream,
+                             .append_log = server.append_log,
+                             .replicator = server.replicator,
+                             .quorum = server.voter_quorum,
+                             .audit = server.audit,
+                             .primary_profile = server.settings_exchange.primary_profile(),
+                             .cluster = node,
+                             .admit_write = admit_write});
 }
 
 }  // namespace
@@ -348,9 +349,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().slicer = &sliced_replies;
     dispatcher.context().authorizer = &undeclared_keys;
     apply_settings();
-    stores = make_stores(*this);
-    backed_slots = stores.get();
-    loads_keys = stores != nullptr;
+    apply_store_settings();
     register_compared_settings(settings_comparison, config, users);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
@@ -390,8 +389,20 @@ Status Server::apply_tier_settings() {
         tier = std::make_unique<Tier>(
             keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); },
             [this] { return clients.memory_bytes(); });
-    loads_keys = tier || stores;
+    loads_keys = loads_keys || tier;
     return tier ? tier->apply_settings() : Status{};
+}
+
+void Server::apply_store_settings() {
+    if (!stores) {
+        if (settings.stores.all.empty() || sentinel) return;
+        stores = make_stores(*this);
+        backed_slots = stores.get();
+        evictor.set_cached_rows(stores.get());
+        settings_comparison.publish(stores::kLifetimesSetting, [this] { return stores->published_lifetimes(); });
+    }
+    stores->apply_settings();
+    loads_keys = tier || !settings.stores.all.empty();
 }
 
 Status Server::rename_commands() {

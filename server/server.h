@@ -152,7 +152,7 @@ struct Server {
     ClientSet clients;
     Waiters waiters;
     KeyGate key_gate;
-    std::unique_ptr<BackingStores> stores;  // null if none is configured
+    std::unique_ptr<BackingStores> stores;  // null until one is configured
     BackedSlots* backed_slots = nullptr;    // the same, for cluster mode
     bool loads_keys = false;                // there is a tier or a backing store
     Loading loading;
@@ -206,6 +206,8 @@ struct Server {
     void apply_settings();
     // The same for the tier, which it creates when it is first needed.
     Status apply_tier_settings();
+    // The same for the backing stores. It cannot be undone, so it is no hook: it follows a successful CONFIG SET.
+    void apply_store_settings();
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

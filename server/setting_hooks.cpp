@@ -187,6 +187,12 @@ void follow_clients(Server& server) {
     });
 }
 
+// Only checks: Server::apply_store_settings() follows once every hook has agreed.
+Status check_store_settings(Server& server) {
+    KEEL_TRY(BackingStores::check_settings(server.settings));
+    return server.stores ? server.stores->check_removals() : Status{};
+}
+
 }  // namespace
 
 void follow_settings(Server& server) {
@@ -194,9 +200,14 @@ void follow_settings(Server& server) {
     server.config.on_change({"oom-score-adj", "oom-score-adj-values"},
                             [&server] { return apply_oom_score(server.settings.process, server.role.is_replica); });
     server.config.on_change({"allow-mismatch"}, [&server] { return server.settings_comparison.check_allowed_names(); });
+    server.config.on_change({"backing-store"}, [&server]() -> Status {
+        // The other commands of the transaction were admitted for the old stores.
+        if (server.dispatcher.is_nested()) return Error{"backing stores cannot change inside a transaction"};
+        return check_store_settings(server);
+    });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
-        KEEL_TRY(BackingStores::check_settings(server.settings));
+        KEEL_TRY(check_store_settings(server));
         server.append_log.stop();
         return {};
     });

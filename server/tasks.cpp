@@ -29,9 +29,11 @@ void wake_refused_writers(Server& server) {
     });
 }
 
-void schedule_pause_end(Server& server) {
+// Backing stores can be added at any time. They share the tasks of other features, which costs least without them.
+void schedule_stores_and_pause_end(Server& server) {
     server.scheduler.add_settle(
         [&server] {
+            if (server.stores) server.stores->settle();
             if (server.pause.active() && server.pause.expire(server.clock.wall_ms()))
                 server.clients.wake_all(Parked::paused);
         },
@@ -46,7 +48,7 @@ void schedule_pause_end(Server& server) {
 void schedule_settle_tasks(Server& server) {
     constexpr std::int64_t kFailoverPollUs = 5000;
     Scheduler& scheduler = server.scheduler;
-    schedule_pause_end(server);
+    schedule_stores_and_pause_end(server);
     if (SentinelNode* const node = server.sentinel.get())
         scheduler.add_settle([node] { node->work(); }, [node](std::int64_t) { return node->next_tick_us(); });
     if (ClusterNode* const node = server.cluster.get())
@@ -107,20 +109,22 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    // One task with the tier, so that this costs nothing without one. Cooling comes before eviction.
+    // One task with the tier and the backing stores, so that they cost nothing if unused. Cooling comes before eviction.
     scheduler.add_background(
         [&server] {
+            const bool has_changed = server.stores && server.stores->work();
             if (server.tier) {
                 server.tier->work();
                 server.key_gate.work();
                 wake_refused_writers(server);
             }
-            return server.reclaimer.evict();
+            return server.reclaimer.evict() || has_changed;
         },
         [&server](std::int64_t now_us) {
-            const std::int64_t eviction_us = server.reclaimer.next_eviction_us(now_us);
-            if (!server.tier) return eviction_us;
-            return server.key_gate.has_work() ? now_us : std::min(eviction_us, server.tier->next_work_us(now_us));
+            std::int64_t next_us = server.reclaimer.next_eviction_us(now_us);
+            if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
+            if (!server.tier) return next_us;
+            return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
         });
     scheduler.add_background(
         [&server] {
@@ -138,13 +142,6 @@ void schedule_background_tasks(Server& server) {
         [&sizes = server.key_sizes](std::int64_t now_us) {
             return sizes.wanted() ? now_us + sizes.wait_us() : kNeverUs;
         });
-}
-
-void schedule_store_tasks(Scheduler& scheduler, BackingStores& stores) {
-    scheduler.add_settle([&stores] { stores.settle(); });
-    scheduler.add_background([&stores] { return stores.work(); },
-                             [&stores](std::int64_t now_us) { return stores.next_work_us(now_us); });
-    scheduler.add_periodic([&stores] { stores.gate().drop_unused(); });
 }
 
 void sample_statistics(Stats& stats, const Clock& clock) {
@@ -193,6 +190,7 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] { server.audit.update_refusal(); });
     if (server.sentinel) return;
     scheduler.add_periodic([&server] {
+        if (server.stores) server.stores->gate().drop_unused();
         if (server.tier) server.tier->cron();
         if (server.loading.active()) return;
         server.snapshots.cron();
@@ -213,7 +211,6 @@ void schedule_periodic_tasks(Server& server) {
 }  // namespace
 
 void schedule_tasks(Server& server) {
-    if (server.stores) schedule_store_tasks(server.scheduler, *server.stores);
     schedule_settle_tasks(server);
     schedule_read_view_tasks(server);
     schedule_background_tasks(server);

@@ -8,8 +8,18 @@
 
 namespace keel {
 
+bool Evictor::is_limited_by_rows() const {
+    return rows_ != nullptr && (settings_.policy == EvictionPolicy::noeviction || follows(CachedRows::Rule::needed));
+}
+
+// Requires is_limited_by_rows().
+bool Evictor::rows_allow(int db, const Entry& entry) const {
+    return rows_->is_row(db, entry.key()) == (settings_.policy == EvictionPolicy::noeviction);
+}
+
 bool Evictor::volatile_only() const {
     switch (settings_.policy) {
+        case EvictionPolicy::noeviction:
         case EvictionPolicy::volatile_lru:
         case EvictionPolicy::volatile_lrm:
         case EvictionPolicy::volatile_reuse:
@@ -75,7 +85,13 @@ bool Evictor::evict_from_disk() {
 }
 
 bool Evictor::evict_one() {
-    if (settings_.policy == EvictionPolicy::volatile_ttl) return evict_next_due();
+    const bool is_limited = is_limited_by_rows();
+    if (settings_.policy == EvictionPolicy::volatile_ttl) {
+        if (evict_next_due()) return true;
+        if (!is_limited) return false;
+    }
+    // A search has just found no row: refused writes do not repeat it.
+    if (is_limited && candidates_.empty() && clock_.steady_us() < next_search_us_) return evict_next_due();
     do {
         while (!candidates_.empty()) {
             const Candidate best = std::move(candidates_.back());
@@ -84,6 +100,7 @@ bool Evictor::evict_one() {
             const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
             if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || !keyspace_.may_evict(db, *entry))
                 continue;
+            if (is_limited && !rows_allow(best.db, *entry)) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
             if (cold::is_on_disk(entry) && spares_disk()) continue;
             evict(db, entry);
@@ -91,8 +108,8 @@ bool Evictor::evict_one() {
         }
     } while (find_candidates());
     // Keys with a deadline may be too few among the others to be met.
-    if (volatile_only()) return evict_next_due();
-    return !keyspace_.pinned.empty() && (evict_next_due() || (search_among_pinned() && evict_one()));
+    if (volatile_only() && !is_limited) return evict_next_due();
+    return (is_limited || !keyspace_.pinned.empty()) && (evict_next_due() || (search_among_pinned() && evict_one()));
 }
 
 // For the few keys that may be evicted. If there are none, the search is not repeated for each refused write.
@@ -104,7 +121,8 @@ bool Evictor::search_among_pinned() {
     for (std::size_t rounds = std::min(keyspace_.keys() / kKeysPerRound, kMaxRounds); rounds > 0; --rounds) {
         if (find_candidates()) return true;
     }
-    next_search_us_ = clock_.steady_us() + kPauseUs;
+    // The last look has covered a small keyspace, and is cheap to repeat.
+    if (keyspace_.keys() >= kKeysPerRound) next_search_us_ = clock_.steady_us() + kPauseUs;
     return false;
 }
 
@@ -114,6 +132,7 @@ bool Evictor::evict_next_due() {
     for (int i = 0; i < keyspace_.count(); ++i) {
         const Entry* entry = keyspace_.db(i).next_due();
         if (entry == nullptr || (first != nullptr && first->deadline() <= entry->deadline())) continue;
+        if (is_limited_by_rows() && !rows_allow(i, *entry)) continue;
         first = entry;
         chosen = &keyspace_.db(i);
     }
@@ -180,11 +199,14 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
         const bool hides_keys = keyspace_.hidden_slots() != nullptr;
         const bool needs_deadline = volatile_only();
         const bool pins_keys = !keyspace_.pinned.empty();
+        const bool is_limited = is_limited_by_rows();
+        const bool has_exceptions = pins_keys || is_limited;
         db.table().each_of(segment_++, [&](Entry* entry) {
             if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
             if ((needs_deadline && !entry->has_deadline()) || (skips_disk && cold::is_on_disk(entry))) return;
-            if (pins_keys && !keyspace_.may_evict(db, *entry)) return;
+            if (has_exceptions && (!keyspace_.may_evict(db, *entry) || (is_limited && !rows_allow(db_, *entry))))
+                return;
             samples.push_back({score(*entry) << kChanceBits | random_.next() >> (64 - kChanceBits), db_, entry});
         });
         if (!empty && samples.size() == before) ++in_vain;

@@ -7,7 +7,7 @@
 //     allkeys-reuse, volatile-reuse  the highest score (reuse.h)             |
 //     allkeys-random, volatile-random  any                                   |
 //     volatile-ttl                   exactly the one that is due first (deadline index)
-//     noeviction                     none
+//     noeviction                     none, except cached rows of a database, by LRU (CachedRows)
 //
 // How candidates are found: the walk goes through the table, segment by segment, and takes the worst of each. Hashes put
 // keys into segments by chance, so a segment is a fair sample, and reading it whole is quicker than drawing as many keys
@@ -47,6 +47,22 @@ enum class Room : std::uint8_t {
     none,    // it is above, and no key may be evicted
 };
 
+// Where backing stores overrule the policy.
+class CachedRows {
+  public:
+    enum class Rule : std::uint8_t {
+        by_policy,
+        droppable,  // the rows with a TTL can be loaded again, so they are evicted even under noeviction
+        needed,     // on a replica: its primary's writes apply to the rows, so they are never evicted
+    };
+    [[nodiscard]] virtual Rule eviction_rule() const = 0;
+    // Whether the rule covers this key.
+    [[nodiscard]] virtual bool is_row(int db, Bytes key) const = 0;
+
+  protected:
+    ~CachedRows() = default;
+};
+
 class Evictor {
   public:
     // `used` tells the bytes that count against maxmemory.
@@ -75,8 +91,9 @@ class Evictor {
     }
     // Whether keys may go at all.
     [[nodiscard]] bool may_evict() const {
-        return !importing_ && settings_.policy != EvictionPolicy::noeviction;
+        return !importing_ && (settings_.policy != EvictionPolicy::noeviction || follows(CachedRows::Rule::droppable));
     }
+    void set_cached_rows(const CachedRows* rows) { rows_ = rows; }
     // With import-mode, writes above the limit are refused and no key is evicted.
     void set_importing(bool on) { importing_ = on; }
     // Bytes that eviction has made free since this was last asked.
@@ -99,6 +116,11 @@ class Evictor {
         Entry* entry;
     };
 
+    [[nodiscard]] bool follows(CachedRows::Rule rule) const {
+        return rows_ != nullptr && rows_->eviction_rule() == rule;
+    }
+    [[nodiscard]] bool is_limited_by_rows() const;
+    [[nodiscard]] bool rows_allow(int db, const Entry& entry) const;
     [[nodiscard]] bool volatile_only() const;
     [[nodiscard]] bool spares_disk() const;
     bool evict_one();
@@ -127,6 +149,7 @@ class Evictor {
     std::int64_t disk_credit_ = 0;  // bytes evicted from memory, less those from disk
     bool importing_ = false;
     std::int64_t next_search_us_ = 0;
+    const CachedRows* rows_ = nullptr;  // null without backing stores
 };
 
 }  // namespace keel

@@ -38,6 +38,7 @@ Status ConfigCommands::set(Context& cx) {
     const Config::Caller caller{.may_set_guarded = guarded == Protected::yes || (guarded == Protected::local && local),
                                 .loading = server_.loading.active()};
     KEEL_TRY(server_.config.set(pairs, caller));
+    server_.apply_store_settings();
     for (const auto& [name, value] : pairs) {
         const std::string argument{value};
         for (const std::string& warning : find_parameter(name)->warnings({&argument, 1})) log_warning("{}", warning);

@@ -40,8 +40,10 @@ Status SettingsComparison::check_allowed_names() const {
 
 const std::string& SettingsComparison::refresh() {
     profile::Profile own;
-    for (const auto& [name, read] : readers_) {
-        if (auto setting = read()) own.emplace(name, *std::move(setting));
+    for (const auto* const readers : {&readers_, &published_}) {
+        for (const auto& [name, read] : *readers) {
+            if (auto setting = read()) own.emplace(name, *std::move(setting));
+        }
     }
     for (const std::string& name : setting_names_in(allowed_)) {
         if (const auto found = own.find(name); found != own.end()) found->second.kind = profile::Kind::allowed;

@@ -41,6 +41,8 @@ class SettingsComparison {
     explicit SettingsComparison(const std::string& allowed) : allowed_(allowed) {}
 
     void add(std::string name, Reader read) { readers_.emplace(std::move(name), std::move(read)); }
+    // For a value that peers use, but do not compare. Its kind must be `allowed`.
+    void publish(std::string name, Reader read) { published_.emplace(std::move(name), std::move(read)); }
     [[nodiscard]] const std::map<std::string, Reader>& registered() const { return readers_; }
     // Fails if `allow-mismatch` names a setting that is not registered.
     [[nodiscard]] Status check_allowed_names() const;
@@ -56,6 +58,7 @@ class SettingsComparison {
 
     const std::string& allowed_;
     std::map<std::string, Reader> readers_;
+    std::map<std::string, Reader> published_;
     std::string text_;
     std::map<std::string, Peers> peers_;
 };

@@ -62,11 +62,34 @@ void check_certificates(const Server& server, Problems& out) {
                        "INFO tls shows which one. Renew it, and load it with CONFIG SET or tls-auto-reload-interval."});
 }
 
+// Whether a tenth of the keys are rows that eviction may drop even under noeviction. From a sample of each database.
+bool has_many_clean_rows(const Server& server) {
+    constexpr std::size_t kSamples = 256;
+    if (!server.stores || !server.evictor.may_evict()) return false;
+    std::size_t estimate = 0;
+    for (int index = 0; index < server.keyspace.count(); ++index) {
+        const Database& db = server.keyspace.db(index);
+        if (db.deadline_count() == 0) continue;
+        std::size_t keys = 0;
+        std::size_t rows = 0;
+        const auto count = [&](const Entry* entry) {
+            ++keys;
+            if (entry->has_deadline() && server.stores->is_row(index, entry->key())) ++rows;
+        };
+        std::uint64_t cursor = 0;
+        do cursor = db.table().scan(cursor, count);
+        while (cursor != 0 && keys < kSamples);
+        estimate += db.size() * rows / std::max<std::size_t>(keys, 1);
+    }
+    return 10 * estimate > server.keyspace.keys();
+}
+
 void check_memory(const Server& server, Problems& out) {
     const Memory& memory = server.settings.memory;
     const std::uint64_t used = used_memory();
     if (server.role.is_replica || memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes))
         return;
+    if (has_many_clean_rows(server)) return;
     out.push_back({"memory_near_limit", used >= memory.max_bytes ? kCritical : kWarning,
                    fmt::format("{} of maxmemory {} are in use. At the limit, writes fail with OOM.", human_bytes(used),
                                human_bytes(memory.max_bytes)),
@@ -97,7 +120,7 @@ void check_tiered_memory(const Server& server, Problems& out) {
     const bool is_replica = server.role.is_replica;
     if (memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes)) return;
     const Bytes remedy = remedy_for_full_tier(server);
-    if (remedy.empty()) return;
+    if (remedy.empty() || has_many_clean_rows(server)) return;
     out.push_back(
         {"memory_near_limit", is_replica || server.tier->is_making_room() ? kWarning : kCritical,
          fmt::format("{} of maxmemory {} are in use, and the tier can take little or no more data. {}",

@@ -42,6 +42,8 @@ class SettingsExchange {
     [[nodiscard]] std::string begin_handshake();
     void on_primary_profile(Bytes text, bool is_from_stream);
     void forget_primary();
+    // Empty if it is unknown.
+    [[nodiscard]] const std::string& primary_profile() const { return primary_text_; }
     // May lag behind this node's settings by one poll.
     [[nodiscard]] bool may_be_promoted() const { return may_be_promoted_; }
     [[nodiscard]] Status check_promotion();

@@ -8,7 +8,7 @@
 //     check<origin>(server, ...)      the verdict, if one of those two is true
 //     passes_simple(server, ...)      optional: true if check() would pass a simple command without any effect.
 //                                     An active row without it ends the simple run
-//     check_own_write(server)         optional: for a write of the server itself, such as a loaded row
+//     check_own_write(server)         optional: whether the server may cache a loaded row
 //
 // `server` is the Server, or a test's substitute with the members that the rows use.
 //
@@ -339,8 +339,8 @@ struct FailedPersistence {
     static bool is_active(const auto& server, const Session& /*session*/) {
         return server.snapshots.refuses_writes() || server.append_log.refusal() != nullptr;
     }
+    // A cached row needs no snapshot, but the buffer of a failing AOF would grow without limit.
     static Status check_own_write(auto& server) {
-        if (server.snapshots.refuses_writes()) return errors::kMisconfSnapshot;
         const Error* const refusal = server.append_log.refusal();
         return refusal != nullptr ? Status{Error{*refusal}} : Status{};
     }
@@ -362,6 +362,7 @@ struct FailedPersistence {
         // A script that had deleted such a key could continue with any write.
         if (kOrigin != Origin::script && server.append_log.refusal() == nullptr && deletes_from_disk(server, request))
             return Verdict::pass;
+        if (server.snapshots.refuses_writes()) return request.refuse(errors::kMisconfSnapshot);
         return request.verdict_of(check_own_write(server));
     }
 };
@@ -390,10 +391,14 @@ struct LoadingData {
 struct ReplicationRole {
     static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.replicator.restricts(); }
-    static Status check_own_write(auto& server) {
+    static Status check_write(auto& server) {
         const ErrorText* const refusal =
             server.replicator.restricts() ? server.replicator.refusal_of_writes() : nullptr;
         return refusal != nullptr ? Status{*refusal} : Status{};
+    }
+    // A cached row needs no replica. But a voter without a majority must not extend its history.
+    static Status check_own_write(auto& server) {
+        return server.settings.replication.consistency_voters > 0 ? check_write(server) : Status{};
     }
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
@@ -410,7 +415,7 @@ struct ReplicationRole {
         if (!has(flags, Flag::write) || must_finish_script<kOrigin>(request)) return Verdict::pass;
         // A restarted primary that has yet to learn its role says LOADING, so that the client retries here.
         if (server.replicator.refusal_of_reads() == &errors::kLoading) return request.refuse(errors::kLoading);
-        return request.verdict_of(check_own_write(server));
+        return request.verdict_of(check_write(server));
     }
 };
 

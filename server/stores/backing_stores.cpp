@@ -3,13 +3,9 @@
 
 #include <algorithm>
 
-#include "conf/settings/aof.h"
-#include "conf/settings/cluster.h"
-#include "conf/settings/process.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "server/audit/audit_log.h"
-#include "server/stores/delete_marker.h"
 
 namespace keel {
 
@@ -41,32 +37,26 @@ BackingStores::BackingStores(stores::Dependencies dependencies)
       slots_(deps),
       gate_(deps, stores_),
       guard_(deps, stores_, gate_),
-      drains_(stores_, slots_) {
-    for (const StoreSettings& store : deps.settings.stores.all) {
-        stores_.emplace_back(deps, slots_, store, last_job_);
-        if (!store.is_writable()) continue;
-        deps.keyspace.pinned.add(store.db, store.prefix);
-        deps.keyspace.pinned.add(store.db, stores::kMarkerPrefix);
-        if (store.holds_hashes) deps.keyspace.pinned.add(store.db, stores::kChangeMarkerPrefix);
-    }
+      drains_(stores_, slots_),
+      have_slots_changed_(deps.cluster != nullptr) {}
+
+CachedRows::Rule BackingStores::eviction_rule() const {
+    if (!deps.role.is_replica) return stores_.empty() ? Rule::by_policy : Rule::droppable;
+    return deps.keyspace.pinned.empty() ? Rule::by_policy : Rule::needed;
 }
 
-Status BackingStores::check_settings(const SettingsView& settings) {
-    for (const StoreSettings& store : settings.stores.all) {
-        if (store.mode == StoreMode::write_behind && !settings.aof.enabled)
-            return Error{fmt::format("Backing store '{}' is write-behind, which needs `appendonly yes`", store.name)};
-        const int databases = settings.cluster_enabled ? settings.cluster.databases : settings.process.databases;
-        if (store.db >= databases) {
-            return Error{fmt::format("Backing store '{}' names db {}, but `{}` is {}", store.name, store.db,
-                                     settings.cluster_enabled ? "cluster-databases" : "databases", databases)};
-        }
-    }
-    return {};
+// Under read-through, the replication stream has only whole rows.
+bool BackingStores::is_row(int db, Bytes key) const {
+    return std::ranges::any_of(stores_, [&](const stores::Store& store) {
+        return store.settings.db == db && key.starts_with(store.settings.prefix) &&
+               (store.writes || !deps.role.is_replica);
+    });
 }
 
 // After a restart or a promotion, the data may lack invalidations.
 void BackingStores::on_role_change() {
     was_serving_ = is_serving();
+    follow_primary_lifetimes();
     for (stores::Store& store : stores_) {
         store.invalidate_all();
         if (was_serving_) continue;
@@ -85,7 +75,7 @@ void BackingStores::follow_slots() {
     if (!changes.has_regained || !is_serving()) return;
     for (stores::Store& store : stores_) {
         store.loads.invalidate_all();
-        store.cache.forget_all_absent();
+        store.cache.forget_all();
         if (!has_keys_in_slots(deps.keyspace.db(store.settings.db), changes.acquired)) continue;
         store.invalidate_all();
         if (store.writes) store.writes->lifecycle.scan_again();
@@ -111,6 +101,7 @@ void BackingStores::end_drain(std::uint64_t migration) {
 void BackingStores::settle() {
     settled_us_ = deps.clock.steady_us();
     if (stores_.size() > 1) share_commits();
+    if (seen_primary_profile_ != deps.primary_profile) follow_primary_lifetimes();
     for (stores::Store& store : all()) {
         store.loads.tick(settled_us_, deps.pause.active());
         if (store.writes && is_serving()) store.writes->writer.tick(settled_us_, deps.pause.active());
@@ -155,6 +146,7 @@ bool BackingStores::work() {
     for (stores::Store& store : all()) {
         store.cache.run_timers(settled_us_);
         if (store.cache.is_sweeping() && may_write()) store.cache.sweep();
+        if (is_serving() && !store.cache.is_sweeping()) store.longest = stores::Lifetimes::of(store.settings);
         if (store.writes && may_write()) store.writes->lifecycle.work(settled_us_);
     }
     if (deps.effects.empty()) return false;

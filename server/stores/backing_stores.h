@@ -1,18 +1,30 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// All backing stores of the server, and their background work. It exists only if one is configured.
+// All backing stores of the server, and their background work. It exists only once one is configured.
 #pragma once
 
+#include "datatypes/keyspace/evict.h"
 #include "server/core/backed_slots.h"
 #include "server/stores/command_guard.h"
 #include "server/stores/slot_drains.h"
 
 namespace keel {
 
-class BackingStores final : public BackedSlots {
+class BackingStores final : public BackedSlots, public CachedRows {
   public:
     explicit BackingStores(stores::Dependencies dependencies);
+
+    // ---- Settings (store_settings.cpp)
+
     static Status check_settings(const SettingsView& settings);
+    // Fails if a store that the settings no longer have is still needed.
+    [[nodiscard]] Status check_removals();
+    // Adds, changes and removes stores. Requires that both checks pass, and that no request but CONFIG SET runs.
+    void apply_settings();
+    // For replicas (lifetimes.h).
+    [[nodiscard]] std::optional<profile::Setting> published_lifetimes() const;
+
+    // ---- Requests
 
     [[nodiscard]] stores::StoreGate& gate() {
         follow_role();
@@ -47,6 +59,11 @@ class BackingStores final : public BackedSlots {
     [[nodiscard]] Result<bool> drain(std::uint64_t migration, const SlotFilter& slots) override;
     void end_drain(std::uint64_t migration) override;
 
+    // ---- CachedRows
+
+    [[nodiscard]] Rule eviction_rule() const override;
+    [[nodiscard]] bool is_row(int db, Bytes key) const override;
+
     const stores::Dependencies deps;
 
   private:
@@ -60,6 +77,11 @@ class BackingStores final : public BackedSlots {
         if (have_slots_changed_) [[unlikely]]
             follow_slots();
     }
+    [[nodiscard]] const StoreSettings* settings_of(const stores::Store& store) const;
+    [[nodiscard]] Status check_removal(const stores::Store& store) const;
+    void add_store(const StoreSettings& settings);
+    void pin_pending_keys();
+    void follow_primary_lifetimes();
     void on_role_change();
     void follow_slots();
     void resume_clients();
@@ -74,6 +96,7 @@ class BackingStores final : public BackedSlots {
     stores::SlotDrains drains_;
     std::uint64_t seen_progress_ = 0;
     std::uint64_t seen_batches_ = 0;
+    std::string seen_primary_profile_;
     bool have_slots_changed_ = false;
     bool was_serving_ = false;
     std::int64_t settled_us_ = 0;

@@ -23,6 +23,7 @@ Status CommandGuard::run(Session& session, const Call& call, bool is_admitted, a
     is_in_request_ = true;
     Status status = run_command(session.db_index, call, true, handler);
     is_in_request_ = false;
+    for (Store& store : stores_) store.cache.take_back_lent();
     if (through_ == nullptr) [[likely]]
         return status;
 
@@ -48,6 +49,7 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
                 return;
             }
             writes = writes || is_write(access);
+            if (is_write(access)) store.cache.keep_lent(key);
             if (is_write(access) && store.settings.holds_hashes) {
                 writes_hash = true;
                 store.writes->lifecycle.adopt_early(key);
@@ -87,6 +89,9 @@ Status CommandGuard::check_administration(int db, const Call& call) {
         name == "cluster|setslot" && call.words.size() > 3 && equal_nocase(call.words[3], "migrating");
     for (Store& store : stores_) {
         if (is_flushed(store) && deps_.stream.propagation() != Propagation::all) return kNeedsPropagation;
+        // The primary's next write to a hash would build a part of its row.
+        if (store.writes && deps_.role.is_replica && is_flushed(store))
+            return store.check_on_replica(KeyState::pending, Access::modify);
         if (!store.writes || deps_.role.is_replica) continue;
         StoreWriter& writer = store.writes->writer;
         const bool has_pending = writer.pending().key_count() != 0 || store.writes->lifecycle.is_scanning();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "conf/settings/memory.h"
 #include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
 
@@ -70,37 +71,48 @@ Result<bool> apply_write_result(StoreWriter& writer, const JobResult& result, st
     return true;
 }
 
+// Returns the copy for the waiting requests. A row that is cached needs one only if it can be evicted.
+Result<LoadedRows::RowPtr> keep_row(Store& store, Bytes key, std::span<const Bytes> row, const Status& admitted) {
+    if (admitted) {
+        KEEL_TRY(store.cache.put(key, row));
+        if (store.deps.settings.memory.max_bytes == 0) return LoadedRows::RowPtr{};
+    } else {
+        KEEL_TRY(store.cache.check_row(row));
+        store.cache.drop(key);
+        store.warn_of_uncached_row(admitted.error().text());
+    }
+    return store.cache.hold(key, row);
+}
+
 Result<bool> store_loaded_row(Store& store, std::uint64_t job, Bytes key, const JobResult& result) {
     // The database has answered, so a stale copy must not be served any more.
-    const auto fail = [&](const Error& error) {
+    const auto fail = [&](const Error& error) -> Result<bool> {
         store.cache.drop(store.deps.effects.keep(key));
         store.loads.finish(job, error);
+        return Error{error};
     };
     if (result.kind == ResultKind::rejected) {
-        fail(Error{"STOREREJECTED " + printable_message(result.words[0])});
+        static_cast<void>(fail(Error{"STOREREJECTED " + printable_message(result.words[0])}));
         return true;
     }
     const bool is_absent = result.kind == ResultKind::absent;
-    Status status;
-    if (!is_absent && (result.kind == ResultKind::fields) != store.settings.holds_hashes) {
-        status = Error{fmt::format("STOREREJECTED the connector's result is not a {}", store.settings.type_name())};
-    } else if (const Status admitted = is_absent ? Status{} : store.deps.admit_write(); !admitted) {
-        fail(admitted.error());
-        return false;
-    } else if (!may_cache(store.slots.of(key), store.cache.state_of(key), store.cache.is_in_memory(key))) {
+    if (!is_absent && (result.kind == ResultKind::fields) != store.settings.holds_hashes)
+        return fail(Error{fmt::format("STOREREJECTED the connector's result is not a {}", store.settings.type_name())});
+    if (!may_cache(store.slots.of(key), store.cache.state_of(key), store.cache.is_in_memory(key))) {
         store.loads.finish(job, {});
         return false;
-    } else if (is_absent) {
+    }
+    if (is_absent) {
         store.cache.put_absent(store.deps.effects.keep(key));
-    } else {
-        status = store.cache.put(store.deps.effects.keep(key), result.words);
+        store.loads.finish(job, {});
+        return true;
     }
-    if (!status) {
-        fail(status.error());
-        return std::move(status).error();
-    }
-    store.loads.finish(job, {});
-    return true;
+    const Status admitted = store.deps.admit_write();
+    const Result<LoadedRows::RowPtr> row = keep_row(store, store.deps.effects.keep(key), result.words, admitted);
+    if (!row) return fail(row.error());
+    const bool is_used = admitted || *row != nullptr;
+    store.loads.finish(job, is_used ? Status{} : Status{Error{admitted.error()}}, *row);
+    return is_used;
 }
 
 Result<bool> apply_load_result(Store& store, std::uint64_t job, const JobResult& result, std::int64_t now_us) {

@@ -32,7 +32,8 @@ std::shared_ptr<const KeyLoad> LoadQueue::request(Bytes key, std::int64_t now_us
         ++counters.coalesced;
         return found->second->state;
     }
-    return fits ? start(key, now_us)->state : failed("too many keys are waiting");
+    if (!fits) return failed("too many keys are waiting");
+    return start(key, now_us)->state;
 }
 
 LoadQueue::Position LoadQueue::start(Bytes key, std::int64_t now_us) {
@@ -50,7 +51,8 @@ void LoadQueue::enqueue(Position load, std::int64_t due_us) {
 }
 
 void LoadQueue::end(Position load, Status status) {
-    *load->state = {true, std::move(status)};
+    load->state->is_done = true;
+    load->state->status = std::move(status);
     if (load->job == 0)
         queued_.erase(load->queued);
     else
@@ -76,6 +78,11 @@ void LoadQueue::cancel(Bytes key) {
 
 void LoadQueue::fail_all(const Error& error) {
     while (!loads_.empty()) end(loads_.begin(), error);
+}
+
+void LoadQueue::set_timeout(std::int64_t timeout_us) {
+    for (Load& load : loads_) load.deadline_us += timeout_us - timeout_us_;
+    timeout_us_ = timeout_us;
 }
 
 std::vector<LoadQueue::Job> LoadQueue::take(std::uint64_t connector, std::size_t count, std::int64_t now_us) {
@@ -118,9 +125,11 @@ std::optional<std::string> LoadQueue::key_unless_invalidated(Position load) {
     return std::nullopt;
 }
 
-void LoadQueue::finish(std::uint64_t job, Status status) {
+void LoadQueue::finish(std::uint64_t job, Status status, std::shared_ptr<const void> row) {
     if (!status) ++counters.errors;
-    end(running_.at(job), std::move(status));
+    const Position load = running_.at(job);
+    load->state->row = std::move(row);
+    end(load, std::move(status));
 }
 
 void LoadQueue::on_failure(std::uint64_t job, Bytes cause, std::int64_t now_us) {

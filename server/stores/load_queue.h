@@ -42,6 +42,8 @@ class LoadQueue {
     // The key has been written: its clients continue without a result.
     void cancel(Bytes key);
     void fail_all(const Error& error);
+    // Also for the loads in progress.
+    void set_timeout(std::int64_t timeout_us);
     void close_breaker() { failures_in_a_row_ = 0; }
 
     // ---- Connectors
@@ -58,7 +60,8 @@ class LoadQueue {
     [[nodiscard]] std::optional<std::string> on_answer(std::uint64_t job, std::int64_t now_us);
     // The same if the key cannot be loaded. A connector may know that without asking the database.
     [[nodiscard]] std::optional<std::string> on_rejection(std::uint64_t job);
-    void finish(std::uint64_t job, Status status);
+    // `row` lives for as long as a client holds the load.
+    void finish(std::uint64_t job, Status status, std::shared_ptr<const void> row = nullptr);
     void on_failure(std::uint64_t job, Bytes cause, std::int64_t now_us);
     void on_connector_lost(std::uint64_t connector);
 
@@ -85,12 +88,15 @@ class LoadQueue {
 
   private:
     static constexpr unsigned kBreakerFailures = 5;
+    struct State : KeyLoad {
+        std::shared_ptr<const void> row;
+    };
     struct Load;
     using Position = std::list<Load>::iterator;
     struct Load {
         std::string key;
         std::int64_t deadline_us;
-        std::shared_ptr<KeyLoad> state = std::make_shared<KeyLoad>();
+        std::shared_ptr<State> state = std::make_shared<State>();
         std::multimap<std::int64_t, Position>::iterator queued{};  // while `job` is 0
         std::uint64_t job = 0;
         std::uint64_t connector = 0;
@@ -107,7 +113,7 @@ class LoadQueue {
     void note_failure(std::string key, std::string cause, std::int64_t now_us);
 
     const std::string store_name_;
-    const std::int64_t timeout_us_;
+    std::int64_t timeout_us_;
     Random& random_;
     std::uint64_t& last_job_;
     std::list<Load> loads_;  // by deadline

@@ -48,7 +48,7 @@ KeyState RowCache::state_of(const Key& key) const {
                                                                                  : KeyState::missing;
     }
     if (!entry->has_deadline()) return settings_.is_writable() ? KeyState::pending : KeyState::fresh;
-    if (entry->deadline() <= stale_from_now())
+    if (entry->deadline() <= stale_from_now() + extra_stale_ms_)
         return entry->due(deps_.keyspace.now()) ? KeyState::missing : KeyState::stale;
     if (!is_sweeping_ || loaded_in_sweep_.contains(key.text)) [[likely]]
         return KeyState::fresh;
@@ -57,10 +57,11 @@ KeyState RowCache::state_of(const Key& key) const {
 
 // A stale value may be cached until the next whole second.
 void RowCache::note_tracked_read(const Key& key, UnixMs pending_stale_at) {
-    const Entry* const entry = settings_.stale_s == 0 ? nullptr : db().table().find(key.text, key.hash);
+    const UnixMs stale_ms = UnixMs{settings_.stale_s} * 1000 + extra_stale_ms_;
+    const Entry* const entry = stale_ms == 0 ? nullptr : db().table().find(key.text, key.hash);
     if (entry == nullptr || (!entry->has_deadline() && !settings_.is_writable())) return;
     const UnixMs now = deps_.keyspace.now();
-    const UnixMs stale_at = entry->has_deadline() ? entry->deadline() - UnixMs{settings_.stale_s} * 1000
+    const UnixMs stale_at = entry->has_deadline() ? entry->deadline() - stale_ms
                                                   : std::min(pending_stale_at, (now / 1000 + settings_.fresh_s) * 1000);
     timers_.add(key.text, stale_at > now ? stale_at : (now / 1000 + 1) * 1000);
 }
@@ -70,37 +71,89 @@ Entry* RowCache::find_to_change(const Key& key) const {
     return db().modify(key, db().table().find(key.text, key.hash));
 }
 
+Result<ValueRef> RowCache::value_of_row(std::span<const Bytes> row) const {
+    if (settings_.holds_hashes) return hash_of_row(row, deps_.settings.encodings);
+    return string::value_of(row.front());
+}
+
 Status RowCache::put(Bytes key, std::span<const Bytes> row) {
     const Key name{key};
     Entry* const existing = find_to_change(name);
-    if (existing != nullptr && !existing->has_deadline()) return {};
-    ValueRef value = string::value_of(row.front());
-    if (settings_.holds_hashes) {
-        KEEL_TRY(value, hash_of_row(row, deps_.settings.encodings));
-    }
+    if (existing != nullptr && !existing->has_deadline()) return check_row(row);
+    KEEL_TRY(const ValueRef value, value_of_row(row));
     // WATCH and client-side caches are not told of a reload that changes nothing.
     if (existing != nullptr && have_same_content(existing->value(), value, deps_.random.next()))
         deps_.effects.count(1);
     else
         deps_.effects.changed(settings_.db, key, events::kNone);
-    const UnixMs deadline = stale_from_now() + UnixMs{settings_.fresh_s} * 1000;
+    const UnixMs deadline = deadline_of_load();
     db().put(name, existing, value, deadline);
-    replicate(key, row, deadline);
+    for (auto& words : commands_to_put(key, row, deadline)) deps_.effects.replicate_as(settings_.db, std::move(words));
+    loaded_.forget(key);
     absent_.remove(key);
     if (is_sweeping_) loaded_in_sweep_.emplace(key);
     return {};
 }
 
-void RowCache::replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const {
-    Effects& effects = deps_.effects;
-    if (!effects.heard()) return;
+RowCache::Commands RowCache::commands_to_put(Bytes key, std::span<const Bytes> row, UnixMs deadline) const {
+    Commands commands;
+    if (!deps_.effects.heard()) return commands;
+    const auto add = [&commands](std::initializer_list<Bytes> words, std::span<const Bytes> more = {}) {
+        std::vector<std::string>& command = commands.emplace_back(words.begin(), words.end());
+        for (const Bytes word : more) command.emplace_back(word);
+    };
     const std::string at = std::to_string(deadline);
-    if (!settings_.holds_hashes) return effects.replicate_as(settings_.db, {"SET", key, row.front(), "PXAT", at});
-    std::vector<std::string> fields{"HSET", std::string{key}};
-    for (const Bytes text : row) fields.emplace_back(text);
-    effects.replicate_as(settings_.db, {"UNLINK", key});
-    effects.replicate_as(settings_.db, std::move(fields));
-    effects.replicate_as(settings_.db, {"PEXPIREAT", key, at});
+    if (settings_.holds_hashes) {
+        add({"UNLINK", key});
+        add({"HSET", key}, row);
+        add({"PEXPIREAT", key, at});
+    } else {
+        add({"SET", key, row.front(), "PXAT", at});
+    }
+    return commands;
+}
+
+LoadedRows::RowPtr RowCache::hold(Bytes key, std::span<const Bytes> row) {
+    return loaded_.add(key, row, deadline_of_load());
+}
+
+Status RowCache::check_row(std::span<const Bytes> row) const {
+    KEEL_TRY(const ValueRef value, value_of_row(row));
+    if (value.payload != nullptr) LazyFree::free_now(value);
+    return {};
+}
+
+bool RowCache::can_lend(const Key& key) const {
+    const LoadedRows::RowPtr row = loaded_.find(key.text);
+    return row && row->deadline > stale_from_now() && db().table().find(key.text, key.hash) == nullptr;
+}
+
+void RowCache::lend(Bytes key) {
+    const LoadedRows::RowPtr row = loaded_.find(key);
+    if (!row || !can_lend(key)) return;
+    const Result<ValueRef> value = value_of_row(std::vector<Bytes>(row->words.begin(), row->words.end()));
+    KEEL_CHECK(value.has_value());  // put() or check_row() has accepted it
+    db().put(Key{key}, nullptr, *value, row->deadline);
+    if (is_sweeping_) loaded_in_sweep_.emplace(key);
+    lent_.emplace(row->key, row);
+}
+
+void RowCache::keep_lent(Bytes key) {
+    const auto lent = lent_.extract(key);
+    if (!lent || !is_in_memory(key)) return;
+    const LoadedRows::Row& row = *lent.mapped();
+    for (auto& words : commands_to_put(key, std::vector<Bytes>(row.words.begin(), row.words.end()), row.deadline))
+        deps_.effects.before(settings_.db, std::move(words));
+}
+
+// As after an eviction, WATCH and client-side caches could not learn of a later change of the row.
+void RowCache::take_back_lent() {
+    for (; !lent_.empty(); lent_.erase(lent_.begin())) {
+        const Key name{lent_.begin()->first};
+        const Entry* const entry = db().table().find(name.text, name.hash);
+        if (entry != nullptr) db().erase(name, entry, true);
+        deps_.effects.also_changed(settings_.db, deps_.effects.keep(name.text), events::kNone);
+    }
 }
 
 // WATCH and client-side caches are affected only if the value is no longer fresh.
@@ -132,6 +185,7 @@ void RowCache::put_absent(Bytes key) {
 }
 
 bool RowCache::drop(Bytes key) {
+    loaded_.forget(key);
     const Key name{key};
     const Entry* const entry = db().table().find(name.text, name.hash);
     if (entry == nullptr || !entry->has_deadline() || db().is_hidden(key)) return false;
@@ -142,7 +196,8 @@ bool RowCache::drop(Bytes key) {
 }
 
 // A client may have cached the null reply.
-void RowCache::forget_absent(Bytes key) {
+void RowCache::forget(Bytes key) {
+    loaded_.forget(key);
     if (!absent_.contains(key)) return;
     absent_.remove(key);
     deps_.effects.also_changed(settings_.db, key, events::kNone);
@@ -167,7 +222,7 @@ void RowCache::run_timers(std::int64_t now_us) {
 void RowCache::make_all_stale() {
     sweeps_again_ = cursor_ != 0;
     forget_loaded_in_sweep();
-    absent_.expire_all();
+    forget_all();
     is_sweeping_ = true;
 }
 

@@ -7,10 +7,15 @@
 // To make all keys stale, a sweep cuts their TTLs, which also tells replicas and client-side caches. Until it ends, only
 // the keys that were loaded since it began are fresh. This compares no clocks, so it also holds after a failover.
 //
-// Invariant: a key without a TTL is pending (pending_rows.h) or older than the store, and is never replaced or dropped
-// here. Nor is a key that a slot migration is importing.
+// A row that is not cached, but still has a copy in LoadedRows, is lent to the keyspace while a request runs.
+//
+// Invariants:
+//   1. A key without a TTL is pending (pending_rows.h) or older than the store, and is never replaced or dropped here.
+//      Nor is a key that a slot migration is importing.
+//   2. The AOF and replicas get a lent row only if the request writes to it, and then before that write.
 #pragma once
 
+#include <map>
 #include <set>
 #include <span>
 #include <string>
@@ -20,6 +25,7 @@
 #include "server/stores/access_rule.h"
 #include "server/stores/dependencies.h"
 #include "server/stores/freshness_timers.h"
+#include "server/stores/loaded_rows.h"
 
 namespace keel::stores {
 
@@ -29,6 +35,8 @@ class RowCache {
 
     [[nodiscard]] KeyState state_of(const Key& key) const;
     [[nodiscard]] bool is_in_memory(const Key& key) const { return db().peek(key) != nullptr; }
+    // On a replica, whose keys have the TTLs of its primary: they turn stale so much earlier.
+    void set_extra_stale(std::int64_t seconds) { extra_stale_ms_ = seconds * 1000; }
     // A client with a cache of its own reads the key. If that is pending, it turns stale no later than the given time.
     void note_tracked_read(const Key& key, UnixMs pending_stale_at);
 
@@ -39,13 +47,31 @@ class RowCache {
     void put_absent(Bytes key);
     // Returns true if a value was dropped.
     bool drop(Bytes key);
-    void forget_absent(Bytes key);
-    void forget_all_absent() { absent_.expire_all(); }
-    void note_pending(Bytes key) { absent_.remove(key); }
+    // Both forget what is known of keys that are not in memory.
+    void forget(Bytes key);
+    void forget_all() {
+        absent_.expire_all();
+        loaded_.forget_all();
+    }
+    void note_pending(Bytes key) {
+        absent_.remove(key);
+        loaded_.forget(key);
+    }
     // A pending key has been saved. It turns stale at this time, or after `fresh`. Returns false if it has no value.
     bool make_clean(Bytes key, UnixMs stale_at);
     void make_all_stale();
     void stop_sweep();
+
+    // Copies a loaded row for the requests that wait for it. Null if there are too many such rows.
+    [[nodiscard]] LoadedRows::RowPtr hold(Bytes key, std::span<const Bytes> row);
+    // Fails where put() would.
+    [[nodiscard]] Status check_row(std::span<const Bytes> row) const;
+    [[nodiscard]] bool can_lend(const Key& key) const;
+    // Does nothing if the key is in memory.
+    void lend(Bytes key);
+    // Before a write: a lent row stays, as if it had been cached.
+    void keep_lent(Bytes key);
+    void take_back_lent();
 
     // A short step of each.
     void run_timers(std::int64_t now_us);
@@ -61,7 +87,10 @@ class RowCache {
     [[nodiscard]] UnixMs stale_from_now() const { return deps_.keyspace.now() + UnixMs{settings_.stale_s} * 1000; }
     [[nodiscard]] std::size_t max_list_bytes() const;
     [[nodiscard]] Entry* find_to_change(const Key& key) const;
-    void replicate(Bytes key, std::span<const Bytes> row, UnixMs deadline) const;
+    [[nodiscard]] UnixMs deadline_of_load() const { return stale_from_now() + UnixMs{settings_.fresh_s} * 1000; }
+    [[nodiscard]] Result<ValueRef> value_of_row(std::span<const Bytes> row) const;
+    using Commands = std::vector<std::vector<std::string>>;
+    [[nodiscard]] Commands commands_to_put(Bytes key, std::span<const Bytes> row, UnixMs deadline) const;
     void make_stale(Bytes key);
     void forget_loaded_in_sweep();
     void warn_if_marker(Bytes name);
@@ -70,6 +99,9 @@ class RowCache {
     const StoreSettings& settings_;
     AbsentKeys absent_;
     FreshnessTimers timers_;
+    LoadedRows loaded_;
+    std::map<Bytes, LoadedRows::RowPtr> lent_;  // a key points into its row
+    UnixMs extra_stale_ms_ = 0;
     bool is_sweeping_ = false;
     bool sweeps_again_ = false;  // it was restarted in the middle of a pass
     std::uint64_t swept_keys_ = 0;

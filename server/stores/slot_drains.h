@@ -17,6 +17,7 @@ class SlotDrains {
     // See BackedSlots.
     Result<bool> poll(std::uint64_t migration, const SlotFilter& slots, std::int64_t now_us);
     void end(std::uint64_t migration);
+    [[nodiscard]] bool any() const { return !drains_.empty(); }
 
   private:
     struct Drain {

@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include "protocol/base/log.h"
+
 namespace keel::stores {
 
 Writes::Writes(const Dependencies& deps, Store& store, std::uint64_t& last_job)
@@ -22,7 +24,7 @@ Store::Store(const Dependencies& dependencies, const SlotStates& slot_states, St
 void Store::forget(Bytes key) {
     ++counters.invalidations;
     loads.invalidate(key);
-    cache.forget_absent(key);
+    cache.forget(key);
     if (writes) writes->writer.invalidate(key);
 }
 
@@ -30,6 +32,44 @@ void Store::invalidate_all() {
     loads.invalidate_all();
     cache.make_all_stale();
     if (writes) writes->writer.invalidate_all();
+}
+
+// The TTL of a key does not say with which lifetimes it was loaded. Under longer ones, it only seems older than it is.
+void Store::change_settings(const StoreSettings& changed) {
+    const StoreSettings old = std::exchange(settings, changed);
+    longest = {std::max<std::int64_t>(longest.fresh_s, settings.fresh_s),
+               std::max<std::int64_t>(longest.stale_s, settings.stale_s)};
+    if (!deps.role.is_replica && (settings.fresh_s < old.fresh_s || settings.stale_s < old.stale_s)) invalidate_all();
+    if (settings.absent_s < old.absent_s) cache.forget_all();
+    if (settings.delay_ms < old.delay_ms) writes->writer.end_delays();
+    if (settings.timeout_ms == old.timeout_ms) return;
+    loads.set_timeout(std::int64_t{settings.timeout_ms} * 1000);
+    close_connectors(false);
+}
+
+void Store::close_connectors(bool at_once) {
+    first_connector = deps.clients.reserve_id();
+    for (const std::uint64_t id : std::vector(connectors.begin(), connectors.end())) {
+        Session* const session = deps.clients.find(id);
+        if (session == nullptr || (!at_once && session->parked != Parked::blocked)) continue;
+        deps.waiters.cancel(id, kStoreChanged);
+        deps.clients.close(*session, true);
+    }
+}
+
+void Store::warn_of_uncached_row(Bytes cause) {
+    constexpr std::int64_t kRepeatUs = 60'000'000;
+    const std::int64_t now_us = deps.clock.steady_us();
+    if (now_us < next_uncached_warning_us) return;
+    next_uncached_warning_us = now_us + kRepeatUs;
+    log_warning("Backing store '{}' cannot cache the rows that it loads, so each read queries the database: {}",
+                settings.name, cause);
+}
+
+KeyState Store::state_for_request(Bytes key, Access access) const {
+    const KeyState state = state_for(key, access);
+    if (state != KeyState::missing || access == Access::overwrite || access == Access::migrate) return state;
+    return cache.can_lend(key) && !lacks_fence() && may_cache(slots.of(key), state, false) ? KeyState::fresh : state;
 }
 
 KeyState Store::state_for(Bytes key, Access access) const {

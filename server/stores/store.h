@@ -3,9 +3,10 @@
 // One `backing-store` line at run time.
 #pragma once
 
-#include <deque>
+#include <list>
 #include <set>
 
+#include "server/stores/lifetimes.h"
 #include "server/stores/load_queue.h"
 #include "server/stores/row_cache.h"
 #include "server/stores/writer_lifecycle.h"
@@ -30,9 +31,16 @@ struct Store {
     // All that an invalidation does, except dropping the value.
     void forget(Bytes key);
     void invalidate_all();
+    // Only the timing may differ.
+    void change_settings(const StoreSettings& changed);
+    // They connect again, and read the settings. Unless `at_once`, each first finishes its jobs.
+    void close_connectors(bool at_once);
+    void warn_of_uncached_row(Bytes cause);
 
     // Unlike RowCache::state_of(), nothing is current on a primary that lacks the fence.
     [[nodiscard]] KeyState state_for(Bytes key, Access access) const;
+    // For a request that the gate admits: a row that can be lent to it is fresh.
+    [[nodiscard]] KeyState state_for_request(Bytes key, Access access) const;
     [[nodiscard]] Step step_for(Bytes key, KeyState state, Access access) const {
         return next_step(settings.mode, writes && writes->writer.has_fence(), slots.of(key), state, access,
                          state == KeyState::pending && needs_refresh(key));
@@ -60,11 +68,14 @@ struct Store {
 
     const Dependencies& deps;
     const SlotStates& slots;
-    const StoreSettings settings;  // a copy, because CONFIG SET replaces all settings
+    StoreSettings settings;                       // a copy, because CONFIG SET replaces all settings
+    Lifetimes longest = Lifetimes::of(settings);  // with which a cached key may have been loaded
     RowCache cache;
     LoadQueue loads;
     const std::unique_ptr<Writes> writes;  // null under read-through
     std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
+    std::uint64_t first_connector = 0;     // earlier sessions may have read another `timeout`
+    std::int64_t next_uncached_warning_us = 0;
     bool is_reported_down = false;
     bool has_warned_of_whole_rows = false;
     bool has_untaken_write = false;  // a job of the writer is due, and no connector waits
@@ -79,6 +90,8 @@ struct Store {
     } counters;
 };
 
-using StoreList = std::deque<Store>;
+inline constexpr ErrorText kStoreChanged{"ERR the settings of the backing store have changed. Connect again"};
+
+using StoreList = std::list<Store>;
 
 }  // namespace keel::stores

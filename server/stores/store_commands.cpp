@@ -68,6 +68,10 @@ Status StoreCommands::next(Context& cx) {
 
     auto& session = static_cast<Session&>(*cx.caller);
     const stores::Dependencies& deps = stores_->deps;
+    if (session.id < store->first_connector) {
+        session.close_after_reply = true;
+        return stores::kStoreChanged;
+    }
     store->connectors.insert(session.id);
     const auto take = [store, count, has_changes, id = session.id](Reply& out) {
         stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), has_changes);

@@ -38,7 +38,8 @@ Result<Ran> StoreGate::admit(Session& session, Footprint& footprint) {
     for (const Footprint::Step& step : footprint.steps()) {
         if (!status || !footprint.runs()) break;
         status = keys_.each(step, [this](Store& store, Bytes key, Access access) {
-            if (access != Access::invalidate) needs_.push_back({&store, key, access, store.state_for(key, access)});
+            if (access != Access::invalidate)
+                needs_.push_back({&store, key, access, store.state_for_request(key, access)});
         });
     }
     if (status) status = check_writes();
@@ -80,6 +81,8 @@ void StoreGate::end_request(const Session& session, bool runs) {
     const auto wait = waits_.find(session.id);
     for (Store& store : stores_) store.serves_stale = store.admits_writes = false;
     for (const Need& need : needs_) {
+        // Before its load, and with that the row, is released.
+        if (runs && need.state == KeyState::fresh) need.store->cache.lend(need.key);
         const bool was_miss =
             wait != waits_.end() && wait->second.loads.erase({need.store, std::string{need.key}}) != 0;
         if (!runs) continue;
@@ -167,7 +170,7 @@ bool StoreGate::is_loading_for(const Session& session) const {
 
 void StoreGate::look_ahead(const Session& session, const Call& call) {
     static_cast<void>(keys_.each(session.db_index, call, [&](Store& store, Bytes key, Access access) {
-        const KeyState state = store.state_for(key, access);
+        const KeyState state = store.state_for_request(key, access);
         if (store.step_for(key, state, access) == Step::load && may_cache(store.slots.of(key), state, false))
             static_cast<void>(load(session, {&store, key, access, state}));
     }));

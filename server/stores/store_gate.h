@@ -31,6 +31,7 @@ class StoreGate {
 
     // A save, a fence or a slot handover may have ended.
     void note_progress();
+    void on_store_removed() { seen_ended_count_ = UINT64_MAX; }
     // Resumes the clients whose waits have ended.
     void work(std::int64_t now_us);
     [[nodiscard]] std::int64_t next_work_us() const { return next_timeout_us_; }

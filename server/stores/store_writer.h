@@ -87,6 +87,10 @@ class StoreWriter {
     // Some of those writes are left, and all of them are rejected.
     [[nodiscard]] bool is_sync_stuck(std::uint64_t offset) const;
     void end_syncs() { sync_offset_ = 0; }
+    // `delay` has become shorter. O(N)
+    void end_delays() {
+        for (const auto write : writes_.in(State::queued)) write->due_us = 0;
+    }
     // Both return false if the key is not listed as rejected.
     bool retry(Bytes key);
     Result<bool> discard(Bytes key);

@@ -46,7 +46,7 @@ def definitions():
     text = _definition_text()
     for constant, flags in re.findall(r"constexpr ParameterFlags (\w+)(\{.*?\})", text):
         text = text.replace(constant, flags)
-    found = [Setting(name, area, field, False, name in ("backing-store", "replicaof")) for name, (area, field) in SPECIAL.items()]
+    found = [Setting(name, area, field, False, name == "replicaof") for name, (area, field) in SPECIAL.items()]
     for name, area, field, rest in re.findall(r'"([\w-]+)",\s*\w+<&(\w+)::(\w+)>(.*?)\)\);', text, re.S):
         found.append(Setting(name, area, field, "Flag::ignored" in rest, "Flag::immutable" in rest))
     return sorted(found)

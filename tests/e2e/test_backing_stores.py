@@ -82,12 +82,11 @@ def test_a_bad_setting_is_refused_at_startup_and_by_check_config(start, lines, m
     assert check.returncode == 1 and message in check.stdout + check.stderr
 
 
-def test_the_setting_is_immutable_and_survives_config_rewrite(start):
+def test_the_setting_survives_config_rewrite(start):
     server = start({"backing-store": ['a "a \\xff" read-through', 'B-2_ "a \\xff" READ-THROUGH TYPE HASH db 1 stale 7 timeout 9']})
     with server.client() as c:
         before = config_get(c, "backing-store")
         assert "type string db 0 fresh 300 stale 0 absent 5 timeout 1000" in before
-        assert "immutable" in c("CONFIG", "SET", "backing-store", "")
         assert c.pipeline([["CONFIG", "SET", "hz", 20], ["CONFIG", "REWRITE"], ["CONFIG", "REWRITE"]]) == ["OK"] * 3
     assert server.config_text().count("backing-store ") == 2
     with server.restart().client() as c, server.client(resp=3) as c3:
@@ -352,25 +351,12 @@ def test_a_stale_value_is_not_served_after_a_rejection(c, old):
 
 
 @pytest.mark.parametrize("key", ["old:1", "old:2"], ids=["stale", "missing"])
-@pytest.mark.parametrize("setting, error", [("maxmemory", "OOM"), ("min-replicas-to-write", "NOREPLICAS")])
-def test_a_value_that_cannot_be_stored_is_an_error(c, old, setting, error, key):
+@pytest.mark.parametrize("setting", ["maxmemory", "min-replicas-to-write"])
+def test_a_load_that_ends_while_writes_are_refused_is_answered(c, old, setting, key):
     c.send("GET", key)
     job = old.take()
     old.client("CONFIG", "SET", setting, 1)
-    assert old.done(job, "VALUE", "after") == 0
-    assert code(c.read()) == error
-    c("CONFIG", "SET", setting, 0)
-    assert old.serve(c, ["GET", key], "VALUE", "after") == b"after"
-
-
-def test_a_load_after_a_failed_snapshot_gets_misconf(server, c, c3, strings):
-    c.send("GET", "s:1")
-    job = strings.take()
-    os.mkdir(server.file("dump.rdb"))
-    c3.pipeline([["CONFIG", "SET", "save", "3600 1"], ["BGSAVE"]])
-    wait_for(lambda: code(c3("PING")) == "MISCONF")
-    os.rmdir(server.file("dump.rdb"))
-    assert strings.done(job, "VALUE", "a") == 0 and code(c.read()) == "MISCONF"
+    assert old.done(job, "VALUE", "after") == 1 and c.read() == b"after"
 
 
 # ---- Pipelines, transactions and scripts
