@@ -352,6 +352,17 @@ def test_a_table_follows_schema_changes(database, store):
     assert "unavailable" not in connector.log()
 
 
+@sql_databases
+@pytest.mark.parametrize("commands", [[("HDEL", "u:1", "plan")], [("DEL", "u:1"), ("HSET", "u:1", "visits", 1)]], ids=["HDEL", "DEL"])
+def test_the_first_write_to_a_new_column_may_clear_it(database, store, commands):
+    c, _ = store("users")
+    assert c("HINCRBY", "u:2", "visits", 1) == 3
+    database.sql("ALTER TABLE users ADD COLUMN plan text DEFAULT 'gold'")
+    keel.wait_for(lambda: c("HGET", "u:1", "plan") == b"gold")
+    assert c.pipeline([["MULTI"], *commands, ["EXEC"]])[-1] == [1] * len(commands)
+    assert database.sql("SELECT plan FROM users WHERE id IN (1, 2) ORDER BY id") == [(None,), ("gold",)]
+
+
 @only("postgres")
 def test_a_value_does_not_pass_through_the_old_type(database, jobs_for):
     jobs = jobs_for()

@@ -29,6 +29,7 @@ class BatchWriter {
 
     [[nodiscard]] const RowLayout& layout() const { return layout_; }
     [[nodiscard]] PreparedPlans& plans() { return plans_; }
+    [[nodiscard]] const ChangeFields& fields() const { return fields_; }
 
     // ---- The steps of a batch. `changes` must stay valid.
 

@@ -18,6 +18,12 @@ Status ChangeFields::assign(const Change& change) {
     return {};
 }
 
+bool ChangeFields::may_clear_unknown_column(const Change& change) const {
+    if (!is_hash_ || change.is_delete()) return false;
+    return change.kind == Change::Kind::replace ||
+           std::ranges::any_of(change.changed, [this](Bytes name) { return !indexes_.contains(name); });
+}
+
 Status ChangeFields::assign_hash(const Change& change) {
     std::fill(changed_.begin(), changed_.end(), false);
     std::ranges::fill(values_, nullptr);

@@ -15,6 +15,8 @@ class ChangeFields {
 
     // `change` must stay valid. An Error is the reason to reject it.
     [[nodiscard]] Status assign(const Change& change);
+    // Whether it would set a column to NULL that the table has gained since the layout was read.
+    [[nodiscard]] bool may_clear_unknown_column(const Change& change) const;
 
     [[nodiscard]] const KeyParts& key() const { return key_; }
     [[nodiscard]] const FieldSet& changed() const { return changed_; }

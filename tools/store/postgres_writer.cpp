@@ -73,7 +73,8 @@ class PostgresWriter final : public Writer {
 
     Result<Outcome> run(const SaveJob& job) override {
         KEEL_TRY(end_stalled_session(job.shard));
-        if (batch_->plans().is_full()) {
+        KEEL_TRY(const bool is_outdated, would_miss_new_column(job));
+        if (is_outdated || batch_->plans().is_full()) {
             KEEL_TRY(prepare_statements());
         }
         const Deadline retry_limit{timeout_ms_ / 2};
@@ -128,6 +129,14 @@ class PostgresWriter final : public Writer {
         }
         KEEL_TRY(const bool has_same_load, session_.has_same_shape(batch_->layout().sql));
         return has_same_load ? session_.has_same_shape(store_.save.sql) : false;
+    }
+
+    // A value for an unknown column is rejected, which reveals the new schema. Clearing that column would be skipped.
+    Result<bool> would_miss_new_column(const SaveJob& job) {
+        const auto may_clear = [this](const Change& row) { return batch_->fields().may_clear_unknown_column(row); };
+        if (!store_.has_table() || std::ranges::none_of(job.changes, may_clear)) return false;
+        KEEL_TRY(const bool is_current, is_schema_unchanged());
+        return !is_current;
     }
 
     Status prepare_fence(Purpose purpose) {
