@@ -44,6 +44,7 @@ void Watches::note(const Effects& effects) {
     }
     for (const int db : effects.flushed_databases()) note_database(db, false);
     for (const Effects::Swap& swap : effects.swaps()) {
+        if (swap.a == swap.b) continue;
         note_database(swap.a, true);
         note_database(swap.b, true);
     }

@@ -269,7 +269,7 @@ def test_a_change_by_another_breaks_it(server, c, change):
 
 QUIET = [
     [("GET", "k")], [("SET", "unwatched", "1")], [("DEL", "none")], [("SET", "k", "x", "NX")], [("EXPIRE", "k", "10", "LT"), ("PING",)][1:],
-    [("SWAPDB", "4", "5")], [("SELECT", "1"), ("FLUSHDB",)], [("SELECT", "1"), ("SET", "k", "1")], [("TOUCH", "k")],
+    [("SWAPDB", "4", "5")], [("SWAPDB", "0", "0")], [("SELECT", "1"), ("FLUSHDB",)], [("SELECT", "1"), ("SET", "k", "1")], [("TOUCH", "k")],
 ]
 
 

@@ -28,6 +28,14 @@ def odd(g):
     ])
 
 
+def may_abort_only_keel(peer, words):
+    """keel follows Redis 7.0, where these writes abort a WATCH even if they change nothing. The data would then differ."""
+    name = words[0].upper()
+    if name == b"LTRIM":
+        return peer.startswith("valkey")
+    return name == b"SET" and peer != "redis 7.0" and any(word.upper() in (b"EXAT", b"PXAT") for word in words[3:])
+
+
 def agree(words, ours, theirs):
     return exact(ours, theirs) or accepted_by(words, ours, theirs) is not None
 
@@ -58,7 +66,9 @@ def conversation(g):
     if g.chance(0.4):
         lines.append([g.anycase(b"WATCH")] + g.keys(3))
         if g.chance(0.6):
-            lines.append(command(g))
+            words = command(g)
+            if not may_abort_only_keel(g.peer, words):
+                lines.append(words)
         if g.chance(0.2):
             lines.append([b"UNWATCH"])
     if g.chance(0.97):
