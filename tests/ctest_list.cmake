@@ -283,7 +283,7 @@ list(APPEND e2e_without_tsan test_stalls)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
 set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions test_store_connections
-              test_store_columns
+              test_store_columns test_store_shared_rows
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
@@ -419,6 +419,12 @@ if(long)
   add_entry(stores ${pytest} test_store_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(stores PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_SEED=2;KEEL_ROUNDS=20")
+endif()
+# Clients and an SQL application that write the same rows: six seeds in e2e.store_shared_rows, here 24 others.
+if(long)
+  add_entry(stores.shared_rows ${pytest} test_store_shared_rows.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(stores.shared_rows PROPERTIES LABELS e2e TIMEOUT 3600
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_SEED=7;KEEL_ROUNDS=24;PYTHONDONTWRITEBYTECODE=1")
 endif()
 if(long)
   add_e2e(tls.e2e $<TARGET_FILE:keel-server> "e2e;tls" "KEEL_TEST_TLS=1")

@@ -85,7 +85,7 @@ class Connector:
         assert not any(text in self.log() for text in (PASSWORD, *keel.REPORTS)), self.log()
 
 
-def _statement_line(directive, name, statement):
+def statement_line(directive, name, statement):
     return '%s %s "%s"' % (directive, name, statement.replace("\\", "\\\\").replace('"', '\\"'))
 
 
@@ -95,11 +95,11 @@ def _as_bytes(value):
 
 class SqlDatabase:
     def lines(self, name, statement):
-        return [f"store {name} {self.url}", _statement_line("load", name, statement)]
+        return [f"store {name} {self.url}", statement_line("load", name, statement)]
 
     def write_lines(self, name, **replaced):
         statements = {**STATEMENTS[name], **replaced}
-        return [f"store {name} {self.url}", *(_statement_line(kind, name, statements[kind]) for kind in ("load", "save", "delete"))]
+        return [f"store {name} {self.url}", *(statement_line(kind, name, statements[kind]) for kind in ("load", "save", "delete"))]
 
     def users(self):
         return {number: {field: _as_bytes(value) for field, value in zip((b"name", b"visits"), values) if value is not None}
