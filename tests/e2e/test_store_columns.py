@@ -389,3 +389,98 @@ def test_snapshots_and_changed_types_behind_a_transaction_pooler(database, jobs_
         database.sql("ALTER TABLE users ALTER visits TYPE text")
         assert jobs.save({8: ["visits", "007"]}) == "SAVED"
     assert [database.users()[number] for number in (7, 8)] == [{b"name": b"name7", b"visits": b"1"}, {b"visits": b"007"}]
+
+
+# ---- Rows that a load does not show, and ids that a column alters
+
+@sql_databases
+def test_a_null_string_can_be_set(database, store):
+    database.sql("CREATE TABLE t (id integer PRIMARY KEY, name text, secret text NOT NULL)")
+    database.sql("INSERT INTO t VALUES (1, NULL, 'kept')")
+    c, _ = store("t columns name", "write-through")
+    c("SET", "u:1", "b")
+    assert database.sql("SELECT * FROM t") == [(1, "b", "kept")]
+
+
+@sql_databases
+def test_a_row_of_nulls_was_not_deleted(database, jobs_for):
+    emptied = ["7", [], ["name", "visits"], 0]
+    assert save(jobs_for(save=SAVES["other"]), emptied, row(7, visits="1")) == "SAVED"
+    assert database.users()[7] == {b"visits": b"1"}
+
+
+@only("postgres")
+@pytest.mark.parametrize("kind, alias, table", [("numeric(5)", "7.4", "t"), ("varchar(1)", "7 ", "t"), ("varchar(1)", "7 ", None)])
+def test_an_id_that_its_column_alters_reaches_no_other_row(database, store, kind, alias, table):
+    database.sql(f"CREATE TABLE t (id {kind} PRIMARY KEY, value text); INSERT INTO t VALUES ('7', 'kept')")
+    upsert = "INSERT INTO t VALUES ($key::text, $value) ON CONFLICT (id) DO UPDATE SET value = $value"
+    c, _ = store(table, "write-through", **{**statements_for("value"), "save": upsert})
+    reply = c("MSET", f"u:{alias}", "x", "u:8", "y")
+    assert database.sql("SELECT value FROM t") == [("kept",)]
+    assert_rejected(reply, "another id")
+
+
+@only("postgres")
+def test_a_row_of_a_child_table_is_not_inserted_again(database, store):
+    database.sql("CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE child () INHERITS (t); INSERT INTO child VALUES (1, 'a')")
+    store("t", "write-through")[0]("SET", "u:1", "b")
+    assert database.sql("SELECT * FROM t") == [(1, "b")]
+
+
+@sql_databases
+def test_a_replaced_row_gets_the_defaults_of_required_columns(database, store):
+    database.sql("CREATE TABLE t (id integer PRIMARY KEY, name text, n integer NOT NULL DEFAULT 3, secret text NOT NULL)")
+    database.sql("INSERT INTO t VALUES (1, 'a', 9, 'kept')")
+    c, _ = store("t columns name,n")
+    assert c("EVAL", "redis.call('DEL', KEYS[1]) return redis.call('HSET', KEYS[1], 'name', 'b')", 1, "u:1") == 1
+    assert database.sql("SELECT * FROM t") == [(1, "b", 3, "kept")]
+
+
+@sql_databases
+def test_the_first_write_to_a_new_column_may_delete_it(database, store):
+    c, _ = store("users")
+    assert c("HINCRBY", "u:1", "visits", 1) == 2
+    database.sql("ALTER TABLE users ADD COLUMN plan text DEFAULT 'gold'")
+    assert c("EVAL", "redis.call('HSET', KEYS[1], 'plan', '') return redis.call('HDEL', KEYS[1], 'plan')", 1, "u:1") == 1
+    assert database.sql("SELECT plan FROM users WHERE id = 1") == [(None,)]
+
+
+@only("postgres")
+def test_loads_and_saves_follow_a_new_primary_key(database, store):
+    database.sql("CREATE TABLE t (a int PRIMARY KEY, b int, n int); INSERT INTO t VALUES (1, 2, 0), (2, 1, 0)")
+    c, _ = store("t")
+    assert c("HINCRBY", "u:1", "n", 1) == 1
+    database.sql("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (b)")
+    keel.wait_for(lambda: c("HGET", "u:1", "a") == b"2")
+    assert c("HINCRBY", "u:1", "n", 5) == 5 and database.sql("SELECT n FROM t ORDER BY a") == [(1,), (5,)]
+
+
+@only("sqlite")
+@pytest.mark.parametrize("statement", [
+    "INSERT INTO [users] ([id], [name], [visits]) VALUES ($key, $name, $visits) "
+    "ON CONFLICT ([id]) DO UPDATE SET [name] = excluded.[name], [visits] = excluded.[visits]",
+    "REPLACE INTO [users] ([id], [name], [visits]) VALUES ($key, $name, $visits)"])
+def test_sqlite_names_may_be_in_brackets(database, jobs_for, statement):
+    database.sql("ALTER TABLE users ADD COLUMN secret text")
+    jobs = jobs_for(load="SELECT [name], [visits] FROM [users] WHERE [id] = $key", save=statement)
+    assert save(jobs, row(7, visits="8")) == "SAVED" and database.users()[7] == {b"name": b"name7", b"visits": b"8"}
+
+
+@only("sqlite")
+@pytest.mark.parametrize("statement, load, replies, rows", [
+    ("REPLACE INTO t (id, value) VALUES ($key, $value)", "trim(value)", "REPLACE would reset", ["a", "b"]),
+    ("UPDATE OR REPLACE t SET value = $value WHERE id = $key", "value", "OK", ["c", "b"]),
+    ("REPLACE INTO t VALUES ($key, $value, 1)", "trim(value)", "OK", ["c", "b"])])
+def test_replace_of_a_string_keeps_other_columns_and_rows(database, store, statement, load, replies, rows):
+    database.sql("CREATE TABLE t (id integer PRIMARY KEY, value text UNIQUE, other integer)")
+    database.sql("INSERT INTO t VALUES (1, 'a', 1), (2, 'b', 1)")
+    c, _ = store(None, "write-through", **{**statements_for("value"), "load": f"SELECT {load} FROM t WHERE id = $key", "save": statement})
+    assert replies in str(c("SET", "u:1", "c"))
+    assert code(c("SET", "u:1", "b")) == "STOREREJECTED"
+    assert database.sql("SELECT value, other FROM t ORDER BY id") == [(value, 1) for value in rows]
+
+
+@only("sqlite")
+def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
+    jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
+    assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}

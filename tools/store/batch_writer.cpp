@@ -10,6 +10,7 @@ namespace {
 constexpr ErrorText kRowWasDeleted{"the row was deleted in the database after it was loaded"};
 constexpr ErrorText kNoRowSaved{"the save statement changed no row, and the row does not exist"};
 constexpr ErrorText kNoRowDeleted{"the delete statement changed no row, and the row still exists"};
+constexpr ErrorText kIdWasAltered{"the key would not find the saved row; its column may store another id"};
 constexpr ErrorText kRowWasSkipped{"the database skipped the update; check its row-level security and triggers"};
 
 // Like a load, it takes a row of NULLs for a missing one.
@@ -25,9 +26,11 @@ Status BatchWriter::prepare(std::span<const Change> changes) {
     pending_.clear();
     skipped_.clear();
     needs_snapshot_ = false;
+    ignores_field_ = false;
     needs_verification_ = !layout_.spellings.empty();
     for (const Change& change : changes) {
         if (!fields_.assign(change)) break;  // write() reports it
+        ignores_field_ |= fields_.ignores_field();
         const PreparedPlan* plan = &plans_.removal();
         if (!change.is_delete()) {
             KEEL_TRY(plan, plans_.find(change.kind, fields_.changed()));
@@ -73,8 +76,11 @@ Status BatchWriter::write_row(std::size_t row) {
     KEEL_CHECK(plan.kept.empty() || plan.reads_first);  // invariant 1
     KEEL_TRY(add(*step.command, {.row = row}, present));
     if (plan.kept.empty()) present.clear();
-    if (present.empty() && (exists || !checks_spelling || change.is_delete())) return {};
-    return add(plans_.load(), {.row = row, .is_query = true, .before = std::move(present)});
+    const bool creates = !exists && !change.is_delete();
+    const bool needs_row = creates && may_alter_id();
+    if (present.empty() && !needs_row && !(creates && checks_spelling)) return {};
+    needs_verification_ = true;
+    return add(plans_.load(), {.row = row, .is_query = true, .needs_row = needs_row, .before = std::move(present)});
 }
 
 // Empty if the row does not exist.
@@ -82,7 +88,13 @@ Result<Row> BatchWriter::read_present(std::size_t row) {
     KEEL_TRY(add(plans_.locking_load(), {.row = row, .is_query = true}));
     KEEL_TRY(std::vector<SqlResult> results, settle());
     KEEL_TRY(fields_.assign(changes_[row]));
-    return row_exists(results.back().row) ? std::move(results.back().row) : Row{};
+    return layout_.proves_rows || row_exists(results.back().row) ? std::move(results.back().row) : Row{};
+}
+
+// An INSERT rounds 7.4 for a numeric(5), and cuts the spaces that exceed a varchar, while a comparison does neither.
+bool BatchWriter::may_alter_id() const {
+    if (layout_.table && !layout_.table->is_view && !layout_.spellings.empty()) return true;
+    return std::ranges::any_of(fields_.key().get(), [](Bytes part) { return part.ends_with(' '); });
 }
 
 // The values are those of `fields_`, and of `present` for unchanged fields.
@@ -128,13 +140,16 @@ Status BatchWriter::check_query(const Pending& pending, SqlResult& result) {
     if (result.count > 1) return Error{"the load statement returned more than one row"};
     KEEL_TRY(fields_.assign(changes_[pending.row]));
     KEEL_TRY(layout_.check_spelling(result.row, fields_.key()));
+    if (result.row.empty() && pending.needs_row) return kIdWasAltered;  // invariant 2
     if (result.row.empty()) return {};  // the write may have moved the row out of the load statement's condition
     if (result.row.size() != layout_.fields.size()) return Error{"the columns of the table have changed"};
     if (pending.before.empty()) return {};
     for (const std::size_t index : row_plans_[pending.row]->kept) {
         if (result.row[index] != pending.before[index])
-            return Error{fmt::format("the save statement would change the field '{}', which the client did not write",
-                                     layout_.fields[index].name)};
+            return Error{
+                fmt::format("the save statement would change the field '{}', which the client did not write; if a "
+                            "trigger sets it, remove it from the statement",
+                            layout_.fields[index].name)};
     }
     return {};
 }

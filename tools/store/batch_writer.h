@@ -9,7 +9,7 @@
 //
 // Invariants:
 //   1. The cached value of an unchanged field never reaches an existing row.
-//   2. A statement changes at most one row.
+//   2. A statement changes at most one row, which is that of its key.
 //   3. A row that was deleted after its load is not created again.
 //
 // An Error is the reason to reject the batch, unless the session has noted a failure. The driver then rolls back.
@@ -37,6 +37,8 @@ class BatchWriter {
     [[nodiscard]] Status prepare(std::span<const Change> changes);
     // Whether row locks cannot protect what the batch reads, so that the transaction must be REPEATABLE READ.
     [[nodiscard]] bool needs_snapshot() const { return needs_snapshot_; }
+    // Whether the batch deletes a field that has no column in the layout.
+    [[nodiscard]] bool ignores_field() const { return ignores_field_; }
     [[nodiscard]] Status write();
     // If not, the driver may commit without waiting for the results.
     [[nodiscard]] bool needs_verification() const { return needs_verification_; }
@@ -47,11 +49,13 @@ class BatchWriter {
     struct Pending {
         std::size_t row = 0;  // of the batch
         bool is_query = false;
+        bool needs_row = false;
         Row before{};  // for the query after a write with kept fields
     };
 
     Status write_row(std::size_t row);
     Result<Row> read_present(std::size_t row);
+    [[nodiscard]] bool may_alter_id() const;
     Status add(const SqlCommand& command, Pending pending, const Row& present = {});
     Result<std::vector<SqlResult>> settle();
     Status check_query(const Pending& pending, SqlResult& result);
@@ -67,6 +71,7 @@ class BatchWriter {
     std::vector<Pending> pending_;
     std::vector<std::size_t> skipped_;  // rows for which no statement has changed anything
     bool needs_snapshot_ = false;
+    bool ignores_field_ = false;
     bool needs_verification_ = false;
     // Kept to avoid allocations for each row.
     std::vector<Argument> arguments_;

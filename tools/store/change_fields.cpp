@@ -37,8 +37,12 @@ Status ChangeFields::assign_hash(const Change& change) {
             return Error{fmt::format("the store has no column for the field '{}'", name.substr(0, 100))};
         }
     }
+    ignores_field_ = false;
     for (const Bytes name : change.changed) {
-        if (const auto found = indexes_.find(name); found != indexes_.end()) changed_[found->second] = true;
+        if (const auto found = indexes_.find(name); found != indexes_.end())
+            changed_[found->second] = true;
+        else
+            ignores_field_ = true;
     }
     for (std::size_t i = 0; i < changed_.size(); ++i) {
         KEEL_TRY(check_key_field(i));

@@ -20,6 +20,8 @@ class ChangeFields {
 
     [[nodiscard]] const KeyParts& key() const { return key_; }
     [[nodiscard]] const FieldSet& changed() const { return changed_; }
+    // A deleted field has no column.
+    [[nodiscard]] bool ignores_field() const { return ignores_field_; }
     // Null for NULL. The value of a field that has not changed may be outdated.
     [[nodiscard]] const Bytes* value(std::size_t field) const { return values_[field]; }
 
@@ -29,6 +31,7 @@ class ChangeFields {
 
     const RowLayout& layout_;
     bool is_hash_;
+    bool ignores_field_ = false;
     std::map<std::string, std::size_t, std::less<>> indexes_;
     KeyParts key_;
     FieldSet changed_;

@@ -15,9 +15,11 @@ bool is_word_byte(char c) {
     return std::isalnum(byte) != 0 || c == '_' || byte >= 0x80;
 }
 
+bool is_quoted_name(Bytes token) { return token.size() > 1 && Bytes{"\"`["}.find(token[0]) != Bytes::npos; }
+
 bool is_name(Bytes token) {
     if (token.empty() || token.ends_with('\'') || std::isdigit(static_cast<unsigned char>(token[0])) != 0) return false;
-    return is_word_byte(token[0]) || token[0] == '"' || token[0] == '`';
+    return is_word_byte(token[0]) || is_quoted_name(token);
 }
 
 bool is_qualified_name(Tokens tokens) {
@@ -28,7 +30,7 @@ bool is_qualified_name(Tokens tokens) {
 }
 
 std::string unquote_name(Bytes token) {
-    if (token.size() < 2 || (token[0] != '"' && token[0] != '`')) return std::string{token};
+    if (!is_quoted_name(token)) return std::string{token};
     std::string name;
     for (std::size_t at = 1; at + 1 < token.size(); at += token[at] == token[0] ? 2U : 1U) name += token[at];
     return name;

@@ -16,6 +16,8 @@ using Tokens = std::span<const Bytes>;
 
 [[nodiscard]] bool is_one_of(Bytes token, std::initializer_list<Bytes> words);
 [[nodiscard]] bool is_word_byte(char c);
+// In double quotes, backticks or brackets.
+[[nodiscard]] bool is_quoted_name(Bytes token);
 // A word that is not a number, or a quoted name.
 [[nodiscard]] bool is_name(Bytes token);
 // Such as `id` or `public."users".id`.

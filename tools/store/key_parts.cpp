@@ -21,7 +21,8 @@ Status KeyParts::assign(Bytes key, std::span<const IdType> types) {
             }
         }
         if (decoded_.size() != types.size())
-            return Error{fmt::format("the id must have {} parts, separated by colons", types.size())};
+            return Error{fmt::format("the id must have {} parts, separated by colons; within a part, write : as %3A",
+                                     types.size())};
         parts_.assign(decoded_.begin(), decoded_.end());
     }
     for (std::size_t i = 0; i < types.size(); ++i) {

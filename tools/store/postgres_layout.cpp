@@ -10,9 +10,11 @@ namespace keel::connector {
 
 namespace {
 
-// $1 is the name as it is written, and $2 in lower case. ON CONFLICT accepts neither a deferrable key nor rules.
+// $1 is the name as it is written, and $2 in lower case. ON CONFLICT accepts neither a deferrable key nor rules,
+// and does not see the rows of child tables.
 constexpr char kPostgresColumnsSql[] = R"(SELECT format('%I.%I', nspname, relname), relkind IN ('v', 'm'),
-    indimmediate AND NOT relhasrules, attname, format_type(atttypid, atttypmod),
+    indimmediate AND NOT relhasrules AND (relkind = 'p' OR NOT relhassubclass),
+    attname, format_type(atttypid, atttypmod),
     array_position((indkey::int2[])[0:indnkeyatts - 1], attnum), attgenerated <> '' OR attidentity = 'a',
     attnotnull OR (SELECT typnotnull FROM pg_type WHERE oid = atttypid), atthasdef OR attidentity <> '',
     has_column_privilege(c.oid, attnum, 'SELECT'), is_writable AND has_column_privilege(c.oid, attnum, 'INSERT'),
@@ -37,7 +39,7 @@ void read_catalog_rows(const PGresult* rows, Table& table) {
                                  .key_position = parse_unsigned(text()).value_or(0),
                                  .is_generated = flag(),
                                  .is_nullable = !flag(),
-                                 .has_default = flag(),
+                                 .default_sql = flag() ? "DEFAULT" : "",
                                  .may_select = flag(),
                                  .may_insert = flag(),
                                  .may_update = flag()});

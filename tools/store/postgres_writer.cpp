@@ -178,10 +178,21 @@ class PostgresWriter final : public Writer {
         return {};
     }
 
-    Result<Outcome> write_and_commit(const SaveJob& job) {
-        session_.begin_batch(kCommandsBeforeRows);
+    // No statement fails because a table has a new column, so the catalog must show that a field has none.
+    Status prepare_batch(const SaveJob& job) {
         KEEL_TRY(batch_->prepare(job.changes));
         KEEL_TRY(session_.connection());
+        if (!store_.has_table() || !batch_->ignores_field()) return {};
+        KEEL_TRY(const bool is_current, is_schema_unchanged());
+        if (is_current) return {};
+        KEEL_TRY(prepare_statements());
+        KEEL_TRY(batch_->prepare(job.changes));
+        return session_.connection();
+    }
+
+    Result<Outcome> write_and_commit(const SaveJob& job) {
+        session_.begin_batch(kCommandsBeforeRows);
+        KEEL_TRY(prepare_batch(job));
         if (batch_->needs_snapshot())
             pipeline_.begin_snapshot();
         else

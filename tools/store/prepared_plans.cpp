@@ -35,6 +35,10 @@ Status PreparedPlans::open_statements(const StoreConfig& store, bool is_hash) {
     };
     save_.sql = store.save.sql;
     save_.form = SaveForm{save_.sql, load, columns_of};
+    if (const std::string& safer = save_.form.without_replace(); !safer.empty() && session_.prepare(safer)) {
+        save_.sql = safer;
+        save_.form = SaveForm{save_.sql, load, columns_of};
+    }
     const Statement remove{store.remove.sql};
     save_.deletes_softly = !equal_nocase(remove.tokens().front(), "delete");
     return {};

@@ -24,6 +24,7 @@ std::string id_condition(const std::string& column, const std::string& parameter
 RowLayout RowLayout::of_statement(const LoadForm& form, const std::vector<std::string>& columns, Id id, Driver driver,
                                   bool is_hash) {
     RowLayout layout{.sql = form.text, .key_parameters = {"$key"}, .id_types = {id.type}};
+    layout.proves_rows = form.returns_rows_of(form.table);
     const std::vector<bool> computed = form.computed_columns(columns.size());
     for (std::size_t i = 0; i < columns.size(); ++i) {
         Field field{.name = columns[i], .parameter = is_hash ? "$" + columns[i] : "$value", .is_computed = computed[i]};
@@ -66,6 +67,7 @@ RowLayout RowLayout::of_table(Table table, std::span<const Id> ids, Driver drive
         list.append(", ").append(stored_id(names[i], driver));
     }
     layout.sql = fmt::format("SELECT {} FROM {} WHERE {}", list, table.name, layout.table_condition);
+    layout.signature += layout.table_condition;
     layout.table = std::move(table);
     return layout;
 }

@@ -48,6 +48,7 @@ struct RowLayout {
     std::vector<Spelling> spellings{};
     std::optional<Table> table{};
     std::string table_condition{};  // finds the row of the key
+    bool proves_rows = true;        // a result of NULLs is a stored row, which that of an aggregate need not be
     std::string signature{};        // changes if cached rows would be loaded differently
 };
 

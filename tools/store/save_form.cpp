@@ -52,6 +52,19 @@ struct SaveForm::Insertion {
         return fmt::format("({})", text_of(values[index]));
     }
 
+    // Makes the INSERT an upsert on the columns that get the key.
+    [[nodiscard]] std::string conflict_clause() const {
+        std::string key;
+        std::string list;
+        for (std::size_t i = 0; i < columns.size(); ++i) {
+            if (Statement{text_of(values[i])}.parameters() == Names{"$key"})
+                key.append(key.empty() ? "" : ", ").append(columns[i]);
+            else
+                list += fmt::format("{0}{1} = excluded.{1}", list.empty() ? "" : ", ", columns[i]);
+        }
+        return fmt::format("ON CONFLICT ({}) DO UPDATE SET {}", key, list);
+    }
+
     [[nodiscard]] std::optional<std::string> without_excluded(Tokens tokens) const {
         std::string sql;
         const auto is_excluded = [](Bytes token) { return equal_nocase(unquote_name(token), "excluded"); };
@@ -76,6 +89,7 @@ SaveForm::SaveForm(Bytes sql, const LoadForm& load, const ColumnsOf& columns_of)
     Tokens rest = all;
     Insertion insertion;
     if (take_words(rest, {"update"})) {
+        if (take_words(rest, {"or", "replace"})) without_replace_ = fmt::format("UPDATE {}", text_of(rest));
         if (read_update(rest)) kind_ = Kind::update;
     } else if (take_words(rest, {"insert", "into"})) {
         if (!insertion.read(rest, columns_of) || !take_words(rest, {"on", "conflict"})) return;
@@ -84,12 +98,14 @@ SaveForm::SaveForm(Bytes sql, const LoadForm& load, const ColumnsOf& columns_of)
         may_lack_loaded_row_ = !load.returns_rows_of(text_of(insertion.table));
     } else if (take_words(rest, {"insert", "or", "replace", "into"}) || take_words(rest, {"replace", "into"})) {
         insert_ = fmt::format("INSERT INTO {}", text_of(rest));
-        if (insertion.read(rest, columns_of) && rest.empty() && read_replace(insertion, load)) kind_ = Kind::replace;
+        if (!insertion.read(rest, columns_of) || !rest.empty()) return;
+        if (read_replace(insertion, load)) kind_ = Kind::replace;
+        if (!columns_of(text_of(insertion.table), insertion.values.size()).empty())
+            without_replace_ = fmt::format("{} {}", insert_, insertion.conflict_clause());
     }
 }
 
 bool SaveForm::read_update(Tokens rest) {
-    take_words(rest, {"or", "replace"});  // it would delete the rows with which a unique column conflicts
     update_head_ = fmt::format("UPDATE {} SET", text_of(take_until(rest, {"set"})));
     if (!take_words(rest, {"set"})) return false;
     for (const Tokens tokens : split_outer(take_until(rest, {"from", "where", "returning", "order", "limit"}), ","))

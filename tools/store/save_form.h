@@ -40,8 +40,11 @@ class SaveForm {
     [[nodiscard]] std::string update(const Names& changed) const;
     // For Kind::upsert.
     [[nodiscard]] std::string upsert(const Names& changed) const;
-    // For Kind::replace: a plain INSERT.
+    // If it replaces_row(): a plain INSERT. Empty if the statement does not begin with REPLACE.
     [[nodiscard]] const std::string& insert() const { return insert_; }
+    // For UPDATE OR REPLACE, and a REPLACE with a value for each column: a statement with the same effect on the key's
+    // row, which deletes no other. Otherwise empty. The database refuses it if the key is not unique.
+    [[nodiscard]] const std::string& without_replace() const { return without_replace_; }
 
   private:
     struct Assignment {
@@ -63,6 +66,7 @@ class SaveForm {
     // What precedes and follows the assignments.
     std::string update_head_, update_tail_;
     std::string insert_, upsert_tail_;
+    std::string without_replace_;
 };
 
 }  // namespace keel::connector

@@ -10,7 +10,7 @@ namespace {
 void append_item(std::string& list, Bytes item) { list.append(list.empty() ? "" : ", ").append(item); }
 
 bool is_required(const TableColumn& column) {
-    return !column.is_nullable && !column.has_default && !column.is_generated;
+    return !column.is_nullable && column.default_sql.empty() && !column.is_generated;
 }
 
 // The lists of a table's UPDATE and INSERT.
@@ -37,10 +37,11 @@ struct TableLists {
         append_item(upsert_assignments, fmt::format("{0} = excluded.{0}", quote_name(column.name)));
     }
 
-    // A replaced row lacks the field. Where NULL is not allowed, an upsert supplies the default.
+    // A replaced row lacks the field. Where NULL is not allowed, it gets the default, as a new row would.
     void clear(const TableColumn& column) {
         const std::string name = quote_name(column.name);
-        append_item(assignments, name + " = NULL");
+        const bool takes_default = !column.is_nullable && !column.default_sql.empty();
+        append_item(assignments, fmt::format("{} = {}", name, takes_default ? column.default_sql : "NULL"));
         append_item(upsert_assignments, fmt::format("{} = {}", name, column.is_nullable ? "NULL" : "excluded." + name));
     }
 };
@@ -109,8 +110,10 @@ SavePlan SaveStatement::plan(const RowLayout& layout, Change::Kind kind, const F
 
 SavePlan SaveStatement::plan_verbatim(Change::Kind kind) const {
     SavePlan result{.update = {.sql = sql}, .create = {.sql = sql}, .reads_first = kind != Change::Kind::replace};
-    if (form.replaces_row() && result.reads_first)
-        result.update.refusal = "REPLACE would reset the other columns of the row; save with ON CONFLICT DO UPDATE";
+    if (!form.replaces_row()) return result;
+    result.reads_first = true;
+    result.update.refusal = "REPLACE would reset the other columns of the row; save with ON CONFLICT DO UPDATE";
+    if (!deletes_softly && !form.insert().empty()) result.create.sql = form.insert();
     return result;
 }
 

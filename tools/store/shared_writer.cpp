@@ -25,6 +25,7 @@ Outcome SharedWriter::run(const WriteJob& job, const StoreDescription& descripti
 WriterPtr SharedWriter::take_idle(const StoreDescription& description) {
     const std::lock_guard lock{mutex_};
     if (description != idle_description_) idle_.reset();  // the server has restarted with other settings
+    if (has_old_schema_.exchange(false)) idle_.reset();
     return std::move(idle_);
 }
 

@@ -4,6 +4,7 @@
 // running, the next job opens another Writer instead of waiting. The fence row orders the two.
 #pragma once
 
+#include <atomic>
 #include <mutex>
 
 #include "tools/store/health.h"
@@ -19,6 +20,8 @@ class SharedWriter {
 
     // Thread-safe.
     [[nodiscard]] Outcome run(const WriteJob& job, const StoreDescription& description);
+    // The next job reads the schema again. Thread-safe.
+    void forget_schema() { has_old_schema_ = true; }
 
   private:
     WriterPtr take_idle(const StoreDescription& description);
@@ -27,6 +30,7 @@ class SharedWriter {
 
     const StoreConfig& store_;
     Staleness& staleness_;
+    std::atomic<bool> has_old_schema_ = false;
     std::mutex mutex_;  // guards the members below
     WriterPtr idle_;
     StoreDescription idle_description_;

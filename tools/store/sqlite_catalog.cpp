@@ -4,6 +4,7 @@
 #include "protocol/base/number.h"
 #include "tools/store/clauses.h"
 #include "tools/store/sqlite_values.h"
+#include "tools/store/statement.h"
 
 namespace keel::connector {
 
@@ -11,8 +12,16 @@ namespace {
 
 // `hidden` is 1 for a hidden column of a virtual table, and more for a generated column.
 constexpr char kSqliteColumnsSql[] = R"(SELECT name, type, pk, hidden > 1, "notnull",
-    EXISTS (SELECT 1 FROM sqlite_master WHERE name = ?1 COLLATE NOCASE AND type = 'view'), dflt_value IS NOT NULL
+    EXISTS (SELECT 1 FROM sqlite_master WHERE name = ?1 COLLATE NOCASE AND type = 'view'), dflt_value
     FROM pragma_table_xinfo(?1) WHERE hidden <> 1 ORDER BY cid)";
+
+// After DEFAULT, a name stands for a string.
+std::string default_expression(const std::string& text) {
+    const bool is_keyword =
+        is_one_of(text, {"null", "true", "false", "current_time", "current_date", "current_timestamp"});
+    if (!is_keyword && is_qualified_name(Statement{text}.tokens())) return quote_name(unquote_name(text), '\'');
+    return fmt::format("({}\n)", text);  // it may end with a comment
+}
 
 Result<Table> read_sqlite_columns(const SqliteConnection& db, const std::string& name) {
     KEEL_TRY(const SqliteStatement query, db.compile(kSqliteColumnsSql));
@@ -26,7 +35,7 @@ Result<Table> read_sqlite_columns(const SqliteConnection& db, const std::string&
                                  .key_position = parse_unsigned(row[2].value.value_or("")).value_or(0),
                                  .is_generated = row[3].value == "1",
                                  .is_nullable = row[4].value == "0",
-                                 .has_default = row[6].value == "1"});
+                                 .default_sql = row[6].value ? default_expression(*row[6].value) : ""});
         table.is_view = row[5].value == "1";
         table.counts_rows = !table.is_view;
     }

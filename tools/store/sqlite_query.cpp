@@ -13,8 +13,7 @@ namespace {
 // The authorizer reports which of the statement's tables have that column.
 class IdColumn {
   public:
-    explicit IdColumn(Bytes name)
-        : name_(name.starts_with('"') || name.starts_with('`') ? name.substr(1, name.size() - 2) : name) {}
+    explicit IdColumn(Bytes name) : name_(unquote_name(name)) {}
 
     static int authorize(void* context, int action, const char* table, const char* column, const char*, const char*) {
         auto& self = *static_cast<IdColumn*>(context);

@@ -10,8 +10,14 @@ namespace {
 
 constexpr Bytes kKeyParameter = "$key";
 
-bool is_identifier(Bytes token) {
-    return !token.empty() && (is_word_byte(token[0]) || token[0] == '"' || token[0] == '`');
+bool is_identifier(Bytes token) { return is_quoted_name(token) || (!token.empty() && is_word_byte(token[0])); }
+
+// The size of SQLite's [name] at the start of `text`, or 0. PostgreSQL's subscripts follow their array without a blank.
+std::size_t bracketed_size(Bytes text, char previous) {
+    if (text[0] != '[' || Bytes{" \t\r\n(,.="}.find(previous) == Bytes::npos) return 0;
+    std::size_t end = 1;
+    while (end < text.size() && (is_word_byte(text[end]) || text[end] == ' ' || text[end] == '-')) ++end;
+    return is_name(text.substr(1, end - 1)) && text.substr(end).starts_with(']') ? end + 1 : 0;
 }
 
 std::size_t size_through(Bytes text, Bytes end, std::size_t from) {
@@ -45,8 +51,9 @@ std::size_t token_size(Bytes text) {
 }  // namespace
 
 Statement::Statement(Bytes sql) : sql_(sql) {
-    while (!sql.empty()) {
-        const Bytes next = sql.substr(0, token_size(sql));
+    for (char previous = ' '; !sql.empty();) {
+        const Bytes next = sql.substr(0, std::max(token_size(sql), bracketed_size(sql, previous)));
+        previous = next.back();
         sql.remove_prefix(next.size());
         if (!is_one_of(next.substr(0, 2), {" ", "\t", "\r", "\n", "--", "/*"})) tokens_.push_back(next);
     }

@@ -13,7 +13,7 @@ struct TableColumn {
     std::size_t key_position = 0;  // in the primary key, from 1
     bool is_generated = false;     // the database refuses a value for it
     bool is_nullable = true;
-    bool has_default = false;
+    std::string default_sql{};  // for an UPDATE; empty if there is no default
     bool may_select = true;
     bool may_insert = true;
     bool may_update = true;

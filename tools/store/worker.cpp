@@ -86,7 +86,10 @@ class Worker {
     void note_columns() {
         const Bytes signature = backend_->signature();
         if (signature == signature_) return;
-        if (!signature_.empty()) store_.staleness().set("the columns have changed");
+        if (!signature_.empty()) {
+            version_->writer.forget_schema();  // its statements may still be valid, but use another key
+            store_.staleness().set("the columns have changed");
+        }
         signature_ = signature;
     }
 

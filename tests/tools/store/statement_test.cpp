@@ -81,6 +81,12 @@ TEST_CASE("store save form: REPLACE updates the row that is loaded") {
     CHECK((unknown.kind() == SaveForm::Kind::other && unknown.replaces_row()));
 }
 
+TEST_CASE("store save form: a subscript is not a name in brackets") {
+    const SaveForm form = save_form_of("UPDATE [my t] SET [from] = $a, b[i] = ARRAY [x, $b] WHERE [id] = $key");
+    CHECK(form.update({"$a"}) == "UPDATE [my t] SET [from] = $a WHERE [id] = $key");
+    CHECK(LoadForm{"SELECT [a], b[i] FROM t WHERE id = $key"}.computed_columns(2) == std::vector<bool>{false, true});
+}
+
 TEST_CASE("store save form: other statements are not taken apart") {
     for (const char* sql : {"CALL save($key, $a)", "WITH x AS (SELECT 1) UPDATE t SET a = $a WHERE id = $key",
                             "INSERT INTO t SELECT $key, $a, $b ON CONFLICT (id) DO UPDATE SET a = $a",
