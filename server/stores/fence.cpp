@@ -31,8 +31,9 @@ Bytes first_id(Bytes token_or_ids) { return token_or_ids.substr(0, token_or_ids.
 std::string FenceState::text() const {
     std::string out =
         fmt::format("{} {} {:x} {}", kFenceVersion, has_acknowledged ? "behind" : "through", saved_offset, ids);
-    if (config_epoch != 0 || generation != 0) out += fmt::format(" {:x}", config_epoch);
-    if (generation != 0) out += fmt::format(" {:x}", generation);
+    if (config_epoch != 0 || generation != 0 || batch != 0) out += fmt::format(" {:x}", config_epoch);
+    if (generation != 0 || batch != 0) out += fmt::format(" {:x}", generation);
+    if (batch != 0) out += fmt::format(" {:x}", batch);
     return out;
 }
 
@@ -44,6 +45,7 @@ std::optional<FenceState> FenceState::parse(Bytes text) {
     state.ids = repl::take_word(text, ' ');
     if (!repl::read_hex(repl::take_word(text, ' '), state.config_epoch)) state.config_epoch = 0;
     if (!repl::read_hex(repl::take_word(text, ' '), state.generation)) state.generation = 0;
+    if (!repl::read_hex(repl::take_word(text, ' '), state.batch)) state.batch = 0;
     return state;
 }
 
@@ -51,12 +53,13 @@ void Fence::stop() {
     phase_ = Phase::off;
     token_.clear();
     forced_.reset();
-    has_held_ = false;
+    has_held_ = is_deposed_ = false;
 }
 
 void Fence::claim(const repl::History& history) {
     token_ = fmt::format("{}-{:016x}", history.id(), random_.next());
     phase_ = Phase::claiming;
+    is_deposed_ = false;
 }
 
 void Fence::take_over(bool drops_pending, const repl::History& history) {
@@ -97,6 +100,13 @@ void Fence::on_commit() {
     has_held_ = true;
 }
 
+// A claim keeps the state of the previous holder, whose batches have other numbers.
+bool Fence::lacks_batch(const FenceRow& row, std::uint64_t batch) const {
+    if (phase_ != Phase::held || row.token != token_) return false;
+    const std::optional<FenceState> state = FenceState::parse(row.state);
+    return !state || first_id(state->ids) != first_id(token_) || state->batch < batch;
+}
+
 std::nullopt_t Fence::refuse(Bytes reason) {
     phase_ = Phase::refused;
     refusal_ = reason;
@@ -105,14 +115,20 @@ std::nullopt_t Fence::refuse(Bytes reason) {
 
 std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::History& history, bool has_pending) {
     const std::optional<FenceState> state = FenceState::parse(row.state);
+    const bool is_foreign = !row.token.empty() && !history_has(history, first_id(row.token));
+    if (is_deposed_ && !is_foreign) return refuse("another server took the fence, and the database has lost its claim");
     // The successor may have moved slots to other shards, whose fences would not stop this server.
-    if (state && state->config_epoch > config_epoch_ && !history_has(history, first_id(state->ids)))
+    if (state && state->config_epoch > config_epoch_ && !history_has(history, first_id(state->ids))) {
+        is_deposed_ = is_foreign;
         return refuse("a primary with a later config epoch has the fence");
+    }
     const bool has_acknowledged = state ? state->has_acknowledged : !is_write_through_ || !row.state.empty();
     if (!has_acknowledged && is_write_through_ && (!has_pending || (state && history_has_any(history, state->ids))))
         return Succession{.drops_pending = true};
-    if (!row.token.empty() && !history_has(history, first_id(row.token)))
+    if (is_foreign) {
+        is_deposed_ = is_deposed_ || !is_write_through_;
         return refuse("another server has the fence, and the data here does not descend from that server's");
+    }
     const Bytes writer = state ? first_id(state->ids) : Bytes{};
     // The row has gone back to an ancestor's, as after a restore of the database.
     if (has_held_ && (!state || history_has(history, writer))) return Succession{};

@@ -9,6 +9,7 @@
 // Invariants:
 //   1. A token is claimed once, by compare-and-set, so a late claim does nothing.
 //   2. Without the operator, pending keys are dropped only if the row proves that no acknowledged write is lost.
+//   3. A server that was refused for another holder stays refused if the database loses that holder's claim.
 #pragma once
 
 #include <optional>
@@ -28,6 +29,7 @@ struct FenceState {
     // Of a hash store: random, and passed on by all holders that maintain change markers. A release without them
     // ignores it, and erases it with the batch that precedes its first write. 0: none.
     std::uint64_t generation = 0;
+    std::uint64_t batch = 0;  // the number of the batch that wrote this state
 
     [[nodiscard]] std::string text() const;
     [[nodiscard]] static std::optional<FenceState> parse(Bytes text);
@@ -64,6 +66,8 @@ class Fence {
     // The row after a fence job. Returns a value if that has completed a claim.
     [[nodiscard]] std::optional<Succession> on_row(const FenceRow& row, const repl::History& history, bool has_pending);
     void on_commit();
+    // Whether the row has the holder's token, but the database has lost this committed batch.
+    [[nodiscard]] bool lacks_batch(const FenceRow& row, std::uint64_t batch) const;
 
     // The arguments of a fence job.
     [[nodiscard]] const std::string& expected() const { return phase_ == Phase::claiming ? seen_token_ : token_; }
@@ -84,6 +88,7 @@ class Fence {
     std::string seen_token_;
     std::optional<Succession> forced_;  // for the current claim
     bool has_held_ = false;             // since start()
+    bool is_deposed_ = false;           // refused for another holder, since the last claim
     std::uint64_t config_epoch_ = 0;
     Bytes refusal_;
 };

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <bit>
 
 #include "datatypes/cold/store.h"
 #include "datatypes/hash/hash.h"
@@ -49,6 +50,17 @@ std::optional<std::string> marker_text(Keyspace& keyspace, const Entry* marker) 
     const Result<cold::LoadedValue> value = cold::value_of(keyspace, *marker);
     if (!value || value->get().is_integer()) return std::nullopt;
     return std::string{value->get().text};
+}
+
+// In amortized constant time, since a marker may list very many fields. Returns false if the entry has no block.
+bool append_to_block(Entry* entry, Bytes text) {
+    if (entry == nullptr || !entry->is_string() || static_cast<StringForm>(entry->form()) != StringForm::heap)
+        return false;
+    const std::size_t size = string::length(*entry) + text.size();
+    Block* const block = string::writable_block(*entry, std::bit_ceil(size));
+    std::ranges::copy(text, block->data() + block->size);
+    block->size = size;
+    return true;
 }
 
 }  // namespace
@@ -136,10 +148,12 @@ void PendingRows::set_change_marker(Bytes key, Bytes text) {
 void PendingRows::extend_change_marker(Bytes key, Bytes text) {
     const std::string marker = marker_of(key, kChangeMarkerPrefix);
     const Key name{marker};
-    const Entry* const entry = find(name);
-    std::optional<std::string> extended = marker_text(deps_.keyspace, entry);
-    if (!extended) return set_change_marker(key, "");
-    db().put(name, db().modify(name, entry), string::plain_text(extended->append(text)), kNoDeadline);
+    Entry* const entry = db().modify(name, find(name));
+    if (!append_to_block(entry, text)) {
+        std::optional<std::string> extended = marker_text(deps_.keyspace, entry);
+        if (!extended) return set_change_marker(key, "");
+        db().put(name, entry, string::plain_text(extended->append(text)), kNoDeadline);
+    }
     deps_.effects.before(settings_.db, {"APPEND", marker, text});
 }
 

@@ -44,6 +44,7 @@ PendingWrites::Position PendingWrites::add(Bytes key, std::uint64_t offset, std:
             earlier->due_us = due_us;
             move(earlier, State::queued);
         }
+        earlier->is_repeat = false;
         if (earlier->state == State::queued) return earlier;
         earlier->has_successor = true;
         by_key_.erase(key, hash_bytes(key));
@@ -103,6 +104,7 @@ void PendingWrites::reject(Position write, Bytes message) {
 
 void PendingWrites::reject_again(Position write) {
     write->is_isolated = true;
+    write->is_repeat = false;
     if (!write->has_successor) return move(write, State::rejected);
     write->due_us = find_key(write->keys.front().name)->write->due_us;
     requeue(write, false);
@@ -110,7 +112,7 @@ void PendingWrites::reject_again(Position write) {
 
 void PendingWrites::retry(Position write) {
     write->is_forced = true;
-    write->is_isolated = false;
+    write->is_isolated = write->is_repeat = false;
     write->due_us = 0;
     if (write->state == State::rejected) move(write, State::queued);
 }

@@ -62,6 +62,7 @@ class PendingWrites {
         bool is_invalidated = false;  // while running: the row may have changed again after the commit
         bool may_be_saved = false;    // by a batch with an unknown outcome
         bool is_forced = false;       // STORE RETRY
+        bool is_repeat = false;       // unchanged, and in a retry other than its first
     };
 
     [[nodiscard]] std::optional<Position> find(Bytes key) const;

@@ -9,6 +9,7 @@ namespace keel::stores {
 namespace {
 
 constexpr std::int64_t kReplayPauseUs = 100'000;
+constexpr std::int64_t kMaxPlanDelayUs = 1'000'000;
 constexpr std::size_t kMaxReplayGroups = 32;
 constexpr std::size_t kMaxReplayPairs = 4;  // around one key
 constexpr std::size_t kMaxReplaySteps = 1000;
@@ -30,12 +31,16 @@ void ReplayPlan::on_group_rejected(std::int64_t now_us) {
     next_plan_us_ = std::max(next_plan_us_, now_us) + kReplayPauseUs;
 }
 
-// The halves of a rejected batch are due at once, and may have further keys of a group.
+// The halves of a rejected batch are due at once, and may have further keys of a group. But so are expedited writes
+// and retries, which may never end.
 bool ReplayPlan::tick(std::int64_t now_us) {
     if (!needs_plan_ || has_group() || now_us < next_plan_us_) return false;
+    plan_deadline_us_ = std::min(plan_deadline_us_, now_us + kMaxPlanDelayUs);
     for (const auto state : {PendingWrites::State::running, PendingWrites::State::queued}) {
-        if (!writes_.in(state).empty() && writes_.in(state).front()->due_us == 0) return false;
+        const bool is_due = !writes_.in(state).empty() && writes_.in(state).front()->due_us == 0;
+        if (is_due && now_us < plan_deadline_us_) return false;
     }
+    plan_deadline_us_ = INT64_MAX;
     needs_plan_ = false;
     next_plan_us_ = now_us + kReplayPauseUs;
     planned_offset_ = std::exchange(unplanned_offset_, UINT64_MAX);
@@ -47,6 +52,7 @@ void ReplayPlan::clear() {
     rejected_.clear();
     groups_.clear();
     needs_plan_ = false;
+    plan_deadline_us_ = INT64_MAX;
     unplanned_offset_ = UINT64_MAX;
 }
 

@@ -48,6 +48,7 @@ class ReplayPlan {
     std::deque<Keys> groups_;
     bool needs_plan_ = false;
     std::int64_t next_plan_us_ = 0;
+    std::int64_t plan_deadline_us_ = INT64_MAX;  // while a plan waits for due batches
     std::uint64_t unplanned_offset_ = UINT64_MAX;
     std::uint64_t planned_offset_ = UINT64_MAX;
 };

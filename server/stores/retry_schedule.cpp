@@ -32,22 +32,23 @@ bool RetrySchedule::is_due(std::size_t level, std::int64_t now_us) const {
     return now_us >= next_paced_us_ && !is_busy;
 }
 
-bool RetrySchedule::requeue(Bytes key) {
+bool RetrySchedule::requeue(Bytes key, bool is_repeat) {
     const std::optional<PendingWrites::Position> write = writes_.find(key);
     if (!write || (*write)->state != PendingWrites::State::rejected) return false;
     (*write)->due_us = 0;
+    (*write)->is_repeat = is_repeat;
     writes_.requeue(*write, false);
     return true;
 }
 
 void RetrySchedule::tick(std::int64_t now_us) {
     for (; !set_aside_.empty() && set_aside_.front().first <= now_us; set_aside_.pop_front())
-        requeue(set_aside_.front().second);
+        requeue(set_aside_.front().second, true);
     for (std::size_t level = 0; level < kLevels && !by_key_.empty(); ++level) {
         for (; is_due(level, now_us); levels_[level].pop_front()) {
             const std::string& key = levels_[level].front().key;
             by_key_.erase(key);
-            if (!requeue(key) || level == 0) continue;
+            if (!requeue(key, level != 0) || level == 0) continue;
             last_paced_ = key;
             next_paced_us_ = now_us + kRetryPauseUs;
         }

@@ -38,7 +38,7 @@ class RetrySchedule {
     };
     static constexpr std::size_t kLevels = 11;
     [[nodiscard]] bool is_due(std::size_t level, std::int64_t now_us) const;
-    bool requeue(Bytes key);
+    bool requeue(Bytes key, bool is_repeat);
 
     PendingWrites& writes_;
     std::array<std::list<Waiting>, kLevels> levels_;  // by the number of earlier rejections; each is oldest first

@@ -164,7 +164,9 @@ Error StoreWriter::uncertain_error(Bytes cause) const {
 bool StoreWriter::is_sync_stuck(std::uint64_t offset) const {
     if (replays_.is_open_before(offset)) return false;
     const auto& all = writes_.all();
-    const auto other = std::ranges::find_if(all, [](const auto& write) { return write.state != State::rejected; });
+    const auto other = std::ranges::find_if(all, [](const auto& write) {
+        return write.state != State::rejected && (!write.is_repeat || write.state == State::saved);
+    });
     return !all.empty() && all.front().offset < offset && (other == all.end() || other->offset >= offset);
 }
 
@@ -247,9 +249,9 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, bool allows_repeats,
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
-    job.state =
-        FenceState{has_acknowledged, running_.saved_offset, host_.history().ids(), host_.config_epoch(), generation_}
-            .text();
+    const FenceState state{has_acknowledged,     running_.saved_offset, host_.history().ids(),
+                           host_.config_epoch(), generation_,           job.batch};
+    job.state = state.text();
     return job;
 }
 
@@ -320,9 +322,16 @@ void StoreWriter::end_job() {
 void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
     KEEL_CHECK(running_.id != 0 && !running_.is_save);
     end_job();
-    must_check_ = false;
+    was_check_forced_ = std::exchange(must_check_, false);
     next_check_us_ = now_us + kFenceCheckUs;
     fence_.set_config_epoch(host_.config_epoch());
+    if (fence_.lacks_batch(row, committed_batch_)) {
+        ++counters.losses;
+        loads_.invalidate_all();
+        invalidate_all();
+        host_.make_all_stale();
+        may_commit_late_ = true;  // a copy of a lost batch. The empty batch also brings the state up to date
+    }
     const bool had_fence = has_fence();
     if (const auto succession = fence_.on_row(row, host_.history(), writes_.key_count() != 0)) {
         drops_pending_ = succession->drops_pending;
@@ -343,6 +352,8 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
 void StoreWriter::on_saved(std::int64_t now_us) {
     KEEL_CHECK(running_.is_save && running_.saved_offset >= saved_offset_);
     saved_offset_ = running_.saved_offset;
+    committed_batch_ = last_batch_;
+    was_check_forced_ = false;
     end_job();
     may_commit_late_ = drops_pending_ = false;
     next_check_us_ = now_us + kFenceCheckUs;
@@ -405,6 +416,7 @@ void StoreWriter::on_rejected(Bytes message, std::int64_t now_us) {
                       write->may_be_saved ? uncertain_error(message) : Error{fmt::format("STOREREJECTED {}", message)});
     }
     if (write->rejection_count < UINT8_MAX) ++write->rejection_count;
+    write->lone_failures = 0;  // the database has answered, so the row is neither locked nor too slow
     writes_.reject(write, message);
     retries_.add(*write, now_us);
     if (job.allows_repeats) replays_.on_rejected(*write);
@@ -421,7 +433,10 @@ void StoreWriter::on_failure(Bytes cause, std::int64_t now_us) {
     note_failure(cause);
 }
 
+// Its successor cannot know of a failover of the database, and the next batch would overwrite the evidence.
 void StoreWriter::on_connector_lost(std::uint64_t connector, std::int64_t now_us) {
+    const bool has_just_checked = was_check_forced_ && now_us < next_check_us_;  // it may reconnect after each job
+    if (has_fence() && !has_just_checked) must_check_ = true;
     if (is_running(running_.id, connector)) on_failure("the connector has disconnected", now_us);
 }
 

@@ -84,7 +84,7 @@ class StoreWriter {
     // Saves all writes so far without delay, until end_syncs(). Returns the argument of the next two. Requires has_fence().
     std::uint64_t begin_sync() { return sync_offset_ = end_offset_; }
     [[nodiscard]] bool is_synced(std::uint64_t offset) const { return has_fence() && saved_offset_ >= offset; }
-    // Some of those writes are left, and all of them are rejected.
+    // Some of those writes are left, and all of them are rejected, or in one of their endless retries.
     [[nodiscard]] bool is_sync_stuck(std::uint64_t offset) const;
     void end_syncs() { sync_offset_ = 0; }
     // `delay` has become shorter. O(N)
@@ -156,6 +156,7 @@ class StoreWriter {
         std::uint64_t saved = 0;
         std::uint64_t batches = 0;
         std::uint64_t errors = 0;
+        std::uint64_t losses = 0;  // checks that found committed batches gone
     } counters;
 
   private:
@@ -205,6 +206,7 @@ class StoreWriter {
     } running_;
     std::int64_t job_deadline_us_ = INT64_MAX;  // for the running job's result, or for a connector to take the next
     std::uint64_t last_batch_ = 0;
+    std::uint64_t committed_batch_ = 0;
     std::size_t batch_limit_ = kMaxBatchWrites;
     std::uint64_t end_offset_ = 0;    // all writes begin before it
     std::uint64_t saved_offset_ = 0;  // as in the fence row
@@ -214,6 +216,7 @@ class StoreWriter {
     bool may_commit_late_ = false;  // a batch with an unknown outcome
     bool drops_pending_ = false;    // while the fence is claimed
     bool must_check_ = false;       // the fence row, before the next batch
+    bool was_check_forced_ = false;  // the last one, and no batch has committed since
     std::int64_t next_check_us_ = 0;
     std::int64_t backoff_until_us_ = 0;
     unsigned failures_in_a_row_ = 0;

@@ -79,6 +79,11 @@ void WriterLifecycle::log_changes(std::int64_t now_us) {
         log_warning("Backing store '{0}' cannot save {1} keys. STORE FAILED {0} lists them, with the causes",
                     settings_.name, rejections);
     }
+    if (std::exchange(logged_losses_, writer_.counters.losses) < writer_.counters.losses) {
+        log_warning(
+            "The database of backing store '{}' has lost committed batches, as in a failover. All keys are now stale",
+            settings_.name);
+    }
     const Fence::Phase phase = writer_.fence().phase();
     const Fence::Phase before = std::exchange(logged_phase_, phase);
     const std::size_t count = writer_.pending().key_count();

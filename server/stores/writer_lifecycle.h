@@ -51,6 +51,7 @@ class WriterLifecycle {
     std::optional<Barrier> barrier_;
     Fence::Phase logged_phase_ = Fence::Phase::off;
     std::size_t logged_rejections_ = 0;
+    std::uint64_t logged_losses_ = 0;
     std::int64_t next_rejection_log_us_ = 0;
 };
 

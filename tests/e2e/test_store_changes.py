@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What a save of a hash changes, how old its other fields may be, and writes that depend on their order."""
+import itertools
 import pathlib
 import signal
 
@@ -8,7 +9,7 @@ import pytest
 from group import restarted, together
 from keel import keel_only, wait_for
 from model_store import BAD, BEHIND, THROUGH, Database, ModelConnector, marker, start_replica, start_store, store_config
-from played_connector import queue, store_line
+from played_connector import PlayedConnector, queue, store_line
 
 pytestmark = keel_only
 both_modes = pytest.mark.parametrize("mode", [BEHIND, THROUGH])
@@ -118,6 +119,19 @@ def test_a_further_write_of_a_changed_field_adds_nothing_to_the_stream(store):
         store("HINCRBY", "s:1", "visits", 1)
         return int(store.server.info()["master_repl_offset"]) - before
     assert growth() > growth() == len(b"*4\r\n$7\r\nHINCRBY\r\n$3\r\ns:1\r\n$6\r\nvisits\r\n$1\r\n1\r\n")
+
+
+def test_a_long_marker_grows_in_place(store):
+    """Copying it for each further field would take quadratic time. Its spare capacity shows that."""
+    fields = [b"%01000d" % i for i in range(150)]
+    with store.server.client() as c:
+        assert set(c.pipeline([["HSET", "s:1", field, 1] for field in fields])) == {1}
+        text, size = c("GET", MARKER), c("MEMORY", "USAGE", MARKER)
+        assert text.endswith(b"".join(b"1000:" + field for field in fields)) and size > len(text) * 3 // 2
+        assert c.pipeline([["GET", MARKER], ["HDEL", "s:1", "name"], ["GET", MARKER]]) == [text, 1, text + b"4:name"]
+    update(store, banned=1)
+    restarted(store.server, signal.SIGKILL)
+    assert store.ready().sync() == 0 and store.rows["s:1"] == {b"visits": b"0", b"banned": b"1"} | dict.fromkeys(fields, b"1")
 
 
 def test_the_markers_that_an_older_release_leaves_behind_are_not_trusted(store):
@@ -283,6 +297,50 @@ def test_unique_values_are_exchanged_through_a_temporary_one(store, requests, ex
     run(store, *requests)
     assert store.sync() == (0 if expected else 1) and names(store) == (expected or ["Bob", "Ann", "Cy"])
     assert store.failed() == ([] if expected else ["s:3"])
+
+
+def test_an_exchange_is_replayed_after_a_failure_of_one_of_its_keys(store):
+    require_unique_names(store)
+    store("HSET", "s:1", "name", "tmp")
+    job = store.start_batch()
+    run(store, "HSET s:2 name Ann", "HSET s:1 name Bob")
+    store.release()
+    job.finish("FAILED", "connection reset")
+    assert store.sync() == 0 and names(store) == ["Bob", "Ann", "Cy"]
+
+
+def test_an_exchange_is_replayed_although_other_saves_are_always_due(store):
+    def expedite_another(job):
+        tried_alone.update(job.rows if len(job.rows) == 1 else ())
+        if job.rows and {"s:1", "s:2"} <= tried_alone:
+            key = f"s:9{next(numbers)}"
+            loader.serve(writer, ["HSET", key, "name", key], "ABSENT")
+            store.invalidate(key)
+
+    numbers, tried_alone = itertools.count(), set()
+    loader, writer = PlayedConnector(store.server, "s"), store.send("PING")
+    require_unique_names(store)
+    run(store, "HSET s:1 name tmp", "HSET s:2 name Ann", "HSET s:1 name Bob")
+    assert writer.read() == "PONG"
+    store.hold(expedite_another)
+    left = store.sync(20000)
+    store.release()
+    assert left == 0 and [store.rows[key][b"name"] for key in ("s:1", "s:2")] == [b"Bob", b"Ann"]
+
+
+def test_sync_does_not_wait_for_the_endless_retries_of_a_rejected_key(start):
+    """With many such keys, one of them is always being retried."""
+    store = start_store(start, BEHIND, "delay 0")
+    assert store("SET", "s:1", BAD) == "OK" and store.sync() == 1
+    assert store("SET", "s:2", "first retry") == "OK" and store.sync() == 1
+    store.hold(lambda job: "s:1" in job.rows)
+    assert store("SET", "s:2", "second retry") == "OK"
+    job = store.held()
+    assert store.sync() == 1
+    assert store("SET", "s:1", "a") == "OK"
+    waiting = store.send("STORE", "SYNC", "s", 0)
+    store.release()
+    assert job.finish() == 1 and waiting.read() == 0
 
 
 def test_strings_are_exchanged_beside_an_invalid_key(start):

@@ -15,11 +15,11 @@ from model_store import BAD, BEHIND, THROUGH, Database, ModelConnector, disconne
 from played_connector import NEVER, store_line
 
 pytestmark = keel_only
-# s: write-behind, t: write-through, r: read-through, q: write-behind with a short timeout.
+# s: write-behind, t: write-through, r: read-through, q: write-behind with a short timeout, h: write-behind hashes.
 CONFIG = {**store_config(BEHIND), "cluster-node-timeout": 60000, "cluster-allow-replica-migration": "no",
           "tls-cluster": "yes" if tls_by_default() else "no",
           "backing-store": [store_line("s", f"delay {NEVER}", BEHIND), store_line("t", mode=THROUGH), store_line("r"),
-                            store_line("q", "timeout 200", BEHIND)]}
+                            store_line("q", "timeout 200", BEHIND), store_line("h", f"delay {NEVER} type hash", BEHIND)]}
 TAGS = (tag for tag in map("{{{}}}".format, itertools.count()) if slot_of(tag) < clusters.SLOTS // 2)
 
 
@@ -29,7 +29,7 @@ class Cluster:
     def __init__(self, start):
         self.nodes = clusters.cluster(start, 2, 1, config=CONFIG)
         self.database = Database()
-        self.connectors = {(node, name): ModelConnector(node, self.database, name) for node in self.nodes for name in "strq"}
+        self.connectors = {(node, name): ModelConnector(node, self.database, name) for node in self.nodes for name in "strqh"}
 
     def stores(self, name="s"):
         """The connectors of the source, the target and the source's replica."""
@@ -60,7 +60,7 @@ def shared_cluster(start_for_file):
 
 @pytest.fixture
 def cluster(shared_cluster):
-    primaries = [store for name in "stq" for store in shared_cluster.stores(name)[:2]]
+    primaries = [store for name in "stqh" for store in shared_cluster.stores(name)[:2]]
     for store in primaries:
         store.ready()
     yield shared_cluster
@@ -84,7 +84,7 @@ def after(first, store, *words):
 
 def test_each_shard_has_a_fence(cluster):
     shards = [ask(node, "MYSHARDID") for node in cluster.nodes[:2]]
-    assert {key for key, fence in cluster.database.fences.items() if fence.token} == set(itertools.product("stq", shards))
+    assert {key for key, fence in cluster.database.fences.items() if fence.token} == set(itertools.product("stqh", shards))
 
 
 @pytest.mark.parametrize("name", "str")
@@ -285,6 +285,39 @@ def test_a_failed_migration_leaves_the_pending_keys_on_the_source(cluster, cause
     job.finish()
     wait_for(lambda: slot_migrations.stored(target.server, slot) == 0)
     assert source.sync() == target.sync() == 0 and [source.rows.get(key) for key in keys] == [b"12", None, b"b"]
+
+
+@pytest.mark.parametrize("is_atomic", [False, True], ids=["key by key", "atomic"])
+def test_pending_hashes_leave_with_only_their_changed_fields_saved(cluster, is_atomic):
+    source, target, replica = cluster.stores("h")
+    slot, keys = cluster.new_slot("h")
+    updated, replaced, inserted = keys
+    source.rows.update({updated: {b"a": b"1", b"b": b"1", b"other": b"1"}, replaced: {b"a": b"1"}})
+    del source.rows[inserted]
+    assert source("HINCRBY", updated, "a", 1) == 2 and source("DEL", replaced) == 1
+    job = source.start_batch()
+    assert source("HDEL", updated, "b") == source("HSET", replaced, "b", 2) == source("HSET", inserted, "a", 3) == 1
+    source.rows[updated] = source.rows[updated] | {b"other": b"SQL"}
+    source.release()
+    if is_atomic:
+        slot_migrations.begin(source.server, target.server, slot, slot)
+        wait_for(lambda: slot_migrations.stored(target.server, slot) == 5)  # with two markers
+        job.finish()
+        slot_migrations.wait_state(source.server, "success")
+    else:
+        open_slot(source.server, target.server, slot)
+        listed = source("CLUSTER", "GETKEYSINSLOT", slot, 9)
+        assert marker(updated, "changed") in listed
+        movers = [source.send(*migrate_request(target.server.port, [key])) for key in listed]
+        assert has_no_reply(movers[0]) and job.finish() == 1 and {mover.read() for mover in movers} == {"NOKEY"}
+        cluster.assign(slot)
+    clusters.agreed(cluster.nodes)
+    rows = [{b"a": b"2", b"other": b"SQL"}, {b"b": b"2"}, {b"a": b"3"}]
+    assert [source.rows[key] for key in keys] == rows and target.info()["pending"] == 0
+    wait_for(lambda: [store("KEYS", "keel:changed:*") for store in (source, target, replica)] == [[]] * 3)
+    assert target("HGET", updated, "other") == b"SQL" and target("HINCRBY", updated, "a", 1) == 3
+    source.rows[updated] = rows[0] | {b"other": b"again"}
+    assert target.sync() == 0 and source.rows[updated] == {b"a": b"3", b"other": b"again"}
 
 
 # ---- Failovers

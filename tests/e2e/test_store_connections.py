@@ -279,7 +279,7 @@ def save(client, *command):
 
 @pytest.mark.parametrize("mode, route, lost", [
     ("write-behind", "hosts", "batches"), ("write-through", "transaction", "batches"),
-    ("write-behind", "session", "fence"), ("write-through", "hosts", "fence")])
+    ("write-behind", "session", "fence"), ("write-through", "hosts", "fence"), ("write-behind", "hosts", "connector")])
 def test_a_failover_that_loses_commits(pair, store, stack, monkeypatch, mode, route, lost):
     """Without `listen`, which would make all keys stale anyway."""
     if route != "hosts":
@@ -290,14 +290,18 @@ def test_a_failover_that_loses_commits(pair, store, stack, monkeypatch, mode, ro
         pair.stop_replication()
     connector.start()
     save(c, "HSET", "user:1", "name", "first")
-    if lost == "batches":
+    if lost != "fence":
         pair.stop_replication()
     for command in ("HSET", "user:2", "name", "lost"), ("HSET", "user:200", "name", "lost"), ("DEL", "user:3"):
         save(c, *command)
+    if lost == "connector":
+        connector.kill()
     pair.primary.kill()
     if mode == "write-behind":
         assert c("HSET", "user:1", "visits", 50) == 0
     pair.promote()
+    if lost == "connector":
+        connector.start()
     if route != "hosts":
         bouncer.point_to(pair.primary)
     keel.wait_for(lambda: [c("HGET", f"user:{i}", "name") for i in (2, 200, 3)] == [b"name2", None, b"name3"], 20)

@@ -11,8 +11,9 @@ import test_voters
 from group import replication, restarted, together
 from keel import keel_only, wait_for
 from levels import AOF, call, code, voter_group
-from model_store import (BAD, BEHIND, THROUGH, Database, ModelConnector, disconnect, has_no_reply, start_replica, start_store,
-                         store_config)
+from model_store import (BAD, BEHIND, THROUGH, Database, Job, ModelConnector, disconnect, has_no_reply, start_replica,
+                         start_store, store_config)
+from played_connector import PlayedConnector
 
 pytestmark = keel_only
 both_modes = pytest.mark.parametrize("mode", [BEHIND, THROUGH])
@@ -186,6 +187,50 @@ def test_the_holder_reclaims_the_fence_of_a_restored_database(store):
     assert store("GET", "s:1") == b"old" and store.rows["s:2"] == b"a"
 
 
+def fall_back(store, fences, rows):
+    """The database loses the later commits, and the connector restarts."""
+    with store.database.lock:
+        store.database.fences.update(fences)
+        store.rows.update(rows)
+        store("CLIENT", "KILL", "TYPE", "normal")
+
+
+@pytest.mark.parametrize("mode, has_rejected_key", [(BEHIND, False), (BEHIND, True), (THROUGH, False)])
+def test_a_holder_notices_that_the_database_has_lost_its_batches(start, mode, has_rejected_key):
+    """A rejected key keeps the saved offset the same in all batches."""
+    store = start_store(start, mode)
+
+    def write(key, value):
+        wait_for(lambda: store("SET", key, value) == "OK")
+        assert store.sync() == has_rejected_key
+
+    if has_rejected_key:
+        write("s:0", BAD)
+    write("s:1", "old")
+    fall_back(store, {}, {})
+    write("s:2", "a")
+    assert store("GET", "s:1") == b"old" and store.database.loads == []
+    fences = dict(store.database.fences)
+    write("s:1", "lost")
+    fall_back(store, fences, {"s:1": b"old"})
+    write("s:2", "b")
+    assert store("GET", "s:1") == b"old" and store.rows["s:2"] == b"b"
+    assert store.server.log().count("has lost committed batches") == 1
+
+
+def test_a_connector_that_reconnects_after_each_job_gets_saves(start):
+    def run_one_job():
+        with store.server.client() as c:
+            for fields in c("STORE", "NEXT", "s"):
+                Job(store, c, fields).finish()
+        return store.database.rows == {"s:1": b"a"}
+
+    store = PlayedConnector(start(store_config(BEHIND, "delay 0")), "s")
+    store.database = Database()
+    store.client.send("SET", "s:1", "a")
+    wait_for(run_one_job)
+
+
 def test_the_scan_finds_all_pending_keys_among_many_others(store):
     store("EVAL", "for i = 1, 50000 do redis.call('SET', (i % 100 == 0 and 's:' or 'plain') .. i, i) end", 0)
     store.hold()
@@ -321,6 +366,22 @@ def test_a_successor_respects_a_takeover_by_its_predecessor(store, replica):
     assert store.sync() == "STOREFENCED" and store("STORE", "TAKEOVER", "s", "KEEP") == "OK"
     save(store, "s:1", "predecessor")
     assert replica.sync() == "STOREFENCED" and store.rows == {"s:1": b"predecessor"}
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_deposed_primary_stays_refused_if_the_database_loses_its_successors_claim(store, replica, restarts):
+    fences = dict(store.database.fences)
+    promote(replica).ready()
+    assert store("SET", "s:1", "deposed") in ("OK", "STOREFENCED") and store.sync() == "STOREFENCED"
+    assert_refused(crash(store) if restarts else store)
+    replica.is_down = True
+    with store.database.lock:
+        store.database.fences.update(fences)
+    wait_for(lambda: store.info()["fence"] != "refused" or "has lost its claim" in str(call(store.server, "GET", "s:1")))
+    assert_refused(store)
+    replica.is_down = False
+    wait_for(lambda: replica("SET", "s:2", "a") == "OK" and replica.sync() == 0)
+    assert store.rows == {"s:2": b"a"}
 
 
 def test_of_two_promoted_replicas_the_second_is_refused(start, store, replica):

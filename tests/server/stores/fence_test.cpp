@@ -117,6 +117,27 @@ TEST_CASE_METHOD(FenceFixture, "store fence: a holder keeps its pending keys aft
     CHECK(complete_claim(behind, "1 behind 300 b") == "kept");
 }
 
+TEST_CASE_METHOD(FenceFixture, "store fence: the state shows whether the holder's batches are lost") {
+    acquire(behind, "", "", false);
+    CHECK_FALSE(behind.lacks_batch({behind.token(), FenceState{.ids = "c,b", .batch = 0x1a}.text()}, 0x1a));
+    CHECK_FALSE(behind.lacks_batch({behind.token(), "1 behind 5 c,b 0 0 1b"}, 0x1a));
+    CHECK_FALSE(behind.lacks_batch({"x-1", ""}, 0x1a));
+    for (const Bytes state : {"1 behind 5 c,b 0 0 19", "1 behind 5 b 0 0 1b", ""})
+        CHECK(behind.lacks_batch({behind.token(), state}, 0x1a));
+}
+
+TEST_CASE_METHOD(FenceFixture, "store fence: a deposed primary stays refused if the row goes back") {
+    Fence& fence = GENERATE(false, true) ? behind : through;
+    fence.start();
+    CHECK_FALSE(fence.on_row({"x-1", &fence == &behind ? "1 behind 5 x,c" : "1 through 5 x,c 1"}, history, false));
+    for (const FenceRow row : {FenceRow{"c-1", "1 through 5 c"}, {"b-1", "1 behind 5 b"}, {"", ""}}) {
+        CHECK_FALSE(fence.on_row(row, history, false));
+        REQUIRE(fence.phase() == Fence::Phase::refused);
+    }
+    fence.take_over(false, history);
+    CHECK(complete_claim(fence, "") == "kept");
+}
+
 TEST_CASE_METHOD(FenceFixture, "store fence: a former holder does not save over an unrelated server's commit") {
     acquire(through, "", "", false);
     CHECK_FALSE(through.on_row({"x-1", "1 through 1 c"}, history, true));

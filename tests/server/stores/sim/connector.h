@@ -38,7 +38,7 @@ class Connector {
         Statement statement{.shard = shard_};
         host_.take_job(id_, statement);
         if (!run_.obeys(Rule::fence_checked) && !statement.job.is_save && host_.writer().has_fence())
-            return host_.writer().on_row({statement.job.token, ""}, run_.now_us);
+            return host_.writer().on_row({statement.job.token, saved_state_}, run_.now_us);
         if (!statement.rows.empty() && !unsplit_.empty()) statement.rows = unsplit_;
         send(statement);
     }
@@ -134,6 +134,7 @@ class Connector {
             if (!run_.obeys(Rule::rejected_batch_split)) unsplit_ = statement.rows;
             writer.on_rejected("constraint", run_.now_us);
         } else if (statement.job.is_save) {
+            saved_state_ = statement.job.state;
             writer.on_saved(run_.now_us);
         } else {
             writer.on_row({statement.fence.token, statement.fence.state}, run_.now_us);
@@ -151,6 +152,7 @@ class Connector {
     std::int64_t down_until_us_ = 0;
     FailureStreak load_failures_;
     FailureStreak save_failures_;
+    std::string saved_state_;  // for a control: reported instead of the row's
     Versions unsplit_;  // for a control: sent instead of the smaller batches
 };
 

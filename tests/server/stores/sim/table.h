@@ -160,7 +160,8 @@ class Table {
             return state.text();
         }
         if (run_.obeys(Rule::saved_offset) && run_.obeys(Rule::write_through_drops)) return text;
-        return FenceState{true, 0, FenceState::parse(text).value_or(FenceState{}).ids}.text();
+        const FenceState state = FenceState::parse(text).value_or(FenceState{});
+        return FenceState{.ids = state.ids, .batch = state.batch}.text();
     }
 
     Run& run_;
