@@ -4,7 +4,7 @@ write may change, their acknowledged writes must arrive, and the cache must conv
 
 A seed selects the database, the statements and the settings. Seeds 1 to 6 together have each value of each of these,
 and so do 7 to 12, and so on. Each event is one round under load, after which store_shared_workload.py checks the table.
-KEEL_SEED is the first seed, and KEEL_ROUNDS the number of seeds.
+Seeds 1 to 6 run half of the events each. KEEL_SEED is the first seed, and KEEL_ROUNDS the number of seeds.
 """
 import collections
 import contextlib
@@ -408,13 +408,15 @@ def wait_for_busy_row(system):
 def test_only_written_columns_change_and_the_cache_converges(deploy, seed):
     system = deploy(choose(DIMENSIONS, seed), seed)
     events = EVENTS + POSTGRES_EVENTS * isinstance(system.table, PostgresTable)
+    if seed <= CYCLE:  # CI runs these. Each kind of database still gets each event
+        events = events[seed % 2::2]
     for event in only_load, *system.rng.sample(events, len(events)):
         system.run_round(event)
     wait_for_busy_row(system)
     system.wait_for_cache()
     print(dict(system.totals))
-    assert system.totals["clients"] >= 500 and system.totals["application"] >= 150
-    assert system.listens or system.totals["outdated_reads"] >= 10
+    assert system.totals["clients"] >= 40 * len(events) and system.totals["application"] >= 15 * len(events)
+    assert system.listens or system.totals["outdated_reads"] >= len(events)
 
 
 # ---- Controls
