@@ -136,6 +136,17 @@ def test_a_softly_deleted_row_does_not_return(database, jobs_for):
 
 
 @sql_databases
+@pytest.mark.parametrize("form", ["upsert", "update"])
+def test_a_row_that_load_hides_does_not_return(database, jobs_for, form):
+    jobs = jobs_for(load="SELECT name, visits FROM users WHERE id = $key AND visits > 100", save=SAVES[form])
+    assert save(jobs, ["7", ["visits", "101"], ["visits"], 1]) == "SAVED"
+    assert database.users()[7] == {b"visits": b"101"}
+    database.sql("UPDATE users SET name = 'visible' WHERE id = 7")
+    assert save(jobs, ["7", ["visits", "102"], ["visits"], 1]) == "SAVED"
+    assert database.users()[7] == {b"name": b"visible", b"visits": b"102"}
+
+
+@sql_databases
 def test_an_upsert_may_add_the_row_of_an_outer_join(database, jobs_for):
     database.sql("CREATE TABLE t (id integer PRIMARY KEY, visits integer)")
     jobs = jobs_for(load="SELECT name, t.visits FROM users LEFT JOIN t USING (id) WHERE users.id = $key",

@@ -100,6 +100,8 @@ LoadForm::LoadForm(Bytes sql) {
     if (!take_words(rest, {"where"})) return;
     const Tokens where = take_until(rest, {"group", "having", "window", "order", "limit", "offset", "fetch", "for"});
     find_comparisons(where, comparisons);
+    const auto is_and = [](Bytes token) { return equal_nocase(token, "and"); };
+    has_filter = std::ranges::count_if(where, is_and) >= std::ssize(comparisons);
 
     const Bytes source_alias = take_alias(source);
     if (!is_qualified_name(source) || std::ranges::count_if(all, is_select) > 1) return;

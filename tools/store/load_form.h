@@ -34,6 +34,7 @@ struct LoadForm {
 
     std::string text;  // without a final semicolon or comment
     std::vector<KeyComparison> comparisons;
+    bool has_filter = false;  // the condition has more than these comparisons, so it may hide the row of a key
     // For a statement that reads one table and has no subquery.
     std::string table, alias, condition;
 

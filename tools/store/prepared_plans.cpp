@@ -41,6 +41,7 @@ Status PreparedPlans::open_statements(const StoreConfig& store, bool is_hash) {
     }
     const Statement remove{store.remove.sql};
     save_.deletes_softly = !equal_nocase(remove.tokens().front(), "delete");
+    save_.filters_rows = load.has_filter;
     return {};
 }
 

@@ -92,8 +92,9 @@ SavePlan SaveStatement::plan(const RowLayout& layout, Change::Kind kind, const F
         if (changed[i] || is_whole) parameters.push_back(layout.fields[i].parameter);
     }
     SavePlan result{.update = {.sql = form.update(parameters)}, .must_apply = !form.is_conditional()};
-    result.reads_first = deletes_softly || (form.replaces_row() && kind != Change::Kind::update);
-    if (deletes_softly)
+    const bool may_be_hidden = deletes_softly || (filters_rows && kind == Change::Kind::create && !form.replaces_row());
+    result.reads_first = may_be_hidden || (form.replaces_row() && kind != Change::Kind::update);
+    if (may_be_hidden)
         result.create.sql = sql;
     else if (form.kind() == SaveForm::Kind::upsert)
         result.create.sql = form.upsert(parameters);

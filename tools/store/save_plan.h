@@ -33,6 +33,7 @@ struct SaveStatement {
     std::string sql{};
     SaveForm form{};
     bool deletes_softly = false;  // a row that the load statement does not find may still have old values
+    bool filters_rows = false;    // likewise, but an existing row needs no check for a delete
 
     [[nodiscard]] SavePlan plan(const RowLayout& layout, Change::Kind kind, const FieldSet& changed) const;
     // Runs the statement as it is, with the present values of the other fields.
