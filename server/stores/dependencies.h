@@ -46,7 +46,7 @@ struct Dependencies {
     MigrationQuorum& quorum;
     AuditLog& audit;
     const std::string& primary_profile;  // the settings of this replica's primary; empty if they are unknown
-    cluster::ThisNode* cluster;  // null in the other modes
+    cluster::ThisNode* cluster;          // null in the other modes
     // Fails if a loaded row cannot be cached now, as when no memory can be freed or the AOF cannot be written.
     std::function<Status()> admit_write;
 };

@@ -213,9 +213,9 @@ class StoreWriter {
     std::uint64_t sync_offset_ = 0;
     std::uint64_t generation_ = 0;  // as in the fence row
     bool is_slow_ = false;
-    bool may_commit_late_ = false;  // a batch with an unknown outcome
-    bool drops_pending_ = false;    // while the fence is claimed
-    bool must_check_ = false;       // the fence row, before the next batch
+    bool may_commit_late_ = false;   // a batch with an unknown outcome
+    bool drops_pending_ = false;     // while the fence is claimed
+    bool must_check_ = false;        // the fence row, before the next batch
     bool was_check_forced_ = false;  // the last one, and no batch has committed since
     std::int64_t next_check_us_ = 0;
     std::int64_t backoff_until_us_ = 0;

@@ -305,7 +305,8 @@ def shutdown_without_a_lagging_replica(start):
 
 
 SCENARIOS = [cluster_failover, manual_failover_without_the_primary, an_idle_primary_pings_its_replica, sentinel_failover,
-             spare_replaces_a_voter, chained_spare_replaces_a_voter, chained_spare_moves_with_replace_time_0, shutdown_without_a_lagging_replica]
+             spare_replaces_a_voter, chained_spare_replaces_a_voter, chained_spare_moves_with_replace_time_0,
+             shutdown_without_a_lagging_replica]
 
 
 @pytest.fixture(scope="module")

@@ -153,7 +153,7 @@ class Connector {
     FailureStreak load_failures_;
     FailureStreak save_failures_;
     std::string saved_state_;  // for a control: reported instead of the row's
-    Versions unsplit_;  // for a control: sent instead of the smaller batches
+    Versions unsplit_;         // for a control: sent instead of the smaller batches
 };
 
 }  // namespace keel::stores::model

@@ -24,7 +24,7 @@ struct Statement {
     StoreWriter::Job job{};  // a load has only the id
     bool is_load = false;
     KeyId key = 0;
-    Versions rows{};       // to save, or as loaded
+    Versions rows{};  // to save, or as loaded
     std::vector<RowImage> images{};
     bool is_late = false;  // the server no longer waits for it
     Answer answer = Answer::none;
