@@ -71,7 +71,7 @@ void PendingWrites::move(Position write, State state, bool is_first) {
 
 void PendingWrites::start(Position write) {
     KEEL_CHECK((write->state == State::queued || write->state == State::rejected) && !write->has_successor);
-    write->is_invalidated = false;
+    write->is_invalidated = write->keeps_place = false;
     move(write, State::running);
 }
 
@@ -94,6 +94,7 @@ void PendingWrites::absorb_successor(Position write) {
 
 void PendingWrites::requeue(Position write, bool is_first) {
     absorb_successor(write);
+    write->keeps_place = is_first;
     move(write, State::queued, is_first);
 }
 
@@ -118,7 +119,10 @@ void PendingWrites::retry(Position write) {
 }
 
 void PendingWrites::expedite(Position write) {
-    if (write->state == State::queued && std::exchange(write->due_us, 0) != 0) move(write, State::queued, true);
+    if (write->state != State::queued || std::exchange(write->due_us, 0) == 0 || write->keeps_place) return;
+    std::list<Position>& queued = list_of(State::queued);
+    const auto first_free = std::ranges::find_if(queued, [](Position other) { return !other->keeps_place; });
+    queued.splice(first_free, queued, write->link);
 }
 
 void PendingWrites::remove(Position write) {

@@ -62,6 +62,7 @@ class PendingWrites {
         bool is_invalidated = false;  // while running: the row may have changed again after the commit
         bool may_be_saved = false;    // by a batch with an unknown outcome
         bool is_forced = false;       // STORE RETRY
+        bool keeps_place = false;     // requeued at the front, as part of a batch that is being halved
         bool is_repeat = false;       // unchanged, and in a retry other than its first
     };
 
@@ -81,7 +82,7 @@ class PendingWrites {
     void reject_again(Position write);
     void retry(Position write);
     void abandon(Position write) { move(write, State::abandoned); }
-    // Moves a queued write to the front.
+    // Moves a queued write to the front, but behind a batch that is being halved, which might otherwise never end.
     void expedite(Position write);
     void remove(Position write);
 

@@ -311,13 +311,12 @@ def test_an_exchange_is_replayed_after_a_failure_of_one_of_its_keys(store):
 
 def test_an_exchange_is_replayed_although_other_saves_are_always_due(store):
     def expedite_another(job):
-        tried_alone.update(job.rows if len(job.rows) == 1 else ())
-        if job.rows and {"s:1", "s:2"} <= tried_alone:
+        if job.rows:
             key = f"s:9{next(numbers)}"
             loader.serve(writer, ["HSET", key, "name", key], "ABSENT")
             store.invalidate(key)
 
-    numbers, tried_alone = itertools.count(), set()
+    numbers = itertools.count()
     loader, writer = PlayedConnector(store.server, "s"), store.send("PING")
     require_unique_names(store)
     run(store, "HSET s:1 name tmp", "HSET s:2 name Ann", "HSET s:1 name Bob")

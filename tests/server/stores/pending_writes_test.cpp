@@ -17,13 +17,20 @@ struct PendingWritesModel {
         State state = State::queued;
         std::uint64_t next_offset = 0;  // of the first change while it is running
         bool is_listed = false;
+        bool keeps_place = false;
     };
 
     void enqueue(const std::string& key, bool is_first) {
         keys.at(key).state = State::queued;
         keys.at(key).next_offset = 0;
+        keys.at(key).keeps_place = is_first;
         queue.remove(key);
         queue.insert(is_first ? queue.begin() : queue.end(), key);
+    }
+    void expedite(const std::string& key) {
+        queue.remove(key);
+        queue.insert(std::ranges::find_if(queue, [this](const auto& other) { return !keys.at(other).keeps_place; }),
+                     key);
     }
     void add(const std::string& key) {
         offset += random.below(2);
@@ -42,11 +49,12 @@ struct PendingWritesModel {
             writes.retry(write);
             enqueue(key, false);
         } else if (state == State::queued && random.below(3) == 0) {
-            if (write->due_us != 0) enqueue(key, true);
+            if (write->due_us != 0 && !keys.at(key).keeps_place) expedite(key);
             writes.expedite(write);
         } else if (state == State::queued) {
             writes.start(write);
             state = State::running;
+            keys.at(key).keeps_place = false;
             queue.remove(key);
         }
     }
