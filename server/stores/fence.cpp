@@ -98,6 +98,7 @@ void Fence::on_commit() {
     KEEL_CHECK(has_token());
     phase_ = Phase::held;
     has_held_ = true;
+    doubts_pending_ = false;
 }
 
 // A claim keeps the state of the previous holder, whose batches have other numbers.
@@ -122,6 +123,7 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
         is_deposed_ = is_foreign;
         return refuse("a primary with a later config epoch has the fence");
     }
+    if (doubts_pending_ && has_pending) return refuse("the prefix had keys without a TTL when the store was added");
     const bool has_acknowledged = state ? state->has_acknowledged : !is_write_through_ || !row.state.empty();
     if (!has_acknowledged && is_write_through_ && (!has_pending || (state && history_has_any(history, state->ids))))
         return Succession{.drops_pending = true};

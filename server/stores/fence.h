@@ -54,6 +54,8 @@ class Fence {
     void start() { phase_ = Phase::reading; }
     void stop();
     void set_config_epoch(std::uint64_t epoch) { config_epoch_ = epoch; }
+    // The pending keys may have been written as ordinary keys, while the prefix had no store. Ends with a commit.
+    void set_doubts_pending(bool doubts) { doubts_pending_ = doubts; }
     // A client needs the store.
     void want() {
         if (phase_ == Phase::released) start();
@@ -89,6 +91,7 @@ class Fence {
     std::optional<Succession> forced_;  // for the current claim
     bool has_held_ = false;             // since start()
     bool is_deposed_ = false;           // refused for another holder, since the last claim
+    bool doubts_pending_ = false;
     std::uint64_t config_epoch_ = 0;
     Bytes refusal_;
 };

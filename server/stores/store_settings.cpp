@@ -80,6 +80,9 @@ Status BackingStores::check_removal(const stores::Store& store) const {
 void BackingStores::add_store(const StoreSettings& settings) {
     stores::Store& store = stores_.emplace_back(deps, slots_, settings, last_job_);
     if (was_serving_) store.invalidate_all();
+    // The fence row of an earlier store of this name would vouch for existing keys. At startup, no key is loaded yet.
+    if (store.writes && !deps.role.is_replica && deps.keyspace.db(settings.db).size() != 0)
+        store.writes->writer.set_doubts_pending(true);
     // Without the store, this replica may have evicted or changed rows that its primary will write to.
     if (store.writes && !deps.replicator.node().divergence_text().empty()) deps.replicator.break_history();
 }

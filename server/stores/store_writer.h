@@ -55,6 +55,7 @@ class StoreWriter {
     void adopt(const FoundKey& found, std::int64_t now_us);
     // On a primary, once all pending keys are adopted and its replication id would survive a crash.
     void start();
+    void set_doubts_pending(bool doubts) { fence_.set_doubts_pending(doubts); }
     // Forgets everything, and changes no data. Returns the old index, which may take long to free.
     PendingWrites stop();
 

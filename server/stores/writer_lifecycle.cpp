@@ -29,6 +29,7 @@ void WriterLifecycle::stop() {
     }
     if (const auto index = std::make_shared<PendingWrites>(writer_.stop()); index->key_count() != 0)
         deps_.lazy_free.submit(1, [index] { *index = {}; });
+    if (deps_.role.is_replica) writer_.set_doubts_pending(false);  // its data will be its primary's
     barrier_.reset();
     logged_phase_ = Fence::Phase::off;
     scan_again();

@@ -112,6 +112,20 @@ def test_an_added_store_does_not_save_older_keys_over_the_rows(start, mode):
     assert store.ready()("INCR", "s:1") == 11 and store.sync() == 0 and store.rows == {"s:1": b"11"}
 
 
+@pytest.mark.parametrize("before, after", [(BEHIND, BEHIND), (BEHIND, THROUGH), (THROUGH, BEHIND), (THROUGH, THROUGH)])
+def test_a_store_that_is_added_again_does_not_save_keys_from_the_meantime(start, before, after):
+    first = start_store(start, before)
+    first.rows["s:2"] = b"20"
+    assert first("SET", "s:1", "saved") == "OK" and first.sync() == 0
+    set_when_allowed(first.server, "s remove")
+    assert call(first.server, "INCR", "s:2") == 1
+    configure(first.server, store_line("s", mode=after))
+    store = ModelConnector(first.server, first.database)
+    store.wait_info(fence="refused", pending=1)
+    assert store("STORE", "TAKEOVER", "s", "DROP") == "OK"
+    assert store.ready()("INCR", "s:2") == 21
+
+
 @plain_only
 def test_a_store_is_added_to_a_running_cluster(start):
     source, target = clusters.cluster(start, 2, config=AOF)
