@@ -300,8 +300,13 @@ struct MaxMemory {
 
     // A short script can allocate much, so each one in a transaction is checked, if that cannot evict a key.
     static Verdict check_queued(auto& server, Request& request) {
-        if (!request.command().is(Flag::runs_script) || server.evictor.may_evict()) return Verdict::pass;
-        request.is_out_of_memory = server.reclaimer.make_room(&request.call()) == Room::none;
+        if (!request.command().is(Flag::runs_script)) return Verdict::pass;
+        if (!server.evictor.may_evict())
+            request.is_out_of_memory = server.reclaimer.make_room(&request.call()) == Room::none;
+        else if (server.settings.memory.policy == EvictionPolicy::noeviction)  // the transaction needs its cached rows
+            request.is_out_of_memory = server.evictor.excess_bytes() > max_promotion_excess(server.settings);
+        else
+            return Verdict::pass;
         const bool refuses = request.is_out_of_memory && has(request.footprint.flags(), Flag::denyoom);
         return refuses ? request.refuse(errors::kOom) : Verdict::pass;
     }

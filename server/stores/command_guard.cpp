@@ -49,7 +49,7 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
                 return;
             }
             writes = writes || is_write(access);
-            if (is_write(access)) store.cache.keep_lent(key);
+            if (is_write(access) || (may_change && access == Access::read)) store.cache.keep_lent(key);
             if (is_write(access) && store.settings.holds_hashes) {
                 writes_hash = true;
                 store.writes->lifecycle.adopt_early(key);

@@ -12,7 +12,7 @@
 // Invariants:
 //   1. A key without a TTL is pending (pending_rows.h) or older than the store, and is never replaced or dropped here.
 //      Nor is a key that a slot migration is importing.
-//   2. The AOF and replicas get a lent row only if the request writes to it, and then before that write.
+//   2. The AOF and replicas get a lent row only if a write command uses it, and then before that command.
 #pragma once
 
 #include <map>

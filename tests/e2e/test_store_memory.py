@@ -84,6 +84,33 @@ def test_a_miss_is_answered_without_any_free_memory(start, policy):
     together(store.server, replica.server)
 
 
+@pytest.mark.parametrize("words", [["COPY", "s:1", "plain"], ["BITOP", "OR", "plain", "s:1"]], ids=["copy", "bitop"])
+def test_a_replica_gets_an_uncached_row_that_a_write_reads(start, words):
+    store = start_reader(start)
+    store.rows["s:1"] = b"v" * 1_000_000
+    replica = start_replica(start, store, READ)
+    copies = 0
+    for megabytes in range(1, 8):  # with some of these limits, the row is not cached but the write is admitted
+        assert call(store.server, "CONFIG", "SET", "maxmemory", 0) == "OK"
+        call(store.server, "DEL", "plain", "s:1")
+        limit_memory(store.server, megabytes * 1_000_000)
+        store(*words)
+        length = call(store.server, "STRLEN", "plain")
+        copies += length > 0
+        together(store.server, replica.server)
+        assert call(replica.server, "STRLEN", "plain") == length
+    assert copies > 0
+
+
+def test_a_store_does_not_free_the_scripts_of_a_transaction_from_maxmemory(start):
+    store = start_reader(start)
+    limit_memory(store.server, 2_000_000)
+    scripts = [["EVAL", "return redis.call('SETRANGE', KEYS[1], 1000000, 'x')", 1, f"k{i}"] for i in range(20)]
+    with store.server.client() as c:
+        replies = c.pipeline([["MULTI"], *scripts, ["EXEC"]])[-1]
+    assert replies[0] == 1_000_001 and "OOM" in str(replies[-1])
+
+
 def test_a_row_that_alone_exceeds_the_limit_is_read_with_one_query(start):
     store = start_reader(start)
     store.rows["s:1"] = b"v" * 1_000_000
