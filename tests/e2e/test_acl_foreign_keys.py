@@ -272,7 +272,8 @@ class Experiment:
             self.admin.pipeline([("SCRIPT", "LOAD", SCRIPT), ("FUNCTION", "LOAD", "REPLACE", LIBRARY)])
         if not command.has_keys and "readonly" in command.flags:
             self.admin.pipeline(self.resets([*self.dumps, MINE + "new"]))
-        if command.flags & {"readonly", "write"}:
+        # A blocked client that has closed its side of the connection may or may not get a reply.
+        if command.flags & {"readonly", "write", "blocking"}:
             return self.run_in_pipeline(command, requests)
         return [self.run_on_new_connection(request) for request in requests]
 
