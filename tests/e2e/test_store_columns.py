@@ -492,6 +492,30 @@ def test_replace_of_a_string_keeps_other_columns_and_rows(database, store, state
 
 
 @only("sqlite")
+@pytest.mark.parametrize("options", ["", "WITHOUT ROWID"])
+@pytest.mark.parametrize("statement", [
+    None, "INSERT INTO t VALUES ($key, $value)", "REPLACE INTO t VALUES ($key, $value)",
+    "INSERT INTO t VALUES ($key, $value) ON CONFLICT (id) DO UPDATE SET value = $value"])
+def test_a_constraint_that_replaces_does_not_delete_another_row(database, store, statement, options):
+    """The triggers keep their own conflict clauses, and may delete rows."""
+    for sql in (f"CREATE TABLE t (id integer PRIMARY KEY ON CONFLICT REPLACE, value text UNIQUE ON CONFLICT REPLACE) {options}",
+                "INSERT INTO t VALUES (1, 'a'), (2, 'b')", "CREATE VIRTUAL TABLE words USING fts5(value)",
+                "CREATE TABLE last (id integer PRIMARY KEY ON CONFLICT REPLACE, value text)",
+                "CREATE TRIGGER note BEFORE INSERT ON t BEGIN INSERT INTO last VALUES (0, new.value); END",
+                *(f"CREATE TRIGGER on_{event} BEFORE {event} ON t BEGIN DELETE FROM words; INSERT INTO words VALUES (new.value); END"
+                  for event in ("insert", "update"))):
+        database.sql(sql)
+    c, _ = store(None if statement else "t", "write-through", **{**statements_for("value"), "save": statement})
+    for key in ("u:1", "u:3"):
+        assert code(c("SET", key, "b")) == "STOREREJECTED"
+        assert database.sql("SELECT * FROM t ORDER BY id") == [(1, "a"), (2, "b")]
+    assert [c("SET", "u:1", "c"), c("SET", "u:3", "a"), c("SET", "u:3", "a"), c("DEL", "u:2")] == ["OK", "OK", "OK", 1]
+    assert database.sql("SELECT * FROM t ORDER BY id") == [(1, "c"), (3, "a")]
+    assert database.sql("SELECT value FROM last") == database.sql("SELECT * FROM words") == [("a",)]
+    assert c("SET", "u:1", "1") == c("SET", "u:3", "4") == "OK" and code(c("SET", "u:4", "4")) == "STOREREJECTED"
+
+
+@only("sqlite")
 def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
     jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
     assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}

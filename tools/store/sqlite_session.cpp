@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/store/sqlite_session.h"
 
+#include "tools/store/sqlite_replacement.h"
 #include "tools/store/statement.h"
 
 namespace keel::connector {
@@ -56,6 +57,7 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
         KEEL_TRY(bind(compiled, ++number, argument));
     }
     SqlResult& result = results_.emplace_back();
+    ReplacementWatch watch{compiled, arguments};
     int code = SQLITE_OK;
     while ((code = sqlite3_step(compiled)) == SQLITE_ROW) {  // also of RETURNING
         if (!is_query || ++result.count > 1) continue;
@@ -65,6 +67,8 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
     }
     sqlite3_reset(compiled);
     if (code != SQLITE_DONE) return error_of(code);
+    if (watch.has_replaced_other_row(db_, layout().sql))
+        return Error{"the value conflicts with another row, which ON CONFLICT REPLACE would delete"};
     if (!is_query) result.count = static_cast<std::size_t>(sqlite3_changes(db_.get()));
     return {};
 }
