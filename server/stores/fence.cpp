@@ -34,6 +34,7 @@ std::string FenceState::text() const {
     if (config_epoch != 0 || generation != 0 || batch != 0) out += fmt::format(" {:x}", config_epoch);
     if (generation != 0 || batch != 0) out += fmt::format(" {:x}", generation);
     if (batch != 0) out += fmt::format(" {:x}", batch);
+    if (batch != 0 && marked_offset) out += fmt::format(" {:x}", *marked_offset);
     return out;
 }
 
@@ -46,6 +47,7 @@ std::optional<FenceState> FenceState::parse(Bytes text) {
     if (!repl::read_hex(repl::take_word(text, ' '), state.config_epoch)) state.config_epoch = 0;
     if (!repl::read_hex(repl::take_word(text, ' '), state.generation)) state.generation = 0;
     if (!repl::read_hex(repl::take_word(text, ' '), state.batch)) state.batch = 0;
+    if (std::uint64_t offset = 0; repl::read_hex(repl::take_word(text, ' '), offset)) state.marked_offset = offset;
     return state;
 }
 
@@ -53,6 +55,7 @@ void Fence::stop() {
     phase_ = Phase::off;
     token_.clear();
     forced_.reset();
+    adopted_generations_.clear();
     has_held_ = is_deposed_ = false;
 }
 
@@ -124,6 +127,9 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
         return refuse("a primary with a later config epoch has the fence");
     }
     if (doubts_pending_ && has_pending) return refuse("the prefix had keys without a TTL when the store was added");
+    if (has_pending && !has_held_ && state && state->marked_offset && has_adopted_unmarked(state->generation) &&
+        history_has(history, first_id(state->ids), *state->marked_offset))
+        return refuse("the prefix has keys without a TTL, which were written while the server had no such store");
     const bool has_acknowledged = state ? state->has_acknowledged : !is_write_through_ || !row.state.empty();
     if (!has_acknowledged && is_write_through_ && (!has_pending || (state && history_has_any(history, state->ids))))
         return Succession{.drops_pending = true};

@@ -24,11 +24,13 @@ RowChanges merged_changes(const PendingHash& last) {
 }  // namespace
 
 // Its age is unknown, so it keeps epoch 0.
-void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
+std::uint64_t PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
     key.hash = std::make_unique<PendingHash>(PendingHash{.is_deleted = found.is_delete});
     if (!found.is_delete) key.hash->changes = RowChanges::parse(found.marker, key.hash->found_generation);
-    if (key.hash->found_generation == 0) key.hash->changes = {};
+    const std::uint64_t generation = key.hash->found_generation;
+    if (generation == 0) key.hash->changes = {};
     verify(*key.hash);
+    return generation;
 }
 
 void PendingHashes::set_generation(std::uint64_t generation) {
@@ -61,6 +63,7 @@ bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
     if (is_created) {  // it has no loaded field
         hash.stale_at = host_.now_ms() + UnixMs{settings_.fresh_s} * 1000;
         hash.epoch = epoch_;
+        if (!is_first) host_.set_change_marker(key.name, RowChanges{}.text(generation_));  // after a delete
     }
     if (hash.changes.kind == ChangeKind::whole) return is_created;
     std::string added;
@@ -80,7 +83,7 @@ void PendingHashes::pass_to_successor(const PendingWrites::Key& saved) {
     while (next->earlier != saved.hash.get()) next = next->earlier;
     next->earlier = nullptr;
     if (saved.hash->changes.kind != ChangeKind::update && !saved.hash->is_deleted) last.epoch = 0;
-    host_.set_change_marker(saved.name, merged_changes(last).text(generation_));
+    host_.set_change_marker(saved.name, last.is_deleted ? "" : merged_changes(last).text(generation_));
 }
 
 UnixMs PendingHashes::stale_at(const PendingHash& hash) const {

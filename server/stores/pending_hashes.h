@@ -4,7 +4,8 @@
 // sockets or a keyspace.
 //
 // Invariants:
-//   1. The change marker of a key has the merged changes of all its writes. Without one, the whole row is saved.
+//   1. The change marker of a hash has the merged changes of all its writes. One that was adopted without a marker
+//      replaces the whole row.
 //   2. A marker that was found in the data counts only if it has the generation of the fence.
 //   3. Neither a write nor a save makes a loaded field fresh, or undoes an invalidation.
 #pragma once
@@ -36,7 +37,8 @@ class PendingHashes {
     PendingHashes(const StoreSettings& settings, Host& host, PendingWrites& writes)
         : settings_(settings), host_(host), writes_(writes) {}
 
-    void adopt(PendingWrites::Key& key, const FoundKey& found) const;
+    // Returns the generation of its marker, or 0.
+    std::uint64_t adopt(PendingWrites::Key& key, const FoundKey& found) const;
     // 0 while the fence has not been claimed.
     void set_generation(std::uint64_t generation);
     // Returns true if the change has created the key.

@@ -86,7 +86,7 @@ void PendingWrites::absorb_successor(Position write) {
     Key& key = write->keys.front();
     const Position later = by_key_.erase(key.name, hash_bytes(key.name))->write;
     if (key.hash) absorb_hash(*key.hash, *later->keys.front().hash);
-    write->first_in_journal = std::min(write->first_in_journal, later->first_in_journal);
+    key.first_in_journal = std::min(key.first_in_journal, later->keys.front().first_in_journal);
     list_of(later->state).erase(later->link);
     writes_.erase(later);
     by_key_.insert(&key, hash_bytes(key.name));

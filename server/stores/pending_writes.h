@@ -44,6 +44,7 @@ class PendingWrites {
         std::string name;
         Position write;
         std::unique_ptr<PendingHash> hash{};  // null in a store of strings
+        std::uint64_t first_in_journal = UINT64_MAX;
     };
     // One key; or under write-through, the keys of one request.
     struct Write {
@@ -53,18 +54,18 @@ class PendingWrites {
         std::forward_list<Key> keys{};
         std::shared_ptr<KeyLoad> commit{};     // what the reply waits for
         std::list<Position>::iterator link{};  // in the list of its state
-        std::uint64_t first_in_journal = UINT64_MAX;
         State state = State::queued;
         std::uint8_t rejection_count = 0;  // by the database
         std::uint8_t lone_failures = 0;
         bool has_successor = false;
-        bool is_isolated = false;     // it has failed alone, and gets a batch of its own
-        bool is_invalidated = false;  // while running: the row may have changed again after the commit
-        bool may_be_saved = false;    // by a batch with an unknown outcome
-        bool is_forced = false;       // STORE RETRY
-        bool keeps_place = false;     // requeued at the front, as part of a batch that is being halved
-        bool is_repeat = false;       // unchanged, and in a retry other than its first
+        bool is_isolated : 1 = false;     // it has failed alone, and gets a batch of its own
+        bool is_invalidated : 1 = false;  // while running: the row may have changed again after the commit
+        bool may_be_saved : 1 = false;    // by a batch with an unknown outcome
+        bool is_forced : 1 = false;       // STORE RETRY
+        bool keeps_place : 1 = false;     // requeued at the front, as part of a batch that is being halved
+        bool is_repeat : 1 = false;       // unchanged, and in a retry other than its first
     };
+    static_assert(sizeof(Write) <= 64 && sizeof(Key) <= 56, "the list nodes would need the next size class");
 
     [[nodiscard]] std::optional<Position> find(Bytes key) const;
     [[nodiscard]] Key* find_key(Bytes name) const { return by_key_.find(name, hash_bytes(name)); }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/stores/row_changes.h"
 
-#include <fmt/core.h>
-
+#include <algorithm>
+#include <array>
 #include <charconv>
 
 #include "replication/history.h"
 
 namespace keel::stores {
+
+namespace {
+constexpr std::array<Bytes, 3> kChangeKindNames{"update", "insert", "whole"};  // by RowChanges::Kind
+}
 
 void RowChanges::merge(const RowChanges& later) {
     if (kind == Kind::whole || later.kind != Kind::update)
@@ -17,21 +21,25 @@ void RowChanges::merge(const RowChanges& later) {
 }
 
 std::string RowChanges::text(std::uint64_t generation) const {
-    if (kind == Kind::whole) return {};
-    std::string out = fmt::format("{} {:x} ", kind == Kind::insert ? "insert" : "update", generation);
+    char digits[16];
+    std::string out{kChangeKindNames[static_cast<std::size_t>(kind)]};
+    (out += ' ').append(digits, std::to_chars(std::begin(digits), std::end(digits), generation, 16).ptr) += ' ';
     for (const std::string& field : fields) append_counted(out, field);
     return out;
 }
 
 RowChanges RowChanges::parse(Bytes text, std::uint64_t& generation) {
-    const Bytes name = repl::take_word(text, ' ');
-    if ((name != "update" && name != "insert") || !repl::read_hex(repl::take_word(text, ' '), generation)) return {};
-    RowChanges changes{name == "insert" ? Kind::insert : Kind::update};
-    while (!text.empty()) {
+    generation = 0;
+    std::uint64_t found = 0;
+    const auto* const name = std::ranges::find(kChangeKindNames, repl::take_word(text, ' '));
+    if (name == kChangeKindNames.end() || !repl::read_hex(repl::take_word(text, ' '), found)) return {};
+    RowChanges changes{static_cast<Kind>(name - kChangeKindNames.begin())};
+    while (changes.kind != Kind::whole && !text.empty()) {
         const std::optional<Bytes> field = take_counted(text);
         if (!field) return {};
         changes.fields.emplace(*field);
     }
+    generation = found;
     return changes;
 }
 

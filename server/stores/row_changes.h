@@ -30,15 +30,14 @@ struct RowChanges {
     enum class Kind : std::uint8_t {
         update,
         insert,  // no row was known before the first change
-        whole,   // the row is replaced or deleted. This has neither fields nor a marker
+        whole,   // the row is replaced or deleted. This has no fields
     };
     Kind kind = Kind::whole;
     std::set<std::string, std::less<>> fields{};
 
     void merge(const RowChanges& later);
-    // Empty for Kind::whole.
     [[nodiscard]] std::string text(std::uint64_t generation) const;
-    // Kind::whole if the text has another form.
+    // Kind::whole and generation 0 if the text has another form.
     [[nodiscard]] static RowChanges parse(Bytes text, std::uint64_t& generation);
 };
 

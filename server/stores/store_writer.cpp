@@ -42,7 +42,9 @@ StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& l
 void StoreWriter::adopt(const FoundKey& found, std::int64_t now_us) {
     if (writes_.find(found.name)) return;
     const auto write = writes_.add(found.name, 0, now_us, now_us);
-    if (settings_.holds_hashes) hashes_.adopt(write->keys.front(), found);
+    if (!settings_.holds_hashes) return;
+    const std::uint64_t generation = hashes_.adopt(write->keys.front(), found);
+    if (!found.is_delete) fence_.note_adopted_hash(generation);
 }
 
 void StoreWriter::start() {
@@ -56,6 +58,7 @@ PendingWrites StoreWriter::stop() {
     end_job();
     fence_.stop();
     request_.reset();
+    marked_offset_.reset();
     saved_offset_ = sync_offset_ = generation_ = 0;
     may_commit_late_ = drops_pending_ = must_check_ = is_slow_ = false;
     backoff_until_us_ = 0;
@@ -91,7 +94,7 @@ void StoreWriter::on_write(Bytes key, const KeyChange& change, std::int64_t now_
     if (settings_.mode == StoreMode::write_behind) {
         const auto write = writes_.add(key, offset, now_us, now_us + std::int64_t{settings_.delay_ms} * 1000);
         const bool is_created = settings_.holds_hashes && hashes_.on_write(write->keys.front(), change);
-        return journal_.add(*write, change, is_created);
+        return journal_.add(write->keys.front(), change, is_created);
     }
     if (request_) {
         writes_.join(*request_, key);
@@ -249,10 +252,21 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, bool allows_repeats,
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
+    update_marked_offset();
     const FenceState state{has_acknowledged,     running_.saved_offset, host_.history().ids(),
-                           host_.config_epoch(), generation_,           job.batch};
+                           host_.config_epoch(), generation_,           job.batch,
+                           marked_offset_};
     job.state = state.text();
     return job;
+}
+
+// Hashes that were adopted without a marker stay pending in each copy of the data that lacks their save.
+void StoreWriter::update_marked_offset() {
+    if (!settings_.holds_hashes || marked_offset_) return;
+    if (!fence_.has_adopted_unmarked(generation_))
+        marked_offset_ = 0;
+    else if (writes_.all().empty() || writes_.all().front().offset != 0)
+        marked_offset_ = host_.offset();
 }
 
 void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {

@@ -169,6 +169,7 @@ class StoreWriter {
     [[nodiscard]] std::int64_t timeout_us() const { return std::int64_t{settings_.timeout_ms} * 1000; }
     [[nodiscard]] std::int64_t next_batch_us() const;
     [[nodiscard]] std::uint64_t offset_saved_by_batch() const;
+    void update_marked_offset();
     void fill_batch(Job& job, Encoder encode, std::int64_t now_us);
     bool fill_replay(Job& job, Encoder encode);
     void end_job();
@@ -212,7 +213,8 @@ class StoreWriter {
     std::uint64_t end_offset_ = 0;    // all writes begin before it
     std::uint64_t saved_offset_ = 0;  // as in the fence row
     std::uint64_t sync_offset_ = 0;
-    std::uint64_t generation_ = 0;  // as in the fence row
+    std::uint64_t generation_ = 0;                // as in the fence row
+    std::optional<std::uint64_t> marked_offset_;  // likewise
     bool is_slow_ = false;
     bool may_commit_late_ = false;   // a batch with an unknown outcome
     bool drops_pending_ = false;     // while the fence is claimed

@@ -27,15 +27,15 @@ void WriteJournal::append_field(std::string& content, Bytes name, std::optional<
     content += '-';
 }
 
-void WriteJournal::add(PendingWrites::Write& write, const KeyChange& change, bool is_created) {
-    const Bytes key = write.keys.front().name;
+void WriteJournal::add(PendingWrites::Key& pending, const KeyChange& change, bool is_created) {
+    const Bytes key = pending.name;
     if (key.size() > kMaxContentBytes) return;
     const bool fits = change.content && change.content->size() <= kMaxContentBytes;
     const Bytes content = fits ? *change.content : Bytes{};
     Header header{++last_number_, static_cast<std::uint16_t>(key.size()), static_cast<std::uint16_t>(content.size()),
                   is_created ? Kind::creation : Kind::change};
     if (!fits) header.kind = change.is_delete ? Kind::removal : Kind::too_large;
-    write.first_in_journal = std::min(write.first_in_journal, header.number);
+    pending.first_in_journal = std::min(pending.first_in_journal, header.number);
     const std::size_t size = sizeof header + key.size() + content.size();
     if (newer_.size() + size > kJournalSegmentBytes) {
         older_.swap(newer_);
@@ -69,7 +69,7 @@ std::vector<WriteJournal::Step> WriteJournal::steps(const Group& group, bool has
     std::vector<bool> is_known;
     each([&](const Header& header, Bytes key, Bytes content) {
         const auto member = group.find(key);
-        if (member == group.end() || header.number < member->second->first_in_journal) return;
+        if (member == group.end() || header.number < member->second->keys.front().first_in_journal) return;
         const bool is_delete = header.kind == Kind::removal;
         if (found.empty() || found.back().write != member->second || found.back().is_delete || is_delete) {
             found.push_back(

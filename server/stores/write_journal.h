@@ -23,7 +23,7 @@ class WriteJournal {
     // Builds KeyChange::content for a hash. A deleted field has no value.
     static void append_field(std::string& content, Bytes name, std::optional<Bytes> value);
 
-    void add(PendingWrites::Write& write, const KeyChange& change, bool is_created);
+    void add(PendingWrites::Key& pending, const KeyChange& change, bool is_created);
     void clear();
 
     // Consecutive writes of one key, as one row of a batch.

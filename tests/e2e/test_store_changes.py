@@ -39,6 +39,21 @@ def run(store, *requests):
         return [c(*request.split()) for request in requests]
 
 
+def without_the_store(store, *requests):
+    """Restarts the server for these requests, and again with its configuration."""
+    config, text = pathlib.Path(store.server.config_file), store.server.config_text()
+    config.write_text(text.replace("backing-store ", "# "))
+    store.server.restart()
+    replies = run(store, *requests)
+    config.write_text(text)
+    return replies
+
+
+def play_older_release(store):
+    (name, fence), = store.database.fences.items()
+    store.database.fences[name] = fence._replace(state=b" ".join(fence.state.split()[:4]))
+
+
 @pytest.fixture
 def store(start):
     return start_users(start)
@@ -81,6 +96,7 @@ def test_new_replaced_and_vanished_rows(store):
 def test_the_changed_fields_survive(start, store, event):
     successor = start_replica(start, store, BEHIND, HASHES) if event == "failover" else store
     assert run(store, "HINCRBY s:1 visits 1", "HDEL s:1 name", "HINCRBY s:1 visits 1", "HSET s:4 name Di") == [1, 1, 2, 1]
+    assert run(store, "DEL s:2", "HSET s:2 name Bo") == [1, 1]
     update(store, banned=1)
     store.rows["s:4"] = user("other", 4)
     if event == "failover":
@@ -95,6 +111,7 @@ def test_the_changed_fields_survive(start, store, event):
         restarted(store.server, signal.SIGKILL)
     assert successor.ready().sync() == 0 and successor("KEYS", "keel:*") == []
     assert store.rows["s:1"] == {b"visits": b"2", b"banned": b"1"} and store.rows["s:4"] == user("Di", 4)
+    assert store.rows["s:2"] == {b"name": b"Bo"}
 
 
 @pytest.mark.parametrize("crashes", [False, True])
@@ -135,17 +152,52 @@ def test_a_long_marker_grows_in_place(store):
 
 
 def test_the_markers_that_an_older_release_leaves_behind_are_not_trusted(store):
-    """A server without the store plays that release, which also writes the fence state without the last two words."""
+    """A server without the store plays that release, which also writes a shorter fence state."""
     assert run(store, "HINCRBY s:1 visits 1", "HINCRBY s:2 visits 1") == [1, 1]
-    config, text = pathlib.Path(store.server.config_file), store.server.config_text()
-    config.write_text(text.replace("backing-store ", "# "))
-    store.server.restart()
-    assert run(store, "HSET s:1 name written", "EXPIRE s:2 1000") == [0, 1]
-    (name, fence), = store.database.fences.items()
-    store.database.fences[name] = fence._replace(state=b" ".join(fence.state.split()[:4]))
-    config.write_text(text)
+    assert without_the_store(store, "HSET s:1 name written", "EXPIRE s:2 1000") == [0, 1]
+    play_older_release(store)
     store.server.restart()
     assert store.ready().sync() == 0 and store.rows["s:1"] == user("written", 1) and store("KEYS", "keel:*") == []
+
+
+@both_modes
+def test_hashes_from_a_time_without_the_store_need_a_takeover(start, mode):
+    store = start_users(start, mode)
+    assert store("HSET", "s:3", "name", "x") == 0 and store.sync() == 0
+    assert without_the_store(store, "HINCRBY s:1 visits 1") == [1]
+    for _ in range(2):
+        store.server.restart()
+        store.wait_info(fence="refused", pending=1)
+    assert "no such store" in store.server.log() and store("HGET", "s:2", "name") == "STOREFENCED"
+    assert store("STORE", "TAKEOVER", "s", "DROP") == "OK"
+    assert store.ready()("HGET", "s:1", "name") == b"Ann" and store.rows["s:1"] == user()
+
+
+def test_a_promoted_replica_knows_the_hashes_from_a_time_without_the_store(start, store):
+    successor = start_replica(start, store, BEHIND, HASHES)
+    assert store("HSET", "s:3", "name", "x") == 0 and store.sync() == 0
+    assert without_the_store(store, "HINCRBY s:1 visits 1") == [1]
+    together(store.server, successor.server)
+    assert successor("REPLICAOF", "NO", "ONE") == "OK"
+    successor.wait_info(fence="refused", pending=1)
+    assert store.rows["s:1"] == user()
+
+
+def test_the_queue_of_an_older_release_survives_further_restarts(store):
+    assert store("HSET", "s:3", "name", "x") == 0 and store.sync() == 0
+    assert without_the_store(store, "HSET s:1 name older") == [1]
+    play_older_release(store)
+    store.hold(lambda job: job.rows)
+    for _ in range(2):
+        store.server.restart()
+        store.wait_info(fence="held", pending=1)
+    store.release()
+    store.server.restart()
+    assert store.ready().sync() == 0 and store.rows["s:1"] == {b"name": b"older"}
+    assert store("HSET", "s:3", "name", "y") == 0 and store.sync() == 0
+    without_the_store(store, "HSET s:2 name x")
+    store.server.restart()
+    store.wait_info(fence="refused", pending=1)
 
 
 def test_clients_cannot_change_a_marker_and_it_is_not_evicted(store):

@@ -111,7 +111,9 @@ TEST_CASE("store row changes: a marker's text keeps any field names, and other t
     const RowChanges parsed = RowChanges::parse(changes.text(0xabc), generation);
     CHECK((parsed.kind == changes.kind && parsed.fields == changes.fields && generation == 0xabc));
     for (const Bytes text : {"", "4:name", "update", "update x 1:a", "update 1 2:a", "update 1 1:ab", "other 1 1:a"})
-        CHECK(RowChanges::parse(text, generation).kind == RowChanges::Kind::whole);
+        CHECK((RowChanges::parse(text, generation).kind == RowChanges::Kind::whole && generation == 0));
+    CHECK(RowChanges{}.text(0xabc) == "whole abc ");
+    CHECK((RowChanges::parse("whole abc 1:a", generation).fields.empty() && generation == 0xabc));
 }
 
 }  // namespace
