@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "datatypes/keyspace/slot.h"
+#include "protocol/base/number.h"
 
 namespace keel::stores {
 
@@ -24,8 +25,11 @@ std::vector<int> smallest_numbers_by_slot() {
 
 std::string marker_of(Bytes key, Bytes prefix) {
     static const std::vector<int> tags = smallest_numbers_by_slot();
-    std::string name{prefix};
-    name.append(std::to_string(tags[slot_of(key)])).append("}").append(key);
+    char tag[kIntegerChars];
+    const std::size_t tag_size = write_integer(tag, tags[slot_of(key)]);
+    std::string name;
+    name.reserve(prefix.size() + tag_size + 1 + key.size());
+    (name.append(prefix).append(tag, tag_size) += '}').append(key);
     return name;
 }
 

@@ -9,6 +9,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/hash/hash.h"
 #include "datatypes/string/string_value.h"
+#include "protocol/base/number.h"
 #include "replication/node.h"
 #include "server/replication/replicator.h"
 #include "server/storage/command_stream.h"
@@ -20,9 +21,15 @@ namespace {
 
 // Reading it blocks, so a batch has few of them. The tier spares pending values, but may have cooled them earlier.
 constexpr std::size_t kCostOfValueOnDisk = std::size_t{128} * 1024;
+// Finding a field of a small hash takes linear time. With more changed fields, a save job gets all of the hash.
+constexpr std::size_t kMaxPickedFields = 4;
 
 void append_resp_length(std::string& out, char kind, std::size_t length) {
-    (out += kind).append(std::to_string(length)).append("\r\n");
+    char line[kIntegerChars + 3] = {kind};
+    std::size_t size = 1 + write_unsigned(line + 1, length);
+    line[size++] = '\r';
+    line[size++] = '\n';
+    out.append(line, size);
 }
 
 void append_resp_bulk(std::string& out, Bytes text) {
@@ -40,6 +47,19 @@ void append_row_value(std::string& out, const ValueRef& value) {
         append_resp_bulk(out, name.as_text(scratch));
         append_resp_bulk(out, content.as_text(scratch));
     });
+}
+
+void append_changed_fields(std::string& out, const ValueRef& value, const RowChanges& changes) {
+    const hash::HashView view{value};
+    const auto exists = [&view](const std::string& field) { return view.locate(field).there(); };
+    append_resp_length(out, '*', 2 * static_cast<std::size_t>(std::ranges::count_if(changes.fields, exists)));
+    for (const std::string& field : changes.fields) {
+        const hash::Spot spot = view.locate(field);
+        if (!spot.there()) continue;
+        hash::ItemText scratch;
+        append_resp_bulk(out, field);
+        append_resp_bulk(out, view.value(spot).as_text(scratch));
+    }
 }
 
 void append_row_null(std::string& out, int protocol) { out += protocol == 3 ? "_\r\n" : "$-1\r\n"; }
@@ -194,6 +214,9 @@ Result<std::size_t> PendingRows::encode(const PendingWrites::Key& pending, Forma
         append_row_null(rows, format.protocol);
     } else if (entry->logical_type() != (settings_.holds_hashes ? Type::hash : Type::string)) {
         return Error{fmt::format("the value is not a {}", settings_.type_name())};
+    } else if (is_partial && entry->value().type == Type::hash &&
+               pending.hash->changes.fields.size() <= kMaxPickedFields) {
+        append_changed_fields(rows, entry->value(), pending.hash->changes);
     } else {
         KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *entry));
         append_row_value(rows, value.get());
