@@ -516,6 +516,19 @@ def test_a_constraint_that_replaces_does_not_delete_another_row(database, store,
 
 
 @only("sqlite")
+@pytest.mark.parametrize("condition", ["id = $key", "rowid = $key", "id = 0 + $key"])
+def test_an_insert_may_replace_its_own_row_if_no_other_column_changes(database, store, condition):
+    database.sql("CREATE TABLE t (id integer PRIMARY KEY ON CONFLICT REPLACE, value text UNIQUE ON CONFLICT REPLACE, other text)")
+    database.sql("INSERT INTO t VALUES (1, 'a', NULL), (2, 'b', ''), (3, 'c', NULL)")
+    c, _ = store(None, "write-through", load=f"SELECT value FROM t WHERE {condition}", save="INSERT INTO t (id, value) VALUES (0 + $key, $value)",
+                 delete="WITH k(id) AS (SELECT $key) DELETE FROM t WHERE id IN (SELECT id FROM k)")
+    assert c("SET", "u:1", "1") == "OK"
+    assert_rejected(c("SET", "u:2", "x"), "would reset the column 'other'")
+    assert_rejected(c("SET", "u:4", "c"), "another row")
+    assert c("DEL", "u:3") == 1 and database.sql("SELECT * FROM t") == [(1, "1", None), (2, "b", "")]
+
+
+@only("sqlite")
 def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
     jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
     assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}

@@ -23,6 +23,19 @@ std::string default_expression(const std::string& text) {
     return fmt::format("({}\n)", text);  // it may end with a comment
 }
 
+RowLayout::Id sqlite_id_of(const SqliteConnection& db, const std::string& table, const TableColumn& column) {
+    if (upper(column.type).find("INT") != std::string::npos) return {.type = IdType::integer};
+    const DeclaredType type = classify_declared_type(column.type);
+    if (type == DeclaredType::blob || type == DeclaredType::binary) return {.type = IdType::binary};
+    const char* collation = nullptr;
+    sqlite3_table_column_metadata(db.get(), nullptr, table.c_str(), column.name.c_str(), nullptr, &collation, nullptr,
+                                  nullptr, nullptr);
+    return {.is_exact = type == DeclaredType::text && collation != nullptr && equal_nocase(collation, "binary"),
+            .may_be_integer = type == DeclaredType::none};
+}
+
+}  // namespace
+
 Result<Table> read_sqlite_columns(const SqliteConnection& db, const std::string& name) {
     KEEL_TRY(const SqliteStatement query, db.compile(kSqliteColumnsSql));
     Table table{.name = quote_name(name), .allows_upsert = true};
@@ -43,19 +56,6 @@ Result<Table> read_sqlite_columns(const SqliteConnection& db, const std::string&
     if (table.columns.empty()) return Error{fmt::format("the database has no table or view {}", table.name)};
     return table;
 }
-
-RowLayout::Id sqlite_id_of(const SqliteConnection& db, const std::string& table, const TableColumn& column) {
-    if (upper(column.type).find("INT") != std::string::npos) return {.type = IdType::integer};
-    const DeclaredType type = classify_declared_type(column.type);
-    if (type == DeclaredType::blob || type == DeclaredType::binary) return {.type = IdType::binary};
-    const char* collation = nullptr;
-    sqlite3_table_column_metadata(db.get(), nullptr, table.c_str(), column.name.c_str(), nullptr, &collation, nullptr,
-                                  nullptr, nullptr);
-    return {.is_exact = type == DeclaredType::text && collation != nullptr && equal_nocase(collation, "binary"),
-            .may_be_integer = type == DeclaredType::none};
-}
-
-}  // namespace
 
 Result<RowLayout> read_sqlite_layout(const SqliteConnection& db, const TableLine& line, bool is_hash) {
     if (line.name.size() > 1 && !equal_nocase(line.name[0], "main")) return Error{"SQLite has only the schema main"};

@@ -8,6 +8,8 @@
 
 namespace keel::connector {
 
+// No key or fields are chosen.
+[[nodiscard]] Result<Table> read_sqlite_columns(const SqliteConnection& db, const std::string& name);
 [[nodiscard]] Result<RowLayout> read_sqlite_layout(const SqliteConnection& db, const TableLine& line, bool is_hash);
 
 }  // namespace keel::connector

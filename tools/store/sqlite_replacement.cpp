@@ -3,39 +3,50 @@
 
 #include <algorithm>
 
+#include "tools/store/sqlite_catalog.h"
 #include "tools/store/statement.h"
 
 namespace keel::connector {
 
 namespace {
 
-// The shadow tables of a virtual table, such as a full-text index, seem to be changed by the outer statement.
-bool saves_to_table(sqlite3_stmt* statement, Bytes table) {
-    const Statement parsed{sqlite3_sql(statement)};
-    const auto is_table = [table](Bytes token) { return equal_nocase(unquote_name(token), table); };
-    return !is_one_of(parsed.tokens().front(), {"delete"}) && std::ranges::any_of(parsed.tokens(), is_table);
+constexpr ErrorText kReplacesOtherRow{"the value conflicts with another row, which ON CONFLICT REPLACE would delete"};
+
+// The tokens from the first use of the name on.
+Tokens find_name(Tokens tokens, Bytes name) {
+    const auto is_same = [name](Bytes token) { return equal_nocase(unquote_name(token), name); };
+    return {std::ranges::find_if(tokens, is_same), tokens.end()};
 }
 
-std::vector<std::optional<std::string>> texts_of_change(sqlite3* db, decltype(sqlite3_preupdate_old)* read) {
-    std::vector<std::optional<std::string>> texts(static_cast<std::size_t>(sqlite3_preupdate_count(db)));
-    for (std::size_t i = 0; i < texts.size(); ++i) {
+std::vector<std::optional<std::string>> values_of_change(sqlite3* db, decltype(sqlite3_preupdate_old)* read) {
+    std::vector<std::optional<std::string>> values(static_cast<std::size_t>(sqlite3_preupdate_count(db)));
+    for (std::size_t i = 0; i < values.size(); ++i) {
         sqlite3_value* value = nullptr;
-        if (read(db, static_cast<int>(i), &value) != SQLITE_OK) continue;
-        // Reading it as text would convert the original.
+        if (read(db, static_cast<int>(i), &value) != SQLITE_OK || sqlite3_value_type(value) == SQLITE_NULL) continue;
+        // Reading a number's bytes would convert the original.
         const std::unique_ptr<sqlite3_value, void (*)(sqlite3_value*)> copy{sqlite3_value_dup(value),
                                                                             sqlite3_value_free};
-        const void* const bytes = copy ? sqlite3_value_blob(copy.get()) : nullptr;
-        if (bytes != nullptr)
-            texts[i].emplace(static_cast<const char*>(bytes),
-                             static_cast<std::size_t>(sqlite3_value_bytes(copy.get())));
+        if (!copy) return {};
+        const auto* const bytes = static_cast<const char*>(sqlite3_value_blob(copy.get()));
+        values[i].emplace(bytes, bytes + sqlite3_value_bytes(copy.get()));
     }
-    return texts;
+    return values;
+}
+
+// The column that the load statement compares with $key, or else the primary key.
+std::vector<std::size_t> identifying_columns(const Table& table, Bytes load) {
+    const std::string name = unquote_name(Statement{load}.key_column());
+    std::vector<std::size_t> primary_key;
+    for (std::size_t i = 0; i < table.columns.size(); ++i) {
+        if (equal_nocase(table.columns[i].name, name)) return {i};
+        if (table.columns[i].key_position != 0) primary_key.push_back(i);
+    }
+    return primary_key;
 }
 
 }  // namespace
 
-ReplacementWatch::ReplacementWatch(sqlite3_stmt* statement, std::span<const Argument> arguments)
-    : statement_(statement), arguments_(arguments) {
+ReplacementWatch::ReplacementWatch(sqlite3_stmt* statement) : statement_(statement) {
     const auto hook = [](void* self, sqlite3* db, int operation, const char*, const char* table, sqlite3_int64,
                          sqlite3_int64) { static_cast<ReplacementWatch*>(self)->on_change(db, operation, table); };
     sqlite3_preupdate_hook(sqlite3_db_handle(statement), hook, this);
@@ -45,34 +56,45 @@ ReplacementWatch::~ReplacementWatch() { sqlite3_preupdate_hook(sqlite3_db_handle
 
 // The conflicting rows are deleted before the new one is written.
 void ReplacementWatch::on_change(sqlite3* db, int operation, Bytes table) {
-    if (operation != SQLITE_DELETE && deleted_.empty()) return;
-    if (sqlite3_preupdate_depth(db) != 0 || !saves_to_table(statement_, table)) return;
+    if ((operation != SQLITE_DELETE && deletions_ == 0) || sqlite3_preupdate_depth(db) != 0) return;
+    const Bytes sql = sqlite3_sql(statement_);
+    if (equal_nocase(sql.substr(0, 6), "delete")) return;
+    // The shadow tables of a virtual table, such as a full-text index, also have depth 0.
+    if (find_name(Statement{sql}.tokens(), table).empty()) return;
     table_ = table;
-    if (operation == SQLITE_DELETE) deleted_.push_back(texts_of_change(db, sqlite3_preupdate_old));
-    if (operation == SQLITE_INSERT) inserted_ = texts_of_change(db, sqlite3_preupdate_new);
+    if (operation == SQLITE_DELETE && ++deletions_ == 1) deleted_ = values_of_change(db, sqlite3_preupdate_old);
+    if (operation == SQLITE_INSERT) inserted_ = values_of_change(db, sqlite3_preupdate_new);
+    has_replaced_ = has_replaced_ || operation != SQLITE_DELETE;
 }
 
-// Only an INSERT can replace its own row, which has the same value in the column of the key. If that column is
-// unknown, it may be any that now equals the key.
-bool ReplacementWatch::has_replaced_other_row(const SqliteConnection& db, Bytes load) const {
-    if (deleted_.empty()) return false;
-    if (deleted_.size() > 1 || inserted_.size() != deleted_[0].size()) return true;
-    std::vector<std::size_t> candidates;
-    for (std::size_t i = 0; i < inserted_.size(); ++i) {
-        const auto is_key = [&](const Argument& one) {
-            return one.role == Argument::Role::key && inserted_[i] == *one.value;
-        };
-        if (std::ranges::any_of(arguments_, is_key)) candidates.push_back(i);
+// Only a hand-written INSERT can replace the row of its own key.
+Status ReplacementWatch::check(const SqliteConnection& db, const RowLayout& layout) const {
+    if (!has_replaced_) return {};
+    if (layout.table || deletions_ > 1 || inserted_.empty()) return kReplacesOtherRow;
+    KEEL_TRY(const Table table, read_sqlite_columns(db, table_));
+    if (deleted_.size() != table.columns.size() || inserted_.size() != table.columns.size()) return kReplacesOtherRow;
+    // Depending on SQLite's version, the hook has virtual columns in their places or at the end.
+    if (!std::ranges::is_sorted(table.columns, {}, &TableColumn::is_generated))
+        return Error{"the save statement would replace a row; use ON CONFLICT DO UPDATE"};
+    const auto differs = [this](std::size_t i) { return inserted_[i] != deleted_[i]; };
+    const std::vector<std::size_t> key = identifying_columns(table, layout.sql);
+    if (key.empty() || std::ranges::any_of(key, differs)) return kReplacesOtherRow;
+
+    // A statement that says REPLACE runs only where that is intended (save_plan.h).
+    const Statement save{sqlite3_sql(statement_)};
+    const Tokens target = find_name(save.tokens(), table_);
+    const auto is_replace = [](Bytes token) { return is_one_of(token, {"replace"}); };
+    if (std::ranges::any_of(save.tokens().first(save.tokens().size() - target.size()), is_replace)) return {};
+    Tokens rest = target.subspan(1);
+    if (take_words(rest, {"as"}) && !rest.empty()) rest = rest.subspan(1);
+    const Tokens named = take_parentheses(rest);
+    for (std::size_t i = 0; !named.empty() && i < table.columns.size(); ++i) {
+        const TableColumn& column = table.columns[i];
+        if (differs(i) && !column.is_generated && find_name(named, column.name).empty())
+            return Error{fmt::format("ON CONFLICT REPLACE would reset the column '{}'; save with ON CONFLICT DO UPDATE",
+                                     column.name)};
     }
-    const auto differs = [this](std::size_t i) { return inserted_[i] != deleted_[0][i]; };
-    if (std::ranges::none_of(candidates, differs)) return false;
-    const Statement query{load};
-    const auto all = db.compile(("SELECT * FROM " + quote_name(table_)).c_str());
-    if (!all || query.parameters().size() != 1) return true;
-    return std::ranges::none_of(candidates, [&](std::size_t i) {
-        const char* const name = sqlite3_column_name(all->get(), static_cast<int>(i));
-        return name != nullptr && equal_nocase(name, unquote_name(query.key_column())) && !differs(i);
-    });
+    return {};
 }
 
 }  // namespace keel::connector

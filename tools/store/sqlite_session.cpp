@@ -57,7 +57,7 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
         KEEL_TRY(bind(compiled, ++number, argument));
     }
     SqlResult& result = results_.emplace_back();
-    ReplacementWatch watch{compiled, arguments};
+    ReplacementWatch watch{compiled};
     int code = SQLITE_OK;
     while ((code = sqlite3_step(compiled)) == SQLITE_ROW) {  // also of RETURNING
         if (!is_query || ++result.count > 1) continue;
@@ -67,8 +67,7 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
     }
     sqlite3_reset(compiled);
     if (code != SQLITE_DONE) return error_of(code);
-    if (watch.has_replaced_other_row(db_, layout().sql))
-        return Error{"the value conflicts with another row, which ON CONFLICT REPLACE would delete"};
+    KEEL_TRY(watch.check(db_, layout()));
     if (!is_query) result.count = static_cast<std::size_t>(sqlite3_changes(db_.get()));
     return {};
 }

@@ -128,6 +128,10 @@ class StoreSet {
     // A store that works is not replaced with one that does not. A new store waits for its database, as at the start.
     Status reload(const std::string& path) {
         KEEL_TRY(const Config config, read_config(path));
+        if (config.server_lines != server_lines_) {
+            const auto link = ServerLink::open(config.server, "");
+            if (!link && ServerLink::open(server_, "")) return link.error();
+        }
         for (const StoreConfig& store : config.stores) {
             const auto running = stores_.find(store.name);
             if (running == stores_.end() || running->second->version()->config.lines == store.lines) continue;
@@ -139,6 +143,7 @@ class StoreSet {
 
     void apply(const Config& config) {
         const bool has_new_server = std::exchange(server_lines_, config.server_lines) != config.server_lines;
+        server_ = config.server;
         Stores previous = std::exchange(stores_, {});
         for (const StoreConfig& store : config.stores) {
             std::shared_ptr<RunningStore>& running = stores_[store.name];
@@ -157,6 +162,7 @@ class StoreSet {
     using Stores = std::map<std::string, std::shared_ptr<RunningStore>>;
 
     Stores stores_;
+    Endpoint server_;
     std::map<std::string, std::string> server_lines_;
 };
 
