@@ -55,7 +55,6 @@ void Fence::stop() {
     phase_ = Phase::off;
     token_.clear();
     forced_.reset();
-    adopted_generations_.clear();
     has_held_ = is_deposed_ = false;
 }
 
@@ -127,9 +126,6 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
         return refuse("a primary with a later config epoch has the fence");
     }
     if (doubts_pending_ && has_pending) return refuse("the prefix had keys without a TTL when the store was added");
-    if (has_pending && !has_held_ && state && state->marked_offset && has_adopted_unmarked(state->generation) &&
-        history_has(history, first_id(state->ids), *state->marked_offset))
-        return refuse("the prefix has keys without a TTL, which were written while the server had no such store");
     const bool has_acknowledged = state ? state->has_acknowledged : !is_write_through_ || !row.state.empty();
     if (!has_acknowledged && is_write_through_ && (!has_pending || (state && history_has_any(history, state->ids))))
         return Succession{.drops_pending = true};
@@ -140,8 +136,10 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
     const Bytes writer = state ? first_id(state->ids) : Bytes{};
     // The row has gone back to an ancestor's, as after a restore of the database.
     if (has_held_ && (!state || history_has(history, writer))) return Succession{};
-    if (state && history_has(history, writer, state->saved_offset))
-        return Succession{.saved_offset = state->saved_offset};
+    if (state && history_has(history, writer, state->saved_offset)) {
+        return Succession{.saved_offset = state->saved_offset,
+                          .has_markers = state->marked_offset && history_has(history, writer, *state->marked_offset)};
+    }
     if (!has_pending) return Succession{};
     if (!state || !history_has(history, writer))
         return refuse("the prefix has keys without a TTL, which were not written for this database");

@@ -10,11 +10,9 @@
 //   1. A token is claimed once, by compare-and-set, so a late claim does nothing.
 //   2. Without the operator, pending keys are dropped only if the row proves that no acknowledged write is lost.
 //   3. A server that was refused for another holder stays refused if the database loses that holder's claim.
-//   4. Without the operator, a hash is not saved if the row proves that it was written while there was no store.
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 
 #include "protocol/base/random.h"
@@ -51,6 +49,7 @@ class Fence {
     struct Succession {
         bool drops_pending = false;
         std::uint64_t saved_offset = 0;
+        bool has_markers = false;  // each hash that a holder has left pending has a change marker
     };
 
     Fence(bool is_write_through, Random& random) : is_write_through_(is_write_through), random_(random) {}
@@ -60,11 +59,6 @@ class Fence {
     void set_config_epoch(std::uint64_t epoch) { config_epoch_ = epoch; }
     // The pending keys may have been written as ordinary keys, while the prefix had no store. Ends with a commit.
     void set_doubts_pending(bool doubts) { doubts_pending_ = doubts; }
-    // A pending hash was found with a change marker of this generation; 0 for none.
-    void note_adopted_hash(std::uint64_t generation) { adopted_generations_.insert(generation); }
-    [[nodiscard]] bool has_adopted_unmarked(std::uint64_t generation) const {
-        return adopted_generations_.size() > adopted_generations_.count(generation);
-    }
     // A client needs the store.
     void want() {
         if (phase_ == Phase::released) start();
@@ -101,7 +95,6 @@ class Fence {
     bool has_held_ = false;             // since start()
     bool is_deposed_ = false;           // refused for another holder, since the last claim
     bool doubts_pending_ = false;
-    std::set<std::uint64_t> adopted_generations_;
     std::uint64_t config_epoch_ = 0;
     Bytes refusal_;
 };

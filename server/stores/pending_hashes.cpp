@@ -24,24 +24,42 @@ RowChanges merged_changes(const PendingHash& last) {
 }  // namespace
 
 // Its age is unknown, so it keeps epoch 0.
-std::uint64_t PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
+void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
     key.hash = std::make_unique<PendingHash>(PendingHash{.is_deleted = found.is_delete});
     if (!found.is_delete) key.hash->changes = RowChanges::parse(found.marker, key.hash->found_generation);
-    const std::uint64_t generation = key.hash->found_generation;
-    if (generation == 0) key.hash->changes = {};
-    verify(*key.hash);
-    return generation;
+    if (generation_ != 0) verify(*key.hash, true);
 }
 
-void PendingHashes::set_generation(std::uint64_t generation) {
-    if (std::exchange(generation_, generation) == generation) return;
-    for (const PendingWrites::Write& write : writes_.all()) verify(*write.keys.front().hash);
+void PendingHashes::start(std::uint64_t generation, bool has_markers) {
+    generation_ = generation;
+    for (const PendingWrites::Write& write : writes_.all()) {
+        if (!verify(*write.keys.front().hash, has_markers) && !has_markers) lacks_markers_ = true;
+    }
 }
 
-// A release without change markers may have written the key since its marker was made.
-void PendingHashes::verify(PendingHash& hash) const {
-    if (generation_ == 0 || hash.found_generation == 0) return;
-    if (std::exchange(hash.found_generation, 0) != generation_) hash.changes = {};
+void PendingHashes::stop() {
+    generation_ = cursor_ = 0;
+    lacks_markers_ = false;
+}
+
+// With another generation, a release without change markers may have written the key since its marker was made.
+bool PendingHashes::verify(PendingHash& hash, bool has_markers) const {
+    if (hash.is_deleted || hash.found_generation == generation_) return true;
+    hash.changes = {};
+    hash.is_stray = has_markers;
+    return false;
+}
+
+void PendingHashes::mark_some() {
+    constexpr int kLinesPerStep = 128;
+    const auto mark = [this](const PendingWrites::Key* key) {
+        if (!key->hash->is_deleted && !key->hash->is_stray)
+            host_.set_change_marker(key->name, merged_changes(*key->hash).text(generation_));
+    };
+    for (int line = 0; line < kLinesPerStep && lacks_markers_; ++line) {
+        cursor_ = writes_.scan(cursor_, mark);
+        lacks_markers_ = cursor_ != 0;
+    }
 }
 
 bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
@@ -57,6 +75,7 @@ bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
     const bool is_created = std::exchange(hash.is_deleted, change.is_delete) && !change.is_delete;
     if (change.is_delete) {
         hash.changes = {};
+        hash.is_stray = false;
         host_.set_change_marker(key.name, "");
         return false;
     }

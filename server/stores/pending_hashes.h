@@ -4,8 +4,8 @@
 // sockets or a keyspace.
 //
 // Invariants:
-//   1. The change marker of a hash has the merged changes of all its writes. One that was adopted without a marker
-//      replaces the whole row.
+//   1. The change marker of a hash has the merged changes of all its writes. One that an older release has left
+//      without a marker replaces the whole row, and gets a marker. Any other without one is stray, and is never saved.
 //   2. A marker that was found in the data counts only if it has the generation of the fence.
 //   3. Neither a write nor a save makes a loaded field fresh, or undoes an invalidation.
 #pragma once
@@ -37,10 +37,15 @@ class PendingHashes {
     PendingHashes(const StoreSettings& settings, Host& host, PendingWrites& writes)
         : settings_(settings), host_(host), writes_(writes) {}
 
-    // Returns the generation of its marker, or 0.
-    std::uint64_t adopt(PendingWrites::Key& key, const FoundKey& found) const;
-    // 0 while the fence has not been claimed.
-    void set_generation(std::uint64_t generation);
+    void adopt(PendingWrites::Key& key, const FoundKey& found) const;
+    // After the first claim of the fence. `has_markers`: as in Fence::Succession. O(N)
+    void start(std::uint64_t generation, bool has_markers);
+    void stop();
+    // 0 before start().
+    [[nodiscard]] std::uint64_t generation() const { return generation_; }
+    // Whether hashes other than stray ones may lack a marker, until mark_some() has reached them.
+    [[nodiscard]] bool lacks_markers() const { return lacks_markers_; }
+    void mark_some();
     // Returns true if the change has created the key.
     bool on_write(PendingWrites::Key& key, const KeyChange& change);
     // The first write of a key has been saved, and another follows.
@@ -52,13 +57,16 @@ class PendingHashes {
     [[nodiscard]] UnixMs stale_at_after_save(const PendingHash& hash) const;
 
   private:
-    void verify(PendingHash& hash) const;
+    // Returns whether an adopted hash has the marker that it needs.
+    bool verify(PendingHash& hash, bool has_markers) const;
 
     const StoreSettings& settings_;
     Host& host_;
     PendingWrites& writes_;
     std::uint64_t generation_ = 0;
-    std::uint64_t epoch_ = 1;  // grows with each invalidation of all keys
+    bool lacks_markers_ = false;
+    std::uint64_t cursor_ = 0;  // of mark_some()
+    std::uint64_t epoch_ = 1;   // grows with each invalidation of all keys
 };
 
 }  // namespace keel::stores

@@ -31,8 +31,9 @@ struct PendingHash {
     PendingHash* earlier = nullptr;      // of the write that is running or saved
     UnixMs stale_at = INT64_MAX;         // of the loaded fields; 0 after an invalidation of the key
     std::uint64_t epoch = 0;             // an old one makes them stale
-    std::uint64_t found_generation = 0;  // of an adopted marker, until it has been verified
+    std::uint64_t found_generation = 0;  // of an adopted marker
     bool is_deleted = false;
+    bool is_stray = false;  // written while the server had no such store
 };
 
 class PendingWrites {
@@ -92,6 +93,10 @@ class PendingWrites {
     [[nodiscard]] Position oldest() { return writes_.begin(); }
     // The first write that the running batch leaves unsaved; null if there is none.
     [[nodiscard]] const Write* oldest_waiting() const;
+    // Visits some keys, each in its last write, and returns the next cursor: from 0 to 0.
+    [[nodiscard]] std::uint64_t scan(std::uint64_t cursor, const auto& visit) const {
+        return by_key_.scan(cursor, visit);
+    }
     [[nodiscard]] std::size_t key_count() const { return by_key_.size(); }
     // O(N)
     [[nodiscard]] std::size_t key_count_before(std::uint64_t offset) const;

@@ -16,14 +16,15 @@ constexpr std::int64_t kFenceCheckUs = 1'000'000;
 constexpr std::int64_t kFirstSaveBackoffUs = 50'000;
 constexpr std::int64_t kHungDiskBackoffUs = 500'000;
 constexpr std::size_t kMaxBatchBytes = std::size_t{1} << 20;
+constexpr ErrorText kStrayHash{
+    "the key was written while the server had no such store, and would erase the row's other columns. Use STORE "
+    "DISCARD"};
 
 // Keys that were pending when the server became a primary are from before this offset.
 std::uint64_t first_own_offset(const repl::History& history) { return std::max<std::uint64_t>(history.first(), 1); }
 
-// A holder whose row has vanished keeps its own.
-std::uint64_t generation_after(const FenceRow& row, std::uint64_t own, Random& random) {
-    const std::optional<FenceState> state = FenceState::parse(row.state);
-    const std::uint64_t inherited = state ? state->generation : own;
+std::uint64_t generation_after(const FenceRow& row, Random& random) {
+    const std::uint64_t inherited = FenceState::parse(row.state).value_or(FenceState{}).generation;
     return inherited != 0 ? inherited : random.next() | 1U;
 }
 }  // namespace
@@ -42,9 +43,7 @@ StoreWriter::StoreWriter(const StoreSettings& settings, Host& host, LoadQueue& l
 void StoreWriter::adopt(const FoundKey& found, std::int64_t now_us) {
     if (writes_.find(found.name)) return;
     const auto write = writes_.add(found.name, 0, now_us, now_us);
-    if (!settings_.holds_hashes) return;
-    const std::uint64_t generation = hashes_.adopt(write->keys.front(), found);
-    if (!found.is_delete) fence_.note_adopted_hash(generation);
+    if (settings_.holds_hashes) hashes_.adopt(write->keys.front(), found);
 }
 
 void StoreWriter::start() {
@@ -59,12 +58,12 @@ PendingWrites StoreWriter::stop() {
     fence_.stop();
     request_.reset();
     marked_offset_.reset();
-    saved_offset_ = sync_offset_ = generation_ = 0;
+    saved_offset_ = sync_offset_ = 0;
     may_commit_late_ = drops_pending_ = must_check_ = is_slow_ = false;
     backoff_until_us_ = 0;
     failures_in_a_row_ = 0;
     PendingWrites index = std::exchange(writes_, {});
-    hashes_.set_generation(0);
+    hashes_.stop();
     journal_.clear();
     replays_.clear();
     return index;
@@ -207,7 +206,7 @@ std::uint64_t StoreWriter::offset_saved_by_batch() const {
 
 std::int64_t StoreWriter::next_batch_us() const {
     if (may_commit_late_ || (saved_offset_ < sync_offset_ && offset_saved_by_batch() >= sync_offset_)) return 0;
-    if (replays_.has_group()) return 0;
+    if (replays_.has_group() || has_finished_marking()) return 0;
     const std::list<Position>& queued = writes_.in(State::queued);
     if (settings_.mode == StoreMode::write_through && writes_.all().empty())
         return saved_offset_ < first_own_offset(host_.history()) ? 0 : INT64_MAX;  // for check_capacity()
@@ -247,26 +246,19 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, bool allows_repeats,
     // A successor that has missed the drops must repeat them.
     if (is_claimed && drops_pending_) end_offset_ = std::max(end_offset_, host_.offset());
     if (!allows_repeats) replays_.clear();
-    if (!is_claimed && !may_commit_late_ && !fill_replay(job, encode)) fill_batch(job, encode, now_us);
+    if (has_finished_marking())
+        marked_offset_ = host_.offset();  // in an empty batch, which no row can spoil
+    else if (!is_claimed && !may_commit_late_ && !fill_replay(job, encode))
+        fill_batch(job, encode, now_us);
     const PendingWrites::Write* const oldest = writes_.oldest_waiting();
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
-    update_marked_offset();
     const FenceState state{has_acknowledged,     running_.saved_offset, host_.history().ids(),
-                           host_.config_epoch(), generation_,           job.batch,
+                           host_.config_epoch(), hashes_.generation(),  job.batch,
                            marked_offset_};
     job.state = state.text();
     return job;
-}
-
-// Hashes that were adopted without a marker stay pending in each copy of the data that lacks their save.
-void StoreWriter::update_marked_offset() {
-    if (!settings_.holds_hashes || marked_offset_) return;
-    if (!fence_.has_adopted_unmarked(generation_))
-        marked_offset_ = 0;
-    else if (writes_.all().empty() || writes_.all().front().offset != 0)
-        marked_offset_ = host_.offset();
 }
 
 void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
@@ -285,6 +277,7 @@ void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
         const std::size_t old_size = job.rows.size();
         const auto encode_all = [&]() -> Status {
             for (const PendingWrites::Key& key : write->keys) {
+                if (key.hash && key.hash->is_stray) return kStrayHash;
                 KEEL_TRY(const std::size_t bytes, encode(key, nullptr, job.rows));
                 cost += bytes;
             }
@@ -351,9 +344,10 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
         drops_pending_ = succession->drops_pending;
         saved_offset_ = std::max(saved_offset_, succession->saved_offset);  // a holder may have claimed again
         may_commit_late_ = false;
-        if (settings_.holds_hashes) {
-            generation_ = generation_after(row, generation_, random_);
-            hashes_.set_generation(generation_);
+        // A holder that claims again keeps its generation, which its markers have.
+        if (settings_.holds_hashes && hashes_.generation() == 0) {
+            hashes_.start(generation_after(row, random_), succession->has_markers);
+            if (!hashes_.lacks_markers()) marked_offset_ = host_.history().first();
         }
     }
     if (had_fence && !has_fence()) {

@@ -139,6 +139,11 @@ class StoreWriter {
     // Drops some of the keys that are not to be saved.
     void drop_some();
     [[nodiscard]] bool has_keys_to_drop() const;
+    // Gives change markers to some of the hashes that an older release has left.
+    void mark_some() {
+        if (has_keys_to_mark()) hashes_.mark_some();
+    }
+    [[nodiscard]] bool has_keys_to_mark() const { return has_fence() && hashes_.lacks_markers(); }
 
     // ---- State
 
@@ -169,7 +174,9 @@ class StoreWriter {
     [[nodiscard]] std::int64_t timeout_us() const { return std::int64_t{settings_.timeout_ms} * 1000; }
     [[nodiscard]] std::int64_t next_batch_us() const;
     [[nodiscard]] std::uint64_t offset_saved_by_batch() const;
-    void update_marked_offset();
+    [[nodiscard]] bool has_finished_marking() const {
+        return hashes_.generation() != 0 && !marked_offset_ && !hashes_.lacks_markers();
+    }
     void fill_batch(Job& job, Encoder encode, std::int64_t now_us);
     bool fill_replay(Job& job, Encoder encode);
     void end_job();
@@ -213,8 +220,7 @@ class StoreWriter {
     std::uint64_t end_offset_ = 0;    // all writes begin before it
     std::uint64_t saved_offset_ = 0;  // as in the fence row
     std::uint64_t sync_offset_ = 0;
-    std::uint64_t generation_ = 0;                // as in the fence row
-    std::optional<std::uint64_t> marked_offset_;  // likewise
+    std::optional<std::uint64_t> marked_offset_;  // as in the fence row
     bool is_slow_ = false;
     bool may_commit_late_ = false;   // a batch with an unknown outcome
     bool drops_pending_ = false;     // while the fence is claimed

@@ -63,12 +63,13 @@ void WriterLifecycle::work(std::int64_t now_us) {
     log_changes(now_us);
     writer_.clean_saved();
     writer_.drop_some();
+    writer_.mark_some();
 }
 
 std::int64_t WriterLifecycle::next_work_us(std::int64_t now_us) const {
     constexpr std::int64_t kBarrierPollUs = 2000;
     const bool has_saved = !writer_.pending().in(PendingWrites::State::saved).empty();
-    if (is_scanning_ || has_saved || writer_.has_keys_to_drop()) return now_us;
+    if (is_scanning_ || has_saved || writer_.has_keys_to_drop() || writer_.has_keys_to_mark()) return now_us;
     return writer_.fence().phase() == Fence::Phase::off && slots_.is_up() ? now_us + kBarrierPollUs : kNeverUs;
 }
 

@@ -160,17 +160,17 @@ def test_the_markers_that_an_older_release_leaves_behind_are_not_trusted(store):
     assert store.ready().sync() == 0 and store.rows["s:1"] == user("written", 1) and store("KEYS", "keel:*") == []
 
 
-@both_modes
-def test_hashes_from_a_time_without_the_store_need_a_takeover(start, mode):
-    store = start_users(start, mode)
-    assert store("HSET", "s:3", "name", "x") == 0 and store.sync() == 0
-    assert without_the_store(store, "HINCRBY s:1 visits 1") == [1]
+def test_hashes_from_a_time_without_the_store_are_never_saved(store):
+    assert store("HSET", "s:3", "name", "pending") == 0
+    assert without_the_store(store, "HINCRBY s:1 visits 1", "HSET s:2 name x") == [1, 1]
     for _ in range(2):
         store.server.restart()
-        store.wait_info(fence="refused", pending=1)
-    assert "no such store" in store.server.log() and store("HGET", "s:2", "name") == "STOREFENCED"
-    assert store("STORE", "TAKEOVER", "s", "DROP") == "OK"
-    assert store.ready()("HGET", "s:1", "name") == b"Ann" and store.rows["s:1"] == user()
+        assert store.ready().sync() == 2 and store.failed() == ["s:1", "s:2"]
+    assert store("STORE", "RETRY", "s") == 2 and store("HINCRBY", "s:1", "visits", 1) == 2 and store.sync() == 2
+    assert "no such store" in str(store("STORE", "FAILED", "s"))
+    assert store.rows == {"s:1": user(), "s:2": user("Bob"), "s:3": user("pending")}
+    assert run(store, "STORE DISCARD s s:1", "HGET s:1 name", "DEL s:2", "HSET s:2 name Bo") == [1, b"Ann", 1, 1]
+    assert store.sync() == 0 and store.rows["s:2"] == {b"name": b"Bo"}
 
 
 def test_a_promoted_replica_knows_the_hashes_from_a_time_without_the_store(start, store):
@@ -179,25 +179,33 @@ def test_a_promoted_replica_knows_the_hashes_from_a_time_without_the_store(start
     assert without_the_store(store, "HINCRBY s:1 visits 1") == [1]
     together(store.server, successor.server)
     assert successor("REPLICAOF", "NO", "ONE") == "OK"
-    successor.wait_info(fence="refused", pending=1)
-    assert store.rows["s:1"] == user()
+    assert successor.ready().sync() == 1 and successor.failed() == ["s:1"] and store.rows["s:1"] == user()
 
 
-def test_the_queue_of_an_older_release_survives_further_restarts(store):
+def test_the_queue_of_an_older_release_gets_markers(store):
     assert store("HSET", "s:3", "name", "x") == 0 and store.sync() == 0
     assert without_the_store(store, "HSET s:1 name older") == [1]
     play_older_release(store)
-    store.hold(lambda job: job.rows)
-    for _ in range(2):
-        store.server.restart()
-        store.wait_info(fence="held", pending=1)
-    store.release()
+    store.database.is_valid = lambda rows: rows["s:1"] == user()
     store.server.restart()
-    assert store.ready().sync() == 0 and store.rows["s:1"] == {b"name": b"older"}
-    assert store("HSET", "s:3", "name", "y") == 0 and store.sync() == 0
+    assert store.ready().sync() == 1 and store("GET", MARKER).startswith(b"whole ")
+    wait_for(lambda: len(store.database.fences["s", b"-"].state.split()) == 8)
     without_the_store(store, "HSET s:2 name x")
+    store.database.is_valid = lambda rows: True
     store.server.restart()
-    store.wait_info(fence="refused", pending=1)
+    assert store.ready().sync() == 1 and store.rows["s:1"] == {b"name": b"older"} and store.rows["s:2"] == user("Bob")
+
+
+def test_markers_stay_valid_if_the_database_returns_to_an_older_fence_row(store):
+    assert store("HINCRBY", "s:1", "visits", 1) == 1
+    with store.database.lock:
+        play_older_release(store)
+        fence = store.database.fences["s", b"-"]
+        store.database.fences["s", b"-"] = fence._replace(token=fence.token.split(b"-")[0] + b"-0")
+    wait_for(lambda: len(store.database.fences["s", b"-"].state.split()) > 4)
+    update(store, banned=1)
+    restarted(store.server, signal.SIGKILL)
+    assert store.ready().sync() == 0 and store.rows["s:1"] == user(visits=1, banned=1)
 
 
 def test_clients_cannot_change_a_marker_and_it_is_not_evicted(store):

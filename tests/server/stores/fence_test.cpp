@@ -126,22 +126,18 @@ TEST_CASE_METHOD(FenceFixture, "store fence: the state shows whether the holder'
         CHECK(behind.lacks_batch({behind.token(), state}, 0x1a));
 }
 
-TEST_CASE_METHOD(FenceFixture, "store fence: a hash without the row's generation was written without the store") {
-    const auto is_refused = [this](Bytes state, std::uint64_t generation) {
+TEST_CASE_METHOD(FenceFixture, "store fence: markers are expected in data that includes the marked offset") {
+    const auto has_markers = [this](Bytes state) {
         behind.stop();
-        behind.note_adopted_hash(generation);
         behind.start();
         CHECK_FALSE(behind.on_row({"b-1", state}, history, true));
-        return behind.phase() == Fence::Phase::refused;
+        return behind.on_row({behind.token(), state}, history, true).value_or(Fence::Succession{}).has_markers;
     };
     CHECK(FenceState{true, 5, "b", 0, 7, 1, 0x200}.text() == "1 behind 5 b 0 7 1 200");
-    CHECK_FALSE(is_refused("1 behind 5 b 0 7 1 0", 7));
-    for (const std::uint64_t generation : {0U, 6U}) {
-        CHECK(is_refused("1 behind 5 b 0 7 1 0", generation));
-        CHECK(is_refused("1 behind 5 b 0 7 1 200", generation));
-        CHECK_FALSE(is_refused("1 behind 5 b 0 7 1 201", generation));
-        CHECK_FALSE(is_refused("1 behind 5 b 0 7 1", generation));
-    }
+    CHECK(has_markers("1 behind 5 b 0 7 1 0"));
+    CHECK(has_markers("1 behind 5 b 0 7 1 200"));
+    CHECK_FALSE(has_markers("1 behind 5 b 0 7 1 201"));
+    CHECK_FALSE(has_markers("1 behind 5 b 0 7 1"));
 }
 
 TEST_CASE_METHOD(FenceFixture, "store fence: a deposed primary stays refused if the row goes back") {
