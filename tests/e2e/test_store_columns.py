@@ -529,6 +529,19 @@ def test_an_insert_may_replace_its_own_row_if_no_other_column_changes(database, 
 
 
 @only("sqlite")
+@pytest.mark.parametrize("statement", ["INSERT INTO 't' (tenant, id, value) VALUES (1, $key, $value)",
+                                       "INSERT INTO t VALUES (1, $key, $value, 0) ON CONFLICT (tenant, id) DO UPDATE SET value = $value"])
+def test_a_row_of_another_tenant_is_not_replaced(database, store, statement):
+    database.sql("CREATE TABLE t (tenant int, id int, value text UNIQUE ON CONFLICT REPLACE, rate real DEFAULT 0, "
+                 "PRIMARY KEY (tenant, id) ON CONFLICT REPLACE)")
+    database.sql("INSERT INTO t VALUES (2, 7, 'a', 0)")
+    c, _ = store(None, "write-through", **{**statements_for("value", condition="tenant = 1 AND id = $key"), "save": statement})
+    assert_rejected(c("SET", "u:7", "a"), "another row")
+    assert c("SET", "u:7", "b") == c("SET", "u:7", "c") == "OK"
+    assert database.sql("SELECT tenant, value FROM t ORDER BY tenant") == [(1, "c"), (2, "a")]
+
+
+@only("sqlite")
 def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
     jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
     assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}

@@ -360,7 +360,9 @@ def test_sighup_adds_changes_and_removes_stores(database, store):
     keel.wait_for(lambda: c("HGET", "user:1", "name") == b"NAME1")
     wait_for_connections(7)
 
-    for mistake in [*upper, "connections users 0"], [*upper, "user nobody", "pass wrong"], database.lines("users", USERS.replace("name", "nmae")):
+    assert c("ACL", "SETUSER", "powerless", "on", ">right") == "OK"
+    for mistake in ([*upper, "connections users 0"], database.lines("users", USERS.replace("name", "nmae")),
+                    [*upper, "user powerless", "pass wrong"], [*upper, "user powerless", "pass right"]):
         assert not connector.reload([address, *mistake])
     assert "keel-store.conf:4: connections must" in connector.log() and "keel-store.conf:3: no such column" in connector.log()
     assert c("HGET", "user:3", "name") == b"NAME3" and c("GET", "page:other") is None

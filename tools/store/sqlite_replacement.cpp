@@ -14,7 +14,9 @@ constexpr ErrorText kReplacesOtherRow{"the value conflicts with another row, whi
 
 // The tokens from the first use of the name on.
 Tokens find_name(Tokens tokens, Bytes name) {
-    const auto is_same = [name](Bytes token) { return equal_nocase(unquote_name(token), name); };
+    const auto is_same = [name, literal = quote_name(name, '\'')](Bytes token) {  // SQLite takes that for a name too
+        return equal_nocase(unquote_name(token), name) || equal_nocase(token, literal);
+    };
     return {std::ranges::find_if(tokens, is_same), tokens.end()};
 }
 
@@ -23,25 +25,23 @@ std::vector<std::optional<std::string>> values_of_change(sqlite3* db, decltype(s
     for (std::size_t i = 0; i < values.size(); ++i) {
         sqlite3_value* value = nullptr;
         if (read(db, static_cast<int>(i), &value) != SQLITE_OK || sqlite3_value_type(value) == SQLITE_NULL) continue;
-        // Reading a number's bytes would convert the original.
-        const std::unique_ptr<sqlite3_value, void (*)(sqlite3_value*)> copy{sqlite3_value_dup(value),
-                                                                            sqlite3_value_free};
-        if (!copy) return {};
-        const auto* const bytes = static_cast<const char*>(sqlite3_value_blob(copy.get()));
-        values[i].emplace(bytes, bytes + sqlite3_value_bytes(copy.get()));
+        if (sqlite3_value_type(value) == SQLITE_INTEGER) {
+            values[i] = std::to_string(sqlite3_value_int64(value));
+        } else if (sqlite3_value_type(value) == SQLITE_FLOAT) {
+            values[i] = fmt::format("{}", sqlite3_value_double(value));  // the hook may report 1.0 as 1
+        } else {
+            const auto* const bytes = static_cast<const char*>(sqlite3_value_blob(value));
+            values[i].emplace(bytes, bytes + sqlite3_value_bytes(value));
+        }
     }
     return values;
 }
 
-// The column that the load statement compares with $key, or else the primary key.
-std::vector<std::size_t> identifying_columns(const Table& table, Bytes load) {
-    const std::string name = unquote_name(Statement{load}.key_column());
-    std::vector<std::size_t> primary_key;
-    for (std::size_t i = 0; i < table.columns.size(); ++i) {
-        if (equal_nocase(table.columns[i].name, name)) return {i};
-        if (table.columns[i].key_position != 0) primary_key.push_back(i);
-    }
-    return primary_key;
+// The list of an INSERT, from the name of its table on. Empty if it has values for all columns.
+Tokens column_list(Tokens target) {
+    Tokens rest = target.subspan(1);
+    if (take_words(rest, {"as"}) && !rest.empty()) rest = rest.subspan(1);
+    return take_parentheses(rest);
 }
 
 }  // namespace
@@ -76,25 +76,27 @@ Status ReplacementWatch::check(const SqliteConnection& db, const RowLayout& layo
     // Depending on SQLite's version, the hook has virtual columns in their places or at the end.
     if (!std::ranges::is_sorted(table.columns, {}, &TableColumn::is_generated))
         return Error{"the save statement would replace a row; use ON CONFLICT DO UPDATE"};
-    const auto differs = [this](std::size_t i) { return inserted_[i] != deleted_[i]; };
-    const std::vector<std::size_t> key = identifying_columns(table, layout.sql);
-    if (key.empty() || std::ranges::any_of(key, differs)) return kReplacesOtherRow;
-
-    // A statement that says REPLACE runs only where that is intended (save_plan.h).
     const Statement save{sqlite3_sql(statement_)};
     const Tokens target = find_name(save.tokens(), table_);
-    const auto is_replace = [](Bytes token) { return is_one_of(token, {"replace"}); };
-    if (std::ranges::any_of(save.tokens().first(save.tokens().size() - target.size()), is_replace)) return {};
-    Tokens rest = target.subspan(1);
-    if (take_words(rest, {"as"}) && !rest.empty()) rest = rest.subspan(1);
-    const Tokens named = take_parentheses(rest);
-    for (std::size_t i = 0; !named.empty() && i < table.columns.size(); ++i) {
+    if (find_outer(target, {"conflict"}) != target.size()) return kReplacesOtherRow;  // an upsert updates its own
+    // A statement that says REPLACE runs only where that is intended (save_plan.h).
+    const bool may_reset = !find_name(save.tokens().first(save.tokens().size() - target.size()), "replace").empty();
+    const Tokens named = column_list(target);
+    const std::string key_column = unquote_name(Statement{layout.sql}.key_column());
+    bool is_identified = false;
+    Status result;
+    for (std::size_t i = 0; i < table.columns.size(); ++i) {
         const TableColumn& column = table.columns[i];
-        if (differs(i) && !column.is_generated && find_name(named, column.name).empty())
-            return Error{fmt::format("ON CONFLICT REPLACE would reset the column '{}'; save with ON CONFLICT DO UPDATE",
-                                     column.name)};
+        const bool is_named = named.empty() || !find_name(named, column.name).empty();
+        const bool identifies = equal_nocase(column.name, key_column) || (is_named && column.key_position != 0);
+        is_identified = is_identified || identifies;
+        if (inserted_[i] == deleted_[i]) continue;
+        if (identifies) return kReplacesOtherRow;
+        if (!is_named && !may_reset && !column.is_generated)
+            result = Error{fmt::format(
+                "ON CONFLICT REPLACE would reset the column '{}'; save with ON CONFLICT DO UPDATE", column.name)};
     }
-    return {};
+    return is_identified ? result : kReplacesOtherRow;
 }
 
 }  // namespace keel::connector

@@ -129,8 +129,7 @@ class StoreSet {
     Status reload(const std::string& path) {
         KEEL_TRY(const Config config, read_config(path));
         if (config.server_lines != server_lines_) {
-            const auto link = ServerLink::open(config.server, "");
-            if (!link && ServerLink::open(server_, "")) return link.error();
+            KEEL_TRY(check_new_server(config));
         }
         for (const StoreConfig& store : config.stores) {
             const auto running = stores_.find(store.name);
@@ -160,6 +159,17 @@ class StoreSet {
 
   private:
     using Stores = std::map<std::string, std::shared_ptr<RunningStore>>;
+
+    // Fails if only the previous settings reach any of the stores.
+    [[nodiscard]] Status check_new_server(const Config& config) const {
+        Status result;
+        for (const StoreConfig& store : config.stores) {
+            const auto description = ask_server(config.server, store);
+            if (description) return {};
+            if (result && ask_server(server_, store)) result = description.error();
+        }
+        return result;
+    }
 
     Stores stores_;
     Endpoint server_;
