@@ -11,6 +11,9 @@ namespace {
 
 // After a failover or a restart, the old value would be served, and could overwrite the row.
 constexpr ErrorText kNeedsPropagation{"ERR a script may change a key of a backing store only with redis.REPL_ALL"};
+// Such a hash is not its row. HDEL of its only field would delete all columns.
+constexpr ErrorText kStrayKey{
+    "STOREREJECTED the key was written while the server had no such store. Use STORE DISCARD"};
 
 }  // namespace
 
@@ -53,6 +56,10 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
             if (is_write(access) && store.settings.holds_hashes) {
                 writes_hash = true;
                 store.writes->lifecycle.adopt_early(key);
+                if (store.writes->writer.hashes().is_stray(key)) {
+                    checked = kStrayKey;
+                    return;
+                }
             }
             if (access == Access::invalidate) return store.forget(key);
             if (is_admitted) return;

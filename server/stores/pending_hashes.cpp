@@ -21,19 +21,22 @@ RowChanges merged_changes(const PendingHash& last) {
     return changes;
 }
 
+std::string stray_marker(std::uint64_t generation) { return RowChanges{}.text(generation) + "stray"; }
+
 }  // namespace
 
 // Its age is unknown, so it keeps epoch 0.
 void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
     key.hash = std::make_unique<PendingHash>(PendingHash{.is_deleted = found.is_delete});
     if (!found.is_delete) key.hash->changes = RowChanges::parse(found.marker, key.hash->found_generation);
+    key.hash->is_stray = found.marker == stray_marker(key.hash->found_generation);
     if (generation_ != 0) verify(*key.hash, true);
 }
 
 void PendingHashes::start(std::uint64_t generation, bool has_markers) {
     generation_ = generation;
     for (const PendingWrites::Write& write : writes_.all()) {
-        if (!verify(*write.keys.front().hash, has_markers) && !has_markers) lacks_markers_ = true;
+        if (!verify(*write.keys.front().hash, has_markers)) lacks_markers_ = true;
     }
 }
 
@@ -53,8 +56,10 @@ bool PendingHashes::verify(PendingHash& hash, bool has_markers) const {
 void PendingHashes::mark_some() {
     constexpr int kLinesPerStep = 128;
     const auto mark = [this](const PendingWrites::Key* key) {
-        if (!key->hash->is_deleted && !key->hash->is_stray)
-            host_.set_change_marker(key->name, merged_changes(*key->hash).text(generation_));
+        const PendingHash& hash = *key->hash;
+        if (hash.is_deleted) return;
+        host_.set_change_marker(key->name,
+                                hash.is_stray ? stray_marker(generation_) : merged_changes(hash).text(generation_));
     };
     for (int line = 0; line < kLinesPerStep && lacks_markers_; ++line) {
         cursor_ = writes_.scan(cursor_, mark);
@@ -75,7 +80,6 @@ bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
     const bool is_created = std::exchange(hash.is_deleted, change.is_delete) && !change.is_delete;
     if (change.is_delete) {
         hash.changes = {};
-        hash.is_stray = false;
         host_.set_change_marker(key.name, "");
         return false;
     }

@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   1. The change marker of a hash has the merged changes of all its writes. One that an older release has left
-//      without a marker replaces the whole row, and gets a marker. Any other without one is stray, and is never saved.
+//      without a marker replaces the whole row. Any other without one is stray: neither changed nor saved. Both kinds
+//      get markers that say so.
 //   2. A marker that was found in the data counts only if it has the generation of the fence.
 //   3. Neither a write nor a save makes a loaded field fresh, or undoes an invalidation.
 #pragma once
@@ -43,9 +44,13 @@ class PendingHashes {
     void stop();
     // 0 before start().
     [[nodiscard]] std::uint64_t generation() const { return generation_; }
-    // Whether hashes other than stray ones may lack a marker, until mark_some() has reached them.
+    // Whether hashes may lack a marker, until mark_some() has reached them.
     [[nodiscard]] bool lacks_markers() const { return lacks_markers_; }
     void mark_some();
+    [[nodiscard]] bool is_stray(Bytes key) const {
+        const PendingWrites::Key* const found = writes_.find_key(key);
+        return found != nullptr && found->hash && found->hash->is_stray;
+    }
     // Returns true if the change has created the key.
     bool on_write(PendingWrites::Key& key, const KeyChange& change);
     // The first write of a key has been saved, and another follows.

@@ -347,7 +347,7 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
         // A holder that claims again keeps its generation, which its markers have.
         if (settings_.holds_hashes && hashes_.generation() == 0) {
             hashes_.start(generation_after(row, random_), succession->has_markers);
-            if (!hashes_.lacks_markers()) marked_offset_ = host_.history().first();
+            if (succession->has_markers || !hashes_.lacks_markers()) marked_offset_ = host_.history().first();
         }
     }
     if (had_fence && !has_fence()) {

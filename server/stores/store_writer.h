@@ -139,7 +139,7 @@ class StoreWriter {
     // Drops some of the keys that are not to be saved.
     void drop_some();
     [[nodiscard]] bool has_keys_to_drop() const;
-    // Gives change markers to some of the hashes that an older release has left.
+    // Gives change markers to some of the adopted hashes that lack one.
     void mark_some() {
         if (has_keys_to_mark()) hashes_.mark_some();
     }

@@ -166,11 +166,19 @@ def test_hashes_from_a_time_without_the_store_are_never_saved(store):
     for _ in range(2):
         store.server.restart()
         assert store.ready().sync() == 2 and store.failed() == ["s:1", "s:2"]
-    assert store("STORE", "RETRY", "s") == 2 and store("HINCRBY", "s:1", "visits", 1) == 2 and store.sync() == 2
-    assert "no such store" in str(store("STORE", "FAILED", "s"))
-    assert store.rows == {"s:1": user(), "s:2": user("Bob"), "s:3": user("pending")}
-    assert run(store, "STORE DISCARD s s:1", "HGET s:1 name", "DEL s:2", "HSET s:2 name Bo") == [1, b"Ann", 1, 1]
-    assert store.sync() == 0 and store.rows["s:2"] == {b"name": b"Bo"}
+    assert store("STORE", "RETRY", "s") == 2 and store.sync() == 2 and "no such store" in str(store("STORE", "FAILED", "s"))
+    for request in (["HINCRBY", "s:1", "visits", 1], ["HDEL", "s:1", "visits"], ["DEL", "s:3", "s:1"],
+                    ["EVAL", "return redis.call('DEL', ARGV[1])", 0, "s:1"]):
+        assert store(*request) == "STOREREJECTED", request
+
+    wait_for(lambda: store("EXISTS", MARKER, marker("s:2", "changed")) == 2)
+    with store.database.lock:
+        store.database.fences["s", b"-"] = store.database.fences["s", b"-"]._replace(token=b"another-1")
+    store.server.restart()
+    store.wait_info(fence="refused")
+    assert store("STORE", "TAKEOVER", "s", "KEEP") == "OK" and store.ready().sync() == 2
+    assert run(store, "STORE DISCARD s s:1 s:2", "HGET s:1 name", "KEYS keel:*") == [2, b"Ann", []]
+    assert store.sync() == 0 and store.rows == {"s:1": user(), "s:2": user("Bob"), "s:3": user("pending")}
 
 
 def test_a_promoted_replica_knows_the_hashes_from_a_time_without_the_store(start, store):
