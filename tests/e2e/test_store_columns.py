@@ -542,6 +542,17 @@ def test_a_row_of_another_tenant_is_not_replaced(database, store, statement):
 
 
 @only("sqlite")
+def test_a_constraint_that_replaces_is_noticed_after_a_schema_change(database, store):
+    database.sql("CREATE TABLE t (id integer PRIMARY KEY, value text)")
+    c, _ = store(None, "write-through", **{**statements_for("value"), "save": "INSERT INTO t VALUES ($key, $value)"})
+    assert c("SET", "u:1", "a") == "OK"
+    database.sql("CREATE TABLE new (id integer PRIMARY KEY, value text UNIQUE ON CONFLICT REPLACE)")
+    for sql in ("INSERT INTO new SELECT * FROM t", "DROP TABLE t", "ALTER TABLE new RENAME TO t"):
+        database.sql(sql)
+    assert_rejected(c("SET", "u:2", "a"), "another row")
+
+
+@only("sqlite")
 def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
     jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
     assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}

@@ -29,7 +29,8 @@ Status BatchWriter::prepare(std::span<const Change> changes) {
     ignores_field_ = false;
     needs_verification_ = !layout_.spellings.empty();
     for (const Change& change : changes) {
-        if (!fields_.assign(change)) break;  // write() reports it
+        // All strings have the same changed field. write() reports an error.
+        if ((fields_.is_hash() || row_plans_.empty()) && !fields_.assign(change)) break;
         ignores_field_ |= fields_.ignores_field();
         const PreparedPlan* plan = &plans_.removal();
         if (!change.is_delete()) {

@@ -20,6 +20,7 @@ class ChangeFields {
 
     [[nodiscard]] const KeyParts& key() const { return key_; }
     [[nodiscard]] const FieldSet& changed() const { return changed_; }
+    [[nodiscard]] bool is_hash() const { return is_hash_; }
     // A deleted field has no column.
     [[nodiscard]] bool ignores_field() const { return ignores_field_; }
     // Null for NULL. The value of a field that has not changed may be outdated.

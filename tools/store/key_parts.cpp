@@ -4,7 +4,8 @@
 namespace keel::connector {
 
 Status KeyParts::assign(Bytes key, std::span<const IdType> types) {
-    parts_.assign(1, key);
+    parts_.resize(1);
+    parts_[0] = key;
     if (types.size() > 1) {
         decoded_.assign(1, {});
         for (std::size_t at = 0; at < key.size(); ++at) {

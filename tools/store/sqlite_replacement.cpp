@@ -46,6 +46,15 @@ Tokens column_list(Tokens target) {
 
 }  // namespace
 
+Result<bool> ReplacementWatch::is_needed(const SqliteConnection& db, const StoreConfig& store) {
+    if (upper(store.save.sql + store.remove.sql).find("REPLACE") != std::string::npos) return true;
+    KEEL_TRY(const SqliteStatement query,
+             db.compile("SELECT 1 FROM sqlite_master WHERE type = 'table' AND sql LIKE '%replace%'"));
+    const int code = sqlite3_step(query.get());
+    if (code != SQLITE_ROW && code != SQLITE_DONE) return db.last_error();
+    return code == SQLITE_ROW;
+}
+
 ReplacementWatch::ReplacementWatch(sqlite3_stmt* statement) : statement_(statement) {
     const auto hook = [](void* self, sqlite3* db, int operation, const char*, const char* table, sqlite3_int64,
                          sqlite3_int64) { static_cast<ReplacementWatch*>(self)->on_change(db, operation, table); };

@@ -13,6 +13,9 @@ namespace keel::connector {
 // Watches one execution of a statement, but not its triggers and cascades.
 class ReplacementWatch {
   public:
+    // False if neither the store's statements nor the present schema can replace a row.
+    [[nodiscard]] static Result<bool> is_needed(const SqliteConnection& db, const StoreConfig& store);
+
     explicit ReplacementWatch(sqlite3_stmt* statement);
     ReplacementWatch(const ReplacementWatch&) = delete;
     ReplacementWatch& operator=(const ReplacementWatch&) = delete;

@@ -9,6 +9,7 @@ namespace keel::connector {
 Status SqliteSession::open(const StoreConfig& store, bool is_hash) {
     is_hash_ = is_hash;
     KEEL_TRY(load_.prepare(db_, store, is_hash));
+    KEEL_TRY(may_replace_, ReplacementWatch::is_needed(db_, store));
     for (std::size_t i = 0; i < layout().fields.size(); ++i) {
         const char* const declared = sqlite3_column_decltype(load_.get(), static_cast<int>(i));
         types_.push_back(classify_declared_type(declared != nullptr ? declared : ""));
@@ -57,7 +58,8 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
         KEEL_TRY(bind(compiled, ++number, argument));
     }
     SqlResult& result = results_.emplace_back();
-    ReplacementWatch watch{compiled};
+    std::optional<ReplacementWatch> watch;
+    if (may_replace_) watch.emplace(compiled);
     int code = SQLITE_OK;
     while ((code = sqlite3_step(compiled)) == SQLITE_ROW) {  // also of RETURNING
         if (!is_query || ++result.count > 1) continue;
@@ -67,7 +69,9 @@ Status SqliteSession::add(Handle statement, std::span<const Argument> arguments,
     }
     sqlite3_reset(compiled);
     if (code != SQLITE_DONE) return error_of(code);
-    KEEL_TRY(watch.check(db_, layout()));
+    if (watch) {
+        KEEL_TRY(watch->check(db_, layout()));
+    }
     if (!is_query) result.count = static_cast<std::size_t>(sqlite3_changes(db_.get()));
     return {};
 }

@@ -15,7 +15,10 @@ class SqliteSession final : public SqlSession {
 
     [[nodiscard]] Status open(const StoreConfig& store, bool is_hash);
     [[nodiscard]] const RowLayout& layout() const { return load_.layout(); }
-    void begin_batch() { results_.clear(); }
+    void begin_batch(std::size_t rows) {
+        results_.clear();
+        results_.reserve(rows);
+    }
     // Whether an Error was caused by the database, and not by a row.
     [[nodiscard]] bool has_failed() const { return has_failed_; }
 
@@ -33,6 +36,7 @@ class SqliteSession final : public SqlSession {
     const SqliteConnection& db_;
     bool is_hash_ = false;
     bool has_failed_ = false;
+    bool may_replace_ = false;
     SqliteQuery load_;
     std::vector<DeclaredType> types_;  // of the fields
     std::vector<SqliteStatement> statements_;

@@ -119,7 +119,7 @@ class SqliteWriter final : public Writer {
             KEEL_TRY(prepare_statements());
         }
         KEEL_TRY(batch_->prepare(job.changes));
-        session_->begin_batch();
+        session_->begin_batch(job.changes.size());
         Status written = batch_->write();
         if (written) written = batch_->verify();
         if (!written && session_->has_failed()) return written.error();
