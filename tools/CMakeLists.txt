@@ -70,7 +70,6 @@ if(STORE_LIBRARIES_FOUND)
   list(FILTER store EXCLUDE REGEX "_main\\.cpp$")
   add_library(keel_store STATIC ${store})
   target_link_libraries(keel_store PUBLIC keel_client PkgConfig::STORE_LIBRARIES PRIVATE keel_tool_options)
-  target_compile_definitions(keel_store PUBLIC SQLITE_ENABLE_PREUPDATE_HOOK)  # declares it in sqlite3.h
   keel_join_sources(keel_store)
   add_executable(keel-store store/store_main.cpp)
   target_link_libraries(keel-store PRIVATE keel_store keel_tool_options)

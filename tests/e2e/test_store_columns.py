@@ -520,7 +520,8 @@ def test_a_constraint_that_replaces_does_not_delete_another_row(database, store,
 def test_an_insert_may_replace_its_own_row_if_no_other_column_changes(database, store, condition):
     database.sql("CREATE TABLE t (id integer PRIMARY KEY ON CONFLICT REPLACE, value text UNIQUE ON CONFLICT REPLACE, other text)")
     database.sql("INSERT INTO t VALUES (1, 'a', NULL), (2, 'b', ''), (3, 'c', NULL)")
-    c, _ = store(None, "write-through", load=f"SELECT value FROM t WHERE {condition}", save="INSERT INTO t (id, value) VALUES (0 + $key, $value)",
+    c, _ = store(None, "write-through", load=f"SELECT value FROM t WHERE {condition}",
+                 save="INSERT INTO t (id, value) VALUES (0 + $key, $value)",
                  delete="WITH k(id) AS (SELECT $key) DELETE FROM t WHERE id IN (SELECT id FROM k)")
     assert c("SET", "u:1", "1") == "OK"
     assert_rejected(c("SET", "u:2", "x"), "would reset the column 'other'")

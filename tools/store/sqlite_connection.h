@@ -6,6 +6,7 @@
 // the process counts the blocked connections of each file, and a writer lets them finish before its next transaction.
 #pragma once
 
+#define SQLITE_ENABLE_PREUPDATE_HOOK  // otherwise sqlite3.h does not declare it
 #include <sqlite3.h>
 #include <sys/types.h>
 

@@ -4,9 +4,8 @@
 // type, and where that leaves it open, from the value that it replaces.
 #pragma once
 
-#include <sqlite3.h>
-
 #include "tools/store/row.h"
+#include "tools/store/sqlite_connection.h"
 
 namespace keel::connector {
 
