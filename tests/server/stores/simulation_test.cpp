@@ -86,13 +86,15 @@ TEST_CASE("store simulation: saves of hashes leave other columns intact, and tho
     CHECK(events.contains("earlier value replayed") == (mode == kBehind));
 }
 
+TEST_CASE("store simulation: a claim may arrive after the faults have ended") {
+    CHECK(World{{11811, kBehind, GENERATE(1U, 2U)}}.simulate().violation.empty());
+}
+
 TEST_CASE("long store simulation", "[.][store-seeds]") {
-    for (const StoreMode mode : {kBehind, kThrough}) {
-        for (const std::size_t shards : {1U, 2U}) {
-            CHECK(simulate_seeds(mode, shards, 15'000).contains("TAKEOVER KEEP"));
-            CHECK(simulate_seeds(mode, shards, 3000, true).contains("outside update"));
-        }
-    }
+    const StoreMode mode = GENERATE(kBehind, kThrough);
+    const std::size_t shards = GENERATE(1U, 2U);
+    SECTION("strings") { CHECK(simulate_seeds(mode, shards, 15'000).contains("TAKEOVER KEEP")); }
+    SECTION("hashes") { CHECK(simulate_seeds(mode, shards, 3000, true).contains("outside update")); }
 }
 
 TEST_CASE("store simulation: a seed determines the run") {

@@ -51,7 +51,12 @@ class Table {
         run_.count("outside update", key, "=", columns_[key][kApplicationColumn]);
         return true;
     }
-    void send(const std::shared_ptr<Statement>& statement, std::int64_t at_us) { sent_.emplace(at_us, statement); }
+    void send(const std::shared_ptr<Statement>& statement, std::int64_t at_us) {
+        sent_.emplace(at_us, statement);
+        if (run_.has_faults) delayed_until_us_ = std::max(delayed_until_us_, at_us);
+    }
+    // From the time of the faults. One of them may be a claim.
+    [[nodiscard]] bool has_delayed_statements() const { return run_.now_us <= delayed_until_us_; }
     // The ledger learns of a TAKEOVER when it takes effect.
     void expect_takeover(const std::string& token, bool keeps_pending) { takeovers_[token] = keeps_pending; }
     // Since the last call.
@@ -173,6 +178,7 @@ class Table {
     std::multimap<std::int64_t, std::shared_ptr<Statement>> sent_;
     std::map<std::string, bool> takeovers_;
     std::array<bool, 2> was_taken_over_{};
+    std::int64_t delayed_until_us_ = 0;
     std::int64_t down_until_us_ = 0;
     bool has_constraint_ = true;
 };

@@ -28,6 +28,7 @@ class World {
         run_until(15 * kSecondUs, [] { return false; });
         run_.has_faults = false;
         run_.trace("the faults end");
+        await(kNoRecovery, [&] { return !table_.has_delayed_statements(); });
         for (Shard& shard : topology_.shards) await_one_primary(shard);
         for (Shard& shard : topology_.shards) await_saves(shard.primary());
         table_.drop_constraint();
@@ -146,10 +147,11 @@ class World {
         StoreHost& host = *topology_.shards[topology_.shard_of(kFirst)].primary().host;
         const auto is_saved = [&] { return host.writer().pending().key_count() == 0; };
         const auto write_all = [&](const Versions& versions) {
+            run_.check(host.writer().has_fence(), kNoRecovery);
+            if (!run_.outcome.violation.empty()) return;
             for (const Version version : versions) host.write({version});
             run_.check(run_until(2 * kSecondUs, is_saved), kUnsavedSequence);
         };
-        if (!run_.outcome.violation.empty()) return;
         const Version child = ledger_.add({.key = kFirst});
         const Version parent = ledger_.add({.key = neighbor_of(kFirst)});
         ledger_[child].needs = parent;
