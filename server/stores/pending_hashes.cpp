@@ -34,7 +34,9 @@ void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const 
 }
 
 void PendingHashes::start(std::uint64_t generation, bool has_markers) {
-    generation_ = generation;
+    cursor_ = 0;
+    lacks_markers_ = std::exchange(generation_, generation) != 0;
+    if (lacks_markers_) return;
     for (const PendingWrites::Write& write : writes_.all()) {
         if (!verify(*write.keys.front().hash, has_markers)) lacks_markers_ = true;
     }

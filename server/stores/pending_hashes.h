@@ -39,7 +39,7 @@ class PendingHashes {
         : settings_(settings), host_(host), writes_(writes) {}
 
     void adopt(PendingWrites::Key& key, const FoundKey& found) const;
-    // After the first claim of the fence. `has_markers`: as in Fence::Succession. O(N)
+    // After a claim of the fence. `has_markers`: as in Fence::Succession. O(N). A second call only renews the markers.
     void start(std::uint64_t generation, bool has_markers);
     void stop();
     // 0 before start().

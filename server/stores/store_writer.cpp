@@ -23,9 +23,13 @@ constexpr ErrorText kStrayHash{
 // Keys that were pending when the server became a primary are from before this offset.
 std::uint64_t first_own_offset(const repl::History& history) { return std::max<std::uint64_t>(history.first(), 1); }
 
-std::uint64_t generation_after(const FenceRow& row, Random& random) {
-    const std::uint64_t inherited = FenceState::parse(row.state).value_or(FenceState{}).generation;
-    return inherited != 0 ? inherited : random.next() | 1U;
+// A holder keeps its own if the row has vanished or gone back. After another server, an older release may have written
+// keys that have markers of that generation.
+std::uint64_t generation_after(const FenceRow& row, std::uint64_t own, const repl::History& history, Random& random) {
+    const FenceState state = FenceState::parse(row.state).value_or(FenceState{});
+    const std::string writer = state.ids.substr(0, state.ids.find(','));
+    if (own != 0 && (writer.empty() || history.contains({writer, 0}))) return own;
+    return state.generation != 0 ? state.generation : random.next() | 1U;
 }
 }  // namespace
 
@@ -344,10 +348,13 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
         drops_pending_ = succession->drops_pending;
         saved_offset_ = std::max(saved_offset_, succession->saved_offset);  // a holder may have claimed again
         may_commit_late_ = false;
-        // A holder that claims again keeps its generation, which its markers have.
-        if (settings_.holds_hashes && hashes_.generation() == 0) {
-            hashes_.start(generation_after(row, random_), succession->has_markers);
-            if (succession->has_markers || !hashes_.lacks_markers()) marked_offset_ = host_.history().first();
+        const std::uint64_t own = hashes_.generation();
+        const std::uint64_t generation =
+            settings_.holds_hashes ? generation_after(row, own, host_.history(), random_) : 0;
+        if (generation != own) {
+            hashes_.start(generation, succession->has_markers);
+            const bool is_marked = (own == 0 && succession->has_markers) || !hashes_.lacks_markers();
+            marked_offset_ = is_marked ? std::optional{host_.history().first()} : std::nullopt;
         }
     }
     if (had_fence && !has_fence()) {

@@ -90,6 +90,10 @@ TEST_CASE("store simulation: a claim may arrive after the faults have ended") {
     CHECK(World{{11811, kBehind, GENERATE(1U, 2U)}}.simulate().violation.empty());
 }
 
+TEST_CASE("store simulation: a holder does not return to its generation after an older release") {
+    CHECK(World{{1318, kBehind, GENERATE(1U, 2U), Rule::none, false, true}}.simulate().violation.empty());
+}
+
 TEST_CASE("long store simulation", "[.][store-seeds]") {
     const StoreMode mode = GENERATE(kBehind, kThrough);
     const std::size_t shards = GENERATE(1U, 2U);
