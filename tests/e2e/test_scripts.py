@@ -660,6 +660,8 @@ def keys_of(server):
 @pytest.fixture
 def check_propagation(pair, start, tmp_path):
     """The keys `in_mode` reach only the targets of that mode. A later plain write reaches both, in the right database."""
+    syncs_before = syncs(pair[0])
+
     def check(mode, in_mode, everywhere=()):
         first, second = pair
         to_aof, to_replica = REPL_MODES[mode]
@@ -671,7 +673,7 @@ def check_propagation(pair, start, tmp_path):
         assert keys_of(first) == without | in_mode
         assert {"AOF": keys_of(restored), "replica": keys_of(second)} == {"AOF": without | in_mode if to_aof else without,
                                                                           "replica": without | in_mode if to_replica else without}
-        assert syncs(first) == (1, 0)
+        assert syncs(first) == syncs_before
     return check
 
 
