@@ -44,6 +44,7 @@ void PendingHashes::start(std::uint64_t generation, bool has_markers) {
 
 void PendingHashes::stop() {
     generation_ = cursor_ = 0;
+    marked_offset_.reset();
     lacks_markers_ = false;
 }
 

@@ -47,6 +47,10 @@ class PendingHashes {
     // Whether hashes may lack a marker, until mark_some() has reached them.
     [[nodiscard]] bool lacks_markers() const { return lacks_markers_; }
     void mark_some();
+    // As in FenceState. It is due from the end of the marking until it is set.
+    [[nodiscard]] std::optional<std::uint64_t> marked_offset() const { return marked_offset_; }
+    [[nodiscard]] bool is_marked_offset_due() const { return generation_ != 0 && !marked_offset_ && !lacks_markers_; }
+    void set_marked_offset(std::optional<std::uint64_t> offset) { marked_offset_ = offset; }
     [[nodiscard]] bool is_stray(Bytes key) const {
         const PendingWrites::Key* const found = writes_.find_key(key);
         return found != nullptr && found->hash && found->hash->is_stray;
@@ -69,6 +73,7 @@ class PendingHashes {
     Host& host_;
     PendingWrites& writes_;
     std::uint64_t generation_ = 0;
+    std::optional<std::uint64_t> marked_offset_;
     bool lacks_markers_ = false;
     std::uint64_t cursor_ = 0;  // of mark_some()
     std::uint64_t epoch_ = 1;   // grows with each invalidation of all keys

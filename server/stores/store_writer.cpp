@@ -61,7 +61,6 @@ PendingWrites StoreWriter::stop() {
     end_job();
     fence_.stop();
     request_.reset();
-    marked_offset_.reset();
     saved_offset_ = sync_offset_ = 0;
     may_commit_late_ = drops_pending_ = must_check_ = is_slow_ = false;
     backoff_until_us_ = 0;
@@ -210,7 +209,7 @@ std::uint64_t StoreWriter::offset_saved_by_batch() const {
 
 std::int64_t StoreWriter::next_batch_us() const {
     if (may_commit_late_ || (saved_offset_ < sync_offset_ && offset_saved_by_batch() >= sync_offset_)) return 0;
-    if (replays_.has_group() || has_finished_marking()) return 0;
+    if (replays_.has_group() || hashes_.is_marked_offset_due()) return 0;
     const std::list<Position>& queued = writes_.in(State::queued);
     if (settings_.mode == StoreMode::write_through && writes_.all().empty())
         return saved_offset_ < first_own_offset(host_.history()) ? 0 : INT64_MAX;  // for check_capacity()
@@ -250,17 +249,17 @@ StoreWriter::Job StoreWriter::take(std::uint64_t connector, bool allows_repeats,
     // A successor that has missed the drops must repeat them.
     if (is_claimed && drops_pending_) end_offset_ = std::max(end_offset_, host_.offset());
     if (!allows_repeats) replays_.clear();
-    if (has_finished_marking())
-        marked_offset_ = host_.offset();  // in an empty batch, which no row can spoil
+    if (hashes_.is_marked_offset_due())
+        hashes_.set_marked_offset(host_.offset());  // in an empty batch, which no row can spoil
     else if (!is_claimed && !may_commit_late_ && !fill_replay(job, encode))
         fill_batch(job, encode, now_us);
     const PendingWrites::Write* const oldest = writes_.oldest_waiting();
     const bool has_acknowledged = settings_.mode == StoreMode::write_behind || (oldest != nullptr && !oldest->commit);
     running_.saved_offset = offset_saved_by_batch();
     job.batch = ++last_batch_;
-    const FenceState state{has_acknowledged,     running_.saved_offset, host_.history().ids(),
-                           host_.config_epoch(), hashes_.generation(),  job.batch,
-                           marked_offset_};
+    const FenceState state{has_acknowledged,       running_.saved_offset, host_.history().ids(),
+                           host_.config_epoch(),   hashes_.generation(),  job.batch,
+                           hashes_.marked_offset()};
     job.state = state.text();
     return job;
 }
@@ -354,7 +353,7 @@ void StoreWriter::on_row(const FenceRow& row, std::int64_t now_us) {
         if (generation != own) {
             hashes_.start(generation, succession->has_markers);
             const bool is_marked = (own == 0 && succession->has_markers) || !hashes_.lacks_markers();
-            marked_offset_ = is_marked ? std::optional{host_.history().first()} : std::nullopt;
+            hashes_.set_marked_offset(is_marked ? std::optional{host_.history().first()} : std::nullopt);
         }
     }
     if (had_fence && !has_fence()) {
@@ -536,11 +535,12 @@ bool StoreWriter::has_keys_to_drop() const {
     return !may_commit_late_ && !writes_.in(State::abandoned).empty();
 }
 
-void StoreWriter::drop_some() {
+void StoreWriter::tidy_some() {
     clean_saved();
     const std::list<Position>& abandoned = writes_.in(State::abandoned);
     for (std::size_t i = 0; i < kMaxBatchWrites && has_keys_to_drop(); ++i)
         finish(abandoned.empty() ? writes_.oldest() : abandoned.front(), false, uncertain_error("the fence was lost"));
+    if (has_fence() && hashes_.lacks_markers()) hashes_.mark_some();
 }
 
 }  // namespace keel::stores

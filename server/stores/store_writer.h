@@ -136,14 +136,9 @@ class StoreWriter {
     [[nodiscard]] std::int64_t next_job_us() const;
     // Makes the keys of the last batch clean, if on_saved() has left that for later.
     void clean_saved();
-    // Drops some of the keys that are not to be saved.
-    void drop_some();
+    // Drops some of the keys that are not to be saved, and gives change markers to some hashes that lack one.
+    void tidy_some();
     [[nodiscard]] bool has_keys_to_drop() const;
-    // Gives change markers to some of the adopted hashes that lack one.
-    void mark_some() {
-        if (has_keys_to_mark()) hashes_.mark_some();
-    }
-    [[nodiscard]] bool has_keys_to_mark() const { return has_fence() && hashes_.lacks_markers(); }
 
     // ---- State
 
@@ -174,9 +169,6 @@ class StoreWriter {
     [[nodiscard]] std::int64_t timeout_us() const { return std::int64_t{settings_.timeout_ms} * 1000; }
     [[nodiscard]] std::int64_t next_batch_us() const;
     [[nodiscard]] std::uint64_t offset_saved_by_batch() const;
-    [[nodiscard]] bool has_finished_marking() const {
-        return hashes_.generation() != 0 && !marked_offset_ && !hashes_.lacks_markers();
-    }
     void fill_batch(Job& job, Encoder encode, std::int64_t now_us);
     bool fill_replay(Job& job, Encoder encode);
     void end_job();
@@ -220,7 +212,6 @@ class StoreWriter {
     std::uint64_t end_offset_ = 0;    // all writes begin before it
     std::uint64_t saved_offset_ = 0;  // as in the fence row
     std::uint64_t sync_offset_ = 0;
-    std::optional<std::uint64_t> marked_offset_;  // as in the fence row
     bool is_slow_ = false;
     bool may_commit_late_ = false;   // a batch with an unknown outcome
     bool drops_pending_ = false;     // while the fence is claimed

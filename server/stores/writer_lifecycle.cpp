@@ -62,14 +62,14 @@ void WriterLifecycle::work(std::int64_t now_us) {
         writer_.start();
     log_changes(now_us);
     writer_.clean_saved();
-    writer_.drop_some();
-    writer_.mark_some();
+    writer_.tidy_some();
 }
 
 std::int64_t WriterLifecycle::next_work_us(std::int64_t now_us) const {
     constexpr std::int64_t kBarrierPollUs = 2000;
     const bool has_saved = !writer_.pending().in(PendingWrites::State::saved).empty();
-    if (is_scanning_ || has_saved || writer_.has_keys_to_drop() || writer_.has_keys_to_mark()) return now_us;
+    const bool has_unmarked = writer_.has_fence() && writer_.hashes().lacks_markers();
+    if (is_scanning_ || has_saved || writer_.has_keys_to_drop() || has_unmarked) return now_us;
     return writer_.fence().phase() == Fence::Phase::off && slots_.is_up() ? now_us + kBarrierPollUs : kNeverUs;
 }
 

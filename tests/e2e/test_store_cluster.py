@@ -301,7 +301,7 @@ def test_pending_hashes_leave_with_only_their_changed_fields_saved(cluster, is_a
     source.release()
     if is_atomic:
         slot_migrations.begin(source.server, target.server, slot, slot)
-        wait_for(lambda: slot_migrations.stored(target.server, slot) == 5)  # with two markers
+        wait_for(lambda: slot_migrations.stored(target.server, slot) == 6)  # with their markers
         job.finish()
         slot_migrations.wait_state(source.server, "success")
     else:

@@ -69,10 +69,10 @@ class StoreHost final : public StoreWriter::Host {
         if (!run_.obeys(Rule::breaker)) loads_.close_breaker();
         writer_.tick(run_.now_us);
         if (run_.one_in(3)) writer_.clean_saved();
-        if (writer_.has_keys_to_mark() && run_.one_in(3)) writer_.mark_some();
+        if (writer_.has_fence() && writer_.hashes().lacks_markers() && run_.one_in(3)) writer_.tidy_some();
         if (writer_.has_keys_to_drop() && run_.one_in(2)) {
             run_.count(writer_.has_fence() ? "abandoned write dropped" : "pending keys dropped", history().id());
-            writer_.drop_some();
+            writer_.tidy_some();
         }
         for (KeyId key = 0; run_.scenario.has_hashes && key < kKeys; ++key) {
             if (state(key) == KeyState::fresh && data_[key].stale_ms <= now_ms()) expire(key);
