@@ -277,7 +277,7 @@ file(GLOB e2e_files CONFIGURE_DEPENDS e2e/test_*.py)
 set(e2e_without_tsan test_buffer_memory test_expiry_timing test_clients test_memory_kept test_startup
     test_request_memory)
 # These start hundreds of processes. test_backup_s3 covers the threads of keel-backup.
-list(APPEND e2e_without_tsan test_backup_faults test_backup_moments)
+list(APPEND e2e_without_tsan test_backup_faults test_backup_moments test_backup_retention)
 # Its preloaded library bypasses the interceptor of epoll_wait.
 list(APPEND e2e_without_tsan test_stalls)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
@@ -300,6 +300,7 @@ set(e2e_newest test_settings_cluster test_settings_comparison test_admission_mat
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
+             test_backup_credentials
              test_store_connections test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts test_backing_stores test_store_columns
              test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster

@@ -94,12 +94,17 @@ def _assert_no_report(output):
 class Writer:
     """A `keel-backup run` process."""
 
-    def __init__(self, command, environment, log_file):
+    def __init__(self, command, environment, log_file, before_exec):
+        def in_child():
+            if before_exec:
+                before_exec()
+            keel._die_with_parent()
+
         self._log_file = log_file
         self.expect_exit = False
         with open(log_file, "wb") as log:
             self.process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=keel._die_with_parent)
+                                            preexec_fn=in_child)
 
     def log(self):
         return self._log_file.read_text(errors="replace")
@@ -132,7 +137,7 @@ class Writer:
 
 
 class Archive:
-    """A directory, unless use_s3() is called. `options` and `environment` apply to every command."""
+    """A directory, unless use_s3() is called. `options`, `environment` and `before_exec` apply to every command."""
 
     def __init__(self, work_directory):
         if keel.IS_PEER or not os.path.exists(PROGRAM):
@@ -143,6 +148,7 @@ class Archive:
         self.location = work_directory / "archive"
         self.key_file = work_directory / "keys"
         self.options = []
+        self.before_exec = None
         # The user's own AWS settings and proxies must not apply.
         self.environment = {name: value for name, value in os.environ.items() if not re.search("^AWS_|_PROXY$", name.upper())}
         self.environment.update(HOME=str(work_directory), TMPDIR=str(work_directory),
@@ -171,7 +177,7 @@ class Archive:
     def command(self, action, *arguments, status=0):
         """Returns the CompletedProcess. With status=None, it may succeed or fail."""
         done = subprocess.run(self._command_line(action, arguments), env=self.environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, errors="replace", timeout=keel.hang_timeout(120))
+                              capture_output=True, text=True, errors="replace", timeout=keel.hang_timeout(120), preexec_fn=self.before_exec)
         _assert_no_report(done.stderr)
         assert done.returncode in ((0, 1) if status is None else (status,)), done
         return done
@@ -181,7 +187,7 @@ class Archive:
         words = [] if "--interval" in arguments or not interval else ["--interval", interval]
         for argument in arguments:
             words += ["--server", address(argument)] if isinstance(argument, keel.Server) else [argument]
-        self._writers.append(Writer(self._command_line("run", words), self.environment, self.new_path()))
+        self._writers.append(Writer(self._command_line("run", words), self.environment, self.new_path(), self.before_exec))
         if wait:
             self._writers[-1].wait_log("Archiving ")
             self.wait_for()

@@ -66,6 +66,11 @@ class MockS3(Service):
         self.session_token = None
         self.page_size = 3
         self.ignored_headers = []
+        self.refused_headers = []
+        self.upload_headers = {}  # which the bucket's policy demands
+        self.has_object_lock = False  # and so versioning
+        self.max_skew = 900  # seconds
+        self.domain = None  # if set, the bucket must be in the host name
         self.fault = lambda method, target: None
         self.requests = self.connections = 0
         self.lock = threading.Lock()
@@ -84,7 +89,7 @@ class MockS3(Service):
         """Returns an error or None."""
         if headers.get("x-amz-content-sha256") != hashlib.sha256(body).hexdigest():
             return error(400, "XAmzContentSHA256Mismatch")
-        if not _amz_date(-900) < headers["x-amz-date"] < _amz_date(900):
+        if not _amz_date(-self.max_skew) < headers["x-amz-date"] < _amz_date(self.max_skew):
             return error(403, "RequestTimeTooSkewed")
         if "/%s/s3/" % self.region not in headers["authorization"]:
             return error(400, "AuthorizationHeaderMalformed", "<Region>%s</Region>" % self.region)
@@ -97,6 +102,13 @@ class MockS3(Service):
     def execute(self, method, target, headers, body):
         headers = {name: value for name, value in headers.items() if name not in self.ignored_headers}
         path, _, query = target.partition("?")
+        if self.domain:
+            bucket, found, _ = headers["host"].partition(".%s:" % self.domain)
+            if not found:
+                return error(403, "SecondLevelDomainForbidden")
+            path = "/" + bucket + path
+        if headers.keys() & self.refused_headers:
+            return error(501, "NotImplemented")
         bucket, _, key = unquote(path[1:]).partition("/")
         if bucket != self.bucket:
             return error(404, "NoSuchBucket")
@@ -107,6 +119,16 @@ class MockS3(Service):
         if method == "DELETE":
             self.objects.pop(key, None)
             return 204, b""
+        return self._put(key, headers, body)
+
+    def _put(self, key, headers, body):
+        md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
+        if self.has_object_lock and "content-md5" not in headers:
+            return error(400, "InvalidRequest")
+        if headers.get("content-md5", md5) != md5:
+            return error(400, "InvalidDigest")
+        if {name: value for name, value in headers.items() if "encryption" in name} != self.upload_headers:
+            return error(403, "AccessDenied")
         if key in self.objects and headers.get("if-none-match") == "*":
             return error(412, "PreconditionFailed")
         self.objects[key] = body
@@ -156,7 +178,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             mock.requests += 1
             fault = mock.fault(self.command, self.path)
             status, body = fault if isinstance(fault, tuple) else mock.authenticate(*request) or mock.execute(*request)
-        head = b"HTTP/1.1 %d Status\r\nContent-Length: %d\r\n\r\n" % (status, len(body))
+        marker = b"x-amz-delete-marker: true\r\n" if mock.has_object_lock and status == 204 else b""
+        head = b"HTTP/1.1 %d Status\r\n%sContent-Length: %d\r\n\r\n" % (status, marker, len(body))
         self.close_connection = isinstance(fault, str)
         if fault == "stalled":
             self.rfile.read()

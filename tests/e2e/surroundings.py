@@ -48,6 +48,7 @@ from keel import _die_with_parent, wait_for
 _libc = ctypes.CDLL(None, use_errno=True)
 
 CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWNET = 0x00020000, 0x10000000, 0x40000000  # unshare(2)
+CLONE_NEWUTS = 0x04000000
 MS_RDONLY, MS_REMOUNT, MS_BIND, MS_REC, MS_PRIVATE, MS_SLAVE = 1, 32, 4096, 16384, 1 << 18, 1 << 19  # mount(2)
 MNT_DETACH = 2  # umount2(2)
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1  # netdevice(7)

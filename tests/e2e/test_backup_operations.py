@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""keel-backup run with wrong clocks, a full spool disk, lost snapshots, a second writer and an interrupted deletion."""
+"""keel-backup run with wrong clocks, a full spool disk, lost snapshots, a second writer and an unrelated server."""
 import os
 import signal
+import socket
 
 import pytest
 
 import backups
+import clusters
+import group
 import keel
+import sentinels
+import surroundings
 from backups import SERVER_CONFIG, address, time_text, write
 from slot_migrations import run
 from surroundings import Clock, SmallDisk
@@ -36,22 +41,84 @@ def test_retention_keeps_new_data_of_a_server_whose_clock_is_behind(start, archi
         clock.jump(step)
         writer.wait_for_bases(bases)
     writer.stop()
-    (archive.location / "000001/expired").touch()  # as after an interrupted deletion
-    (archive.location / "000001/log-0000000001").unlink()
     archive.command("verify")
-    archive.run(server).wait_log("deleted timeline 1")
-    assert {name[:6] for name in archive.objects()} == {"000002", "000003", "000004"}
+    assert archive.command("prune", "--keep", "7d").stdout == "Objects deleted: 0\n"
+    assert {name[:6] for name in archive.objects()} == {"000001", "000002", "000003", "000004"}
 
 
 def test_a_second_writer_of_another_server_exits(start, archive):
     production, staging = start(SERVER_CONFIG), start(SERVER_CONFIG)
     writer = archive.run(production)
-    stray = archive.run(staging, wait=False)
+    stray = archive.run(staging, "--accept-new-source", wait=False)
     assert stray.wait_exit() == 3 and "another writer" in stray.log()
     keel.wait_for(lambda: "Snapshot %s/" % archive.objects("*/log-*")[-1][:6] in writer.log(), 60, what="a timeline after the stray one")
     moment = write(production)
     writer.stop()
     assert archive.try_restore() == (moment.data, None)
+
+
+def assert_refused(archive, *source):
+    names = archive.objects()
+    stray = archive.run(*source, "--keep", "10ms", wait=False)
+    keel.wait_for(lambda: not stray.alive() or "Archiving" in stray.log(), 60, what="a decision")
+    assert "Archiving" not in stray.log()
+    assert stray.wait_exit() == 3 and "--accept-new-source" in stray.log()
+    assert archive.objects() == names
+
+
+def test_an_unrelated_server_is_refused_unless_told(start, archive):
+    first, second = start(SERVER_CONFIG), start(SERVER_CONFIG)
+    writer = archive.run(first, "--base-interval", "50ms")
+    writer.wait_for_bases(3)
+    before = write(first)
+    writer.stop()
+    assert_refused(archive, second)
+    assert archive.try_restore() == (before.data, None)
+    archive.run(second, "--accept-new-source").stop()
+    archive.run(second).stop()
+    archive.check(before)
+    assert_refused(archive, first)
+
+
+def test_the_same_loopback_address_on_another_machine_is_refused(start, archive):
+    def rename_machine():
+        surroundings._enter_namespace(surroundings.CLONE_NEWUTS)
+        socket.sethostname("staging")
+
+    surroundings._skip_unless_allowed("a host name of the test's own", rename_machine)
+    server = start(SERVER_CONFIG)
+    archive.run(server).stop()
+    group.restarted(server, signal.SIGKILL)
+    archive.before_exec = rename_machine
+    assert_refused(archive, server)
+    archive.before_exec = None
+    archive.run(server).stop()
+
+
+def test_a_restart_or_a_failover_while_it_was_stopped_is_accepted(start, archive):
+    old, new, last = sentinels.start_servers(start, "keel", 3, SERVER_CONFIG)
+    archive.run(old).stop()
+    group.together(old, new)
+    run(new, "REPLICAOF", "NO", "ONE")
+    archive.run(new, last).stop()  # known by its previous replication ID
+    for server in (old, new):
+        server.kill(signal.SIGKILL)
+    write(last, ["REPLICAOF", "NO", "ONE"], ["DEBUG", "CHANGE-REPL-ID"])
+    writer = archive.run(last)  # known only as a configured address
+    moment = write(last)
+    writer.stop()
+    archive.check(moment)
+
+
+def test_a_cluster_is_recognized_through_another_node(start, archive):
+    config = dict(SERVER_CONFIG, **{"shutdown-timeout": 0})
+    nodes, others = clusters.cluster(start, 2, config=config), clusters.cluster(start, 1, config=config)
+    archive.run("--cluster", address(nodes[0])).stop()
+    nodes.append(clusters.start_node(start, config=config))
+    clusters.join(nodes)
+    clusters.agreed(nodes)
+    archive.run("--cluster", address(nodes[2])).stop()
+    assert_refused(archive, "--cluster", address(others[0]))
 
 
 def test_max_age_and_server_program_take_effect(start, archive):
@@ -82,7 +149,7 @@ def test_a_new_snapshot_is_taken_on_request_and_when_all_are_lost(start, archive
     moment = write(server)
     writer.stop()
     archive.check(moment)
-    archive.run(start(SERVER_CONFIG)).stop()
+    archive.run(start(SERVER_CONFIG), "--accept-new-source").stop()
     remove_bases()
     assert "is missing" in archive.command("verify", status=1).stderr
 

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import random
 import ssl
+import time
 
 import pytest
 
@@ -12,6 +13,7 @@ import keel
 from backups import write
 from certificates import Authority
 from s3_servers import MockS3, error
+from surroundings import Hosts
 
 TRANSIENT_FAULTS = [error(503, "SlowDown"), "truncated", error(500, "InternalError"), "lost reply", error(400, "RequestTimeout"),
                     (502, b"<html>Bad Gateway")]
@@ -94,6 +96,7 @@ def test_every_request_fails_at_its_first_attempt(archive, source, s3, fault):
 
 
 def test_writes_wait_in_the_spool_during_an_outage(archive, source, s3):
+    archive.options += ["--s3-retry-time", "200ms"]
     s3.page_size = 1000
     writer = archive.run(source)
     inject(s3, itertools.repeat(error(503, "ServiceUnavailable")))
@@ -200,5 +203,79 @@ def test_https_needs_a_trusted_certificate(archive, source, request):
         archive.use_s3(mock, prefix="")
         assert "--s3-cacert" in archive.refusal()
         assert mock.requests == 0
+        archive.environment["AWS_CA_BUNDLE"] = authority.path("ca.crt")
+        assert "contains no backup" in archive.refusal()
+        archive.environment["AWS_CA_BUNDLE"] = "/missing"
         archive.options += ["--s3-cacert", authority.path("ca.crt")]
         archive.check(back_up(archive, source))
+
+
+def test_a_bucket_with_object_lock(archive, source, s3):
+    s3.has_object_lock, s3.page_size = True, 1000
+    writer = archive.run(source)
+    moment = write(source)
+    writer.stop()
+    archive.check(moment)
+    assert writer.log().count("lifecycle rule that expires noncurrent versions") == 1
+
+
+def test_a_service_that_refuses_conditions(archive, source, s3):
+    s3.refused_headers, s3.page_size = ["if-none-match"], 1000
+    writer = archive.run(source)
+    moment = write(source)
+    archive.wait_for(moment)
+    with s3.lock:
+        name = PREFIX + "/000001/log-%010d" % (sum("/log-" in key for key in s3.objects) + 2)
+        s3.objects[name] = b"of another writer"
+    assert writer.wait_exit() == 1 and "another writer" in writer.log()
+    assert s3.objects.pop(name) == b"of another writer"
+    assert writer.log().count("If-None-Match") == 1
+    archive.check(moment)
+
+
+def test_a_service_that_needs_virtual_hosts(private_network, archive, start, s3):
+    hosts = Hosts("127.0.0.1 storage.test backups.storage.test")
+    source = start(backups.SERVER_CONFIG, surroundings=[hosts])
+    s3.domain = "storage.test"
+    archive.before_exec = hosts.in_child
+    archive.options = ["--endpoint", s3.endpoint.replace("127.0.0.1", s3.domain)]
+    assert "use --s3-addressing virtual" in archive.refusal()
+    archive.options += ["--s3-addressing", "virtual"]
+    archive.check(back_up(archive, source))
+
+
+@pytest.mark.parametrize("options, algorithm, key", [
+    (["--s3-sse", "AES256"], "AES256", None), (["--s3-kms-key", "alias/backups"], "aws:kms", "alias/backups"),
+    (["--s3-sse", "aws:kms:dsse", "--s3-kms-key", "arn:aws:kms:r:1:key/a-1"], "aws:kms:dsse", "arn:aws:kms:r:1:key/a-1")])
+def test_a_policy_that_demands_server_side_encryption(archive, source, s3, options, algorithm, key):
+    s3.upload_headers = {"x-amz-server-side-encryption": algorithm} | ({"x-amz-server-side-encryption-aws-kms-key-id": key} if key else {})
+    assert "AccessDenied" in archive.command("run", "--server", backups.address(source), status=1).stderr
+    archive.options += options
+    archive.check(back_up(archive, source))
+
+
+def test_invalid_s3_options_are_refused(archive, s3, new_archive):
+    for options in (["--s3-sse", "kms"], ["--s3-sse", "AES256", "--s3-kms-key", "k"], ["--s3-kms-key", "a\r\nb"], ["--s3-addressing", "x"]):
+        assert options[0] in archive.command("list", *options, status=1).stderr
+    assert s3.requests == 0
+    assert "need an s3://" in new_archive().command("list", "--s3-sse", "AES256", status=1).stderr
+
+
+def test_a_restore_outlasts_five_seconds_of_errors(archive, source, s3):
+    moment = back_up(archive, source)
+    failures = []
+
+    def outage(method, target):
+        failures.append(time.monotonic())
+        return error(503, "SlowDown") if failures[-1] - failures[0] < 5 else None
+
+    s3.fault = outage
+    archive.check(moment)
+
+
+def test_sigterm_ends_the_retries_at_startup(archive, source, s3):
+    inject(s3, itertools.repeat(error(503, "SlowDown")))
+    writer = archive.run(source, "--s3-retry-time", "1d", wait=False)
+    keel.wait_for(lambda: s3.requests > 1)
+    writer.process.terminate()
+    assert writer.wait_exit() == 1

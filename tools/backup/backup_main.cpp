@@ -35,6 +35,7 @@ Status read_archive(const Options& options) {
     StoreOptions store = options.store;
     store.cancelled = &g_interrupted;
     KEEL_TRY(const Archive archive, Archive::open(store, options.key_file, options.spool_directory));
+    if (options.action == Action::prune) return prune_archive(options, archive);
     KEEL_TRY(Catalog catalog, Catalog::load(archive));
     if (catalog.timelines().empty()) return Error{fmt::format("{} contains no backup", store.location)};
     if (options.action == Action::list) return list_archive(catalog);
@@ -63,7 +64,7 @@ int main(int argc, char** argv) try {
     install_signal_handlers(options->action);
     const Status status = execute(*options);
     if (!status) fmt::print(stderr, "keel-backup: {}\n", single_line(status.error().text()));
-    return status ? 0 : status.error().is(kArchiveInUse) ? 3 : 1;
+    return status ? 0 : status.error().is(kArchiveInUse) || status.error().is(kOtherSource) ? 3 : 1;
 } catch (const std::exception& failure) {  // fmt throws if it cannot write
     std::fprintf(stderr, "keel-backup: %s\n", failure.what());
     return 1;

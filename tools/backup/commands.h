@@ -10,8 +10,13 @@ namespace keel::backup {
 
 // Exit status 3. A restart would extend the overlap with that writer's timeline.
 inline constexpr ErrorText kArchiveInUse{"another writer is using the archive: run only one keel-backup for each"};
+// Also exit status 3.
+inline constexpr ErrorText kOtherSource{
+    "the archive belongs to another server: use a new archive, or add --accept-new-source to make this server's data "
+    "its newest state"};
 
 [[nodiscard]] Status run_backup(const Options& options);
+[[nodiscard]] Status prune_archive(const Options& options, const Archive& archive);
 [[nodiscard]] Status list_archive(Catalog& catalog);
 [[nodiscard]] Status report_status(const Options& options, const Catalog& catalog);
 [[nodiscard]] Status restore_archive(const Options& options, Catalog& catalog);

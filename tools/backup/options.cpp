@@ -31,7 +31,13 @@ run: archive snapshots and all writes, until SIGTERM or SIGINT; SIGUSR1 requests
   --interval DURATION      how often writes are uploaded (5s, at most 1m); the units are ms, s, m, h and d
   --base-interval DURATION how often a new snapshot is taken (1d)
   --keep DURATION          how far back a restore stays possible (7d)
+  --keep-daily N, --keep-weekly N, --keep-monthly N
+                           also keep one snapshot for each of the last N days, weeks or months (0)
   --spool-size SIZE        how much data may wait for its upload (1gb)
+  --accept-new-source      continue an archive that has the data of an unrelated server
+
+prune: delete what --keep, --keep-daily, --keep-weekly and --keep-monthly do not keep, as run does
+  --dry-run                only show it
 
 list: show the restorable times, gaps and flushes
 
@@ -60,12 +66,17 @@ General options:
   --endpoint URL           the S3 service, if it is not AWS
   --region NAME            the S3 region
   --credentials-file FILE  S3 credentials in the format of ~/.aws/credentials, instead of the AWS_* variables
+  --instance-role          S3 credentials from the EC2 instance metadata service
+  --s3-addressing STYLE    path or virtual: the bucket is in the URL's path, or in its host name
+  --s3-sse ALGORITHM       request server-side encryption: AES256, aws:kms or aws:kms:dsse
+  --s3-kms-key KEY         the KMS key for that
+  --s3-retry-time DURATION how long a failed request is retried (1m)
   --s3-cacert FILE         the CA certificate that verifies the S3 service
   --help, --version
 
 )";
 
-constexpr Bytes kActionNames[] = {"run", "list", "restore", "verify", "status"};
+constexpr Bytes kActionNames[] = {"run", "prune", "list", "restore", "verify", "status"};
 
 template <typename Field>
 Status set_text(Field& field, Bytes value) {
@@ -96,6 +107,18 @@ Status set_time(Options& options, Bytes value) {
     options.target.time = parse_time(value);
     if (options.target.time) return {};
     return Error{fmt::format("{} is not a time with a time zone, such as 2026-03-05T14:32:10Z", quoted(value))};
+}
+
+Status set_keep(Options& options, Bytes value) {
+    options.keep_text = value;
+    return set_duration(options.retention.keep_ms, value);
+}
+
+// The limit keeps a retention record within the size of a header.
+Status set_period_count(std::int64_t& field, Bytes value) {
+    field = parse_integer(value).value_or(-1);
+    if (field < 0 || field > 750) return Error{fmt::format("{} is not an integer from 0 to 750", quoted(value))};
+    return {};
 }
 
 Status set_spool_size(Options& options, Bytes value) {
@@ -130,6 +153,11 @@ constexpr OptionSpec kOptionSpecs[] = {
     {"--region", [](Options& o, Bytes v) { return set_text(o.store.region, v); }},
     {"--credentials-file", [](Options& o, Bytes v) { return set_text(o.store.credentials_file, v); }},
     {"--s3-cacert", [](Options& o, Bytes v) { return set_text(o.store.ca_file, v); }},
+    {"--instance-role", [](Options& o, Bytes) { return set_flag(o.store.instance_role); }, {}, true},
+    {"--s3-addressing", [](Options& o, Bytes v) { return set_text(o.store.addressing, v); }},
+    {"--s3-sse", [](Options& o, Bytes v) { return set_text(o.store.sse, v); }},
+    {"--s3-kms-key", [](Options& o, Bytes v) { return set_text(o.store.kms_key, v); }},
+    {"--s3-retry-time", [](Options& o, Bytes v) { return set_duration(o.store.retry_ms, v); }},
     {"--server", [](Options& o, Bytes v) { return set_address(o.servers.emplace_back(), o, v); }, Action::run},
     {"--sentinel", [](Options& o, Bytes v) { return set_address(o.sentinels.emplace_back(), o, v, true); },
      Action::run},
@@ -139,7 +167,12 @@ constexpr OptionSpec kOptionSpecs[] = {
     {"--sentinel-pass", [](Options& o, Bytes v) { return set_text(o.sentinel_password, v); }, Action::run},
     {"--interval", [](Options& o, Bytes v) { return set_duration(o.interval_ms, v); }, Action::run},
     {"--base-interval", [](Options& o, Bytes v) { return set_duration(o.base_interval_ms, v); }, Action::run},
-    {"--keep", [](Options& o, Bytes v) { return set_duration(o.keep_ms, v); }, Action::run},
+    {"--keep", set_keep, Action::run},
+    {"--keep-daily", [](Options& o, Bytes v) { return set_period_count(o.retention.days, v); }, Action::run},
+    {"--keep-weekly", [](Options& o, Bytes v) { return set_period_count(o.retention.weeks, v); }, Action::run},
+    {"--keep-monthly", [](Options& o, Bytes v) { return set_period_count(o.retention.months, v); }, Action::run},
+    {"--accept-new-source", [](Options& o, Bytes) { return set_flag(o.accept_new_source); }, Action::run, true},
+    {"--dry-run", [](Options& o, Bytes) { return set_flag(o.dry_run); }, Action::prune, true},
     {"--spool-size", set_spool_size, Action::run},
     {"--at", set_time, Action::restore},
     {"--before-flush", [](Options& o, Bytes) { return set_flag(o.target.before_flush); }, Action::restore, true},
@@ -173,6 +206,7 @@ Result<bool> takes_value(Bytes name) {
 }
 
 bool applies_to(Bytes name, Action action) {
+    if (action == Action::prune && (name.starts_with("--keep") || name == "--base-interval")) return true;
     const OptionSpec* const spec = find_spec(name);
     return spec == nullptr || spec->only_for.value_or(action) == action;
 }
@@ -273,6 +307,19 @@ Status apply_settings(const std::vector<Setting>& settings, Options& options) {
     return {};
 }
 
+Status check_retention(const Options& options) {
+    // The default could be shorter than the period with which the archive is written.
+    if (options.action == Action::prune && options.keep_text.empty()) return Error{"'prune' needs --keep"};
+    if (options.keep_text.ends_with('m') && options.retention.keep_ms < options.base_interval_ms) {
+        const std::int64_t count = options.retention.keep_ms / 60'000;
+        return Error{
+            fmt::format("--keep {0}m means minutes, and is less than --base-interval: write {1}d for {0} months, "
+                        "or {2}s for {0} minutes",
+                        count, count * 31, count * 60)};
+    }
+    return {};
+}
+
 Status check_combination(const Options& options) {
     if (options.store.location.empty()) return Error{"the archive is missing: name a directory or s3://BUCKET/PREFIX"};
     if (options.action == Action::run) {
@@ -300,8 +347,9 @@ Status check_combination(const Options& options) {
 
 std::string usage_text() {
     return fmt::format(
-        "{}{}\nThe exit status is 1 after a failure, 2 for invalid options, and 3 if the archive is in use.\n", kUsage,
-        client::kConnectionUsage);
+        "{}{}\nThe exit status is 1 after a failure, 2 for invalid options, and 3 if the archive is in use or is "
+        "another server's.\n",
+        kUsage, client::kConnectionUsage);
 }
 
 Result<Options> parse_options(std::span<const std::string> arguments) {
@@ -315,7 +363,7 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     }
     const auto* const action = std::ranges::find(kActionNames, Bytes{arguments[0]});
     if (action == std::end(kActionNames))
-        return Error{"the first argument must be run, list, restore, verify or status"};
+        return Error{"the first argument must be run, prune, list, restore, verify or status"};
     options.action = static_cast<Action>(action - std::begin(kActionNames));
     const char* const temporary = std::getenv("TMPDIR");
     options.spool_directory = temporary != nullptr && *temporary != '\0' ? temporary : "/var/tmp";
@@ -323,6 +371,7 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     KEEL_TRY(const auto settings, split_arguments(arguments.subspan(1)));
     KEEL_TRY(apply_settings(settings, options));
     KEEL_TRY(check_combination(options));
+    KEEL_TRY(check_retention(options));
     if (options.action == Action::run || options.into) {
         KEEL_TRY(client::complete_connection_options(options.connection));
     }

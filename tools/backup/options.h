@@ -11,13 +11,14 @@
 #include <vector>
 
 #include "tools/backup/archive/target.h"
+#include "tools/backup/run/retention_policy.h"
 #include "tools/backup/store/object_store.h"
 #include "tools/client/address.h"
 #include "tools/client/connection_options.h"
 
 namespace keel::backup {
 
-enum class Action : std::uint8_t { run, list, restore, verify, status, help, version };
+enum class Action : std::uint8_t { run, prune, list, restore, verify, status, help, version };
 
 struct Options {
     Action action = Action::help;
@@ -35,8 +36,13 @@ struct Options {
     std::optional<std::string> sentinel_password;
     std::int64_t interval_ms = 5000;
     std::int64_t base_interval_ms = 86'400'000;
-    std::int64_t keep_ms = 7 * 86'400'000;
     std::uint64_t spool_bytes = 1U << 30U;
+    bool accept_new_source = false;
+
+    // run and prune
+    RetentionPolicy retention;
+    std::string keep_text;  // as it was given
+    bool dry_run = false;
 
     // restore
     Target target;

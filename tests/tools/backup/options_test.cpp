@@ -53,6 +53,11 @@ TEST_CASE("backup options: no option is silently without effect") {
         {"run a --server s --name n", "need each other"},
         {"run a --server s --keep 7", "not a duration"},
         {"run a --server s --keep 6M", "not a duration"},
+        {"run a --server s --keep 6m", "write 186d for 6 months"},
+        {"run a --server s --keep 6m --base-interval 1m", "accepted"},
+        {"run a --server s --keep 12h", "accepted"},
+        {"run a --server s --keep-daily -1", "from 0 to 750"},
+        {"prune a --keep-monthly 6", "needs --keep"},
         {"restore a --dir d -h host", "unknown option"},
         {"list a --keep 7d", "not an option of 'list'"},
         {"list a b", "given twice"},
@@ -75,7 +80,7 @@ TEST_CASE("backup options: one configuration file serves all commands, and the c
     REQUIRE(run);
     CHECK(run->store.location == "my archive");
     CHECK(run->servers.empty());
-    CHECK(run->keep_ms == 172'800'000);
+    CHECK(run->retention.keep_ms == 172'800'000);
     CHECK_FALSE(run->connection.tls);
     CHECK(backup_usage_error("status --config " + path) == "accepted");
     std::ofstream{path} << "archive a\n\nkep 1d\n";

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/backup/archive/archive.h"
 
+#include <filesystem>
+
+#include "protocol/base/random.h"
+
 namespace keel::backup {
 
 namespace {
@@ -27,6 +31,20 @@ Result<Archive> Archive::open(const StoreOptions& store, const std::string& key_
     return archive;
 }
 
+Result<TempFile> Archive::create_temp_file() const {
+    constexpr std::uintmax_t kReadAheadBytes = 256U << 20U;  // more than the downloads of an ObjectReader
+    std::error_code unknown;                                 // gives the largest number
+    if (has_memory_fallback_ && std::filesystem::space(spool_directory_, unknown).available < kReadAheadBytes)
+        return TempFile::create_in_memory();
+    return TempFile::create(spool_directory_);
+}
+
+Archive Archive::with_memory_fallback() const {
+    Archive copy = *this;
+    copy.has_memory_fallback_ = true;
+    return copy;
+}
+
 Result<bool> Archive::write(const ObjectName& name, const Header& header, const TempFile& payload) const {
     KEEL_TRY(TempFile object, create_temp_file());
     KEEL_TRY(encode_object(keys_, name.text(), header.text(), payload, object));
@@ -37,12 +55,33 @@ Result<bool> Archive::write(const ObjectName& name, const Header& header, const 
     return stored != nullptr && stored->id == header.id;
 }
 
+Result<std::optional<std::string>> Archive::read_header_bytes(const std::string& name) const {
+    KEEL_TRY(auto start, store_->read_start(name, kFirstReadBytes));
+    if (start && header_extent(*start) > kFirstReadBytes) return store_->read_start(name, header_extent(*start));
+    return start;
+}
+
 Result<Archive::Reading> Archive::read_header(const ObjectName& name) const {
-    KEEL_TRY(auto start, store_->read_start(name.text(), kFirstReadBytes));
-    if (start && header_extent(*start) > kFirstReadBytes) {
-        KEEL_TRY(start, store_->read_start(name.text(), header_extent(*start)));
-    }
+    KEEL_TRY(const auto start, read_header_bytes(name.text()));
     return parse_start(name, start);
+}
+
+Result<bool> Archive::write_record(const std::string& name, Header header) const {
+    header.id = secret_hex(32);
+    KEEL_TRY(const TempFile empty, TempFile::create_in_memory());
+    KEEL_TRY(TempFile object, TempFile::create_in_memory());
+    KEEL_TRY(encode_object(keys_, name, header.text(), empty, object));
+    KEEL_TRY(const bool created, store_->create(name, object));
+    if (created) return true;
+    KEEL_TRY(const std::optional<Header> existing, read_record(name));
+    return existing && existing->id == header.id;
+}
+
+Result<std::optional<Header>> Archive::read_record(const std::string& name) const {
+    KEEL_TRY(const auto start, read_header_bytes(name));
+    const auto decoded = decode_header(keys_, name, start.value_or(""));
+    const std::string* const text = std::get_if<std::string>(&decoded);
+    return text != nullptr ? Header::parse(*text) : std::nullopt;
 }
 
 Result<Archive::Reading> Archive::download(const ObjectName& name, TempFile& object) const {

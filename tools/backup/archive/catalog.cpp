@@ -5,6 +5,19 @@
 
 namespace keel::backup {
 
+namespace {
+
+constexpr std::int64_t kMaxRecordNumber = std::int64_t{1} << 56;  // so that the next number does not overflow
+
+}  // namespace
+
+bool Timeline::is_pruned(const ObjectName& name) const {
+    if (!expiry.covers(name)) return false;
+    if (name.kind == ObjectName::Kind::log) return !logs.contains(name.number);
+    const auto parts = base_parts.find(name.number);
+    return parts == base_parts.end() || !parts->second.contains(name.part);
+}
+
 Result<Catalog> Catalog::load(const Archive& archive) {
     Catalog catalog{archive};
     KEEL_TRY(catalog.reload());
@@ -15,20 +28,67 @@ Status Catalog::reload() {
     timelines_.clear();
     expired_.clear();
     headers_.clear();
-    std::vector<std::int64_t> marked;
+    std::set<std::int64_t> marked;
+    std::map<std::int64_t, std::set<std::int64_t>> records;
     KEEL_TRY(archive_.store().list([&](const ObjectStore::Entry& entry) {
         if (const auto name = ObjectName::parse(entry.name)) {
             add_name(*name).stored_bytes += entry.size;
-        } else if (const auto number = std::strtoll(entry.name.c_str(), nullptr, 10);
-                   entry.name == expiry_marker_name(number)) {
-            marked.push_back(number);
+            return;
         }
+        const std::int64_t timeline = std::strtoll(entry.name.c_str(), nullptr, 10);
+        const std::int64_t number = std::strtoll(entry.name.c_str() + (entry.name.rfind('-') + 1), nullptr, 10);
+        if (entry.name == expiry_marker_name(timeline)) marked.insert(timeline);
+        if (entry.name == retention_record_name(timeline, number) && number < kMaxRecordNumber)
+            records[timeline].insert(number);
     }));
+    for (auto& [number, timeline] : timelines_) {
+        timeline.records = std::move(records[number]);
+        KEEL_TRY(read_expiry(timeline));
+    }
     for (const std::int64_t number : marked) {
-        expired_.emplace_back(std::move(timelines_[number])).number = number;
-        timelines_.erase(number);
+        KEEL_TRY(read_marker(number));
     }
     return refresh();
+}
+
+// None unless it is authenticated, and was written for this timeline. Another archive may have the same key.
+Result<std::optional<Header>> Catalog::read_own_record(const Timeline& timeline, const std::string& name) {
+    KEEL_TRY(std::optional<Header> record, archive_.read_record(name));
+    if (!record || timeline.logs.last() == 0) return record;
+    for (const std::int64_t number : {timeline.logs.last(), timeline.logs.first()}) {
+        KEEL_TRY(const Archive::Reading reading, archive_.read_header(ObjectName::log(timeline.number, number)));
+        const Header* const log = std::get_if<Header>(&reading);
+        if (log != nullptr && log->timeline_id == record->timeline_id) return record;
+    }
+    return std::optional<Header>{};
+}
+
+// Also asks for the next number: retention may have replaced the record since the listing.
+Status Catalog::read_expiry(Timeline& timeline) {
+    if (timeline.records.empty()) return {};
+    std::vector<std::int64_t> numbers{timeline.records.rbegin(), timeline.records.rend()};
+    numbers.insert(numbers.begin() + 1, numbers.front() + 1);
+    for (const std::int64_t number : numbers) {
+        KEEL_TRY(const auto record, read_own_record(timeline, retention_record_name(timeline.number, number)));
+        if (!record) continue;
+        timeline.records.insert(number);
+        timeline.expiry = {record->last_base, record->first_log, record->retained};
+        break;
+    }
+    return {};
+}
+
+Status Catalog::read_marker(std::int64_t number) {
+    const auto found = timelines_.find(number);
+    Timeline rest;
+    rest.number = number;
+    Timeline& timeline = found == timelines_.end() ? rest : found->second;
+    KEEL_TRY(const auto marker, read_own_record(timeline, expiry_marker_name(number)));
+    timeline.has_unverified_marker = !marker;
+    if (!marker) return {};
+    expired_.push_back(std::move(timeline));
+    timelines_.erase(number);
+    return {};
 }
 
 Status Catalog::read_new_logs() {
@@ -57,7 +117,9 @@ Timeline& Catalog::add_name(const ObjectName& name) {
 
 // Also asks for names that were not listed: a listing can miss an object that is created while it runs.
 Result<const Header*> Catalog::header(const ObjectName& name) {
-    if (timelines_.at(name.timeline).defects.contains(name)) return nullptr;
+    if (const Timeline& timeline = timelines_.at(name.timeline);
+        timeline.defects.contains(name) || timeline.is_pruned(name))
+        return nullptr;
     if (const auto cached = headers_.find(name); cached != headers_.end()) return &cached->second;
     KEEL_TRY(Archive::Reading reading, archive_.read_header(name));
     if (const Defect* const defect = std::get_if<Defect>(&reading)) {
@@ -72,12 +134,15 @@ Status Catalog::check_last_base(std::int64_t timeline, const Header& log) {
     const auto& bases = timelines_.at(timeline).base_parts;
     const bool has_expired = !bases.empty() && log.last_base < bases.begin()->first;
     if (log.last_base == 0 || has_expired) return {};
+    // Earlier releases wrote an empty marker, and then deleted the closing objects. They never deleted the last timeline.
+    if (timelines_.at(timeline).has_unverified_marker && timeline != timelines_.rbegin()->first) return {};
     KEEL_TRY(header(ObjectName::base(timeline, log.last_base)));
     return {};
 }
 
 void Catalog::record_defect(const ObjectName& name, const Defect& defect) {
-    timelines_.at(name.timeline).defects.emplace(name, defect);
+    Timeline& timeline = timelines_.at(name.timeline);
+    if (!timeline.is_pruned(name)) timeline.defects.emplace(name, defect);
 }
 
 Status Catalog::refresh() {
@@ -104,6 +169,10 @@ Status Catalog::analyze(Timeline& timeline) {
             timeline.tail = *tail;
             KEEL_TRY(check_last_base(timeline.number, *tail));
         }
+    }
+    for (const RetainedBase& retained : timeline.expiry.retained) {  // records a defect if one of them is lost
+        KEEL_TRY(header(ObjectName::base(timeline.number, retained.base)));
+        KEEL_TRY(header(ObjectName::log(timeline.number, retained.last_log)));
     }
     for (const auto& [number, parts] : timeline.base_parts) {
         KEEL_TRY(const Header* const base, complete_base(timeline, number));
@@ -135,7 +204,7 @@ Result<const Header*> Catalog::complete_base(Timeline& timeline, std::int64_t nu
         if (!parts.contains(part)) {
             KEEL_TRY(header(name));
         }
-        if (timeline.defects.contains(name)) return nullptr;
+        if (timeline.defects.contains(name) || timeline.is_pruned(name)) return nullptr;
     }
     return base;
 }

@@ -10,12 +10,15 @@
 //   1. A span has at least one complete base, and unbroken logs from that base's offset on.
 //   2. After refresh(), no span includes an object with a known defect. Payloads are checked only when they are read,
 //      so spans can shrink during a restore.
+//   3. Only an authenticated marker hides a timeline, and only an authenticated record excuses a hole in it.
 #pragma once
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "tools/backup/archive/archive.h"
+#include "tools/backup/archive/expiry.h"
 #include "tools/backup/archive/number_set.h"
 
 namespace keel::backup {
@@ -47,6 +50,12 @@ struct Timeline {
     std::optional<Header> head;  // of the first and the last log, if those are usable
     std::optional<Header> tail;
     std::vector<Span> spans;  // oldest first
+    std::set<std::int64_t> records;      // the numbers of its retention records
+    Expiry expiry;                       // of the last valid one
+    bool has_unverified_marker = false;  // an empty one of an earlier release, or a forged one
+
+    // Whether retention has deleted it, and has left a hole.
+    [[nodiscard]] bool is_pruned(const ObjectName& name) const;
 
     // Whether a log at or beyond that end of `logs` is missing or unusable.
     [[nodiscard]] bool has_lost_start() const {
@@ -88,6 +97,9 @@ class Catalog {
     explicit Catalog(const Archive& archive) : archive_(archive) {}
 
     Status reload();
+    Result<std::optional<Header>> read_own_record(const Timeline& timeline, const std::string& name);
+    Status read_expiry(Timeline& timeline);
+    Status read_marker(std::int64_t number);
     Timeline& add_name(const ObjectName& name);
     Status analyze(Timeline& timeline);
     Result<const Header*> complete_base(Timeline& timeline, std::int64_t number);

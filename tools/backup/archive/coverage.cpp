@@ -36,6 +36,8 @@ std::string describe_defects(const Timeline& timeline) {
     }
     if (texts.size() < timeline.defects.size()) texts.emplace_back("and more objects are unusable");
     if (!texts.empty()) return joined(texts, ", ");
+    if (!timeline.expiry.retained.empty() && !timeline.spans.empty())
+        return fmt::format("retention has kept only single snapshots of timeline {} from that period", timeline.number);
     for (const auto& [number, parts] : timeline.base_parts) {
         if (!parts.contains(0))
             return ObjectName::base(timeline.number, number).text() + " is missing, or the snapshot is not complete";

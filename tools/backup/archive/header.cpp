@@ -30,6 +30,8 @@ void visit_fields(SomeHeader& header, Visitor visit) {
     visit("previous-id", header.previous_id);
     visit("replication-id", header.replication_id);
     visit("server", header.server);
+    visit("sources", header.sources);
+    visit("source-epoch", header.source_epoch);
     visit("begin-offset", header.begin_offset);
     visit("begin-time", header.begin_ms);
     visit("write-time", header.write_ms);
@@ -67,6 +69,11 @@ bool parse_header_line(std::span<const std::string> words, Header& header) {
         return words.size() == 4 && parse_field(words[1], flush.offset) && parse_field(words[2], flush.time) &&
                parse_field(words[3], flush.database);
     }
+    if (words[0] == "retain") {
+        RetainedBase& base = header.retained.emplace_back();
+        return words.size() == 4 && parse_field(words[1], base.base) && parse_field(words[2], base.first_log) &&
+               parse_field(words[3], base.last_log);
+    }
     if (words[0] == "exclude") {
         const auto* const reason = std::ranges::find(kReasonNames, Bytes{words[1]});
         if (words.size() != 4 || reason == std::end(kReasonNames)) return false;
@@ -100,6 +107,10 @@ std::string ObjectName::text() const {
 
 std::string expiry_marker_name(std::int64_t timeline) { return fmt::format("{:06}/expired", timeline); }
 
+std::string retention_record_name(std::int64_t timeline, std::int64_t number) {
+    return fmt::format("{:06}/retained-{:010}", timeline, number);
+}
+
 std::string Flush::text() const {
     const std::string command = database < 0 ? "FLUSHALL" : fmt::format("FLUSHDB of database {}", database);
     return fmt::format("{} at {}, offset {}", command, time_text(time), offset);
@@ -122,6 +133,8 @@ std::string Header::text() const {
     for (const Flush& flush : flushes) out += fmt::format("flush {} {} {}\n", flush.offset, flush.time, flush.database);
     for (const auto& [reason, times] : exclusions)
         out += fmt::format("exclude {} {} {}\n", kReasonNames[static_cast<int>(reason)], times.first, times.last);
+    for (const RetainedBase& base : retained)
+        out += fmt::format("retain {} {} {}\n", base.base, base.first_log, base.last_log);
     return out;
 }
 

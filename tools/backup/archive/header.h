@@ -41,8 +41,23 @@ struct ObjectName {
     std::strong_ordering operator<=>(const ObjectName&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
-// Retention creates this empty object before it deletes a whole timeline, so that the rest does not look corrupt.
+// Retention creates this object before it deletes a whole timeline, so that the rest does not look corrupt.
 [[nodiscard]] std::string expiry_marker_name(std::int64_t timeline);
+// Says which holes in a timeline are the work of retention. The record with the highest number applies.
+[[nodiscard]] std::string retention_record_name(std::int64_t timeline, std::int64_t number);
+
+// A base that daily, weekly or monthly retention keeps, with some of its logs.
+struct RetainedBase {
+    std::int64_t base = 0;
+    std::int64_t first_log = 0;
+    std::int64_t last_log = 0;
+
+    [[nodiscard]] bool includes(const ObjectName& name) const {
+        return name.kind == ObjectName::Kind::base ? name.number == base
+                                                   : first_log <= name.number && name.number <= last_log;
+    }
+    bool operator==(const RetainedBase&) const = default;
+};
 
 struct TimeRange {
     UnixMs first = 0;
@@ -89,10 +104,15 @@ struct Header {
     std::int64_t bytes = 0;
     std::int64_t first_log = 0;  // begins at or before end_offset
 
+    // A retention record, with the first base and log of the continuous period in last_base and first_log
+    std::vector<RetainedBase> retained;
+
     // A log
     std::string previous_id;
     std::string replication_id;
     std::string server;
+    std::string sources;            // the addresses by which the deployment was found
+    std::int64_t source_epoch = 0;  // raised when an unrelated deployment takes the archive over
     std::int64_t begin_offset = 0;
     UnixMs begin_ms = 0;  // end_ms of the previous log
     UnixMs write_ms = 0;  // the latest time of a write so far

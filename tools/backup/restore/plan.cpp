@@ -220,6 +220,7 @@ class RestorePlanner {
         if (!timeline.has_lost_end() && (log == nullptr || log->flushes.empty())) {
             const std::int64_t number = log == nullptr ? 0 : log->previous_flush_log;
             if (number == 0 || (number < timeline.logs.first() && !timeline.has_lost_start())) return {std::nullopt};
+            if (timeline.is_pruned(ObjectName::log(timeline.number, number))) return {std::nullopt};
             KEEL_TRY(log, catalog_.header(ObjectName::log(timeline.number, number)));
         }
         if (timeline.has_lost_end() || log == nullptr || log->flushes.empty())

@@ -20,6 +20,7 @@ struct RunContext {
     Timelines& timelines;
     Uploader& logs;
     Uploader& bases;                          // separate, so that a snapshot does not delay the logs
+    std::int64_t source_epoch;
     std::atomic<UnixMs> latest_change_ms{0};  // of any shard: all shards must archive that time
 
     [[nodiscard]] bool is_cluster() const { return !options.cluster_nodes.empty(); }

@@ -4,6 +4,7 @@
 #include "protocol/resp/request_writer.h"
 #include "tools/backup/interrupt.h"
 #include "tools/backup/requests.h"
+#include "tools/backup/run/source_identity.h"
 
 namespace keel::backup {
 
@@ -83,6 +84,8 @@ Status Follower::run_session() {
     log_notice("Archiving {} in timeline {} from offset {}", address_.text(), timeline->number, link.position.offset);
     timeline->tail.replication_id = link.position.replication_id;
     timeline->tail.server = address_.text();
+    timeline->tail.sources = source_names(context_.options, address_);
+    timeline->tail.source_epoch = context_.source_epoch;
     if (!supports_backups_) timeline->tail.record_ms = 0;
     rate_sample_ = sample;
 

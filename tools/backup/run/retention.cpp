@@ -1,140 +1,146 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/backup/run/retention.h"
 
-#include <limits>
-
 #include "protocol/base/log.h"
+#include "protocol/base/single_line.h"
 #include "tools/backup/archive/coverage.h"
-#include "tools/backup/archive/object_reader.h"
+#include "tools/backup/commands.h"
 #include "tools/backup/interrupt.h"
+#include "tools/backup/run/retention_plan.h"
 
 namespace keel::backup {
 
 namespace {
 
-// In one timeline: the bases and logs with lower numbers.
-struct Expired {
-    static constexpr std::int64_t kAll = std::numeric_limits<std::int64_t>::max();
-    const Timeline* timeline;
-    std::int64_t before_base = kAll;
-    std::int64_t before_log = kAll;
-};
-
-const Base* newest_base_until(const Timeline& timeline, UnixMs time, UnixMs local_time) {
-    const Base* newest = nullptr;
-    for (const Span& span : timeline.spans) {
-        for (const Base& base : span.bases) {
-            if (base.header.end_ms <= time && base.name.number <= local_time) newest = &base;
-        }
-    }
-    return newest;
+Status remove_objects(ObjectStore& store, const Deletion& deletion) {
+    return deletion.for_each_object(
+        [&store](const ObjectName& name) { return g_interrupted ? Status{kInterrupted} : store.remove(name.text()); });
 }
 
-bool has_ended_before(const Timeline& timeline, UnixMs time, UnixMs local_time) {
-    if (timeline.tail)
-        return std::max(timeline.tail->end_ms, timeline.tail->write_ms) < time && timeline.tail->local_ms < local_time;
-    // Only parts of a first snapshot, which are named after its time.
-    return timeline.logs.last() == 0 && timeline.defects.empty() && timeline.base_parts.rbegin()->first < local_time;
-}
-
-Status check_base(Catalog& catalog, const Base& base) {
-    for (ObjectReader parts{catalog, base}; parts.has_next();) {
-        KEEL_TRY(parts.next());
-        KEEL_TRY(parts.read_payload([](Bytes) { return g_interrupted ? Status{kInterrupted} : Status{}; }));
+Status remove_records(ObjectStore& store, const Timeline& timeline) {
+    for (const std::int64_t number : timeline.records) {
+        KEEL_TRY(store.remove(retention_record_name(timeline.number, number)));
     }
     return {};
 }
 
-Result<std::vector<Expired>> find_expired(Catalog& catalog, std::int64_t keep_ms) {
-    const Coverage coverage{catalog};
-    std::vector<Expired> expired;
-    const UnixMs local_cutoff = wall_ms() - keep_ms;
-    const auto newest = coverage.newest();
-    const auto cutoff = newest ? coverage.latest_until(*newest - keep_ms) : std::nullopt;
-    if (!cutoff) return expired;
-    std::vector<const Base*> kept;
-    for (const auto& [number, timeline] : catalog.timelines()) {
-        if (number != catalog.timelines().rbegin()->first && has_ended_before(timeline, *cutoff, local_cutoff)) {
-            expired.push_back({&timeline});
-        } else if (const Base* const base = newest_base_until(timeline, *cutoff, local_cutoff)) {
-            kept.push_back(base);
-            if (timeline.base_parts.begin()->first < base->name.number ||
-                timeline.logs.first() < base->header.first_log)
-                expired.push_back({&timeline, base->name.number, base->header.first_log});
-        }
-    }
-    for (const Base* const base : kept) {
-        const auto replaces = [base](const Expired& old) {
-            return old.before_log == Expired::kAll || old.timeline->number == base->name.timeline;
-        };
-        if (std::ranges::none_of(expired, replaces)) continue;
-        KEEL_TRY(check_base(catalog, *base));
-    }
-    return expired;
-}
-
-template <typename NameOf>
-Status remove_numbered(ObjectStore& store, const NumberSet& numbers, std::int64_t end, NameOf name_of) {
-    for (const auto& [first, last] : numbers.runs()) {
-        for (std::int64_t number = first; number <= last && number < end; ++number) {
-            KEEL_TRY(store.remove(name_of(number).text()));
-        }
-    }
-    return {};
-}
-
-// Closing objects go before their parts, and bases before logs, so that what remains at any time is restorable.
-Status remove_expired(ObjectStore& store, const Expired& expired) {
-    const Timeline& timeline = *expired.timeline;
-    for (const auto& base : timeline.base_parts) {
-        if (base.first >= expired.before_base) break;
-        const auto part_name = [&](std::int64_t part) { return ObjectName::base(timeline.number, base.first, part); };
-        KEEL_TRY(remove_numbered(store, base.second, Expired::kAll, part_name));
-    }
-    const auto log_name = [&](std::int64_t number) { return ObjectName::log(timeline.number, number); };
-    return remove_numbered(store, timeline.logs, expired.before_log, log_name);
-}
-
-Status remove_timeline(const Archive& archive, const Timeline& timeline) {
+// The marker only keeps the rest of the timeline from looking corrupt, so a full disk need not prevent the deletion.
+Status remove_timeline(const Archive& archive, const Timeline& timeline, bool is_marked) {
     const std::string marker = expiry_marker_name(timeline.number);
-    KEEL_TRY(const TempFile empty, archive.create_temp_file());
-    KEEL_TRY(archive.store().create(marker, empty));
-    KEEL_TRY(remove_expired(archive.store(), {&timeline}));
-    KEEL_TRY(archive.store().remove(marker));
-    log_notice("Retention: deleted timeline {}", timeline.number);
-    return {};
+    if (!is_marked) {
+        Header header;
+        header.timeline_id = timeline.tail.value_or(Header{}).timeline_id;
+        if (timeline.has_unverified_marker) {
+            KEEL_TRY(archive.store().remove(marker));
+        }
+        if (const auto written = archive.write_record(marker, header); !written)
+            log_warning("Deleting timeline {} without its marker: {}", timeline.number,
+                        single_line(written.error().text()));
+    }
+    KEEL_TRY(remove_objects(archive.store(), Deletion::whole(timeline)));
+    KEEL_TRY(remove_records(archive.store(), timeline));
+    return archive.store().remove(marker);
+}
+
+// The new record comes first, so that no reader takes the holes for losses. On a full disk, it follows the deletion.
+Status thin_timeline(const Archive& archive, const Deletion& deletion) {
+    const Timeline& timeline = *deletion.timeline;
+    const Expiry expiry = deletion.record();
+    if (timeline.records.empty() && expiry.retained.empty()) return remove_objects(archive.store(), deletion);
+    const std::string name =
+        retention_record_name(timeline.number, timeline.records.empty() ? 1 : *timeline.records.rbegin() + 1);
+    Header header;
+    header.timeline_id = timeline.tail.value_or(timeline.head.value_or(Header{})).timeline_id;
+    header.last_base = expiry.before_base;
+    header.first_log = expiry.before_log;
+    header.retained = expiry.retained;
+    const Result<bool> written = archive.write_record(name, header);
+    if (written && !*written)
+        return Error{fmt::format("another keel-backup is deleting objects of timeline {}", timeline.number)};
+    KEEL_TRY(remove_objects(archive.store(), deletion));
+    if (!written) {
+        KEEL_TRY(archive.write_record(name, header));
+    }
+    KEEL_TRY(remove_records(archive.store(), timeline));
+    return expiry.retained.empty() ? archive.store().remove(name) : Status{};
+}
+
+Status execute_deletion(const Archive& archive, const Deletion& deletion) {
+    return deletion.is_whole ? remove_timeline(archive, *deletion.timeline, false) : thin_timeline(archive, deletion);
+}
+
+std::string describe_deletion(const Deletion& deletion) {
+    const std::int64_t number = deletion.timeline->number;
+    const Expiry& expiry = deletion.expiry;
+    if (deletion.is_whole) return fmt::format("timeline {}", number);
+    const std::string objects = deletion.timeline->base_parts.contains(expiry.before_base)
+                                    ? "before " + ObjectName::base(number, expiry.before_base).text()
+                                    : fmt::format("of timeline {}", number);
+    return fmt::format(
+        "the objects {}{}", objects,
+        expiry.retained.empty() ? "" : fmt::format(", except for {} retained snapshots", expiry.retained.size()));
+}
+
+void print_snapshots(const Deletion& deletion) {
+    for (const Span& span : deletion.timeline->spans) {
+        for (const Base& base : span.bases) {
+            fmt::print("  {} snapshot at {}\n", deletion.expiry.covers(base.name) ? "delete" : "keep",
+                       time_text(base.header.end_ms));
+        }
+    }
 }
 
 }  // namespace
 
-Status apply_retention(const Archive& archive, Timelines& timelines, std::int64_t keep_ms) {
-    KEEL_TRY(Catalog catalog, Catalog::load(archive));
-    auto found = find_expired(catalog, keep_ms);
-    while (!found && found.error().is(kDefectFound)) {
-        KEEL_TRY(catalog.refresh());
-        found = find_expired(catalog, keep_ms);
-    }
+Status apply_retention(const Archive& archive, Timelines& timelines, const RetentionPolicy& policy) {
+    const Archive frugal = archive.with_memory_fallback();
+    KEEL_TRY(Catalog catalog, Catalog::load(frugal));
+    auto planned = plan_retention(catalog, policy);
     for (const auto& [number, timeline] : catalog.timelines()) {
         timelines.note_number(number);
+        if (timeline.has_unverified_marker)
+            log_warning("{} is not authenticated, and is ignored", expiry_marker_name(number));
         if (timeline.defects.empty()) continue;
         log_warning("The archive has unusable objects: {}. Run 'keel-backup verify'", describe_defects(timeline));
         if (timeline.current_span() == nullptr) timelines.report_broken(number);
     }
-    KEEL_TRY(const std::vector<Expired> all, std::move(found));
-    for (const Expired& expired : all) {
-        const std::int64_t number = expired.timeline->number;
-        if (expired.before_log != Expired::kAll) {
-            KEEL_TRY(remove_expired(archive.store(), expired));
-            log_notice("Retention: deleted the objects before {}",
-                       ObjectName::base(number, expired.before_base).text());
-        } else if (timelines.retire(number, expired.timeline->logs.last())) {
-            KEEL_TRY(remove_timeline(archive, *expired.timeline));
-        }
-    }
+    KEEL_TRY(const std::vector<Deletion> deletions, std::move(planned));
     for (const Timeline& interrupted : catalog.expired()) {
-        KEEL_TRY(remove_timeline(archive, interrupted));
+        KEEL_TRY(remove_timeline(frugal, interrupted, true));
+        log_notice("Retention: deleted timeline {}", interrupted.number);
+    }
+    for (const Deletion& deletion : deletions) {
+        if (deletion.is_whole && !timelines.retire(deletion.timeline->number, deletion.timeline->logs.last())) continue;
+        KEEL_TRY(execute_deletion(frugal, deletion));
+        if (deletion.object_count() > 0) log_notice("Retention: deleted {}", describe_deletion(deletion));
     }
     return {};
+}
+
+Status prune_archive(const Options& options, const Archive& archive) {
+    const Archive frugal = archive.with_memory_fallback();
+    KEEL_TRY(Catalog catalog, Catalog::load(frugal));
+    if (catalog.timelines().empty()) return Error{fmt::format("{} contains no backup", options.store.location)};
+    KEEL_TRY(const std::vector<Deletion> deletions, plan_retention(catalog, options.retention));
+    const Status intact = check_for_defects(catalog);
+    std::int64_t objects = 0;
+    const auto announce = [&](const Deletion& deletion) {
+        if (deletion.object_count() == 0) return;
+        objects += deletion.object_count();
+        fmt::print("{} {}\n", options.dry_run ? "Would delete" : "Deleting", describe_deletion(deletion));
+        print_snapshots(deletion);
+    };
+    for (const Timeline& interrupted : catalog.expired()) {
+        announce(Deletion::whole(interrupted));
+        KEEL_TRY(options.dry_run ? Status{} : remove_timeline(frugal, interrupted, true));
+    }
+    for (const Deletion& deletion : deletions) {
+        announce(deletion);
+        KEEL_TRY(options.dry_run ? Status{} : execute_deletion(frugal, deletion));
+    }
+    fmt::print("Objects {}: {}\n", options.dry_run ? "to delete" : "deleted", objects);
+    if (intact) return {};
+    return Error{fmt::format("the archive has unusable objects: {}. Run 'keel-backup verify'", intact.error().text())};
 }
 
 }  // namespace keel::backup

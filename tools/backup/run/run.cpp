@@ -12,6 +12,7 @@
 #include "tools/backup/run/discovery.h"
 #include "tools/backup/run/follower.h"
 #include "tools/backup/run/retention.h"
+#include "tools/backup/run/source_identity.h"
 
 namespace keel::backup {
 
@@ -39,8 +40,7 @@ Status probe_store(const Archive& archive) {
     return {};
 }
 
-Result<std::unique_ptr<Timelines>> load_timelines(const Archive& archive) {
-    KEEL_TRY(const Catalog catalog, Catalog::load(archive));
+Status check_last_timelines(const Catalog& catalog) {
     for (auto entry = catalog.timelines().rbegin(); entry != catalog.timelines().rend() && !entry->second.tail;
          ++entry) {
         for (const auto& [name, defect] : entry->second.defects) {
@@ -48,15 +48,19 @@ Result<std::unique_ptr<Timelines>> load_timelines(const Archive& archive) {
                 return Error{fmt::format("cannot continue the archive: {} {}", name.text(), defect.text)};
         }
     }
-    return std::make_unique<Timelines>(catalog);
+    return {};
+}
+
+void try_retention(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
+    const Status applied = apply_retention(archive, context.timelines, context.options.retention);
+    if (!applied && !aborted && !g_interrupted)
+        log_warning("Cannot delete expired objects: {}", single_line(applied.error().text()));
 }
 
 void retain_periodically(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
-    const std::int64_t keep_ms = context.options.keep_ms;
+    const std::int64_t keep_ms = context.options.retention.keep_ms;
     do {
-        const Status applied = apply_retention(archive, context.timelines, keep_ms);
-        if (!applied && !aborted && !g_interrupted)
-            log_warning("Cannot delete expired objects: {}", single_line(applied.error().text()));
+        try_retention(archive, context, aborted);
     } while (sleep_unless(aborted, std::clamp<std::int64_t>(keep_ms / 10, 200, 3'600'000)));
 }
 
@@ -86,6 +90,36 @@ Status check_spool_disk(const RunContext& context) {
     if (!context.has_disk_space()) return Error{std::move(problem)};
     log_warning("{}", single_line(problem));
     return {};
+}
+
+// If a disk is full, retention may free it.
+Status check_storage(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
+    const auto check = [&]() -> Status {
+        KEEL_TRY(probe_store(archive));
+        return check_spool_disk(context);
+    };
+    Status checked = check();
+    if (checked || context.timelines.last_number() == 0) return checked;
+    log_warning("Applying retention before another attempt: {}", single_line(checked.error().text()));
+    try_retention(archive, context, aborted);
+    return check();
+}
+
+// At startup nothing waits for its upload, so a signal can end the store's retries at once.
+std::jthread abort_on_interrupt(std::atomic<bool>& aborted) {
+    return std::jthread{[&aborted](const std::stop_token& stop) {
+        while (!stop.stop_requested() && sleep_unless(g_interrupted, 20)) continue;
+        if (!stop.stop_requested()) aborted = true;
+    }};
+}
+
+void log_settings(const Options& options) {
+    const RetentionPolicy& policy = options.retention;
+    log_notice("Backing up to {}, {}, and keeping {:.3g} days", single_line(options.store.location),
+               options.key_file.empty() ? "not encrypted" : "encrypted",
+               static_cast<double>(policy.keep_ms) / 86'400'000);
+    if (policy.calendar_span_ms() > 0)
+        log_notice("Keeping {} daily, {} weekly and {} monthly snapshots", policy.days, policy.weeks, policy.months);
 }
 
 // A former primary's follower ends first, so that the successor can continue its timeline.
@@ -142,17 +176,21 @@ Status run_backup(const Options& options) {
     KEEL_TRY(const client::Connector connector, client::Connector::create(options.connection));
     KEEL_TRY(const client::Connector sample_connector, client::Connector::create(options.polling_connection()));
     KEEL_TRY(const auto discovery, Discovery::create(options));
+    std::jthread startup = abort_on_interrupt(aborted);
     KEEL_TRY(const Archive archive, Archive::open(store, options.key_file, options.spool_directory));
-    KEEL_TRY(const auto timelines, load_timelines(archive));
-    KEEL_TRY(probe_store(archive));
-    log_notice("Backing up to {}, {}, and keeping {:.3g} days", single_line(store.location),
-               options.key_file.empty() ? "not encrypted" : "encrypted",
-               static_cast<double>(options.keep_ms) / 86'400'000);
+    KEEL_TRY(std::optional<Catalog> catalog, Catalog::load(archive));
+    KEEL_TRY(check_last_timelines(*catalog));
+    const Result<std::int64_t> source_epoch = ArchivedSource{*catalog}.admit(options, *discovery, sample_connector);
+    if (!source_epoch) return g_interrupted ? Status{} : source_epoch.error();
+    Timelines timelines{*catalog};
+    catalog.reset();
 
     Uploader logs{archive, aborted};
     Uploader bases{archive, aborted};
-    RunContext context{options, connector, sample_connector, *timelines, logs, bases};
-    KEEL_TRY(check_spool_disk(context));
+    RunContext context{options, connector, sample_connector, timelines, logs, bases, *source_epoch};
+    KEEL_TRY(check_storage(archive, context, aborted));
+    startup = {};
+    log_settings(options);
     auto watch = std::async(std::launch::async, [&] { return watch_for_writers(archive, context, aborted); });
     const std::jthread retention{[&] { retain_periodically(archive, context, aborted); }};
     follow_primaries(context, *discovery, aborted);

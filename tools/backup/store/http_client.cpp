@@ -42,7 +42,8 @@ class HttpClient::Transfer {
             case CURLE_OK: response_.status = status(); break;
             case CURLE_ABORTED_BY_CALLBACK: return Error{"the transfer was cancelled"};
             case CURLE_PEER_FAILED_VERIFICATION:
-            case CURLE_SSL_CACERT_BADFILE: return Error{reason + "; check --endpoint and --s3-cacert"};
+            case CURLE_SSL_CACERT_BADFILE:
+                return Error{reason + "; check the endpoint, and --s3-cacert or AWS_CA_BUNDLE"};
             case CURLE_URL_MALFORMAT: return Error{reason + "; check --endpoint"};
             default: response_.failure = reason;
         }
@@ -77,6 +78,8 @@ class HttpClient::Transfer {
             curl_easy_setopt(handle_, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request_.body->size()));
             if (request_.body->size() < kExpectContinueBytes) add_header("Expect:");
         }
+        if (request_.form) curl_easy_setopt(handle_, CURLOPT_POSTFIELDS, request_.form->c_str());
+        if (request_.avoids_proxy) curl_easy_setopt(handle_, CURLOPT_PROXY, "");
         curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, headers_);
     }
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct HttpRequest {
     std::string query;                           // encoded
     std::map<std::string, std::string> headers;  // names in lower case
     const TempFile* body = nullptr;
+    std::optional<std::string> form;  // instead of `body`; URL-encoded
+    bool avoids_proxy = false;
     TempFile* download = nullptr;                      // replaced by the body of a successful response
     std::size_t max_response_bytes = 8 * 1024 * 1024;  // without `download`, a successful response is cut to this size
 };

@@ -22,6 +22,8 @@ Result<std::unique_ptr<ObjectStore>> open_store(const StoreOptions& options) {
         !options.ca_file.empty()) {
         return Error{"--endpoint, --region, --credentials-file and --s3-cacert need an s3://BUCKET/PREFIX archive"};
     }
+    if (options.instance_role || !(options.addressing + options.sse + options.kms_key).empty() || options.retry_ms != 0)
+        return Error{"--instance-role and the --s3-* options need an s3://BUCKET/PREFIX archive"};
     return open_directory_store(options);
 }
 

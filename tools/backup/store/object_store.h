@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   1. An object is complete and durable once it is visible, and is never overwritten.
-//   2. All methods may be called from several threads. Transient failures are retried a few times.
+//   2. All methods may be called from several threads. Transient failures are retried for a while.
 //   3. An Error means that the outcome is unknown. It never stands for a missing object, and contains no secret.
 #pragma once
 
@@ -25,6 +25,11 @@ struct StoreOptions {
     std::string region;
     std::string credentials_file;
     std::string ca_file;
+    bool instance_role = false;
+    std::string addressing;  // path or virtual; empty: by the endpoint
+    std::string sse;
+    std::string kms_key;
+    std::int64_t retry_ms = 0;                     // 0: the default
     bool for_writing = false;                      // creates a missing directory
     const std::atomic<bool>* cancelled = nullptr;  // when true, transfers and retries end with an error
 };

@@ -5,73 +5,137 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-
-#include "tools/backup/store/posix_file.h"
+#include <limits>
 
 namespace keel::backup::s3 {
 namespace {
 
-bool is_valid(const Credentials& credentials) {
-    const std::string in_headers = credentials.access_key + credentials.session_token;
-    return !credentials.access_key.empty() && !credentials.secret_key.empty() &&
-           std::all_of(in_headers.begin(), in_headers.end(), [](unsigned char c) { return c > ' '; });
-}
+constexpr std::int64_t kRenewAheadMs = 5 * 60'000;
+constexpr std::int64_t kRenewRetryMs = 10'000;
+
+using OpenedSource = Result<std::unique_ptr<CredentialSource>>;
 
 bool is_regular_file(const std::string& path) {
     struct stat status = {};
     return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
 
-Result<Credentials> read_profile(const std::string& path, const std::string& profile) {
-    KEEL_TRY(const auto lines, posix::read_lines(path));
-    Credentials credentials;
-    Bytes section = "default";
-    for (const Bytes line : lines) {
-        if (line.starts_with('[')) section = posix::trim_blanks(line.substr(1, line.find(']') - 1));
-        const std::size_t equals = line.find('=');
-        if (section != profile || equals == Bytes::npos) continue;
-        const std::string name = lower(posix::trim_blanks(line.substr(0, equals)));
-        const Bytes value = posix::trim_blanks(line.substr(equals + 1));
-        if (name == "aws_access_key_id") credentials.access_key = value;
-        if (name == "aws_secret_access_key") credentials.secret_key = value;
-        if (name == "aws_session_token") credentials.session_token = value;
-    }
-    if (is_valid(credentials)) return credentials;
-    return Error{fmt::format("{} has no valid aws_access_key_id and aws_secret_access_key in [{}]", path, profile)};
+Credentials variable_keys(const Environment& environment) {
+    return {environment("AWS_ACCESS_KEY_ID"), environment("AWS_SECRET_ACCESS_KEY"), environment("AWS_SESSION_TOKEN")};
 }
 
-Result<std::string> find_credentials_file(const Environment& environment) {
-    std::string path = environment("AWS_SHARED_CREDENTIALS_FILE");
-    if (!path.empty()) return path;
-    const std::string home = environment("HOME");
-    path = home + "/.aws/credentials";
-    if (!home.empty() && is_regular_file(path)) return path;
-    return Error{"no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --credentials-file"};
+Credentials profile_keys(const Profile& profile) {
+    return {profile.get("aws_access_key_id"), profile.get("aws_secret_access_key"), profile.get("aws_session_token")};
+}
+
+OpenedSource cached_source(Result<CredentialProvider> provider) {
+    if (!provider) return provider.error();
+    return std::make_unique<CredentialSource>(*std::move(provider), true);
+}
+
+// The file is read for each request. While it is missing or incomplete, the last valid keys apply.
+OpenedSource file_source(const Profile& profile) {
+    if (!profile_keys(profile).is_valid()) {
+        return Error{fmt::format("{} has no valid aws_access_key_id and aws_secret_access_key in [{}]",
+                                 profile.keys_file, profile.name)};
+    }
+    auto read = [profile, keys = profile_keys(profile)]() mutable -> Result<Credentials> {
+        Profile again{profile.name, {}, {}};
+        // A pipe can be read only once.
+        if (is_regular_file(profile.keys_file) && read_profile(profile.keys_file, again).value_or(false) &&
+            profile_keys(again).is_valid())
+            keys = profile_keys(again);
+        return keys;
+    };
+    return std::make_unique<CredentialSource>(std::move(read), false);
+}
+
+// Null if the profile says nothing about credentials.
+OpenedSource profile_source(const ProviderSettings& settings) {
+    const Profile& profile = settings.profile;
+    if (!profile.keys_file.empty()) return file_source(profile);
+    if (const std::string file = profile.get("web_identity_token_file"); !file.empty()) {
+        return cached_source(
+            web_identity_provider({profile.get("role_arn"), file, profile.get("role_session_name")}, settings));
+    }
+    for (const char* const setting : {"role_arn", "sso_session", "sso_start_url", "login_session"}) {
+        if (profile.get(setting).empty()) continue;
+        return Error{
+            fmt::format("{} in the profile {} is not supported: select a profile whose credential_process is "
+                        "'aws configure export-credentials --profile {}'",
+                        setting, profile.name, profile.name)};
+    }
+    if (const std::string command = profile.get("credential_process"); !command.empty())
+        return cached_source(process_provider(command, settings.cancelled));
+    return std::unique_ptr<CredentialSource>{};
 }
 
 }  // namespace
 
-Result<std::unique_ptr<CredentialSource>> CredentialSource::open(const std::string& file,
-                                                                 const Environment& environment) {
-    auto source = std::make_unique<CredentialSource>();
-    source->credentials_ = {environment("AWS_ACCESS_KEY_ID"), environment("AWS_SECRET_ACCESS_KEY"),
-                            environment("AWS_SESSION_TOKEN")};
-    if (file.empty() && source->credentials_ != Credentials{}) {
-        if (is_valid(source->credentials_)) return source;
-        return Error{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must both be set, without blanks"};
+Result<Credentials> CredentialSource::current(UnixMs now) {
+    const std::lock_guard lock{mutex_};
+    if (is_cached_ && credentials_ && now < renew_ms_) return *credentials_;
+    Result<Credentials> renewed = provider_();
+    if (renewed) credentials_ = *renewed;
+    const UnixMs expiry_ms = credentials_ ? credentials_->expiry_ms : 0;
+    if (!renewed) {
+        if (!credentials_ || (expiry_ms != 0 && expiry_ms <= now)) return renewed;
+        renew_ms_ = expiry_ms == 0 ? now + kRenewRetryMs : std::min(now + kRenewRetryMs, expiry_ms);
+    } else if (expiry_ms == 0) {
+        renew_ms_ = std::numeric_limits<UnixMs>::max();
+    } else if (expiry_ms <= now) {  // the service decides: a clock may be wrong
+        renew_ms_ = now + kRenewRetryMs;
+    } else {
+        renew_ms_ = expiry_ms - std::min(kRenewAheadMs, (expiry_ms - now) / 2);
     }
-    KEEL_TRY(source->path_, file.empty() ? find_credentials_file(environment) : file);
-    source->profile_ = environment("AWS_PROFILE");
-    if (source->profile_.empty()) source->profile_ = "default";
-    KEEL_TRY(source->credentials_, read_profile(source->path_, source->profile_));
-    return source;
+    return *credentials_;
 }
 
-Credentials CredentialSource::current() {
+void CredentialSource::reject(const Credentials& credentials) {
     const std::lock_guard lock{mutex_};
-    // A pipe can be read only once.
-    if (is_regular_file(path_)) credentials_ = read_profile(path_, profile_).value_or(credentials_);
-    return credentials_;
+    if (credentials_ != credentials) return;
+    credentials_->expiry_ms = 1;
+    renew_ms_ = 0;
+}
+
+bool CredentialSource::has_succeeded() {
+    const std::lock_guard lock{mutex_};
+    return credentials_.has_value();
+}
+
+Result<Profile> select_profile(const StoreOptions& options, const Environment& environment) {
+    const bool has_variables = options.credentials_file.empty() && variable_keys(environment) != Credentials{};
+    if (options.instance_role || has_variables) return Profile{};
+    return load_profile(options.credentials_file, environment);
+}
+
+OpenedSource open_credentials(const StoreOptions& options, const ProviderSettings& settings) {
+    const Environment& environment = settings.environment;
+    const bool has_file = !options.credentials_file.empty();
+    if (options.instance_role) {
+        if (has_file) return Error{"--instance-role and --credentials-file exclude each other"};
+        return cached_source(instance_role_provider(settings));
+    }
+    if (const Credentials keys = variable_keys(environment); !has_file && keys != Credentials{}) {
+        if (!keys.is_valid())
+            return Error{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must both be set, without blanks"};
+        return cached_source(CredentialProvider{[keys] { return Result<Credentials>{keys}; }});
+    }
+    KEEL_TRY(auto source, profile_source(settings));
+    if (source) return source;
+    if (has_file) {
+        return Error{fmt::format("{} has no valid aws_access_key_id and aws_secret_access_key in [{}]",
+                                 options.credentials_file, settings.profile.name)};
+    }
+    if (const std::string file = environment("AWS_WEB_IDENTITY_TOKEN_FILE"); !file.empty()) {
+        return cached_source(
+            web_identity_provider({environment("AWS_ROLE_ARN"), file, environment("AWS_ROLE_SESSION_NAME")}, settings));
+    }
+    KEEL_TRY(const std::optional<Url> container, container_url(environment));
+    if (container) return cached_source(container_provider(*container, settings));
+    return Error{
+        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --credentials-file or, on EC2, "
+        "--instance-role"};
 }
 
 }  // namespace keel::backup::s3

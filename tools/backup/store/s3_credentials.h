@@ -1,38 +1,47 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// S3 credentials, from the first of: --credentials-file, AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY,
-// AWS_SHARED_CREDENTIALS_FILE, ~/.aws/credentials. AWS_PROFILE selects the section of a file.
+// Selects the source of the S3 credentials, and renews them. docs/guides/backup-s3.md has the order of the sources.
+//
+// Invariants:
+//   1. The source is selected once. If it fails, no other is tried, because that would be another identity.
+//   2. The instance metadata service is used only with --instance-role.
+//
+// Not here: the protocols of the sources (credential_providers.h).
 #pragma once
 
 #include <memory>
 #include <mutex>
-#include <string>
 
-#include "tools/backup/store/s3_location.h"
+#include "tools/backup/store/credential_providers.h"
+#include "tools/backup/store/object_store.h"
 
 namespace keel::backup::s3 {
 
-struct Credentials {
-    std::string access_key;
-    std::string secret_key;
-    std::string session_token;
-
-    bool operator==(const Credentials&) const = default;
-};
-
+// Thread-safe.
 class CredentialSource {
   public:
-    [[nodiscard]] static Result<std::unique_ptr<CredentialSource>> open(const std::string& file,
-                                                                        const Environment& environment);
+    // `is_cached`: the provider is asked again only when its credentials are about to expire, or were rejected.
+    CredentialSource(CredentialProvider provider, bool is_cached)
+        : provider_(std::move(provider)), is_cached_(is_cached) {}
 
-    // Reads the file again. While it is missing or incomplete, returns the last valid credentials. Thread-safe.
-    [[nodiscard]] Credentials current();
+    // If a renewal fails, returns the previous credentials until they expire.
+    [[nodiscard]] Result<Credentials> current(UnixMs now);
+    // The service no longer accepts these.
+    void reject(const Credentials& credentials);
+    [[nodiscard]] bool has_succeeded();
 
   private:
-    std::string path_;  // empty if the credentials come from the environment
-    std::string profile_;
+    const CredentialProvider provider_;
+    const bool is_cached_;
     std::mutex mutex_;
-    Credentials credentials_;
+    std::optional<Credentials> credentials_;
+    UnixMs renew_ms_ = 0;
 };
+
+// The profile that applies to this run. It is empty if --instance-role or the variables give the credentials.
+[[nodiscard]] Result<Profile> select_profile(const StoreOptions& options, const Environment& environment);
+// Sends no request, and starts no process.
+[[nodiscard]] Result<std::unique_ptr<CredentialSource>> open_credentials(const StoreOptions& options,
+                                                                         const ProviderSettings& settings);
 
 }  // namespace keel::backup::s3

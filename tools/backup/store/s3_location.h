@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The URL and region of an archive in S3, from the options and the AWS_* variables.
+// The URL and region of an archive in S3, from the options, the AWS_* variables and the profile.
 #pragma once
 
-#include <functional>
 #include <string>
 
+#include "tools/backup/store/aws_settings.h"
 #include "tools/backup/store/object_store.h"
 
 namespace keel::backup::s3 {
-
-// Returns the value of an environment variable, or "".
-using Environment = std::function<std::string(const char* name)>;
 
 struct Location {
     std::string scheme;       // http or https
@@ -23,6 +20,7 @@ struct Location {
 };
 
 // `options.location` begins with s3://.
-[[nodiscard]] Result<Location> resolve_location(const StoreOptions& options, const Environment& environment);
+[[nodiscard]] Result<Location> resolve_location(const StoreOptions& options, const Environment& environment,
+                                                const Profile& profile);
 
 }  // namespace keel::backup::s3

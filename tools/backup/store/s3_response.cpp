@@ -56,10 +56,21 @@ bool is_transient(const HttpResponse& response) {
         case 429: return true;
         case 400: {
             const std::string code = error_element(response, "Code");
-            return code == "RequestTimeout" || code == "IncompleteBody" || code == "XAmzContentSHA256Mismatch";
+            return code == "RequestTimeout" || code == "IncompleteBody" || code == "XAmzContentSHA256Mismatch" ||
+                   code == "BadDigest";
         }
         default: return response.status >= 500 && response.status != 501;
     }
+}
+
+bool is_not_implemented(const HttpResponse& response) {
+    return response.status == 501 || (response.status == 400 && error_element(response, "Code") == "NotImplemented");
+}
+
+bool rejects_credentials(const HttpResponse& response) {
+    const std::string code = error_element(response, "Code");
+    return code == "ExpiredToken" || code == "InvalidToken" || code == "TokenRefreshRequired" ||
+           code == "InvalidAccessKeyId";
 }
 
 std::string describe_failure(const HttpResponse& response, Bytes region) {
@@ -74,6 +85,8 @@ std::string describe_failure(const HttpResponse& response, Bytes region) {
         text += fmt::format("; the bucket is not in {}: use --region {}", region, actual_region);
     } else if (code == "NoSuchBucket") {
         text += "; create the bucket first";
+    } else if (code == "SecondLevelDomainForbidden" || code == "PathStyleDomainForbidden") {
+        text += "; use --s3-addressing virtual";
     } else if (code == "RequestTimeTooSkewed") {
         text += "; correct this machine's clock";
     } else if (code.empty() && response.status < 500) {

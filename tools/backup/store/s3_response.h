@@ -22,6 +22,10 @@ struct ListingPage {
 
 [[nodiscard]] bool is_missing_object(const HttpResponse& response);
 [[nodiscard]] bool is_transient(const HttpResponse& response);
+// The service does not implement a header of the request.
+[[nodiscard]] bool is_not_implemented(const HttpResponse& response);
+// The credentials have expired or were revoked, so new ones may work.
+[[nodiscard]] bool rejects_credentials(const HttpResponse& response);
 // Quotes only the code and the message: other elements of an error repeat the request, with its session token.
 [[nodiscard]] std::string describe_failure(const HttpResponse& response, Bytes region);
 

@@ -25,6 +25,21 @@ Digest sha256(Bytes data) {
     return digest;
 }
 
+// None: the algorithm is not available.
+Result<std::optional<Digest>> digest_file(const TempFile& file, const EVP_MD* algorithm) {
+    const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+    KEEL_CHECK(context != nullptr);
+    if (EVP_DigestInit_ex(context.get(), algorithm, nullptr) != 1) return std::optional<Digest>{};
+    const auto update = [&](Bytes bytes) {
+        EVP_DigestUpdate(context.get(), bytes.data(), bytes.size());
+        return Status{};
+    };
+    KEEL_TRY(file.read_from(0, update));
+    Digest digest{};
+    KEEL_CHECK(EVP_DigestFinal_ex(context.get(), digest.data(), nullptr) == 1);
+    return std::optional{digest};
+}
+
 template <typename Key>
 Digest hmac_sha256(const Key& key, Bytes data) {
     Digest digest{};
@@ -58,16 +73,17 @@ std::string uri_encode(Bytes text, Bytes kept) {
 
 Result<std::string> hash_body(const HttpRequest& request) {
     if (request.body == nullptr) return to_hex(sha256(""));
-    const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context{EVP_MD_CTX_new(), EVP_MD_CTX_free};
-    KEEL_CHECK(context != nullptr && EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr) == 1);
-    const auto update = [&](Bytes bytes) {
-        EVP_DigestUpdate(context.get(), bytes.data(), bytes.size());
-        return Status{};
-    };
-    KEEL_TRY(request.body->read_from(0, update));
-    Digest digest{};
-    KEEL_CHECK(EVP_DigestFinal_ex(context.get(), digest.data(), nullptr) == 1);
-    return to_hex(digest);
+    KEEL_TRY(const std::optional<Digest> digest, digest_file(*request.body, EVP_sha256()));
+    KEEL_CHECK(digest.has_value());
+    return to_hex(*digest);
+}
+
+Result<std::string> content_md5(const TempFile& body) {
+    constexpr int kMd5Bytes = 16;
+    KEEL_TRY(const std::optional<Digest> digest, digest_file(body, EVP_md5()));
+    std::array<unsigned char, 32> base64{};
+    const int size = digest ? EVP_EncodeBlock(base64.data(), digest->data(), kMd5Bytes) : 0;
+    return std::string{base64.begin(), base64.begin() + size};
 }
 
 void sign_request(HttpRequest& request, Bytes body_hash, const Credentials& credentials, Bytes region,

@@ -6,8 +6,8 @@
 #include <ctime>
 #include <string>
 
+#include "tools/backup/store/credential_providers.h"
 #include "tools/backup/store/http_client.h"
-#include "tools/backup/store/s3_credentials.h"
 
 namespace keel::backup::s3 {
 
@@ -16,6 +16,9 @@ namespace keel::backup::s3 {
 
 // The SHA-256 of the request's body, in hexadecimal.
 [[nodiscard]] Result<std::string> hash_body(const HttpRequest& request);
+
+// The value of Content-MD5. Empty if OpenSSL offers no MD5, as in FIPS mode.
+[[nodiscard]] Result<std::string> content_md5(const TempFile& body);
 
 // Adds the Host, x-amz-* and Authorization headers. The query must be sorted by name.
 void sign_request(HttpRequest& request, Bytes body_hash, const Credentials& credentials, Bytes region, std::time_t now);

@@ -2,7 +2,7 @@
 //
 // Objects in an S3 bucket. It uses ListObjectsV2, GetObject, DeleteObject, and PutObject with `If-None-Match: *`.
 //
-// A transient failure is retried with exponential backoff, for up to 3.1 s of waiting. A timeout is retried only once.
+// A transient failure is retried with exponential backoff, for --s3-retry-time after the first failure.
 #pragma once
 
 #include "tools/backup/store/object_store.h"

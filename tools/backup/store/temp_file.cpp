@@ -2,6 +2,7 @@
 #include "tools/backup/store/temp_file.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +22,12 @@ Result<TempFile> TempFile::create(const std::string& directory) {
     }
     if (descriptor < 0) return posix::last_error("create a temporary file in", directory);
     return TempFile{descriptor, directory};
+}
+
+Result<TempFile> TempFile::create_in_memory() {
+    const int descriptor = ::memfd_create("keel-backup", MFD_CLOEXEC);
+    if (descriptor < 0) return posix::last_error("create a temporary file in", "memory");
+    return TempFile{descriptor, "memory"};
 }
 
 TempFile::TempFile(TempFile&& other) noexcept

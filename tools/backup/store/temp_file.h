@@ -17,6 +17,7 @@ using ByteConsumer = std::function<Status(Bytes)>;
 class TempFile {
   public:
     [[nodiscard]] static Result<TempFile> create(const std::string& directory);
+    [[nodiscard]] static Result<TempFile> create_in_memory();
     TempFile(TempFile&& other) noexcept;
     TempFile& operator=(TempFile&& other) noexcept;
     ~TempFile();

@@ -2,6 +2,8 @@
 //
 // The parts of the S3 store that send no request. tests/e2e/test_backup_s3.py covers the rest.
 #include "tests/tools/backup/store/scratch.h"
+#include "tools/backup/store/s3_credentials.h"
+#include "tools/backup/store/s3_location.h"
 #include "tools/backup/store/s3_response.h"
 #include "tools/backup/store/s3_signature.h"
 
@@ -19,7 +21,7 @@ std::string resolved(Bytes url, const Variables& variables = {}, Bytes endpoint 
     options.location = url;
     options.endpoint = endpoint;
     options.region = region;
-    const auto at = s3::resolve_location(options, environment_of(variables));
+    const auto at = s3::resolve_location(options, environment_of(variables), {});
     return at ? at->scheme + "://" + at->host + at->bucket_path + '/' + at->prefix + ' ' + at->region : "invalid";
 }
 
@@ -87,13 +89,17 @@ TEST_CASE_METHOD(Scratch, "backup s3: credentials come from the option, the vari
         write(".aws/credentials",
               "[default]\r\naws_access_key_id=a\r\naws_secret_access_key = b\r\n# aws_session_token=x\n"
               "[other]\naws_access_key_id=c\naws_secret_access_key=d\naws_session_token=e==");
-    const auto open = [](const std::string& option, const Variables& variables) {
-        return s3::CredentialSource::open(option, environment_of(variables));
+    const auto open = [](const std::string& option,
+                         const Variables& variables) -> Result<std::unique_ptr<s3::CredentialSource>> {
+        StoreOptions options;
+        options.credentials_file = option;
+        KEEL_TRY(const s3::Profile profile, s3::select_profile(options, environment_of(variables)));
+        return s3::open_credentials(options, {environment_of(variables), profile});
     };
     const Variables keys{
         {"AWS_ACCESS_KEY_ID", "k"}, {"AWS_SECRET_ACCESS_KEY", "s"}, {"AWS_SESSION_TOKEN", "t"}, {"HOME", path("")}};
-    CHECK(value_of(open("", keys))->current() == s3::Credentials{"k", "s", "t"});
-    CHECK(value_of(open("", {{"HOME", path("")}, {"AWS_PROFILE", "other"}}))->current() ==
+    CHECK(value_of(value_of(open("", keys))->current(0)) == s3::Credentials{"k", "s", "t"});
+    CHECK(value_of(value_of(open("", {{"HOME", path("")}, {"AWS_PROFILE", "other"}}))->current(0)) ==
           s3::Credentials{"c", "d", "e=="});
     CHECK(open("", {{"AWS_SHARED_CREDENTIALS_FILE", file}}));
     CHECK_FALSE(open("", {}));
@@ -102,9 +108,61 @@ TEST_CASE_METHOD(Scratch, "backup s3: credentials come from the option, the vari
 
     const auto source = value_of(open(file, keys));
     write(".aws/credentials", "[default]\naws_access_key_id=incomplete\n");
-    CHECK(source->current() == s3::Credentials{"a", "b", ""});
+    CHECK(value_of(source->current(0)) == s3::Credentials{"a", "b", ""});
     write(".aws/credentials", "[default]\naws_access_key_id=f\naws_secret_access_key=g\n");
-    CHECK(source->current() == s3::Credentials{"f", "g", ""});
+    CHECK(value_of(source->current(0)) == s3::Credentials{"f", "g", ""});
+}
+
+TEST_CASE("backup s3: credentials are renewed before they expire, and outlast a failed renewal") {
+    constexpr UnixMs kMinute = 60'000;
+    int fetches = 0;
+    bool is_down = false;
+    const auto provider = [&]() -> Result<s3::Credentials> {
+        ++fetches;
+        if (is_down) return Error{"down"};
+        return s3::Credentials{std::to_string(fetches), "secret", "", 60 * kMinute * fetches};
+    };
+    s3::CredentialSource source{provider, true};
+    const auto key_at = [&](UnixMs now) { return value_of(source.current(now)).access_key; };
+    CHECK(key_at(0) == "1");
+    CHECK(key_at(54 * kMinute) == "1");
+    CHECK(key_at(55 * kMinute) == "2");
+    source.reject({"1", "secret", "", 60 * kMinute});
+    CHECK(key_at(56 * kMinute) == "2");
+    source.reject(value_of(source.current(56 * kMinute)));
+    CHECK(key_at(56 * kMinute) == "3");
+    is_down = true;
+    CHECK(key_at(176 * kMinute) == "3");
+    CHECK(key_at(176 * kMinute + 1) == "3");
+    CHECK(fetches == 4);
+    CHECK(error_of(source.current(180 * kMinute)) == "down");
+}
+
+// These only compute addresses. No test may connect to them.
+TEST_CASE("backup s3: the addresses of STS, the container agent and the instance metadata service") {
+    const auto text = [](const Result<s3::Url>& url) { return url ? url->text() : "invalid"; };
+    CHECK(text(s3::sts_url({environment_of({}), {}, "eu-west-1"})) == "https://sts.eu-west-1.amazonaws.com");
+    CHECK(text(s3::sts_url({environment_of({}), {}, "cn-north-1"})) == "https://sts.cn-north-1.amazonaws.com.cn");
+    CHECK(text(s3::sts_url({environment_of({{"AWS_ENDPOINT_URL", "http://[::1]:1"}})})) == "http://[::1]:1");
+    const auto instance = [&](const char* name, const char* value) {
+        return text(s3::instance_metadata_url(environment_of({{name, value}})));
+    };
+    CHECK(instance("", "") == "http://169.254.169.254");
+    CHECK(instance("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", "IPv6") == "http://[fd00:ec2::254]");
+    CHECK(instance("AWS_EC2_METADATA_DISABLED", "true") == "invalid");
+    const auto container = [](const std::string& kind, const std::string& value) -> std::string {
+        const auto url = s3::container_url(environment_of({{"AWS_CONTAINER_CREDENTIALS_" + kind + "_URI", value}}));
+        return !url ? "invalid" : *url ? (*url)->text() : "none";
+    };
+    CHECK(container("FULL", "") == "none");
+    CHECK(container("RELATIVE", "/v2/x") == "http://169.254.170.2/v2/x");
+    CHECK(container("RELATIVE", ".example/x") == "invalid");
+    for (const char* const url : {"http://169.254.170.23/v1/credentials", "http://[fd00:ec2::23]/v1",
+                                  "http://127.0.0.2:1/a?b", "http://localhost:1", "https://agent.example/"})
+        CHECK(container("FULL", url) == url);
+    for (const char* const url : {"http://agent.example/", "http://127.0.0.1.example/",
+                                  "http://127.0.0.1:1@agent.example/", "http://192.0.2.1/", "file:///x"})
+        CHECK(container("FULL", url) == "invalid");
 }
 
 TEST_CASE("backup s3: an incomplete listing is never taken for a complete one") {
