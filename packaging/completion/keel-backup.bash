@@ -7,11 +7,14 @@ _keel_backup() {
     local connection='-a --pass --user --askpass -t --tls --cacert --cacertdir --cert --key --sni --insecure'
     connection+=' --tls-ciphers --tls-ciphersuites'
     local choices='--config --key-file --spool-dir --endpoint --region --credentials-file --s3-cacert --help'
+    choices+=' --instance-role --s3-addressing --s3-sse --s3-kms-key --s3-retry-time'
+    local retention='--keep --keep-daily --keep-weekly --keep-monthly'
     case ${COMP_WORDS[1]} in
         run)
             choices+=' --server --sentinel --name --sentinel-user --sentinel-pass --cluster'
-            choices+=" --interval --base-interval --keep --spool-size $connection"
+            choices+=" --interval --base-interval $retention --spool-size --accept-new-source $connection"
             ;;
+        prune) choices+=" $retention --dry-run" ;;
         restore)
             choices+=' --at --before-flush --offset --timeline'
             choices+=" --dir --into --db --match --replace --server-program $connection"
@@ -21,7 +24,7 @@ _keel_backup() {
     esac
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
-        choices='run list restore verify status --help --version'
+        choices='run prune list restore verify status --help --version'
     elif [[ $word != -* ]]; then
         compopt -o default 2>/dev/null  # files
         return

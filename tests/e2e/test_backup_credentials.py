@@ -126,10 +126,11 @@ def configure(source, archive, cloud, directory):
     elif source == "web identity in a profile":
         write_config(archive, "[default]\nrole_arn = %s\nweb_identity_token_file = %s\n" % (ROLE, token_file))
     elif source == "process":
-        script = write_script(directory / "get keys", "exec 3<>/dev/tcp/127.0.0.1/$1; printf '%s HTTP/1.0\\r\\n\\r\\n' \"$2\" >&3; tail -n 1 <&3")
+        script = write_script(directory / "get keys",
+                              "exec 3<>/dev/tcp/127.0.0.1/$1; printf '%s HTTP/1.0\\r\\n\\r\\n' \"$2\" >&3; tail -n 1 <&3")
         cloud.region = "eu-west-3"
-        write_config(archive, '[default]\nregion = other\n[profile backup]\nregion = eu-west-3\ncredential_process = "%s" %s "GET /process"\n'
-                     % (script, cloud.issuer.rpartition(":")[2]))
+        write_config(archive, '[default]\nregion = other\n[profile backup]\nregion = eu-west-3\n'
+                     'credential_process = "%s" %s "GET /process"\n' % (script, cloud.issuer.rpartition(":")[2]))
         archive.environment["AWS_PROFILE"] = "backup"
     elif source == "container":
         archive.environment.update(AWS_CONTAINER_CREDENTIALS_FULL_URI=cloud.issuer + "/container?id=1",
@@ -200,9 +201,11 @@ def test_a_refused_token_is_explained_and_not_retried(cloud, archive, tmp_path):
 
 def test_failures_of_a_process_are_explained_without_its_output(cloud, archive, tmp_path):
     keys = '"AccessKeyId": "a", "SecretAccessKey": "hidden"'
-    for script, text in (("echo hidden; exit 3", "status 3"), ("echo hidden", "not valid JSON"), ("exec yes hidden", "more than 65536 bytes"),
+    for script, text in (("echo hidden; exit 3", "status 3"), ("echo hidden", "not valid JSON"),
+                         ("exec yes hidden", "more than 65536 bytes"),
                          ("kill -9 $$", "signal 9"), ("printf '[%.0s' {1..60000}", "nested too deeply"),
-                         ("""echo '{"Version": 2, %s}'""" % keys, "Version is not 1"), ("""echo '{"Version": 1}'""", "no valid AccessKeyId"),
+                         ("""echo '{"Version": 2, %s}'""" % keys, "Version is not 1"),
+                         ("""echo '{"Version": 1}'""", "no valid AccessKeyId"),
                          ("""echo '{"Version": 1, %s, "Expiration": "soon"}'""" % keys, "Expiration")):
         write_config(archive, "[default]\ncredential_process = %s\n" % write_script(tmp_path / "process", script))
         message = archive.refusal()
