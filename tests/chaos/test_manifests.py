@@ -115,6 +115,26 @@ def test_all_selectors_select_the_pods(objects, stateful_set, pod):
     assert selectors == [stateful_set["template"]["metadata"]["labels"]] * 5
 
 
+def test_the_pods_are_spread_over_zones(stateful_set, pod):
+    (spread,) = pod["topologySpreadConstraints"]
+    assert spread["topologyKey"] == "topology.kubernetes.io/zone" and spread["labelSelector"] == stateful_set["selector"]
+
+
+def test_the_backup_has_valid_objects_and_its_files_and_user(models):
+    pytest.importorskip("yaml", reason="needs python3-yaml")
+    objects = manifests.build(DIRECTORY / "backup")
+    assert [error for one in objects for error in schema_errors(models, one, "V1" + one["kind"], one["kind"])] == []
+    config = dict(re.findall(r"^([a-z-]+) (.*)", manifests.find(objects, "ConfigMap")["data"]["backup.conf"], re.MULTILINE))
+    assert set(config) - {"archive"} <= set(re.findall(r'"--([a-z-]+)"', Path(ROOT, "tools/backup/options.cpp").read_text()))
+    for kind in ("Deployment", "StatefulSet"):
+        (container,) = manifests.find(objects, kind)["spec"]["template"]["spec"]["containers"]
+        assert {config["spool-dir"], str(Path(config["key-file"]).parent), "/etc/keel-backup"} == {
+            mount["mountPath"] for mount in container["volumeMounts"]}
+    script = (DIRECTORY / "common/functions.sh").read_text()
+    assert f"\nuser {container['command'][-1]} on " in script
+    assert re.search("BACKUP_RULES='(.*)'", script)[1] + "\n" in Path(ROOT, "docs/guides/continuous-backup.md").read_text()
+
+
 def test_both_can_be_installed_in_one_namespace():
     pytest.importorskip("yaml", reason="needs python3-yaml")
     voters, cluster = (manifests.build(DIRECTORY / name) for name in ("voters", "cluster"))

@@ -6,6 +6,7 @@
 
 PORT=6379
 HANDOVER_SECONDS=40  # part of terminationGracePeriodSeconds
+BACKUP_RULES='+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations'
 # The pod's stable DNS name, STATEFULSET-ORDINAL.SERVICE.NAMESPACE.svc.DOMAIN. The kubelet writes it to /etc/hosts.
 SELF=$(hostname -f)
 POD=${SELF%%.*}
@@ -68,6 +69,7 @@ include $(dirname "$0")/keel.conf
 port $PORT
 requirepass "$escaped_password"
 user keel-replication $rules
+user keel-backup on #$(sha256 "$(sha256 "keel-backup:$REDISCLI_AUTH")") $BACKUP_RULES
 masteruser keel-replication
 masterauth $replication_password
 replica-announce-ip $SELF

@@ -36,6 +36,14 @@ spec:
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: keel
+      # DoNotSchedule would exclude machines without a zone label.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: keel
       containers:
         - name: keel
           image: keel  # built from packaging/Dockerfile; set yours with `images` in a kustomization

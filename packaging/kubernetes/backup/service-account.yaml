@@ -1,0 +1,5 @@
+# On EKS, associate the bucket's IAM role with this account.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: keel-backup
