@@ -208,6 +208,8 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     endif()
     if(folder STREQUAL "datatypes")
       set_source_files_properties(datatypes/json/parser.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+      # A fused multiply-add rounds once instead of twice, so replicas on AArch64 would store other values than on x86-64.
+      target_compile_options(keel_datatypes PRIVATE -ffp-contract=off)
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
       target_link_libraries(keel_datatypes INTERFACE $<LINK_ONLY:absl::time>)
       target_link_libraries(keel_datatypes PRIVATE ${RE2})

@@ -41,6 +41,16 @@ TEST_CASE("time series summary: merged parts equal the whole") {
     }
 }
 
+// Fails if the compiler fuses multiplications and additions, as it may on AArch64.
+TEST_CASE("time series summary: every product is rounded before it is added") {
+    constexpr double kDistance = 1 + 0x1p-27;  // its square is 1 + 2^-26 + 2^-54
+    Summary summary{.count = 1, .shifted_squares = -1};
+    summary.add({1, kDistance});
+    CHECK(summary.shifted_squares == 0x1p-26);
+    const Summary pair{.count = 2, .shifted_sum = kDistance, .shifted_squares = 0.5 + 0x1p-27 + 0x1p-53};
+    CHECK(pair.value(Aggregator::var_p) == 0x1p-54);
+}
+
 TEST_CASE("time series summary: large values keep their variance and their average") {
     Summary close;
     Summary huge;
