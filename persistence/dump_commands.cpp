@@ -2,6 +2,7 @@
 #include "persistence/dump_commands.h"
 
 #include "conf/settings/snapshot.h"
+#include "datatypes/command/value_replication.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/snapshot_stream.h"
@@ -185,6 +186,7 @@ Status DumpCommands::restore(Context& cx) {
 }
 
 std::span<const CommandSpec> DumpCommands::rows() {
+    set_value_encoder(rdb::dump_value);
     static constexpr CommandSpec kRows[] = {
         {.name = "dump",
          .run = method<&DumpCommands::dump>,

@@ -155,15 +155,15 @@ Status bf_add(Context& cx) {
 Status bf_madd(Context& cx) { return add_items(cx, cx.next_key(), Creation{cx}); }
 
 Status parse_insert_option(Context& cx, Creation& creation) {
-    if (cx.args.accept("NOCREATE")) {
+    if (filters::accept_option(cx, "NOCREATE", 3)) {
         creation.is_allowed = false;
-    } else if (cx.args.accept("NONSCALING")) {
+    } else if (filters::accept_option(cx, "NONSCALING", 3)) {
         creation.is_non_scaling = true;
-    } else if (cx.args.accept("CAPACITY")) {
+    } else if (filters::accept_option(cx, "CAPACITY", 1)) {
         KEEL_TRY(creation.capacity, next_capacity(cx, filters::kBadCapacity, filters::kBadCapacity));
-    } else if (cx.args.accept("ERROR")) {
+    } else if (filters::accept_option(cx, "ERROR", 2)) {
         KEEL_TRY(creation.error_rate, next_probability(cx.args, kInsertBadErrorRate, kInsertBadErrorRate));
-    } else if (cx.args.accept("EXPANSION")) {
+    } else if (filters::accept_option(cx, "EXPANSION", 2)) {
         KEEL_TRY(creation.expansion, next_expansion(cx, kInsertBadExpansion, kInsertBadExpansion));
     } else if (cx.args.accept("TIGHTENING")) {
         KEEL_TRY(creation.tightening, next_probability(cx.args, kBadTightening, kBadTightening));
@@ -182,7 +182,7 @@ Status parse_insert_option(Context& cx, Creation& creation) {
 Status bf_insert(Context& cx) {
     const Key key = cx.next_key();
     Creation creation{cx};
-    while (cx.args.more() && !cx.args.accept("ITEMS")) {
+    while (cx.args.more() && !filters::accept_option(cx, "ITEMS", 1)) {
         KEEL_TRY(parse_insert_option(cx, creation));
     }
     // Valkey replicates BF.RESERVE as BF.INSERT with a seed and without items.

@@ -60,7 +60,14 @@ Status cf_debug(Context& cx) {
 Status cf_scandump(Context& cx) {
     KEEL_TRY(const Filter* const filter, filters::read_existing<Filter>(cx, cx.next_key()));
     KEEL_TRY(const std::uint64_t cursor, filters::next_cursor(cx.args, kBadCursor));
-    if (!filters::reply_chunk(cx.reply(), *filter, cursor)) cx.reply().null();
+    // As in Redis, a filter without items has no chunks, not even a header.
+    if (filter->count() == 0) {
+        cx.reply().array(2);
+        cx.reply().integer(0);
+    } else if (filters::reply_chunk(cx.reply(), *filter, cursor)) {
+        return {};
+    }
+    cx.reply().null();
     return {};
 }
 

@@ -123,10 +123,10 @@ Status cf_add(Context& cx) {
 
 Result<Creation> parse_insert_options(Context& cx) {
     Creation creation{cx};
-    while (cx.args.more() && !cx.args.accept("ITEMS")) {
-        if (cx.args.accept("NOCREATE")) {
+    while (cx.args.more() && !filters::accept_option(cx, "ITEMS", 1)) {
+        if (filters::accept_option(cx, "NOCREATE", 1)) {
             creation.is_allowed = false;
-        } else if (cx.args.accept("CAPACITY")) {
+        } else if (filters::accept_option(cx, "CAPACITY", 1)) {
             KEEL_TRY(creation.capacity, next_capacity(cx.args, kInsertCapacityRange));
             if (!is_capacity_allowed(cx, creation)) return kInsertCapacityRange;
         } else {
@@ -138,9 +138,10 @@ Result<Creation> parse_insert_options(Context& cx) {
 }
 
 void reply_insertion(Reply& reply, const Result<bool>& added, Duplicates duplicates) {
-    if (!added) return added.error().is(kFull) ? reply.integer(-1) : reply.error(added.error());
-    if (duplicates == Duplicates::skip) return reply.integer(*added ? 1 : 0);
-    reply.boolean(*added);
+    if (!added && !added.error().is(kFull)) return reply.error(added.error());
+    if (duplicates == Duplicates::add && reply.protocol() == 3) return reply.boolean(added.has_value());
+    if (!added) return reply.integer(-1);
+    reply.integer(*added ? 1 : 0);
 }
 
 // CF.INSERT key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...], and CF.INSERTNX

@@ -36,6 +36,14 @@ inline Result<std::uint64_t> next_in_range(Args& args, std::int64_t min, std::in
     return static_cast<std::uint64_t>(*value);
 }
 
+// An option of INSERT. Redis accepts and replicates abbreviations, so from a primary its first `letters` suffice.
+inline bool accept_option(Context& cx, Bytes name, std::size_t letters) {
+    if (!cx.caller->is_obeyed) return cx.args.accept(name);
+    if (!equal_nocase(cx.args.peek().substr(0, letters), name.substr(0, letters))) return false;
+    cx.args.skip(1);
+    return true;
+}
+
 inline Result<std::uint64_t> next_cursor(Args& args, const ErrorText& invalid) {
     return next_in_range(args, 0, INT64_MAX, invalid, invalid);
 }

@@ -4,6 +4,7 @@
 // and value go along.
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
+#include "datatypes/command/value_replication.h"
 #include "datatypes/generic/families.h"
 #include "protocol/base/number.h"
 
@@ -110,6 +111,9 @@ std::int64_t target_of_copy(std::span<const Bytes> words, int selected) {
     return target;
 }
 
+// Redis refuses COPY of filters and sketches.
+bool can_peers_copy(Type type) { return !is_extension(type) || type == Type::json || type == Type::timeseries; }
+
 // COPY source destination [DB db] [REPLACE]
 Status copy(Context& cx) {
     const Key from = cx.next_key();
@@ -129,7 +133,8 @@ Status copy(Context& cx) {
     const bool replaces = in_the_way != nullptr;
     const Type old_type = replaces ? in_the_way->logical_type() : value.type;
     if (replaces) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
-    target.put(to, nullptr, second, entry->deadline());
+    const Entry* const copied = target.put(to, nullptr, second, entry->deadline());
+    if (!can_peers_copy(second.type)) replicate_value(cx, target, *copied);
     cx.appeared(target, to.text);
     cx.effects.changed(target.index(), to.text, events::kCopyTo);
     if (replaces) cx.overwrote(target, to.text, old_type, value.type);

@@ -30,7 +30,7 @@ TEST_CASE("cuckoo: replies") {
     CommandRunner resp3{3};
     const FilterScript resp3_script = {
         {"CF.RESERVE k 2 BUCKETSIZE 1 EXPANSION 0", "+OK"},
-        {"CF.INSERT k ITEMS 1 1 1", "*3 #t #t :-1"},
+        {"CF.INSERT k ITEMS 1 1 1", "*3 #t #t #f"},
         {"CF.INSERTNX k ITEMS 1 2", "*2 :0 :-1"},
         {"CF.ADD k 1", "-Filter is full"},
         {"CF.DEL k 1", "#t"},
@@ -57,6 +57,8 @@ TEST_CASE("cuckoo: invalid arguments change nothing") {
         {"CF.RESERVE k 4", "+OK"},
         {"CF.RESERVE k 4", "-ERR item exists"},
         {"CF.SCANDUMP k -1", "-Invalid position"},
+        {"CF.SCANDUMP k 0", "*2 :0 $-1"},
+        {"CF.ADD k a", ":1"},
         {"CF.SCANDUMP k 5", "*2 :0 $-1"},
     };
     check_filter_script(keel, script);
