@@ -5,6 +5,7 @@
 #include "conf/settings/timeseries.h"
 #include "datatypes/extension/extension.h"
 #include "datatypes/keyspace/slot.h"
+#include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/links.h"
 #include "protocol/base/number.h"
 
@@ -15,23 +16,6 @@ namespace {
 SeriesOptions default_options(const TimeSeriesSettings& settings) {
     return {settings.retention_ms, settings.ignore_time_ms, parse_double(settings.ignore_value).value_or(0),
             ChunkFormat{settings.chunk_bytes}, settings.duplicate_policy};
-}
-
-void replicate_creation(Context& cx, const Series& series) {
-    if (!cx.effects.heard()) return;
-    const SeriesOptions& options = series.options;
-    std::vector<std::string> command;
-    const auto add = [&](std::initializer_list<Bytes> arguments) {
-        for (const Bytes argument : arguments) command.emplace_back(argument);
-    };
-    add({"TS.CREATE", series.key(), "RETENTION", integer_text(options.retention_ms)});
-    add({"ENCODING", options.format.is_compressed ? "COMPRESSED" : "UNCOMPRESSED"});
-    add({"CHUNK_SIZE", integer_text(options.format.max_bytes)});
-    add({"DUPLICATE_POLICY", policy_name(options.duplicate_policy)});
-    add({"IGNORE", integer_text(options.ignore_time_ms), double_text(options.ignore_value)});
-    if (!series.labels().empty()) add({"LABELS"});
-    for (const Label& label : series.labels()) add({label.name, label.value});
-    cx.effects.replicate_as(cx.db().index(), std::move(command));
 }
 
 Series* insert_series(Context& cx, const Key& key, const SeriesOptions& options, Labels labels) {

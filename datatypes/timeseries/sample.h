@@ -12,6 +12,11 @@ namespace keel::timeseries {
 using Timestamp = std::int64_t;
 inline constexpr Timestamp kMaxTimestamp = std::numeric_limits<Timestamp>::max();
 
+// Redis lets TS.INCRBY store a negative timestamp, and sorts it after all others. Here -1 becomes kMaxTimestamp.
+[[nodiscard]] constexpr Timestamp from_redis_time(std::uint64_t time) {
+    return static_cast<Timestamp>(time & std::uint64_t{kMaxTimestamp});
+}
+
 struct Sample {
     Timestamp time = 0;
     double value = 0;

@@ -2,12 +2,16 @@
 //
 // TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL.
 //
-// A command is replicated verbatim unless it depended on the clock or on a setting, or partly failed.
+// A command is replicated verbatim unless it depended on the clock or on a setting, partly failed, or could mean
+// something else to the replica (replication.h).
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <cstdlib>
 
 #include "datatypes/timeseries/creation.h"
+#include "datatypes/timeseries/replication.h"
+#include "datatypes/timeseries/rules/change.h"
 #include "datatypes/timeseries/rules/compaction.h"
 #include "datatypes/timeseries/rules/link_access.h"
 #include "datatypes/timeseries/rules/links.h"
@@ -29,8 +33,8 @@ constexpr ErrorText kNegativeTime{"ERR TSDB: invalid timestamp, must be a nonneg
 constexpr ErrorText kNotASeries{"ERR TSDB: the key is not a TSDB key"};
 constexpr ErrorText kOlderThanRetention{"ERR TSDB: Timestamp is older than retention"};
 constexpr ErrorText kDuplicateBlocked{
-    "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode"};
-constexpr ErrorText kDuplicateNan{"ERR TSDB: Error at upsert, MIN, MAX and SUM cannot combine NaN with a number"};
+    "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, or either current "
+    "or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM"};
 constexpr ErrorText kInvalidIncrement{"ERR TSDB: invalid increase/decrease value"};
 constexpr ErrorText kIncrementOfNan{"ERR TSDB: cannot increment/decrement NaN value"};
 constexpr ErrorText kIncrementInThePast{
@@ -52,55 +56,89 @@ Result<Timestamp> parse_sample_time(const Context& cx, Bytes text) {
     return *time;
 }
 
-Result<double> parse_sample_value(Bytes text) {
+// Redis reads a number that is too small for a double as 0.
+std::optional<double> parse_underflow(const Context& cx, Bytes text) {
+    if (!cx.caller->is_obeyed || text.empty()) return std::nullopt;
+    const std::string terminated{text};
+    char* end = nullptr;
+    const double value = std::strtod(terminated.c_str(), &end);
+    return value == 0 && end == terminated.c_str() + terminated.size() ? std::optional{value} : std::nullopt;
+}
+
+Result<double> parse_sample_value(const Context& cx, Bytes text) {
     if (const auto value = parse_short_decimal(text)) return *value;
     if (const auto value = parse_double(text); value && std::isfinite(*value) && !is_hexadecimal(text)) return *value;
+    if (const auto value = parse_underflow(cx, text)) return *value;
     if (text.starts_with('-') || text.starts_with('+')) text.remove_prefix(1);
     if (equal_nocase(text, "nan")) return std::numeric_limits<double>::quiet_NaN();
     return kInvalidValue;
 }
 
 Result<Sample> parse_sample(const Context& cx, Bytes time_text, Bytes value_text) {
-    KEEL_TRY(const double value, parse_sample_value(value_text));
+    KEEL_TRY(const double value, parse_sample_value(cx, value_text));
     KEEL_TRY(const Timestamp time, parse_sample_time(cx, time_text));
     return Sample{time, value};
 }
 
-Result<double> resolve_duplicate(DuplicatePolicy policy, double stored, double added) {
+Result<double> resolve_duplicate(const Context& cx, DuplicatePolicy policy, double stored, double added) {
     if (policy == DuplicatePolicy::first) return stored;
-    if (policy == DuplicatePolicy::last) return added;
-    if (policy == DuplicatePolicy::block) return kDuplicateBlocked;
-    if (std::isnan(stored) != std::isnan(added)) return kDuplicateNan;
+    // In the first release, NaN replaced a number.
+    if (policy == DuplicatePolicy::last) return std::isnan(added) && !replays_keel(cx) ? stored : added;
+    if (policy == DuplicatePolicy::block || std::isnan(stored) != std::isnan(added)) return kDuplicateBlocked;
     if (policy == DuplicatePolicy::sum) return stored + added;
     return policy == DuplicatePolicy::min ? std::min(stored, added) : std::max(stored, added);
 }
 
-bool is_ignored(Context& cx, const Series& series, Sample newest, Sample sample) {
-    const SeriesOptions& options = series.options;
-    return options.duplicate_policy == DuplicatePolicy::last && sample.time >= newest.time &&
-           sample.time - newest.time <= options.ignore_time_ms &&
-           std::abs(sample.value - newest.value) <= options.ignore_value && write_source(cx, series) == nullptr;
+// Whether the sample is within the limits of IGNORE.
+bool is_near_newest(const Series& series, Sample sample) {
+    const Sample* const newest = series.last();
+    return newest != nullptr && sample.time >= newest->time &&
+           sample.time - newest->time <= series.options.ignore_time_ms &&
+           std::abs(sample.value - newest->value) <= series.options.ignore_value;
+}
+
+// A policy with the same effect as LAST that IGNORE does not apply to, if there is one.
+DuplicatePolicy policy_despite_ignore(Sample newest, Sample sample) {
+    const bool is_equal = sample.time == newest.time && sample.value == newest.value;
+    if (is_equal || !std::isfinite(sample.value)) return DuplicatePolicy::last;
+    return sample.value > newest.value ? DuplicatePolicy::max : DuplicatePolicy::min;
+}
+
+// A keel primary replicates this step as a command of its own.
+bool prepare_late_change(Context& cx, Series& series, Timestamp time) {
+    return has_variance_rule(series) && !replays_keel(cx) && recompute_rounded_buckets(cx, series, time);
 }
 
 struct Added {
-    Timestamp time;  // the reply
-    bool has_changed;
+    Timestamp time;          // the reply
+    DuplicatePolicy policy;  // for replicas
+    bool has_changed = false;
+    bool has_recomputed = false;
+
+    [[nodiscard]] bool is_ordinary(DuplicatePolicy requested) const {
+        return has_changed && !has_recomputed && policy == requested;
+    }
 };
 
 Result<Added> add_sample(Context& cx, Series& series, Sample sample, DuplicatePolicy policy) {
     const Sample* const newest = series.last();
-    if (newest != nullptr && policy == DuplicatePolicy::last && is_ignored(cx, series, *newest, sample))
-        return Added{newest->time, false};
+    Added added{sample.time, policy};
+    if (policy == DuplicatePolicy::last && is_near_newest(series, sample)) {
+        if (series.options.duplicate_policy == DuplicatePolicy::last && write_source(cx, series) == nullptr)
+            return Added{newest->time, policy};
+        added.policy = policy_despite_ignore(*newest, sample);
+    }
     if (newest != nullptr && sample.time <= newest->time) {
         if (sample.time < series.retained_from()) return kOlderThanRetention;
         if (const auto stored = sample.time == newest->time ? newest->value : series.samples.find(sample.time)) {
-            KEEL_TRY(sample.value, resolve_duplicate(policy, *stored, sample.value));
-            if (std::bit_cast<std::uint64_t>(sample.value) == std::bit_cast<std::uint64_t>(*stored))
-                return Added{sample.time, false};
+            KEEL_TRY(sample.value, resolve_duplicate(cx, policy, *stored, sample.value));
+            if (std::bit_cast<std::uint64_t>(sample.value) == std::bit_cast<std::uint64_t>(*stored)) return added;
         }
+        added.has_recomputed = prepare_late_change(cx, series, sample.time);
     }
     store_sample(cx, series, sample);
-    return Added{sample.time, true};
+    added.has_changed = true;
+    return added;
 }
 
 bool follows_setting(const Series& series) { return series.options.duplicate_policy == DuplicatePolicy::unset; }
@@ -109,17 +147,9 @@ DuplicatePolicy policy_of(const Context& cx, const Series& series) {
     return follows_setting(series) ? cx.settings.timeseries.duplicate_policy : series.options.duplicate_policy;
 }
 
-struct StoredSample {
-    Bytes key;
-    Timestamp time;
-    Bytes value;
-    DuplicatePolicy policy;
-};
-
-void replicate_sample(Context& cx, const StoredSample& sample) {
-    if (!cx.effects.heard()) return;
-    cx.effects.replicate_as(cx.db().index(), {"TS.ADD", sample.key, integer_text(sample.time), sample.value,
-                                              "ON_DUPLICATE", policy_name(sample.policy)});
+void replicate_added(Context& cx, Bytes key, Bytes value, const Added& added) {
+    if (added.has_recomputed) replicate_recomputation(cx, key, added.time);
+    replicate_sample(cx, {key, added.time, value, added.policy});
 }
 
 // TS.ADD key timestamp value [options]
@@ -129,12 +159,13 @@ Status ts_add(Context& cx) {
     const auto value_text = cx.args.next<Bytes>();
     KEEL_TRY(const Sample sample, parse_sample(cx, time_text, value_text));
     WriteOptions options;
-    KEEL_TRY(options.parse(cx.args, WriteCommand::add, cx.caller->is_obeyed));
+    KEEL_TRY(options.parse(cx, WriteCommand::add));
 
     const auto found = write_series(cx, key);
     if (!found) return kNotASeries;
     Series* series = *found;
-    const bool is_verbatim = series != nullptr && time_text != kCurrentTime && !follows_setting(*series);
+    const bool is_explicit =
+        series != nullptr && time_text != kCurrentTime && !follows_setting(*series) && !options.label_arguments;
     if (series == nullptr) {
         KEEL_TRY(series, create_series_with_rules(cx, key, options));
     } else {
@@ -144,14 +175,20 @@ Status ts_add(Context& cx) {
     KEEL_TRY(const Added added, add_sample(cx, *series, sample, policy));
     if (added.has_changed) {
         cx.changed(key.text, kSampleAdded);
-        if (!is_verbatim) replicate_sample(cx, {key.text, sample.time, value_text, policy});
+        if (cx.effects.heard() && !(is_explicit && added.is_ordinary(policy) && is_portable_number(value_text)))
+            replicate_added(cx, key.text, portable_number(cx, value_text, sample.value), added);
     }
     cx.reply().integer(added.time);
     return {};
 }
 
 struct MaddProgress {
-    std::vector<StoredSample> stored;
+    struct Stored {
+        Bytes key;
+        Bytes value;
+        Added added;
+    };
+    std::vector<Stored> stored;
     bool is_verbatim = true;
 };
 
@@ -165,10 +202,10 @@ Result<Timestamp> add_next_sample(Context& cx, MaddProgress& progress) {
     if (time_text == kCurrentTime || follows_setting(*series)) progress.is_verbatim = false;
     const DuplicatePolicy policy = policy_of(cx, *series);
     KEEL_TRY(const Added added, add_sample(cx, *series, sample, policy));
-    if (added.has_changed) {
-        cx.changed(key.text, kSampleAdded);
-        if (cx.effects.heard()) progress.stored.push_back({key.text, sample.time, value_text, policy});
-    }
+    if (added.has_changed) cx.changed(key.text, kSampleAdded);
+    if (!cx.effects.heard()) return added.time;
+    if (!added.is_ordinary(policy) || !is_portable_number(value_text)) progress.is_verbatim = false;
+    if (added.has_changed) progress.stored.push_back({key.text, portable_number(cx, value_text, sample.value), added});
     return added.time;
 }
 
@@ -202,20 +239,31 @@ Status ts_madd(Context& cx) {
             cx.reply().error(time.error());
     }
     if (!progress.is_verbatim)
-        for (const StoredSample& sample : progress.stored) replicate_sample(cx, sample);
+        for (const auto& [key, value, added] : progress.stored) replicate_added(cx, key, value, added);
     return {};
+}
+
+Result<Timestamp> parse_increment_time(const Context& cx, Bytes text) {
+    const auto time = cx.caller->is_obeyed ? parse_integer(text) : std::nullopt;
+    if (time) return from_redis_time(static_cast<std::uint64_t>(*time));
+    return parse_sample_time(cx, text);
+}
+
+// Redis applies IGNORE to an increment whatever the policy of the series is.
+bool is_ignored_by_peer(Context& cx, const Series& series, Sample sample) {
+    return is_near_newest(series, sample) && replays_peer(cx) && write_source(cx, series) == nullptr;
 }
 
 // TS.INCRBY and TS.DECRBY key amount [TIMESTAMP timestamp] [options]
 Status increment_last(Context& cx, double sign, Event event) {
     const Key key = cx.next_key();
     const auto amount_text = cx.args.next<Bytes>();
-    const auto amount = parse_double(amount_text);
+    auto amount = parse_double(amount_text);
+    if (!amount) amount = parse_underflow(cx, amount_text);
     if (!amount || (!std::isfinite(*amount) && !cx.caller->is_obeyed)) return kInvalidIncrement;
     WriteOptions options;
-    KEEL_TRY(options.parse(cx.args, WriteCommand::increment, cx.caller->is_obeyed));
-    const Bytes time_text = options.timestamp.value_or(kCurrentTime);
-    KEEL_TRY(Timestamp time, parse_sample_time(cx, time_text));
+    KEEL_TRY(options.parse(cx, WriteCommand::increment));
+    KEEL_TRY(Timestamp time, parse_increment_time(cx, options.timestamp.value_or(kCurrentTime)));
 
     KEEL_TRY(Series * series, write_series(cx, key));
     const Sample newest = series == nullptr || series->last() == nullptr ? Sample{} : *series->last();
@@ -229,18 +277,37 @@ Status increment_last(Context& cx, double sign, Event event) {
         KEEL_TRY(require_destinations(cx, *series));
     }
     const Sample sample{time, newest.value + sign * *amount};
-    KEEL_TRY(const Added added, add_sample(cx, *series, sample, DuplicatePolicy::last));
-    if (added.has_changed) {
-        cx.changed(key.text, event);
-        cx.effects.replicate_as(cx.db().index(), {sign > 0 ? "TS.INCRBY" : "TS.DECRBY", key.text, amount_text,
-                                                  "TIMESTAMP", integer_text(time)});
+    Added added{newest.time, DuplicatePolicy::last};
+    if (!is_ignored_by_peer(cx, *series, sample)) {
+        KEEL_TRY(added, add_sample(cx, *series, sample, DuplicatePolicy::last));
     }
     cx.reply().integer(added.time);
+    if (!added.has_changed) return {};
+    cx.changed(key.text, event);
+    if (added.policy != DuplicatePolicy::last) {
+        replicate_added(cx, key.text, double_text(sample.value), added);
+        return {};
+    }
+    if (added.has_recomputed) replicate_recomputation(cx, key.text, time);
+    cx.effects.replicate_as(cx.db().index(),
+                            {sign > 0 ? "TS.INCRBY" : "TS.DECRBY", key.text, portable_number(cx, amount_text, *amount),
+                             "TIMESTAMP", integer_text(time)});
     return {};
 }
 
 Status ts_incrby(Context& cx) { return increment_last(cx, 1, kIncremented); }
 Status ts_decrby(Context& cx) { return increment_last(cx, -1, kDecremented); }
+
+// A deletion corrects the buckets at its two ends, and may reopen the one before.
+void prepare_deletion(Context& cx, Series& series, Timestamp from, Timestamp to) {
+    if (!has_variance_rule(series)) return;
+    const auto deletion = narrow_deletion(series.samples, std::max(from, series.retained_from()), to);
+    if (!deletion) return;
+    const auto previous = series.samples.first_in(0, deletion->from - 1, Direction::reverse);
+    const bool reopens = previous && deletion->to == series.last()->time;
+    for (const Timestamp time : {reopens ? previous->time : deletion->from, deletion->from, deletion->to})
+        if (prepare_late_change(cx, series, time)) replicate_recomputation(cx, series.key(), time);
+}
 
 // TS.DEL key fromTimestamp toTimestamp
 Status ts_del(Context& cx) {
@@ -255,8 +322,15 @@ Status ts_del(Context& cx) {
         for (const Rule& rule : rules_of(*series))
             if (write_destination(cx, *series, rule) != nullptr) return kDeleteBeyondRetention;
     }
+    const Timestamp retained_before = series->retained_from();
+    prepare_deletion(cx, *series, from, to);
     const std::size_t count = delete_samples(cx, *series, from, to);
     if (count > 0) cx.changed(key.text, kSamplesDeleted);
+    // Expired samples that were deleted must not return on a replica either.
+    if (count > 0 || (series->is_standalone() && from < retained_before)) {
+        cx.effects.replicate_as(cx.db().index(), {"TS.DEL", key.text, integer_text(from), integer_text(to)});
+        replicate_unexpired(cx, *series, retained_before);
+    }
     cx.reply().integer(static_cast<std::int64_t>(count));
     return {};
 }

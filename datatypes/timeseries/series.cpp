@@ -16,9 +16,9 @@ std::size_t heap_bytes_of(const std::string& text) {
     return text.capacity() > std::string{}.capacity() ? text.capacity() + 1 : 0;
 }
 
-Steps hash_samples(const Samples& samples, HashChain& chain) {
+Steps hash_samples(const Samples& samples, HashChain& chain, Timestamp from = 0) {
     StepMeter meter;
-    for (auto cursor = samples.range(0, kMaxTimestamp); const Sample* sample = cursor.next();) {
+    for (auto cursor = samples.range(from, kMaxTimestamp); const Sample* sample = cursor.next();) {
         chain.add(sample->time).add(std::bit_cast<std::uint64_t>(sample->value));
         if (meter.add(0)) co_await kEndOfStep;
     }
@@ -75,6 +75,8 @@ std::optional<Bytes> Series::source_key() const {
     return links() == nullptr ? std::nullopt : std::optional<Bytes>{links()->source};
 }
 
+bool Series::is_standalone() const { return links() == nullptr || (!links()->source && links()->rules.empty()); }
+
 Links& Series::edit_links() {
     if (links() == nullptr) links_ = std::make_unique<Links>();
     is_renamed_ = false;
@@ -105,7 +107,8 @@ Steps Series::hash_content(HashChain& chain) const {
     chain.add(static_cast<std::uint64_t>(options.duplicate_policy)).add(std::uint64_t{labels_.size()});
     for (const Label& label : labels_) chain.add(label.name).add(label.value);
     if (const auto source = source_key()) chain.add(*source);
-    for (Steps steps = hash_samples(samples, chain); steps.step();) co_await kEndOfStep;
+    const Timestamp from = is_standalone() ? retained_from() : 0;  // invariant 1
+    for (Steps steps = hash_samples(samples, chain, from); steps.step();) co_await kEndOfStep;
     for (const Rule& rule : rules_of(*this)) {
         hash_rule(rule, chain);
         for (const Samples& column : rule.inputs)

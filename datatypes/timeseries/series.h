@@ -4,6 +4,7 @@
 //
 // Invariants:
 //   1. Only samples from retained_from() on are visible. Rules keep older ones until their bucket can no longer change.
+//      A standalone series keeps some to undo mistakes. Only for such a series may they differ between servers.
 //   2. key() is the key that holds the series: the label index calls set_key() when it enters a database.
 //   3. Commands obtain a modifiable series only from write_series() (access.h).
 //
@@ -69,6 +70,8 @@ class Series {
     [[nodiscard]] const Links* links() const { return is_renamed_ ? nullptr : links_.get(); }
     Links& edit_links();
     [[nodiscard]] std::optional<Bytes> source_key() const;
+    // Whether it has neither a source nor rules, valid or not.
+    [[nodiscard]] bool is_standalone() const;
 
     // See datatypes/extension/extension.h.
     [[nodiscard]] std::size_t memory() const;

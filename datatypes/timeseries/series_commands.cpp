@@ -3,7 +3,9 @@
 // TS.CREATE, TS.ALTER, TS.CREATERULE and TS.DELETERULE.
 #include "datatypes/timeseries/creation.h"
 #include "datatypes/timeseries/query/hooks.h"
+#include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/compaction.h"
+#include "datatypes/timeseries/rules/link_access.h"
 #include "datatypes/timeseries/rules/links.h"
 #include "datatypes/timeseries/type.h"
 #include "protocol/base/number.h"
@@ -28,7 +30,7 @@ constexpr ErrorText kNoSuchRule{"ERR TSDB: compaction rule does not exist"};
 Status ts_create(Context& cx) {
     const Key key = cx.next_key();
     WriteOptions options;
-    KEEL_TRY(options.parse(cx.args, WriteCommand::create, cx.caller->is_obeyed));
+    KEEL_TRY(options.parse(cx, WriteCommand::create));
     if (cx.write(key) != nullptr) return kSeriesExists;
     KEEL_TRY(create_series(cx, key, options));
     cx.changed(key.text, kSeriesCreated);
@@ -36,33 +38,56 @@ Status ts_create(Context& cx) {
     return {};
 }
 
+// Expired samples stay until later writes delete them, so a shorter retention can be undone.
+void set_options(Context& cx, Series& series, const SeriesOptions& options, bool keeps_expired) {
+    if (!keeps_expired)
+        apply_retention(cx, series);
+    else if (options.retention_ms != series.options.retention_ms)
+        settle_trimmed_buckets(cx, series);
+    series.options = options;
+    if (!keeps_expired) apply_retention(cx, series);
+}
+
+Status recompute_bucket(Context& cx, const Key& key, Series& series, Timestamp time) {
+    KEEL_TRY(require_destinations(cx, series));
+    if (!recompute_rounded_buckets(cx, series, time)) return {};
+    cx.changed(key.text, kSeriesAltered);
+    replicate_recomputation(cx, key.text, time);
+    return {};
+}
+
 // TS.ALTER key [options]
 Status ts_alter(Context& cx) {
     const Key key = cx.next_key();
     WriteOptions options;
-    KEEL_TRY(options.parse(cx.args, WriteCommand::alter, cx.caller->is_obeyed));
+    KEEL_TRY(options.parse(cx, WriteCommand::alter));
     KEEL_TRY(Labels labels, options.labels(cx.caller->is_obeyed));
     KEEL_TRY(Series* const series, write_existing_series(cx, key));
+    if (options.recomputed_time) {
+        KEEL_TRY(recompute_bucket(cx, key, *series, *options.recomputed_time));
+    }
 
     const SeriesOptions altered = options.applied_to(series->options);
     const bool has_new_options = altered != series->options;
     const bool has_new_labels = options.label_arguments && labels != series->labels();
-    if (has_new_options) {
-        apply_retention(cx, *series);
-        series->options = altered;
-        apply_retention(cx, *series);
-    }
+    const bool keeps_expired = !has_new_options || options.keeps_expired || !replays_keel(cx);
+    const Timestamp retained_before = series->retained_from();
+    if (has_new_options) set_options(cx, *series, altered, keeps_expired);
     if (has_new_labels) {
         before_relabel(cx.db(), *series);
         series->set_labels(std::move(labels));
         after_relabel(cx.db(), *series);
     }
-    if (has_new_options || has_new_labels) cx.changed(key.text, kSeriesAltered);
+    if (has_new_options || has_new_labels) {
+        cx.changed(key.text, kSeriesAltered);
+        replicate_alteration(cx, *series, has_new_labels, keeps_expired);
+        replicate_unexpired(cx, *series, retained_before);
+    }
     cx.reply().ok();
     return {};
 }
 
-// AGGREGATION aggregator bucketDuration [alignTimestamp] [TIMEZONE zone]
+// AGGREGATION aggregator bucketDuration [alignTimestamp] [TIMEZONE zone [ZONERULES text]]
 Result<Rule> parse_rule(Args& args, Bytes destination) {
     if (!args.accept("AGGREGATION") || args.left() < 2) return errors::wrong_arity("ts.createrule");
     const auto aggregator = parse_aggregator(args.next<Bytes>());
@@ -72,22 +97,34 @@ Result<Rule> parse_rule(Args& args, Bytes destination) {
     const Timestamp alignment = has_alignment ? parse_integer(args.next<Bytes>()).value_or(-1) : 0;
     if (alignment < 0) return kBadRuleAlignment;
     const Bytes zone = args.accept("TIMEZONE") ? args.next<Bytes>() : Bytes{};
+    const Bytes zone_rules = !zone.empty() && args.accept(kZoneRulesOption) ? args.next<Bytes>() : Bytes{};
     KEEL_TRY(args.done());
-    KEEL_TRY(const Bucketing bucketing, Bucketing::parse(duration, alignment, zone));
+    KEEL_TRY(const Bucketing bucketing, Bucketing::parse(duration, alignment, zone, zone_rules));
     return Rule{std::string{destination}, *aggregator, bucketing};
+}
+
+void replicate_zone_rules(Context& cx, Bytes source, const Rule& rule) {
+    const Bucketing& buckets = rule.bucketing;
+    if (buckets.zone_rules().empty()) return;
+    cx.effects.replicate_as(cx.db().index(),
+                            {"TS.CREATERULE", source, rule.destination, "AGGREGATION", aggregator_name(rule.aggregator),
+                             buckets.duration_text(), integer_text(buckets.alignment()), "TIMEZONE", buckets.zone(),
+                             kZoneRulesOption, buckets.zone_rules()});
 }
 
 // TS.CREATERULE sourceKey destKey AGGREGATION ...
 Status ts_createrule(Context& cx) {
     const Key source_key = cx.next_key();
     const Key destination_key = cx.next_key();
-    KEEL_TRY(Rule rule, parse_rule(cx.args, destination_key.text));
+    KEEL_TRY(const Rule rule, parse_rule(cx.args, destination_key.text));
     if (source_key.text == destination_key.text) return kRuleToItself;
     KEEL_TRY(Series* const source, write_existing_series(cx, source_key));
     KEEL_TRY(Series* const destination, write_existing_series(cx, destination_key));
-    KEEL_TRY(check_new_rule(cx, *source, *destination, rule));
-
-    add_rule(cx, *source, *destination, std::move(rule));
+    if (!update_zone_rules(cx, *source, *destination, rule)) {
+        KEEL_TRY(check_new_rule(cx, *source, *destination, rule));
+        add_rule(cx, *source, *destination, rule);
+    }
+    replicate_zone_rules(cx, source_key.text, rule);
     cx.changed(source_key.text, kSourceLinked);
     cx.changed(destination_key.text, kDestinationLinked);
     cx.reply().ok();

@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "conf/settings/timeseries.h"
+#include "datatypes/timeseries/replication.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/errors.h"
 
@@ -67,38 +68,65 @@ Status parse_write_option(Args& args, WriteCommand command, WriteOptions& out) {
     if (command == WriteCommand::add && args.accept("ON_DUPLICATE")) return parse_policy(args, out.on_duplicate);
     if (command == WriteCommand::increment && args.accept("TIMESTAMP"))
         return set_once(out.timestamp, args.next<Bytes>());
-    if (command != WriteCommand::alter) {
-        // Older clients omit the keyword.
-        const bool has_keyword = args.accept("ENCODING");
-        if (args.accept("COMPRESSED")) return set_once(out.is_compressed, true);
-        if (args.accept("UNCOMPRESSED")) return set_once(out.is_compressed, false);
-        if (has_keyword) return kBadEncoding;
+    // Older clients omit the keyword.
+    const bool has_keyword = args.accept("ENCODING");
+    const bool is_compressed = args.accept("COMPRESSED");
+    if (is_compressed || args.accept("UNCOMPRESSED")) {
+        // As in Redis, TS.ALTER accepts an encoding but does not change it.
+        return command == WriteCommand::alter ? Status{} : set_once(out.is_compressed, is_compressed);
     }
+    if (has_keyword) return kBadEncoding;
     args.skip(1);
     return errors::kSyntax;
 }
 
-void parse_options_among_labels(std::span<const Bytes> arguments, WriteCommand command, WriteOptions& out) {
-    for (std::size_t i = 0; i < arguments.size(); i += 2) {
-        if (arguments[i].find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") != Bytes::npos) continue;
+void parse_options_among_labels(const Context& cx, std::span<const Bytes> arguments, WriteCommand command,
+                                WriteOptions& out) {
+    // The first release looked only at label names. IGNORE has two values, which shifts them by one.
+    std::size_t name_parity = 0;
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const bool is_upper_case = arguments[i].find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == Bytes::npos;
+        if (!is_upper_case && !cx.caller->is_obeyed) continue;
+        WriteOptions parsed = out;
         Args option{arguments, i};
-        // IGNORE has two values, so the next keyword is in the position of a label's value.
-        if (parse_write_option(option, command, out) && arguments[i] == "IGNORE") ++i;
+        if (!parse_write_option(option, command, parsed)) continue;
+        if (parsed.timestamp != out.timestamp && parsed.timestamp != "*" &&
+            !parse_integer(parsed.timestamp.value_or("")))
+            continue;
+        const bool is_name = i % 2 == name_parity;
+        if (!(is_upper_case && is_name) && replays_keel(cx)) continue;
+        out = parsed;
+        if (is_name && arguments[i] == "IGNORE") name_parity = 1 - name_parity;
     }
+}
+
+bool accept_replicated_option(Args& args, WriteOptions& out) {
+    if (args.accept(kKeepExpiredOption)) {
+        out.keeps_expired = true;
+        return true;
+    }
+    if (args.left() < 2 || !equal_nocase(args.peek(), kRecomputeOption)) return false;
+    const auto time = parse_integer(args.words()[args.position() + 1]);
+    if (!time || *time < 0) return false;
+    out.recomputed_time = time;
+    args.skip(2);
+    return true;
 }
 
 }  // namespace
 
 Bytes policy_name(DuplicatePolicy policy) { return kPolicyNames[static_cast<std::size_t>(policy)]; }
 
-Status WriteOptions::parse(Args& args, WriteCommand command, bool is_obeyed) {
+Status WriteOptions::parse(Context& cx, WriteCommand command) {
+    Args& args = cx.args;
     while (args.more()) {
         if (args.accept("LABELS")) {
-            parse_options_among_labels(label_arguments.emplace(args.rest()), command, *this);
+            parse_options_among_labels(cx, label_arguments.emplace(args.rest()), command, *this);
             break;
         }
+        if (command == WriteCommand::alter && accept_replicated_option(args, *this)) continue;
         // Redis ignores, and replicates, unknown arguments and the unused options of TS.ADD.
-        if (Status parsed = parse_write_option(args, command, *this); !parsed && !is_obeyed) return parsed;
+        if (Status parsed = parse_write_option(args, command, *this); !parsed && !cx.caller->is_obeyed) return parsed;
     }
     return {};
 }

@@ -3,13 +3,14 @@
 // The options of TS.CREATE, TS.ALTER, TS.ADD, TS.INCRBY and TS.DECRBY.
 //
 // LABELS takes all remaining arguments. Client libraries nevertheless send IGNORE and ON_DUPLICATE after it, which
-// Redis treats as both an option and labels. So does keel, if the keyword is in upper case and its value is valid.
+// Redis treats as both an option and labels. So does keel, if its value is valid and, for a client, the keyword is in
+// upper case.
 #pragma once
 
 #include <optional>
 #include <span>
 
-#include "datatypes/command/args.h"
+#include "datatypes/command/context.h"
 #include "datatypes/timeseries/series.h"
 
 namespace keel::timeseries {
@@ -26,9 +27,12 @@ struct WriteOptions {
     std::optional<double> ignore_value;
     std::optional<Bytes> timestamp;
     std::optional<std::span<const Bytes>> label_arguments;
+    // Of TS.ALTER; see replication.h.
+    bool keeps_expired = false;
+    std::optional<Timestamp> recomputed_time;
 
     // Reads all remaining arguments. If an option is repeated, the first one counts.
-    Status parse(Args& args, WriteCommand command, bool is_obeyed);
+    Status parse(Context& cx, WriteCommand command);
     [[nodiscard]] SeriesOptions applied_to(SeriesOptions options) const;
     [[nodiscard]] Result<Labels> labels(bool is_obeyed) const;
 };

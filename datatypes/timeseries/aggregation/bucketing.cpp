@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/timeseries/aggregation/bucketing.h"
 
+#include <absl/time/civil_time.h>
+
 #include <algorithm>
 #include <array>
 
@@ -37,6 +39,11 @@ std::int64_t floor_divide(std::int64_t value, std::int64_t divisor) {
     return value / divisor - (value % divisor < 0 ? 1 : 0);
 }
 
+absl::CivilSecond local_time(const ZoneRules& rules, Timestamp time) {
+    const std::int64_t seconds = floor_divide(time, kMsPerSecond);
+    return absl::CivilSecond{} + (seconds + rules.span_at(seconds).offset);
+}
+
 absl::CivilSecond start_of_period(std::int64_t period, bool is_month) {
     if (is_month) return absl::CivilMonth{} + period;
     return absl::CivilDay{} + period;
@@ -44,7 +51,8 @@ absl::CivilSecond start_of_period(std::int64_t period, bool is_month) {
 
 }  // namespace
 
-Result<Bucketing> Bucketing::make(BucketUnit unit, std::uint64_t length, Timestamp alignment, Bytes zone) {
+Result<Bucketing> Bucketing::make(BucketUnit unit, std::uint64_t length, Timestamp alignment, Bytes zone,
+                                  Bytes zone_rules) {
     if (unit > BucketUnit::year || length > std::uint64_t{kMaxTimestamp} || alignment < 0) return kUnparsableDuration;
     if (length == 0) return kDurationNotPositive;
     Bucketing made;
@@ -56,19 +64,20 @@ Result<Bucketing> Bucketing::make(BucketUnit unit, std::uint64_t length, Timesta
         return made;
     }
     if (length > kMaxCalendarLength) return kCalendarTooLong;
-    KEEL_TRY(made.zone_, find_time_zone(zone.empty() ? kUtcName : zone));
+    KEEL_TRY(made.zone_, find_time_zone(zone.empty() ? kUtcName : zone, zone_rules));
     KEEL_TRY(made.align_calendar());
     return made;
 }
 
-Result<Bucketing> Bucketing::parse(Bytes duration, Timestamp alignment, Bytes zone) {
+Result<Bucketing> Bucketing::parse(Bytes duration, Timestamp alignment, Bytes zone, Bytes zone_rules) {
     const std::size_t digits = std::min(duration.find_first_not_of("-0123456789"), duration.size());
     const auto length = parse_integer(duration.substr(0, digits));
     if (!length) return kUnparsableDuration;
     if (*length <= 0) return kDurationNotPositive;
     for (std::size_t unit = 0; unit < kBucketUnits.size(); ++unit) {
         if (equal_nocase(duration.substr(digits), kBucketUnits[unit].suffix))
-            return make(static_cast<BucketUnit>(unit), static_cast<std::uint64_t>(*length), alignment, zone);
+            return make(static_cast<BucketUnit>(unit), static_cast<std::uint64_t>(*length), alignment, zone,
+                        zone_rules);
     }
     return kUnparsableDuration;
 }
@@ -79,7 +88,7 @@ Status Bucketing::align_calendar() {
         return {};
     }
     first_period_ = period_of(alignment_);
-    const absl::CivilSecond local = zone_->rules.At(absl::FromUnixMillis(alignment_)).cs;
+    const absl::CivilSecond local = local_time(zone_->rules, alignment_);
     offset_seconds_ = static_cast<std::int32_t>(local - start_of_period(first_period_, counts_months()));
     if (alignment_ % kMsPerSecond != 0 || offset_seconds_ >= kDaysInEveryMonth * kSecondsPerDay)
         return kBadCalendarAlignment;
@@ -87,6 +96,8 @@ Status Bucketing::align_calendar() {
 }
 
 Bytes Bucketing::zone() const { return zone_ == nullptr ? Bytes{} : Bytes{zone_->name}; }
+
+Bytes Bucketing::zone_rules() const { return zone_ == nullptr ? Bytes{} : Bytes{zone_->rules_text}; }
 
 std::string Bucketing::duration_text() const {
     return integer_text(length_).append(kBucketUnits[static_cast<std::size_t>(unit_)].suffix);
@@ -97,13 +108,13 @@ std::int64_t Bucketing::periods_per_bucket() const {
 }
 
 std::int64_t Bucketing::period_of(Timestamp time) const {
-    const absl::CivilSecond local = zone_->rules.At(absl::FromUnixMillis(time)).cs;
+    const absl::CivilSecond local = local_time(zone_->rules, time);
     return counts_months() ? absl::CivilMonth{local} - absl::CivilMonth{} : absl::CivilDay{local} - absl::CivilDay{};
 }
 
 std::int64_t Bucketing::start_seconds(std::int64_t index) const {
     const absl::CivilSecond period = start_of_period(first_period_ + index * periods_per_bucket(), counts_months());
-    return absl::ToUnixSeconds(absl::FromCivil(period + offset_seconds_, zone_->rules));
+    return zone_->rules.first_instant_of(period - absl::CivilSecond{} + offset_seconds_);
 }
 
 std::int64_t Bucketing::index_of(Timestamp time) const {
@@ -135,7 +146,7 @@ bool Bucketing::nests_in(const Bucketing& outer) const {
         if (outer.is_calendar()) return fixed_nests_in_calendar(outer);
         return outer.length_ % length_ == 0 && (outer.alignment_ - alignment_) % length_ == 0;
     }
-    if (zone_ != outer.zone_) return false;
+    if (zone() != outer.zone()) return false;
     if (unit_ == BucketUnit::day && length_ == 1) return outer.offset_seconds_ % kSecondsPerDay == offset_seconds_;
     return counts_months() == outer.counts_months() && offset_seconds_ == outer.offset_seconds_ &&
            outer.periods_per_bucket() % periods_per_bucket() == 0 &&
@@ -146,15 +157,14 @@ bool Bucketing::nests_in(const Bucketing& outer) const {
 bool Bucketing::fixed_nests_in_calendar(const Bucketing& outer) const {
     if (kSecondsPerDay * kMsPerSecond % length_ != 0) return false;
     const auto is_boundary = [this](Timestamp time) { return bucket_of(time).start == time; };
-    const absl::TimeZone rules = outer.zone_->rules;
-    absl::Time time = absl::FromCivil(absl::CivilYear{kFirstCheckedYear}, rules);
-    while (true) {
-        const Bucket bucket = outer.bucket_of(absl::ToUnixMillis(time));
+    const ZoneRules& rules = outer.zone_->rules;
+    const std::int64_t end = ZoneRules::start_of_year(kLastCheckedYear + 1);
+    std::int64_t time = rules.first_instant_of(ZoneRules::start_of_year(kFirstCheckedYear));
+    for (; time < end; time = rules.span_at(time).end) {
+        const Bucket bucket = outer.bucket_of(time * kMsPerSecond);
         if (!is_boundary(bucket.start) || !is_boundary(bucket.end())) return false;
-        absl::TimeZone::CivilTransition change;
-        if (!rules.NextTransition(time, &change) || change.to.year() > kLastCheckedYear) return true;
-        time = std::max(rules.At(change.to).trans, time + absl::Seconds(1));
     }
+    return true;
 }
 
 }  // namespace keel::timeseries

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "datatypes/timeseries/sample.h"
@@ -34,10 +35,12 @@ enum class BucketUnit : std::uint8_t { millisecond, day, week, month, year };
 
 class Bucketing {
   public:
-    // Validates all arguments. An empty zone means UTC; fixed buckets must have an empty zone.
-    static Result<Bucketing> make(BucketUnit unit, std::uint64_t length, Timestamp alignment, Bytes zone = {});
+    // Validates all arguments. An empty zone means UTC; fixed buckets must have an empty zone. Without
+    // `zone_rules`, the zone comes from the system's database.
+    static Result<Bucketing> make(BucketUnit unit, std::uint64_t length, Timestamp alignment, Bytes zone = {},
+                                  Bytes zone_rules = {});
     // `duration` is a number of milliseconds, or a number with the suffix d, w, mo or y.
-    static Result<Bucketing> parse(Bytes duration, Timestamp alignment, Bytes zone = {});
+    static Result<Bucketing> parse(Bytes duration, Timestamp alignment, Bytes zone = {}, Bytes zone_rules = {});
 
     [[nodiscard]] bool is_calendar() const { return unit_ != BucketUnit::millisecond; }
     [[nodiscard]] BucketUnit unit() const { return unit_; }
@@ -45,6 +48,8 @@ class Bucketing {
     [[nodiscard]] Timestamp alignment() const { return alignment_; }
     // Empty for fixed buckets.
     [[nodiscard]] Bytes zone() const;
+    // As ZoneRules::text(). Empty for fixed buckets and for UTC.
+    [[nodiscard]] Bytes zone_rules() const;
     // As parse() accepts it.
     [[nodiscard]] std::string duration_text() const;
 
@@ -67,7 +72,7 @@ class Bucketing {
 
     std::int64_t length_ = 1;
     Timestamp alignment_ = 0;
-    const NamedZone* zone_ = nullptr;
+    std::shared_ptr<const NamedZone> zone_;
     std::int64_t first_period_ = 0;    // of the bucket with index 0
     std::int32_t offset_seconds_ = 0;  // from the start of a period to the start of a bucket, in local time
     BucketUnit unit_ = BucketUnit::millisecond;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "datatypes/timeseries/query/sample_stream.h"
 
@@ -74,23 +75,39 @@ std::unique_ptr<NeighbourFinder> neighbours_if_needed(Query& query, SeriesId id,
     return is_needed ? std::make_unique<NeighbourFinder>(query, id) : nullptr;
 }
 
-// The part of the range in which EMPTY reports every bucket. It ends before its start if there is none.
-Bucket span_to_fill(Query& query, SeriesId id) {
-    constexpr Bucket kNothing{0, -1};
+// Finds the first sample in that direction that passes the filters.
+Steps find_passing(Query& query, SeriesId id, Bucket range, Direction direction, std::optional<Timestamp>& found) {
+    SampleStream samples{query, id, range.start, range.last, direction};
+    while (!samples.prepare()) co_await kEndOfStep;
+    if (samples.head() != nullptr) found = samples.head()->time;
+}
+
+// Narrows the range to the part in which EMPTY reports every bucket: from the first sample of the series that passes the
+// filters to the last one. It then ends before its start if there is none.
+Steps narrow_to_filled_span(Query& query, SeriesId id, Bucket& span) {
     const QueryOptions& options = query.options;
-    const Series& series = query.view.series(id);
-    const std::optional<Sample> latest = query.view.latest_sample(id);
-    const Sample* const last = latest ? &*latest : series.last();
-    if (last == nullptr) return kNothing;
-    const Timestamp first_time = earliest_time(series).value_or(last->time);
-    if (series.last() != nullptr) query.spend(series.samples.chunks().begin()->second.size());
-    const Bucket span{std::max(options.from, options.bucketing.bucket_of(first_time).start),
-                      std::min(options.to, options.bucketing.bucket_of(last->time).last)};
-    if (span.start > span.last) return kNothing;
-    const std::uint64_t buckets = std::min(options.count, options.bucketing.count_between(span.start, span.last));
-    if (buckets <= kMaxEmptyBuckets + series.count() + 1) return span;
-    query.fail(kTooManyEmptyBuckets);
-    return kNothing;
+    const Bucket range = std::exchange(span, Bucket{0, -1});
+    if (range.start > range.last) co_return;
+    std::optional<Timestamp> first;
+    std::optional<Timestamp> last;
+    for (Steps steps = find_passing(query, id, {0, range.start}, Direction::reverse, first); steps.step();)
+        co_await kEndOfStep;
+    if (!first)
+        for (Steps steps = find_passing(query, id, range, Direction::forward, first); steps.step();)
+            co_await kEndOfStep;
+    if (!first) co_return;
+    for (Steps steps = find_passing(query, id, {range.last, kMaxTimestamp}, Direction::forward, last); steps.step();)
+        co_await kEndOfStep;
+    if (!last)
+        for (Steps steps = find_passing(query, id, range, Direction::reverse, last); steps.step();) co_await kEndOfStep;
+    if (!last) co_return;
+    const Bucket filled{std::max(range.start, options.bucketing.bucket_of(*first).start),
+                        std::min(range.last, options.bucketing.bucket_of(*last).last)};
+    const std::uint64_t buckets = std::min(options.count, options.bucketing.count_between(filled.start, filled.last));
+    if (buckets <= kMaxEmptyBuckets + query.view.series(id).count() + 1)
+        span = filled;
+    else
+        query.fail(kTooManyEmptyBuckets);
 }
 
 // False: call it again in the next step.
@@ -117,7 +134,9 @@ bool admit_bucket(Query& query, const Summary& summary, std::span<const Aggregat
 
 Steps scan_buckets(Query& query, SeriesId id, RowSink sink, std::span<const Aggregator> aggregators) {
     const QueryOptions& options = query.options;
-    const Bucket span = options.reports_empty_buckets ? span_to_fill(query, id) : Bucket{options.from, options.to};
+    Bucket span{options.from, options.to};
+    if (options.reports_empty_buckets)
+        for (Steps steps = narrow_to_filled_span(query, id, span); steps.step();) co_await kEndOfStep;
     if (span.start > span.last) co_return;
     SampleStream samples{query, id, span.start, span.last, options.direction};
     const auto neighbours = neighbours_if_needed(query, id, aggregators);

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "datatypes/timeseries/rdb/fields.h"
+#include "protocol/base/number.h"
 
 namespace keel::timeseries {
 
@@ -156,9 +157,11 @@ class ChunkEncoder {
 };
 
 Status append_loaded(Samples& samples, std::uint64_t time, std::uint64_t value, ChunkFormat format) {
-    const Sample sample{static_cast<Timestamp>(time), std::bit_cast<double>(value)};
-    const Sample* const newest = samples.last();
-    if (sample.time <= (newest == nullptr ? -1 : newest->time)) return kCorruptSeries;
+    Sample sample{from_redis_time(time), std::bit_cast<double>(value)};
+    if (const Sample* const newest = samples.last(); newest != nullptr && sample.time <= newest->time) {
+        if (time <= std::uint64_t{kMaxTimestamp}) return kCorruptSeries;
+        sample.time = add_checked(newest->time, 1).value_or(kMaxTimestamp);
+    }
     samples.put(sample, format);
     return {};
 }

@@ -8,10 +8,12 @@
 //     rule   s destination; u bucket length, alignment, aggregator, start of the open bucket or -1,
 //            has samples (since 9); the state (redis_rules.h)
 //
-// A series with a rule that Redis cannot represent is saved as keel-TSDB 1. That is TSDB-TYPE 9 with another state:
+// A series with a rule that Redis cannot represent is saved as keel-TSDB. That is TSDB-TYPE 9 with another state:
 //
-//     u bucket unit; s time zone; [4 d PackedState, if it has samples]; u is chained [u settled before; the chunks of
-//     each input column]
+//     u bucket unit; s time zone; s its rules (since 2); [4 d PackedState, if it has samples]; u is chained [u settled
+//     before; the chunks of each input column]
+//
+// A series is saved in the oldest version that holds it, so that older releases of Redis and keel can load it.
 #include <algorithm>
 #include <cmath>
 #include <set>
@@ -31,27 +33,32 @@ namespace {
 constexpr unsigned kOldestVersion = 7;
 constexpr unsigned kVersionWithIgnore = 8;
 constexpr unsigned kVersionWithNan = 9;
-constexpr unsigned kOwnVersion = 1;
+constexpr unsigned kOldestOwnVersion = 1;
+constexpr unsigned kOwnVersionWithZoneRules = 2;
 constexpr std::uint64_t kPlainEncoding = 1;
 constexpr std::uint64_t kCompressedEncoding = 2;
 constexpr Timestamp kNoOpenBucket = -1;
 
 struct Layout {
-    bool is_own;
-    unsigned version;  // of the fields that both formats have
+    unsigned version;          // of the fields that both formats have
+    unsigned own_version = 0;  // 0: Redis' format
+
+    [[nodiscard]] bool is_own() const { return own_version != 0; }
 };
 
 Layout oldest_layout(const Series& series, bool has_nan) {
-    Layout layout{false, has_nan ? kVersionWithNan : kVersionWithIgnore};
+    const bool has_ignore = series.options.ignore_time_ms != 0 || series.options.ignore_value != 0;
+    Layout layout{has_nan ? kVersionWithNan : has_ignore ? kVersionWithIgnore : kOldestVersion};
     for (const Rule& rule : rules_of(series)) {
-        if (!fits_redis_format(rule)) return {true, kVersionWithNan};
+        if (!rule.bucketing.zone_rules().empty()) return {kVersionWithNan, kOwnVersionWithZoneRules};
+        if (!fits_redis_format(rule)) layout = {kVersionWithNan, kOldestOwnVersion};
         if (rule.aggregator >= Aggregator::count_nan || (rule.open && !rule.state.has_value(rule.aggregator)))
             layout.version = kVersionWithNan;
     }
     return layout;
 }
 
-void save_header(const Series& series, ModuleSaver& out) {
+void save_header(const Series& series, Layout layout, ModuleSaver& out) {
     const SeriesOptions& options = series.options;
     const Sample last = series.last() == nullptr ? Sample{} : *series.last();
     const auto source = series.source_key();
@@ -59,7 +66,8 @@ void save_header(const Series& series, ModuleSaver& out) {
                 options.format.is_compressed ? kCompressedEncoding : kPlainEncoding, last.time, last.value,
                 series.samples.count_from(0), options.duplicate_policy, source.has_value());
     if (source) out.string(*source);
-    save_fields(out, options.ignore_time_ms, options.ignore_value, series.labels().size());
+    if (layout.version >= kVersionWithIgnore) save_fields(out, options.ignore_time_ms, options.ignore_value);
+    out.number(series.labels().size());
     for (const Label& label : series.labels()) save_fields(out, label.name, label.value);
 }
 
@@ -68,8 +76,9 @@ void save_rule(const Rule& rule, Layout layout, ModuleSaver& out) {
     save_fields(out, rule.destination, rule.bucketing.length(), rule.bucketing.alignment(), rule.aggregator,
                 rule.open ? rule.open->start : kNoOpenBucket);
     if (layout.version >= kVersionWithNan) save_fields(out, has_samples);
-    if (!layout.is_own) return save_redis_state(rule, out);
+    if (!layout.is_own()) return save_redis_state(rule, out);
     save_fields(out, rule.bucketing.unit(), rule.bucketing.zone());
+    if (layout.own_version >= kOwnVersionWithZoneRules) out.string(rule.bucketing.zone_rules());
     if (has_samples)
         for (const double number : pack_state(rule.aggregator, rule.state)) out.real(number);
     save_fields(out, rule.is_chained());
@@ -150,13 +159,17 @@ Status load_rule(ModuleLoader& in, Layout layout, Rule& rule) {
     }
     BucketUnit unit = BucketUnit::millisecond;
     std::string zone;
-    if (layout.is_own) {
+    std::string zone_rules;
+    if (layout.is_own()) {
         KEEL_TRY(load_fields(in, unit, zone));
+        if (layout.own_version >= kOwnVersionWithZoneRules) {
+            KEEL_TRY(load_field(in, zone_rules));
+        }
         KEEL_TRY(load_own_state(in, has_samples, rule));
     } else {
         KEEL_TRY(rule.state, load_redis_state(rule.aggregator, in));
     }
-    KEEL_TRY(rule.bucketing, Bucketing::make(unit, length, alignment, zone));
+    KEEL_TRY(rule.bucketing, Bucketing::make(unit, length, alignment, zone, zone_rules));
     // An aligned first bucket can start before 1970.
     if (open_start != kNoOpenBucket) rule.open = rule.bucketing.bucket_of(std::max<Timestamp>(open_start, 0));
     if (!rule.open || !has_samples || !rule.state.has_value(rule.aggregator)) rule.state = {};
@@ -180,8 +193,9 @@ Steps Series::save(Saver& out) const {
     ChunkSurvey survey;
     for (Steps steps = survey_chunks(samples, options.format, survey); steps.step();) co_await kEndOfStep;
     const Layout layout = oldest_layout(*this, survey.has_nan);
-    ModuleSaver saver{out, layout.is_own ? kOwnTypeName : kRedisTypeName, layout.is_own ? kOwnVersion : layout.version};
-    save_header(*this, saver);
+    ModuleSaver saver{out, layout.is_own() ? kOwnTypeName : kRedisTypeName,
+                      layout.is_own() ? layout.own_version : layout.version};
+    save_header(*this, layout, saver);
     saver.number(rules_of(*this).size());
     for (const Rule& rule : rules_of(*this)) {
         save_rule(rule, layout, saver);
@@ -197,9 +211,10 @@ Steps Series::save(Saver& out) const {
 
 Result<std::unique_ptr<Series>> Series::load(ModuleLoader& in) {
     const bool is_own = in.name() == kOwnTypeName;
-    if (is_own ? in.version() != kOwnVersion : in.version() < kOldestVersion || in.version() > kVersionWithNan)
+    if (in.version() < (is_own ? kOldestOwnVersion : kOldestVersion) ||
+        in.version() > (is_own ? kOwnVersionWithZoneRules : kVersionWithNan))
         return in.unsupported_version();
-    const Layout layout{is_own, is_own ? kVersionWithNan : in.version()};
+    const Layout layout = is_own ? Layout{kVersionWithNan, in.version()} : Layout{in.version()};
     auto series = std::make_unique<Series>();
     KEEL_TRY(load_header(in, layout, *series));
     KEEL_TRY(load_labels(in, *series));

@@ -3,9 +3,11 @@
 
 #include <algorithm>
 
+#include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/chained_rule.h"
 #include "datatypes/timeseries/rules/direct_rule.h"
 #include "datatypes/timeseries/rules/links.h"
+#include "datatypes/timeseries/rules/packed_state.h"
 
 namespace keel::timeseries {
 
@@ -27,6 +29,25 @@ void trim_series(Series& series, Timestamp correctable_from = kMaxTimestamp) {
     for (Rule& rule : rules_of(series))
         if (!rule.is_chained()) rule.cache.invalidate(0, needed_from - 1);
 }
+
+// For a standalone series. So many samples with a wrong date can be deleted again without losing the others.
+void trim_after_grace(Series& series) {
+    constexpr std::size_t kGraceSamples = 128;
+    if (series.options.retention_ms == 0 || series.samples.stored_count() % kGraceSamples != 0) return;
+    auto cursor = series.samples.range(0, kMaxTimestamp, Direction::reverse);
+    for (std::size_t newer = 0; const Sample* sample = cursor.next(); ++newer)
+        if (newer == kGraceSamples) return series.samples.trim_before(sample->time - series.options.retention_ms);
+}
+
+std::size_t delete_standalone_samples(Context& cx, Series& series, Timestamp from, Timestamp to) {
+    const Timestamp retained_from = series.retained_from();
+    // A keel primary sends the samples that become visible again (replication.h).
+    if (retained_from > 0 && to >= series.last()->time && replays_keel(cx)) trim_series(series);
+    series.samples.erase(from, std::min(to, retained_from - 1), series.options.format);
+    return series.samples.erase(std::max(from, retained_from), to, series.options.format);
+}
+
+bool is_direct_variance(const Rule& rule) { return !rule.is_chained() && is_variance(rule.aggregator); }
 
 Timestamp open_start(const Rule& rule) { return rule.open ? rule.open->start : -1; }
 
@@ -73,6 +94,21 @@ class Level {
         if (!rule.open || rules_of(*destination).empty()) return;
         const Timestamp changes_from = rule.is_chained() ? rule.settled_before : oldest_changing(rule);
         next.follow(rule.open->start, rule.bucketing.bucket_of(changes_from).start);
+    }
+
+    void settle_trimmed(const Rule& rule) {
+        const auto first = series_.samples.first_in(0, kMaxTimestamp);
+        if (first) correctable_from_ = std::min(correctable_from_, rule.bucketing.bucket_of(first->time).end());
+        deliver(rule, {});
+    }
+
+    bool recompute_rounded(Rule& rule, Timestamp time) {
+        const Series* const destination = destination_of(rule);
+        const Samples* const stored = destination == nullptr ? nullptr : &destination->samples;
+        bool is_replaced = false;
+        run(rule,
+            [&](Rollups& out) { is_replaced = replace_redis_variance(rule, series_.samples, stored, time, out); });
+        return is_replaced;
     }
 
   private:
@@ -158,15 +194,17 @@ class Level {
 }  // namespace
 
 void store_sample(Context& cx, Series& series, Sample sample) {
-    if (series.links() != nullptr) {
+    if (!series.is_standalone()) {
         Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
         return;
     }
+    const std::size_t count = series.samples.stored_count();
     series.samples.put(sample, series.options.format);
-    trim_series(series);
+    if (series.samples.stored_count() != count) trim_after_grace(series);
 }
 
 std::size_t delete_samples(Context& cx, Series& series, Timestamp from, Timestamp to) {
+    if (series.is_standalone()) return delete_standalone_samples(cx, series, from, to);
     const auto deletion = narrow_deletion(series.samples, std::max(from, series.retained_from()), to);
     if (!deletion) return 0;
     // Expired samples from a snapshot would become visible if the newest samples are deleted.
@@ -177,6 +215,19 @@ std::size_t delete_samples(Context& cx, Series& series, Timestamp from, Timestam
 void apply_retention(Context& cx, Series& series) {
     trim_series(series);
     for (const Rule& rule : rules_of(series)) Level{cx, series}.deliver(rule, {});
+}
+
+void settle_trimmed_buckets(Context& cx, Series& series) {
+    for (const Rule& rule : rules_of(series)) Level{cx, series}.settle_trimmed(rule);
+}
+
+bool has_variance_rule(const Series& series) { return std::ranges::any_of(rules_of(series), is_direct_variance); }
+
+bool recompute_rounded_buckets(Context& cx, Series& series, Timestamp time) {
+    bool has_changed = false;
+    for (Rule& rule : rules_of(series))
+        if (is_direct_variance(rule) && Level{cx, series}.recompute_rounded(rule, time)) has_changed = true;
+    return has_changed;
 }
 
 }  // namespace keel::timeseries

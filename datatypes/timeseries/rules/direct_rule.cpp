@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/timeseries/rules/direct_rule.h"
 
+#include <absl/functional/function_ref.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -13,6 +15,7 @@ namespace {
 
 constexpr double kRelativeTolerance = 1e-9;
 constexpr double kTolerancePerAddition = 1e-14;
+constexpr double kTolerancePerSquare = 2e-15;
 
 std::optional<Sample> sample_before(const Samples& samples, Timestamp time) {
     return samples.first_in(0, time - 1, Direction::reverse);
@@ -47,6 +50,39 @@ bool equal_but_for_rounding(Aggregator aggregator, const Rollup& computed, doubl
                                            kTolerancePerAddition * static_cast<double>(summary.count) * largest_term;
 }
 
+// Redis subtracts sums of squares, so its error grows with the square of the values, however close they are.
+bool equal_but_for_cancellation(Aggregator aggregator, const Summary& summary, double stored) {
+    if (summary.count == 0) return false;
+    const bool is_deviation = aggregator == Aggregator::std_p || aggregator == Aggregator::std_s;
+    const double value = summary.value(aggregator);
+    const double difference = is_deviation ? value * value - stored * stored : value - stored;
+    const double largest = std::max(-summary.min, summary.max);
+    return std::abs(difference) <= kTolerancePerSquare * static_cast<double>(summary.count) * largest * largest;
+}
+
+// A rule that was created during a bucket has seen only its last samples.
+bool has_suffix(const Samples& source, const Bucket& bucket, absl::FunctionRef<bool(const Summary&)> matches) {
+    Summary suffix;
+    auto cursor = source.range(bucket.start, bucket.last, Direction::reverse);
+    while (const Sample* sample = cursor.next()) {
+        suffix.add(*sample);
+        if (matches(suffix)) return true;
+    }
+    return false;
+}
+
+std::optional<double> stored_value(const Rule& rule, const Bucket& bucket, const Samples* destination) {
+    if (rule.is_open(bucket)) return rollup_of(rule, bucket, rule.state).change.value;
+    return destination == nullptr ? std::nullopt : destination->find(bucket.start);
+}
+
+Summary summarize_samples(Rule& rule, const Samples& source, const Bucket& bucket) {
+    // Loading rebuilds this state from the samples, and must round in the same way (rdb/redis_rules.cpp).
+    if (is_variance(rule.aggregator) && rule.is_open(bucket))
+        return summarize_in_order(rule.cache, source, bucket.start, bucket.last);
+    return summarize_bucket(rule, source, bucket);
+}
+
 }  // namespace
 
 void append_to_rule(Rule& rule, Sample sample, const Sample* previous, Rollups& out) {
@@ -73,6 +109,25 @@ Timestamp oldest_needed_sample(Rule& rule, const Samples& source, Timestamp reta
     return cache.needed_from;
 }
 
+bool replace_redis_variance(Rule& rule, const Samples& source, const Samples* destination, Timestamp time,
+                            Rollups& out) {
+    const Bucket bucket = rule.bucketing.bucket_of(time);
+    const std::optional<double> stored = stored_value(rule, bucket, destination);
+    if (!stored) return false;
+    const Summary summary = summarize_samples(rule, source, bucket);
+    const Rollup rollup = rollup_of(rule, bucket, summary);
+    if (equal_but_for_rounding(rule.aggregator, rollup, *stored)) return false;
+    const auto matches = [&](const Summary& part) {
+        return equal_but_for_cancellation(rule.aggregator, part, *stored);
+    };
+    if (!has_suffix(source, bucket, matches)) return false;
+    if (rule.is_open(bucket))
+        rule.state = summary;
+    else
+        out.push_back(rollup);
+    return true;
+}
+
 Correction::Correction(Rule& rule, const Samples& source, const Samples* destination, const SampleChange& change)
     : rule_(rule), source_(source), change_(change) {
     const Timestamp newest = source.last()->time;
@@ -91,11 +146,7 @@ Correction::Correction(Rule& rule, const Samples& source, const Samples* destina
 void Correction::include(Timestamp time, const Samples* destination) {
     if (!affected_.empty() && affected_.back().bucket.contains(time)) return;
     const Bucket bucket = rule_.bucketing.bucket_of(time);
-    std::optional<double> stored;
-    if (rule_.is_open(bucket))
-        stored = rollup_of(rule_, bucket, rule_.state).change.value;
-    else if (destination != nullptr)
-        stored = destination->find(bucket.start);
+    const std::optional<double> stored = stored_value(rule_, bucket, destination);
     const bool is_complete = !stored || reproduces(bucket, *stored);
     if (!is_complete) replaced_ = source_.find(change_.from);
     affected_.push_back({bucket, stored, is_complete});
@@ -106,10 +157,7 @@ std::optional<Sample> Correction::right_edge(const Bucket& bucket) const {
 }
 
 Summary Correction::recompute(const Bucket& bucket) {
-    // Loading rebuilds this state from the samples, and must round in the same way (rdb/redis_rules.cpp).
-    if (is_variance(rule_.aggregator) && rule_.is_open(bucket))
-        return summarize_in_order(rule_.cache, source_, bucket.start, bucket.last);
-    Summary summary = summarize_bucket(rule_, source_, bucket);
+    Summary summary = summarize_samples(rule_, source_, bucket);
     if (rule_.aggregator == Aggregator::twa) {
         const auto before = sample_before(source_, bucket.start);
         const auto first = source_.first_in(bucket.start, bucket.last);
@@ -123,15 +171,7 @@ bool Correction::reproduces(const Bucket& bucket, double stored) {
     const auto matches = [&](const Summary& summary) {
         return equal_but_for_rounding(rule_.aggregator, rollup_of(rule_, bucket, summary, next), stored);
     };
-    if (matches(recompute(bucket))) return true;
-    // A rule that was created during this bucket has seen only its last samples.
-    Summary suffix;
-    auto cursor = source_.range(bucket.start, bucket.last, Direction::reverse);
-    while (const Sample* sample = cursor.next()) {
-        suffix.add(*sample);
-        if (matches(suffix)) return true;
-    }
-    return false;
+    return matches(recompute(bucket)) || has_suffix(source_, bucket, matches);
 }
 
 // Applies the change to a summary without its samples. Returns false, and changes nothing, if that is not possible.

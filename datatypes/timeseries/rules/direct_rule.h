@@ -17,6 +17,11 @@ void append_to_rule(Rule& rule, Sample sample, const Sample* previous, Rollups& 
 // The oldest timestamp that the source must keep, so that every change from `retained_from` on can be corrected.
 [[nodiscard]] Timestamp oldest_needed_sample(Rule& rule, const Samples& source, Timestamp retained_from);
 
+// If the stored value of the bucket of `time` is a variance that its samples explain only with Redis' rounding, replaces
+// it by keel's own and returns true. `destination` is null if the link is not valid.
+bool replace_redis_variance(Rule& rule, const Samples& source, const Samples* destination, Timestamp time,
+                            Rollups& out);
+
 // Any other change. Construct this before the source changes, and call finish() afterwards.
 class Correction {
   public:

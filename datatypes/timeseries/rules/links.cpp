@@ -2,6 +2,7 @@
 #include "datatypes/timeseries/rules/links.h"
 
 #include <algorithm>
+#include <numeric>
 
 #include "datatypes/timeseries/rules/chained_rule.h"
 
@@ -125,12 +126,30 @@ Status check_new_rule(Context& cx, const Series& source, const Series& destinati
 }
 
 void add_rule(Context& cx, Series& source, Series& destination, Rule rule) {
+    // Rules read expired samples, which must then be the same on all servers.
+    for (Series* const series : {&source, &destination})
+        if (series->is_standalone()) series->samples.trim_before(series->retained_from());
     drop_invalid_links(cx, source);
     drop_invalid_links(cx, destination);
     if (source.source_key()) make_chained(rule, source.samples);
     for (Rule& next : rules_of(destination)) make_chained(next, destination.samples);
     source.edit_links().rules.push_back(std::move(rule));
     destination.edit_links().source = source.key();
+}
+
+bool update_zone_rules(const Context& cx, Series& source, const Series& destination, const Rule& rule) {
+    const Bucketing& wanted = rule.bucketing;
+    if (wanted.zone_rules().empty() || rule_between(&source, &destination) == nullptr) return false;
+    Rule& active = *find_rule(source, destination.key());
+    const Bucketing& current = active.bucketing;
+    if (active.aggregator != rule.aggregator || current.duration_text() != wanted.duration_text() ||
+        current.alignment() != wanted.alignment() || current.zone() != wanted.zone())
+        return false;
+    if (current.zone_rules() == wanted.zone_rules() && !cx.caller->is_obeyed) return false;
+    active.bucketing = wanted;
+    if (active.open) active.open = wanted.bucket_of(std::midpoint(active.open->start, active.open->last));
+    active.cache = {};
+    return true;
 }
 
 bool remove_rule(Series& source, Bytes destination) {

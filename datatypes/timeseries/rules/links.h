@@ -30,6 +30,9 @@ Series* write_destination(Context& cx, const Series& source, const Rule& rule);
 // Refuses a second source, a cycle, a chain that is too long, and buckets that do not nest.
 Status check_new_rule(Context& cx, const Series& source, const Series& destination, const Rule& rule);
 void add_rule(Context& cx, Series& source, Series& destination, Rule rule);
+// If an active rule differs from `rule` at most in the rules of its time zone, gives it those and returns true. For a
+// client, they must differ.
+bool update_zone_rules(const Context& cx, Series& source, const Series& destination, const Rule& rule);
 // Also removes a rule whose link is not valid. Returns false if there is no rule.
 bool remove_rule(Series& source, Bytes destination);
 

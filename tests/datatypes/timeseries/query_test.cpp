@@ -178,12 +178,13 @@ struct ModelQuery {
                    (!timestamps.empty() && !timestamps.contains(point.first));
         });
         if (aggregator.empty()) return {accepted.lower_bound(from), accepted.upper_bound(to)};
+        if (accepted.empty()) return {};
+        const int first = std::max(from, accepted.begin()->first);
+        const int last = std::min(to, accepted.rbegin()->first);
         std::erase_if(accepted, [](const auto& point) { return std::isnan(point.second); });
         Points result;
-        for (int start = align % duration - duration; start <= std::min(to, series.rbegin()->first);
-             start += duration) {
-            if (start + duration > std::max(from, series.begin()->first)) add_bucket(accepted, start, result);
-        }
+        for (int start = align % duration - duration; start <= last && first <= last; start += duration)
+            if (start + duration > first) add_bucket(accepted, start, result);
         return result;
     }
 
@@ -230,8 +231,9 @@ TEST_CASE("time series queries: random ranges equal a direct computation") {
     for (int round = 0; round < 600; ++round) {
         for (int key = 0; key < 2 && round % 5 == 0; ++key) {
             const int time = below(400);
-            series[key][time] = below(4) == 0 ? NAN : static_cast<double>(below(100));
-            keel.run({"TS.ADD", std::to_string(key), std::to_string(time), std::to_string(series[key][time])});
+            const double value = below(4) == 0 ? NAN : static_cast<double>(below(100));
+            if (!std::isnan(value) || !series[key].contains(time)) series[key][time] = value;
+            keel.run({"TS.ADD", std::to_string(key), std::to_string(time), std::to_string(value)});
         }
         const int from = below(300);
         ModelQuery query{

@@ -81,8 +81,9 @@ struct RollupModel {
     }
 
     void put(Timestamp time, bool allows_nan) {
-        raw[time] = allows_nan && below(10) == 0 ? NAN : 1e9 + static_cast<double>(below(10000)) / 100;
-        must("TS.ADD raw " + integer_text(time) + ' ' + double_text(raw[time]) + " ON_DUPLICATE LAST");
+        const double value = allows_nan && below(10) == 0 ? NAN : 1e9 + static_cast<double>(below(10000)) / 100;
+        if (!std::isnan(value) || !raw.contains(time)) raw[time] = value;
+        must("TS.ADD raw " + integer_text(time) + ' ' + double_text(value) + " ON_DUPLICATE LAST");
     }
 
     void add_and_delete(Timestamp wrong_time) {

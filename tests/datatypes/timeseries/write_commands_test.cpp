@@ -23,7 +23,7 @@ constexpr WriteCase kWriteCases[] = {
     {"TS.ADD k 1 1 LABELS retention 5; TS.ADD k 100 2", "k", "1=1 100=2"},
     {"TS.ADD k 9 1 DUPLICATE_POLICY last IGNORE 5 2; TS.MADD k 14 3 k 15 1 k 16 4 k 17 nan k 8 1", "k",
      "8=1 9=1 15=1 16=4 17=nan"},
-    {"TS.ADD k 1 1 RETENTION 10; TS.MADD k 2 2 k 12 3; TS.ALTER k RETENTION 0", "k", "2=2 12=3"},
+    {"TS.ADD k 1 1 RETENTION 10; TS.MADD k 2 2 k 12 3; TS.ALTER k RETENTION 0", "k", "1=1 2=2 12=3"},
     {"TS.INCRBY a 2 TIMESTAMP 1; TS.DECRBY a 0.5 TIMESTAMP 4", "a", "1=3 4=2.5"},
     // Links.
     {"RENAME a x; RENAME b y; TS.ADD x 10 2", "y", "0=1"},
@@ -41,9 +41,9 @@ constexpr WriteCase kWriteCases[] = {
     {"TS.CREATERULE a c AGGREGATION avg 10 3; TS.MADD a 2 4 a 3 6 a 13 0", "c", "0=4 3=6"},
     {"TS.CREATERULE a c AGGREGATION avg 10; TS.MADD a 5 4 a 10 0 a 3 7", "c", "0=4"},
     // Buckets whose samples are gone.
-    {"TS.ALTER a RETENTION 5; TS.ADD a 50 0; TS.ALTER a RETENTION 0; TS.MADD a 2 2 a 3 4", "b", "0=7"},
-    {"TS.ADD k 0 2 RETENTION 5; TS.CREATERULE k c AGGREGATION avg 10; TS.MADD k 1 2 k 50 0; TS.ALTER k RETENTION 0; "
-     "TS.MADD k 2 8 k 3 9; TS.DEL k 2 3",
+    {"TS.ALTER a RETENTION 5; TS.MADD a 50 0 a 51 0; TS.ALTER a RETENTION 0; TS.MADD a 2 2 a 3 4", "b", "0=7"},
+    {"TS.ADD k 0 2 RETENTION 5; TS.CREATERULE k c AGGREGATION avg 10; TS.MADD k 1 2 k 50 0 k 51 0; "
+     "TS.ALTER k RETENTION 0; TS.MADD k 2 8 k 3 9; TS.DEL k 2 3",
      "c", "0=2"},
     // Chains: mixed aggregators, a sample with a wrong date, and a lost first level.
     {"TS.CREATERULE b c AGGREGATION max 100; TS.MADD a 2 4 a 10 3 a 100 0 a 11 3", "c", "0=6"},
@@ -92,6 +92,7 @@ constexpr std::pair<Bytes, Bytes> kRefusedWrites[] = {
     {"TS.CREATERULE c a AGGREGATION sum 3", "within one bucket"},
     {"TS.CREATERULE b c AGGREGATION twa 20", "twa"},
     {"TS.CREATERULE a c AGGREGATION sum 1d TIMEZONE Europe/Atlantis", "time zone"},
+    {"TS.CREATERULE a c AGGREGATION sum 1d TIMEZONE Europe/Berlin ZONERULES 1997", "time zone"},
 };
 
 TEST_CASE("time series: a refused write changes nothing") {
@@ -155,11 +156,15 @@ TEST_CASE("time series: a dump has the oldest format that holds the series") {
         return module_name(id) + ' ' + std::to_string(id % 1024);
     };
     keel.must(kSumRule);
-    keel.must("TS.CREATERULE b c AGGREGATION sum 100; TS.ADD k 1 nan");
+    keel.must("TS.CREATERULE b c AGGREGATION sum 100; TS.ADD k 1 nan; TS.ALTER c IGNORE 0 1");
     CHECK(Strings{format("a"), format("b"), format("c"), format("k")} ==
-          Strings{"TSDB-TYPE 8", "keel-TSDB 1", "TSDB-TYPE 8", "TSDB-TYPE 9"});
+          Strings{"TSDB-TYPE 7", "keel-TSDB 1", "TSDB-TYPE 8", "TSDB-TYPE 9"});
     keel.must("TS.DELETERULE b c");
-    CHECK(format("b") == "TSDB-TYPE 8");
+    CHECK(format("b") == "TSDB-TYPE 7");
+    keel.must("TS.CREATERULE k c AGGREGATION sum 1d");
+    CHECK(format("k") == "keel-TSDB 1");
+    keel.must("TS.DELETERULE k c; TS.CREATERULE k c AGGREGATION sum 1d TIMEZONE Europe/Berlin");
+    CHECK(format("k") == "keel-TSDB 2");
 }
 
 TEST_CASE("time series: a replica with other settings and another clock gets the same data") {
