@@ -11,6 +11,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
+#include "replication/stream_author.h"
 
 namespace keel::repl {
 
@@ -236,6 +237,7 @@ std::string Node::greeting(const Replica& replica) {
         out = fmt::format("began-empty:{} ", history_.id());
     if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
+    out += author_word(link_.author());
     return out + voters_.greeting() + consistency_.greeting() + chain_text(*this, identity_.node);
 }
 

@@ -17,6 +17,7 @@
 #include "protocol/base/words.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/frames.h"
+#include "replication/stream_author.h"
 #include "replication/verify/messages.h"
 
 namespace keel::repl {
@@ -33,6 +34,13 @@ Bytes take_first_word(Bytes& text) {
     const Bytes word = text.substr(0, size);
     text.remove_prefix(std::min(size + 1, text.size()));
     return word;
+}
+
+// A keel primary says "began-empty:<id>" if it started without data.
+Bytes began_empty_id(Bytes line) {
+    constexpr Bytes kWord = "began-empty:";
+    const std::size_t at = line.find(kWord);
+    return at == Bytes::npos ? Bytes{} : line.substr(at + kWord.size(), kIdBytes);
 }
 
 }  // namespace
@@ -279,11 +287,14 @@ void ReplicaLink::on_line(Bytes line) {
         host_.on_primary_profile(rest, false);
     } else if (reply == Reply::configure && line.find("via:") != Bytes::npos) {
         read_upstream_ids(line);
-        read_beginning(line);
+        began_empty_ = began_empty_id(line);
         greeting_ += line;
         greeting_ += ' ';
     }
-    if (expected_.empty()) on_handshake_done();
+    if (!expected_.empty()) return;
+    // The last reply is that to REPLCONF VERSION.
+    if (ping_error_.empty()) author_ = author_from_handshake(greeting_, !denial_.empty(), line.starts_with("+OK"));
+    on_handshake_done();
 }
 
 void ReplicaLink::on_ping(Bytes line) {
@@ -343,13 +354,6 @@ std::int32_t ReplicaLink::own_port() const {
     if (identity_.port != 0) return identity_.port;
     if (settings_.tls.replication && settings_.tls.port != 0) return settings_.tls.port;  // others come that way
     return settings_.network.port != 0 ? settings_.network.port : settings_.tls.port;
-}
-
-// A keel primary says "began-empty:<id>" if it started without data.
-void ReplicaLink::read_beginning(Bytes line) {
-    constexpr Bytes kWord = "began-empty:";
-    const std::size_t at = line.find(kWord);
-    began_empty_ = at == Bytes::npos ? Bytes{} : line.substr(at + kWord.size(), kIdBytes);
 }
 
 // Invariant 3. True: the link is idle, and tries again.

@@ -203,6 +203,8 @@ class ReplicaLink {
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
     // Run ids of our primary, and of the servers that it follows, as it said.
     [[nodiscard]] const std::vector<std::string>& above() const { return upstream_ids_; }
+    // Of the stream, according to the last handshake.
+    [[nodiscard]] Author author() const { return author_; }
     // Replicated commands that this server could not apply.
     [[nodiscard]] std::uint64_t failed_commands() const { return failed_commands_; }
     // At which others reach this server.
@@ -227,7 +229,6 @@ class ReplicaLink {
     void on_ping(Bytes line);
     void on_handshake_done();
     void read_upstream_ids(Bytes line);
-    void read_beginning(Bytes line);
     void on_psync(Bytes line);
     void on_refused(Bytes line);
     void introduce();
@@ -282,6 +283,7 @@ class ReplicaLink {
     std::string last_error_;
     std::string ping_error_;  // of this handshake
     std::vector<std::string> upstream_ids_;
+    Author author_ = Author::keel;
     std::string greeting_;             // what the primary said of itself
     std::string denial_;               // ... or why it did not
     bool has_primary_data_ = false;    // the data is of this primary

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
@@ -15,6 +16,14 @@
 #include "protocol/resp/request_parser.h"
 
 namespace keel {
+
+// The kind of server that first propagated a command (peer_rules.h).
+enum class Author : std::uint8_t {
+    keel,
+    peer,  // Redis or Valkey; the last snapshot shows which
+    valkey,
+    unknown,  // the last snapshot shows whether it was keel
+};
 
 class Applier {
   public:
@@ -35,8 +44,8 @@ class Applier {
 
     // From here on as a client that has just connected: database 0, and no transaction; what one had queued is dropped.
     virtual void reset() = 0;
-    // Whether Redis or Valkey wrote the next commands. They and keel select different members for geo COUNT ANY.
-    virtual void set_from_peer(bool /*from_peer*/) {}
+    // Of the next commands.
+    virtual void set_author(Author /*author*/) {}
 
     // Runs the requests in order: SELECT, MULTI and EXEC mean what they mean to a client. Words are views of the
     // caller's, good until this returns. A batch, so that what it will touch can be fetched ahead. An error in

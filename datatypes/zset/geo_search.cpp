@@ -14,6 +14,7 @@
 #include <optional>
 #include <vector>
 
+#include "datatypes/command/peer_rules.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/geo_words.h"
@@ -376,8 +377,7 @@ Status find(Context& cx, const GeoDialect& dialect) {
     }
     KEEL_TRY(const ZSetView set, read_set(cx, key));
     KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(target));
-    const bool as_peer = query.any && cx.caller->replays_peer;
-    if (as_peer) cx.caller->used_peer_order = true;
+    const bool as_peer = query.any && replays_peer(cx);
     const std::vector<Hit> hits = as_peer ? search_in_redis_order(set, query) : search(set, query);
     if (query.target)
         store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);

@@ -34,6 +34,7 @@
 #include <optional>
 #include <string>
 
+#include "datatypes/command/applier.h"
 #include "persistence/aof/chain.h"
 #include "persistence/aof/place_line.h"
 #include "persistence/file_system.h"
@@ -83,9 +84,13 @@ class LogReader {
     // Where the last seal that was right ends; 0: there was none.
     [[nodiscard]] std::uint64_t sealed() const { return sealed_; }
     [[nodiscard]] std::uint64_t seals() const { return seals_; }
-    // A replica writes this line before a command of Redis or Valkey that depends on Applier::set_from_peer().
+    // A replica writes the first line before a command whose effect depends on its author, and for Valkey also the second.
     static constexpr Bytes kPeerLine = "#PEER\r\n";
-    [[nodiscard]] bool is_from_peer() const { return !ours_ || has_peer_line_; }
+    static constexpr Bytes kValkeyLine = "#VALKEY\r\n";
+    // Of the current command. keel appends to the file of another server, which the first checksum record shows.
+    [[nodiscard]] Author author() const {
+        return annotated_author_.value_or(ours_ || seals_ > 0 ? Author::keel : Author::unknown);
+    }
     [[nodiscard]] bool in_transaction() const { return in_transaction_; }
     // The last #TS line before the current command, in seconds; and where it begins.
     [[nodiscard]] std::optional<std::int64_t> timestamp() const { return timestamp_; }
@@ -143,7 +148,7 @@ class LogReader {
     std::uint64_t seals_ = 0;
     bool ours_ = false;   // the file has a first line of ours
     bool ended_ = false;  // ... and a last one
-    bool has_peer_line_ = false;
+    std::optional<Author> annotated_author_;
     bool in_transaction_ = false;
     bool bad_form_ = false;
     bool renews_ = false;

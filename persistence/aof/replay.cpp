@@ -113,6 +113,10 @@ Result<bool> Replay::read(std::uint64_t until) {
     for (;;) {
         const LogReader::Found found = reader_->next(words_);
         if (found == LogReader::Found::command) [[likely]] {
+            if (reader_->author() != author_) [[unlikely]] {
+                KEEL_TRY(apply_batch());
+                author_ = reader_->author();
+            }
             batch_.push_back(reader_->request());
             positions_.push_back(reader_->position());
             if (batch_.size() < kBatch) continue;
@@ -131,8 +135,14 @@ Result<bool> Replay::read(std::uint64_t until) {
 }
 
 Status Replay::apply() {
+    KEEL_TRY(apply_batch());
+    words_.clear();
+    return {};
+}
+
+Status Replay::apply_batch() {
     if (!batch_.empty()) {
-        applier_.set_from_peer(reader_->is_from_peer());
+        applier_.set_author(author_);
         const Applier::Outcome outcome = applier_.apply(words_, batch_);
         commands_ += outcome.applied;
         for (const Applier::Failure& failure : outcome.failures) {
@@ -144,7 +154,6 @@ Status Replay::apply() {
         positions_.erase(positions_.begin(), positions_.begin() + static_cast<std::ptrdiff_t>(finished));
         first_number_ += finished;
     }
-    words_.clear();
     return {};
 }
 

@@ -70,6 +70,7 @@ class Replay {
     Status open_file();
     Result<bool> read(std::uint64_t until);
     Status apply();
+    Status apply_batch();
     Status apply_failed(std::size_t index, const Error& why);
     Status end_of_file(LogReader::Found found);
     [[nodiscard]] std::string way_out() const;
@@ -90,6 +91,7 @@ class Replay {
     std::int64_t opened_us_ = 0;
     ArgumentList words_;
     std::vector<Request> batch_;
+    Author author_ = Author::keel;          // of all requests in batch_
     std::vector<std::uint64_t> positions_;  // of the requests of an open transaction, then of those in batch_
     std::size_t first_number_ = 0;          // the request number (Applier::Failure) of positions_[0]
     std::uint64_t commands_ = 0;

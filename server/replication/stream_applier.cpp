@@ -20,6 +20,7 @@
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
 #include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 
 namespace keel {
@@ -45,7 +46,8 @@ StreamApplier::StreamApplier(const ReplicationDependencies& deps) : CommandAppli
 
 Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Request> batch) {
     repl::Node& node = deps_.replicator.node();
-    set_from_peer(node.link().above().empty());
+    set_author(node.link().author());
+    replay_.stream.set_peer_origin(session_.replays_peer);
     if (mode_ == Mode::direct) [[likely]]
         return apply_now(words, batch);
     const ApplyQueue::Position before{node.history().offset(), node.consistency().freshness().fresh_us()};

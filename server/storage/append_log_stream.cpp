@@ -16,6 +16,7 @@
 #include "replication/history.h"
 #include "replication/stream_reader.h"
 #include "server/storage/append_log_parts.h"
+#include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/replication_hooks.h"
 
@@ -69,7 +70,9 @@ void AppendLog::take_other_version(std::string&& bytes, int selected) {
 }
 
 void AppendLog::mark_peer_commands() {
-    if (on_) parts_->log.annotate(aof::LogReader::kPeerLine);
+    if (!on_) return;
+    parts_->log.annotate(aof::LogReader::kPeerLine);
+    if (deps_.replay.stream.has_valkey_origin()) parts_->log.annotate(aof::LogReader::kValkeyLine);
 }
 
 void AppendLog::take_applied(const repl::AppliedPart& part) {

@@ -98,6 +98,10 @@ class CommandStream {
     // keel propagates its own commands in a form that is correct under both sets of rules.
     [[nodiscard]] bool has_valkey_origin() const { return has_valkey_origin_; }
     void set_valkey_origin(bool is_valkey) { has_valkey_origin_ = is_valkey; }
+    // Whether the last snapshot or replicated command came from Redis or Valkey, also through other replicas. Empty
+    // before the first. Snapshots record it, because a backup stores the commands that follow without annotations.
+    [[nodiscard]] std::optional<bool> has_peer_origin() const { return has_peer_origin_; }
+    void set_peer_origin(bool is_peer) { has_peer_origin_ = is_peer; }
 
   private:
     void hand_over_all();
@@ -127,6 +131,7 @@ class CommandStream {
     std::size_t unit_from_ = 0;  // in stream_
     std::vector<Bytes> words_;   // to be used again
     bool has_valkey_origin_ = false;
+    std::optional<bool> has_peer_origin_;
 };
 
 }  // namespace keel

@@ -108,6 +108,12 @@ void CommandApplier::reset() {
     next_number_ = 0;
 }
 
+void CommandApplier::set_author(Author author) {
+    if (author == Author::valkey) replay_.stream.set_valkey_origin(true);
+    session_.replays_peer =
+        author == Author::unknown ? replay_.stream.has_peer_origin().value_or(true) : author != Author::keel;
+}
+
 Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Request> batch) {
     replay_.keyspace.set_now(replay_.clock.wall_ms());
     session_.replays_valkey = replay_.stream.has_valkey_origin();

@@ -32,7 +32,7 @@ class CommandApplier : public repl::StreamTarget {
     CommandApplier& operator=(const CommandApplier&) = delete;
 
     void reset() override;
-    void set_from_peer(bool from_peer) override { session_.replays_peer = from_peer; }
+    void set_author(Author author) override;
     void select(int db) override { session_.db_index = db; }
     // The database that is selected behind the last command; -1: there was none.
     [[nodiscard]] int database() const { return database_; }

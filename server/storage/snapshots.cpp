@@ -37,11 +37,19 @@ namespace {
 
 constexpr Bytes kOriginField = "keel-origin";
 constexpr Bytes kValkeyOrigin = "valkey";
+constexpr Bytes kPeerStreamField = "keel-peer-stream";
 
 bool has_valkey_origin(const rdb::SnapshotLoader& loader) {
     return std::any_of(loader.facts().begin(), loader.facts().end(), [](const auto& field) {
         return field.first == "valkey-ver" || (field.first == kOriginField && field.second == kValkeyOrigin);
     });
+}
+
+bool has_peer_origin(const rdb::SnapshotLoader& loader) {
+    const auto has_field = [&](Bytes name) {
+        return std::ranges::any_of(loader.facts(), [name](const auto& field) { return field.first == name; });
+    };
+    return !has_field("keel-ver") || has_field(kPeerStreamField);
 }
 
 constexpr ErrorText kAlready{"ERR Background save already in progress"};
@@ -89,6 +97,7 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
                      {"aof-base", log_base ? "1" : "0"},
                      {"keel-ver", std::string{kKeelVersion}}};
     if (deps_.replay.stream.has_valkey_origin()) content.facts.emplace_back(kOriginField, kValkeyOrigin);
+    if (deps_.replay.stream.has_peer_origin().value_or(false)) content.facts.emplace_back(kPeerStreamField, "1");
     if (const auto place = deps_.replication.place()) {
         content.facts.emplace_back("repl-stream-db", integer_text(std::max(place->db, 0)));
         content.facts.emplace_back("repl-id", place->history.id());
@@ -164,6 +173,7 @@ void Snapshots::note_loaded(const rdb::SnapshotLoader& loader) {
     deps_.replication.note_loaded(loader.facts());
     load_ledger(deps_.replay.ledger, loader.facts());
     deps_.replay.stream.set_valkey_origin(has_valkey_origin(loader));
+    deps_.replay.stream.set_peer_origin(has_peer_origin(loader));
     log_notice("Done loading RDB, keys loaded: {}, keys expired: {}, empty keys skipped: {}.", loaded.loaded,
                loaded.expired, loaded.empty);
     for (const auto& [module, bytes] : loader.skipped()) {
