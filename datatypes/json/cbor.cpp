@@ -101,10 +101,10 @@ class CborReader {
         }
     }
 
-    Status add_float(const FloatFormat& format, std::uint64_t bits) {
+    Status add_float(const FloatFormat& format, std::uint64_t bits, Widening widening = Widening::exact) {
         const auto value = format.decode(bits);
         if (!value) return kInvalidCbor;
-        builder_.number(*value);
+        builder_.number(widening == Widening::shortest ? format.shortest(*value) : *value);
         return {};
     }
 
@@ -151,7 +151,7 @@ class CborReader {
     }
 
     Status add_typed_element(const TypedArray& type, std::uint64_t bits) {
-        if (type.format != nullptr) return add_float(*type.format, bits);
+        if (type.format != nullptr) return add_float(*type.format, bits, Widening::shortest);
         if (type.is_signed) {
             const std::size_t padding_bits = 64 - 8 * type.width;
             builder_.integer(static_cast<std::int64_t>(bits << padding_bits) >> padding_bits);

@@ -2,6 +2,8 @@
 #include "datatypes/json/float_format.h"
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cmath>
 
 namespace keel::json {
@@ -21,7 +23,7 @@ bool is_float_array(Node node) {
     return has_double;
 }
 
-Status add_rounded(Builder& builder, Node node, const FloatFormat& format) {
+Status add_rounded(Builder& builder, Node node, const FloatFormat& format, Widening widening) {
     if (!node.is_container()) {
         builder.add(node);
         return {};
@@ -31,9 +33,9 @@ Status add_rounded(Builder& builder, Node node, const FloatFormat& format) {
     for (const Child& child : node) {
         if (node.kind() == Kind::object) builder.string(child.name);
         if (!rounds) {
-            KEEL_TRY(add_rounded(builder, child.value, format));
+            KEEL_TRY(add_rounded(builder, child.value, format, widening));
         } else if (const auto rounded = format.round(child.value.number())) {
-            builder.number(*rounded);
+            builder.number(widening == Widening::shortest ? format.shortest(*rounded) : *rounded);
         } else {
             return Error{std::string{"value out of range for "}.append(format.name)};
         }
@@ -62,9 +64,18 @@ std::optional<double> FloatFormat::round(double value) const {
     return rounded;
 }
 
-Result<Value> round_float_arrays(Node node, const FloatFormat& format) {
+double FloatFormat::shortest(double value) const {
+    if (fraction_bits != kFp32.fraction_bits) return value;
+    std::array<char, sizeof "-1.23456789e-38"> digits{};
+    const char* const end =
+        std::to_chars(digits.begin(), digits.end(), static_cast<float>(value), std::chars_format::scientific).ptr;
+    std::from_chars(digits.begin(), end, value);
+    return value;
+}
+
+Result<Value> round_float_arrays(Node node, const FloatFormat& format, Widening widening) {
     Builder builder;
-    KEEL_TRY(add_rounded(builder, node, format));
+    KEEL_TRY(add_rounded(builder, node, format, widening));
     return builder.finish();
 }
 

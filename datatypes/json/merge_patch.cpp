@@ -18,14 +18,13 @@ void add_without_null_members(Builder& builder, Node patch) {
     builder.close();
 }
 
-// The result of a patch whose target is missing or not an object.
+}  // namespace
+
 Value without_null_members(Node patch) {
     Builder builder;
     add_without_null_members(builder, patch);
     return builder.finish();
 }
-
-}  // namespace
 
 bool merge_patch(Document& document, Location location, Node patch) {
     const Node target = document.at(location);

@@ -9,5 +9,7 @@ namespace keel::json {
 
 // Returns whether it set or deleted anything.
 bool merge_patch(Document& document, Location location, Node patch);
+// The result of a patch whose target is missing or not an object.
+[[nodiscard]] Value without_null_members(Node patch);
 
 }  // namespace keel::json

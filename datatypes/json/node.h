@@ -36,7 +36,7 @@ class Node {
     [[nodiscard]] bool boolean() const { return tag() == encoding::kTrue; }
     [[nodiscard]] std::int64_t integer() const;
     [[nodiscard]] double number() const;
-    // Valid UTF-8, without escapes.
+    // Without escapes. Valid UTF-8, unless it came from Valkey.
     [[nodiscard]] Bytes string() const { return tag() < encoding::kSmallInteger ? Bytes{at_ + 1, tag()} : long_text(); }
     // The value, if it is an integer of at least 2^63.
     [[nodiscard]] std::optional<std::uint64_t> large_unsigned() const;

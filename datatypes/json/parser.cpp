@@ -25,6 +25,8 @@ double exact_double(Bytes text) {
     return std::strtod(std::string{text}.c_str(), nullptr);  // distinguishes underflow from overflow
 }
 
+enum class Strictness : bool { client, stored };
+
 // The handler of boost::json::basic_parser. A callback returns true to continue.
 class ParseEvents {
   public:
@@ -33,7 +35,7 @@ class ParseEvents {
     static constexpr std::size_t max_string_size = std::numeric_limits<std::size_t>::max();
     static constexpr std::size_t max_key_size = max_string_size;
 
-    explicit ParseEvents(Builder& builder) : builder_(builder) {}
+    ParseEvents(Builder& builder, Strictness strictness) : builder_(builder), strictness_(strictness) {}
 
     static bool on_document_begin(ParseCode&) { return true; }
     static bool on_document_end(ParseCode&) { return true; }
@@ -61,6 +63,9 @@ class ParseEvents {
     bool on_double(double, Bytes last, ParseCode& code) {
         const double value = exact_double(whole_token(last));
         if (std::isfinite(value)) return build(&Builder::number, value);
+        if (strictness_ == Strictness::stored) {
+            return build(&Builder::number, std::copysign(std::numeric_limits<double>::max(), value));
+        }
         code = ParseError::exponent_overflow;
         return false;
     }
@@ -79,6 +84,7 @@ class ParseEvents {
     Bytes whole_token(Bytes last_part) { return parts_.empty() ? last_part : Bytes{parts_.append(last_part)}; }
 
     Builder& builder_;
+    Strictness strictness_;
     std::string parts_;  // of the current token
 };
 
@@ -98,17 +104,24 @@ Error parse_error(const ParseCode& code, Bytes text, std::size_t offset) {
                  std::to_string(column)};
 }
 
-}  // namespace
-
-Result<Value> parse(Bytes text, std::size_t max_depth) {
+Result<Value> parse_text(Bytes text, std::size_t max_depth, Strictness strictness) {
     Builder builder{std::min(text.size(), encoding::kMaxPackedBytes)};
     boost::json::parse_options options;
     options.max_depth = max_depth;
-    boost::json::basic_parser<ParseEvents> parser{options, builder};
+    options.allow_invalid_utf8 = strictness == Strictness::stored;
+    boost::json::basic_parser<ParseEvents> parser{options, builder, strictness};
     ParseCode code;
     const std::size_t used = parser.write_some(false, text.data(), text.size(), code);
     if (code || used != text.size()) return parse_error(code, text, used);
     return builder.finish();
+}
+
+}  // namespace
+
+Result<Value> parse(Bytes text, std::size_t max_depth) { return parse_text(text, max_depth, Strictness::client); }
+
+Result<Value> parse_stored(Bytes text, std::size_t max_depth) {
+    return parse_text(text, max_depth, Strictness::stored);
 }
 
 }  // namespace keel::json

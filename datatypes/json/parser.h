@@ -11,5 +11,8 @@ namespace keel::json {
 
 // As in Redis, an error has no error code and ends with the line and column.
 Result<Value> parse(Bytes text, std::size_t max_depth = kClientLimits.depth);
+// For text that another server has accepted. Valkey does not check strings for UTF-8, so their bytes are kept. It also
+// stores numbers as text, and one beyond the range of a double becomes the largest double.
+Result<Value> parse_stored(Bytes text, std::size_t max_depth = kStorageLimits.depth);
 
 }  // namespace keel::json

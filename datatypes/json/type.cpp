@@ -65,7 +65,7 @@ Steps save_document(const ValueRef& value, RdbTag, Saver& out) {
 Result<ValueRef> load_document(ModuleLoader& in) {
     if (in.version() != kTextVersion && in.version() != kCborVersion) return in.unsupported_version();
     KEEL_TRY(const Bytes input, in.string());
-    KEEL_TRY(Value root, in.version() == kTextVersion ? parse(input, kStorageLimits.depth) : parse_cbor(input));
+    KEEL_TRY(Value root, in.version() == kTextVersion ? parse_stored(input) : parse_cbor(input));
     return stored_value(std::move(root));
 }
 

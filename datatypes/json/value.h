@@ -32,7 +32,7 @@ class Value {
 
     [[nodiscard]] static Value boolean(bool value);
     [[nodiscard]] static Value integer(std::int64_t value);
-    // The number must be finite, and the text valid UTF-8.
+    // The number must be finite.
     [[nodiscard]] static Value number(double value);
     [[nodiscard]] static Value string(Bytes text);
     // The names of an object must be unique.

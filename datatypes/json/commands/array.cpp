@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The commands that modify arrays: JSON.ARRAPPEND, JSON.ARRINSERT, JSON.ARRPOP and JSON.ARRTRIM.
+#include <charconv>
+
 #include "datatypes/json/commands/replication.h"
 #include "datatypes/json/commands/update.h"
 #include "datatypes/json/printer.h"
@@ -78,11 +80,22 @@ Status json_arrinsert(Context& cx) {
     return insert_into_arrays(cx, key, path, index);
 }
 
+// Redis accepts a plus sign and leading zeros, and takes any other text for the default.
+std::int64_t next_pop_index(Context& cx) {
+    constexpr std::int64_t kLast = -1;
+    if (!cx.args.more()) return kLast;
+    if (!cx.caller->is_obeyed) return cx.args.next<std::int64_t>();
+    auto text = cx.args.next<Bytes>();
+    if (text.starts_with('+')) text.remove_prefix(1);
+    std::int64_t index = kLast;
+    return std::from_chars(text.begin(), text.end(), index).ptr == text.end() ? index : kLast;
+}
+
 // JSON.ARRPOP key [path [index]]
 Status json_arrpop(Context& cx) {
     const Key key = cx.next_key();
     KEEL_TRY(const Path path, next_path(cx));
-    const std::int64_t index = cx.args.more() ? cx.args.next<std::int64_t>() : -1;
+    const std::int64_t index = next_pop_index(cx);
     KEEL_TRY(finish_arguments(cx));
     KEEL_TRY(Entry* const entry, existing_entry(cx, key));
     Update update{cx, key, *entry};

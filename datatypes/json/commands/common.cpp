@@ -13,9 +13,8 @@ Bytes kind_name(Kind kind) {
     return kNames[static_cast<std::size_t>(kind)];
 }
 
-Error wrong_kind(Kind expected, Kind found) {
-    std::string text = "WRONGTYPE wrong type of path value - expected ";
-    return Error{text.append(kind_name(expected)).append(" but found ").append(kind_name(found))};
+Error wrong_kind(Kind expected) {
+    return Error{std::string{"WRONGTYPE wrong type of path value - expected "}.append(kind_name(expected))};
 }
 
 Result<const Entry*> read_entry(Context& cx, const Key& key) {
@@ -33,7 +32,7 @@ Result<Entry*> write_entry(Context& cx, const Key& key) {
 Result<Value> next_value(Context& cx) {
     const auto text = cx.args.next<Bytes>();
     if (const auto integer = parse_integer(text)) return Value::integer(*integer);
-    return parse(text, document_limits(cx).depth);
+    return cx.caller->is_obeyed ? parse_stored(text) : parse(text);
 }
 
 Status finish_arguments(Context& cx) {
@@ -72,8 +71,8 @@ void reply_as_resp(Reply& reply, Node node) {
 }
 
 void add_commands(Registry& registry) {
-    for (const auto family :
-         {kGetCommands, kInspectCommands, kSetCommands, kDeleteCommands, kArrayCommands, kScalarCommands}) {
+    for (const auto family : {kGetCommands, kInspectCommands, kSetCommands, kMsetCommands, kDeleteCommands,
+                              kArrayCommands, kScalarCommands}) {
         registry.add(family);
     }
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "datatypes/command/context.h"
+#include "datatypes/command/peer_rules.h"
 #include "datatypes/command/request_budget.h"
 #include "datatypes/json/document.h"
 #include "datatypes/json/document_limits.h"
@@ -18,7 +19,7 @@ inline constexpr ErrorText kNotAnArray{"ERR Path does not exist or not an array"
 inline constexpr ErrorText kIndexOutOfBounds{"ERR index out of bounds"};
 
 [[nodiscard]] Bytes kind_name(Kind kind);
-[[nodiscard]] Error wrong_kind(Kind expected, Kind found);
+[[nodiscard]] Error wrong_kind(Kind expected);
 
 // The path of a command that has none.
 inline constexpr Bytes kLegacyRoot = ".";
@@ -32,9 +33,15 @@ Result<Entry*> write_entry(Context& cx, const Key& key);
 }
 [[nodiscard]] inline Limits path_limits(const Context& cx) {
     if (!cx.caller->is_obeyed) return Limits::client;
-    return cx.caller->replays_valkey ? Limits::valkey : Limits::primary;
+    if (!replays_peer(cx)) return Limits::primary;
+    return cx.caller->replays_valkey ? Limits::valkey : Limits::redis;
 }
-inline Result<Path> parse_path(const Context& cx, Bytes text) { return Path::parse(text, path_limits(cx)); }
+inline Result<Path> parse_path(const Context& cx, Bytes text) {
+    // keel propagates no filters, but earlier releases did not annotate those from Valkey in their AOF.
+    const bool has_valkey_filter = cx.caller->replays_valkey && text.find('?') != Bytes::npos;
+    const Limits limits = path_limits(cx);
+    return Path::parse(text, limits == Limits::primary && has_valkey_filter ? Limits::valkey : limits);
+}
 inline Result<Path> next_path(Context& cx) {
     return parse_path(cx, cx.args.more() ? cx.args.next<Bytes>() : kLegacyRoot);
 }
@@ -77,6 +84,7 @@ constexpr CommandSpec with_keys(const KeySpecs& keys, CommandSpec spec) {
 extern const std::span<const CommandSpec> kGetCommands;
 extern const std::span<const CommandSpec> kInspectCommands;
 extern const std::span<const CommandSpec> kSetCommands;
+extern const std::span<const CommandSpec> kMsetCommands;
 extern const std::span<const CommandSpec> kDeleteCommands;
 extern const std::span<const CommandSpec> kArrayCommands;
 extern const std::span<const CommandSpec> kScalarCommands;

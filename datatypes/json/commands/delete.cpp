@@ -2,6 +2,8 @@
 //
 // JSON.DEL, JSON.FORGET and JSON.CLEAR. They reply with the number of values that they removed or reset, without
 // counting values within those.
+#include <algorithm>
+
 #include "datatypes/json/commands/replication.h"
 #include "datatypes/json/commands/update.h"
 
@@ -24,6 +26,7 @@ void erase_targets(Document& document, const Targets& targets) {
 
 Result<std::int64_t> delete_matches(Context& cx, const Key& key, Entry& entry, const Path& path) {
     Update update{cx, key, entry};
+    update.removes_targets = true;
     // In Valkey a filter can match the root, but cannot delete it.
     const auto is_deletable = [&](Node node) { return path.is_root() || node.address() != entry.payload(); };
     KEEL_TRY(update.select_outermost(path, is_deletable));
@@ -35,7 +38,8 @@ Result<std::int64_t> delete_matches(Context& cx, const Key& key, Entry& entry, c
     if (deletes_root || (emptied && !follows_valkey(cx))) {
         cx.changed(key.text, Event{kNotifyModule, "json.del"});
         cx.db().erase(key, &entry, true);
-        if (!deletes_root) cx.effects.replicate_as(cx.db().index(), {Bytes{"DEL"}, key.text});
+        if (!deletes_root || needs_static_paths(cx, path))
+            cx.effects.replicate_as(cx.db().index(), {Bytes{"DEL"}, key.text});
     } else {
         update.is_ambiguous |= emptied;
         update.commit("json.del");
@@ -78,12 +82,18 @@ Status json_clear(Context& cx) {
         return follows_valkey(cx);
     };
     KEEL_TRY(update.select_outermost(path, needs_clearing));
+    // Redis fails to clear an element of an array of numbers.
+    const bool clears_number = std::ranges::any_of(update.targets, &Node::is_numeric, &Target::node);
 
     for (const Target& target : update.targets) {
         const Node current = update.document.at(target.location);
         update.document.replace(target.location, current, cleared_value(current));
     }
-    if (!update.targets.empty()) update.commit("json.clear");
+    if (clears_number) {
+        update.commit_values("json.clear");
+    } else if (!update.targets.empty()) {
+        update.commit("json.clear");
+    }
     cx.reply().integer(std::ssize(update.targets));
     return {};
 }

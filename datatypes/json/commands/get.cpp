@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // JSON.GET and JSON.MGET, which reply with JSON text. A legacy path yields its first match, and JSONPath an array of
-// all matches.
+// all matches. In RESP3, JSON.GET can also reply with native types.
 #include <unordered_set>
 
 #include "datatypes/encodings/hash.h"
@@ -16,10 +16,24 @@ namespace {
 
 using PathTexts = absl::InlinedVector<Bytes, 1>;
 
-Status print_projection(Printer& printer, Node root, const Path& path, jsonpath::Budget* shared) {
+constexpr ErrorText kExpandNeedsResp3{"ERR FORMAT EXPAND and EXPAND1 require RESP3"};
+
+// EXPAND1 gives containers as JSON text, and EXPAND as arrays and maps.
+enum class ReplyFormat : std::uint8_t { string, expand1, expand };
+
+struct GetArguments {
+    Layout layout;
+    ReplyFormat format = ReplyFormat::string;
+    PathTexts paths;
+};
+
+Result<Value> evaluate_projection(Node root, const Path& path, jsonpath::Budget* shared) {
     KEEL_TRY(const std::string text, path.project(root, shared));
-    // Parsed to apply the layout. A projection can wrap stored values in further arrays.
-    KEEL_TRY(const Value values, parse(text, 2 * kStorageLimits.depth));
+    return parse_stored(text, 2 * kStorageLimits.depth);  // a projection can wrap stored values in further arrays
+}
+
+Status print_projection(Printer& printer, Node root, const Path& path, jsonpath::Budget* shared) {
+    KEEL_TRY(const Value values, evaluate_projection(root, path, shared));
     printer.value(values.node());
     return {};
 }
@@ -63,34 +77,90 @@ Status print_several_paths(const Context& cx, Printer& printer, Node root, const
     return {};
 }
 
-Status parse_get_arguments(Args& args, Layout& layout, PathTexts& paths) {
-    while (args.more()) {
-        if (args.accept("INDENT")) {
-            layout.indent = args.next<Bytes>();
-        } else if (args.accept("NEWLINE")) {
-            layout.newline = args.next<Bytes>();
-        } else if (args.accept("SPACE")) {
-            layout.space = args.next<Bytes>();
-        } else if (!args.accept("NOESCAPE")) {  // asks for unescaped UTF-8, which is the default
-            paths.push_back(args.next<Bytes>());
+void reply_expanded(Reply& reply, Node node, ReplyFormat format) {
+    if (node.kind() == Kind::boolean) return reply.boolean(node.boolean());
+    if (!node.is_container()) return reply_as_resp(reply, node);
+    if (format == ReplyFormat::expand1) return reply.bulk(to_text(node));
+    if (node.kind() == Kind::object) {
+        reply.map(node.size());
+    } else {
+        reply.array(node.size());
+    }
+    for (const Child& child : node) {
+        if (node.kind() == Kind::object) reply.bulk(child.name);
+        reply_expanded(reply, child.value, format);
+    }
+}
+
+// For each path of either kind, an array of its matches.
+Status reply_with_expanded_matches(Context& cx, Node root, const GetArguments& arguments) {
+    BoundedReply bounded{cx, budget_for(cx, root)};
+    jsonpath::Budget steps{root, path_limits(cx)};
+    bounded.reply().array(arguments.paths.size());
+    for (const Bytes text : arguments.paths) {
+        if (!bounded.fits()) break;
+        KEEL_TRY(const Path path, parse_path(cx, text));
+        Matches matches{Matches::Locations::omitted};
+        Value projected;
+        if (path.is_projection()) {
+            KEEL_TRY(projected, evaluate_projection(root, path, &steps));
+            for (const Child& child : projected.node()) matches.add(child.value, {});
+        } else {
+            KEEL_TRY(path.select(root, matches, &steps));
+        }
+        bounded.reply().array(matches.size());
+        for (const Match& match : matches) {
+            if (bounded.fits()) reply_expanded(bounded.reply(), match.node, arguments.format);
         }
     }
-    if (paths.empty()) paths.push_back(kLegacyRoot);
+    return bounded.send();
+}
+
+// FORMAT is a legacy path, unless the name of a format follows.
+void parse_format_or_path(Args& args, GetArguments& arguments) {
+    const auto first = args.next<Bytes>();
+    if (equal_nocase(first, "FORMAT")) {
+        using Named = std::pair<Bytes, ReplyFormat>;
+        for (const auto& [name, format] : {Named{"STRING", ReplyFormat::string}, Named{"EXPAND1", ReplyFormat::expand1},
+                                           Named{"EXPAND", ReplyFormat::expand}}) {
+            if (!args.accept(name)) continue;
+            arguments.format = format;
+            return;
+        }
+    }
+    arguments.paths.push_back(first);
+}
+
+Status parse_get_arguments(Args& args, GetArguments& arguments) {
+    while (args.more()) {
+        if (args.accept("INDENT")) {
+            arguments.layout.indent = args.next<Bytes>();
+        } else if (args.accept("NEWLINE")) {
+            arguments.layout.newline = args.next<Bytes>();
+        } else if (args.accept("SPACE")) {
+            arguments.layout.space = args.next<Bytes>();
+        } else if (!args.accept("NOESCAPE")) {  // asks for unescaped UTF-8, which is the default
+            parse_format_or_path(args, arguments);
+        }
+    }
+    if (arguments.paths.empty()) arguments.paths.push_back(kLegacyRoot);
     return args.done();
 }
 
-// JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]
+// JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path ...]
 Status json_get(Context& cx) {
     const Key key = cx.next_key();
-    Layout layout;
-    PathTexts paths;
-    KEEL_TRY(parse_get_arguments(cx.args, layout, paths));
+    GetArguments arguments;
+    KEEL_TRY(parse_get_arguments(cx.args, arguments));
+    const auto& [layout, format, paths] = arguments;
+    if (format != ReplyFormat::string && cx.reply().protocol() != 3) return kExpandNeedsResp3;
     KEEL_TRY(const Entry* const entry, read_entry(cx, key));
     if (entry == nullptr) {
         cx.reply().null();
         return {};
     }
     const Node root = root_of(entry->payload());
+    if (format != ReplyFormat::string) return reply_with_expanded_matches(cx, root, arguments);
     const RequestBudget budget = budget_for(cx, root);
     Printer printer{layout, budget.max_reply_bytes()};
     if (paths.size() == 1) {
@@ -157,7 +227,7 @@ Status json_mget(Context& cx) {
 
 constexpr CommandSpec kGetSpecs[] = {
     define("json.get", json_get, at_least(2), Flag::readonly,
-           "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]",
+           "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT (STRING|EXPAND1|EXPAND)] [path [path ...]]",
            "Returns the values at one or more paths as JSON text."),
     with_keys(key_range(Use::read, 1, -2),
               define("json.mget", json_mget, at_least(3), Flag::readonly, "key [key ...] path",

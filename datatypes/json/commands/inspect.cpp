@@ -11,12 +11,15 @@ namespace {
 
 using Describe = absl::FunctionRef<void(Reply&, Node)>;
 
+constexpr ErrorText kNotAnObject{"ERR Path does not exist or not an object"};
+
 // Redis' commands differ in how they report what is missing. Null means a null reply instead of an error.
 struct Inspection {
     std::optional<Kind> kind = {};  // empty: any
     const ErrorText* missing_key = &kMissingKey;
     const ErrorText* legacy_missing_key = nullptr;
     const ErrorText* legacy_missing_path = &kMissingPath;
+    const ErrorText* legacy_wrong_kind = nullptr;  // null: WRONGTYPE
     bool reads_contents = false;  // the work depends on the size of the matches
     bool nested_in_resp3 = false;
 };
@@ -46,8 +49,9 @@ Status inspect_entry(Context& cx, const Entry* entry, const Path& path, const In
     if (path.is_legacy()) {
         if (matches.empty()) return report_missing(cx, how, how.legacy_missing_path);
         const Node first = matches[0].node;
-        if (const Kind kind = how.kind.value_or(first.kind()); kind != first.kind())
-            return wrong_kind(kind, first.kind());
+        if (how.kind && first.kind() != how.kind) {
+            return how.legacy_wrong_kind != nullptr ? Error{*how.legacy_wrong_kind} : wrong_kind(*how.kind);
+        }
         describe(begin_inspection_reply(cx, how), first);
         return {};
     }
@@ -90,14 +94,22 @@ Status json_type(Context& cx) {
 
 Status json_strlen(Context& cx) { return inspect(cx, {.kind = Kind::string}, reply_length); }
 
-Status json_arrlen(Context& cx) { return inspect(cx, {.kind = Kind::array}, reply_length); }
+Status json_arrlen(Context& cx) {
+    return inspect(cx, {.kind = Kind::array, .legacy_wrong_kind = &kNotAnArray}, reply_length);
+}
 
 Status json_objlen(Context& cx) {
-    return inspect(cx, {.kind = Kind::object, .legacy_missing_path = nullptr}, reply_length);
+    return inspect(cx, {.kind = Kind::object, .missing_key = &kNotAnObject, .legacy_missing_path = nullptr},
+                   reply_length);
 }
 
 Status json_objkeys(Context& cx) {
-    return inspect(cx, {.kind = Kind::object, .legacy_missing_path = nullptr, .reads_contents = true}, reply_names);
+    return inspect(cx,
+                   {.kind = Kind::object,
+                    .legacy_missing_path = nullptr,
+                    .legacy_wrong_kind = &kNotAnObject,
+                    .reads_contents = true},
+                   reply_names);
 }
 
 Status json_resp(Context& cx) { return inspect(cx, {.missing_key = nullptr, .reads_contents = true}, reply_as_resp); }
@@ -146,11 +158,25 @@ Status json_debug_memory(Context& cx) {
     return {};
 }
 
+std::int64_t count_descendants(Node node) {
+    std::int64_t count = node.size();
+    for (const Child& child : node) count += count_descendants(child.value);
+    return count;
+}
+
+// JSON.DEBUG FIELDS key [path]. As in Valkey, a scalar counts itself, and a container does not.
+Status json_debug_fields(Context& cx) {
+    return inspect(cx, {.missing_key = nullptr, .reads_contents = true},
+                   [](Reply& reply, Node node) { reply.integer(node.is_container() ? count_descendants(node) : 1); });
+}
+
 constexpr CommandSpec define_inspection(Bytes name, Handler run, Bytes summary) {
     return define(name, run, at_least(2), Flag::readonly, "key [path]", summary);
 }
 
 constexpr CommandSpec kDebugSubcommands[] = {
+    with_keys(one_key(Use::read, 2), define("fields", json_debug_fields, at_least(3), Flag::readonly, "key [path]",
+                                            "Returns the number of nested values within the values at a path.")),
     with_keys(one_key(Use::read, 2), define("memory", json_debug_memory, at_least(3), Flag::readonly, "key [path]",
                                             "Returns the memory usage in bytes of the values at a path.")),
     [] {

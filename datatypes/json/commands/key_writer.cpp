@@ -26,7 +26,8 @@ KeyWriter::KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo, jsonp
     if (entry != nullptr) stored_.emplace(*entry);
 }
 
-Result<bool> KeyWriter::set(const Path& path, Value value, std::size_t text_bytes, Condition condition) {
+Result<bool> KeyWriter::set(const Path& path, Value value, Condition condition) {
+    if (needs_static_paths(cx_, path)) replace_request();
     if (path.is_root()) return set_root(std::move(value), condition);
     if (document() == nullptr) return condition == Condition::if_present ? Result<bool>{false} : kNotAtRoot;
     // Continuing on a copy stops the log from growing with every further assignment.
@@ -44,37 +45,39 @@ Result<bool> KeyWriter::set(const Path& path, Value value, std::size_t text_byte
     Targets replaced;
     replaced.assign(matches, any_kind);
     replaced.keep_outermost();
-    bool has_ambiguous_path = path.has_filter();
     Targets extended;
     extended.assign(parents, [&](Node parent) {
         if (!lacks_member(parent, name)) return false;
-        has_ambiguous_path |= !path.is_static();
+        if (!path.is_static()) replace_request();
         return path.is_static() || follows_valkey(cx_);
     });
     extended.drop_repeats();
     if (replaced.empty() && extended.empty()) return false;
-    if (has_ambiguous_path) {
-        is_ambiguous_ |= !extended.empty();
-        resolve_ambiguous_path(replaced, text_bytes);
-    }
     KEEL_TRY(assign(replaced, extended, name, std::move(value)));
+    if (records_effects_) record_assignment(replaced, extended);
     return true;
 }
 
-Result<bool> KeyWriter::merge(const Path& path, Value patch, std::size_t text_bytes) {
+// Valkey lacks JSON.MERGE, and Redis fails on an element of an array of numbers, so replicas always get the effects.
+Result<bool> KeyWriter::merge(const Path& path, Value patch) {
+    replace_request();
     Matches matches;
     if (document() != nullptr) {
         KEEL_TRY(path.select(document()->root(), matches));
     }
-    if (matches.empty()) return set(path, std::move(patch), text_bytes, Condition::always);
+    if (matches.empty()) return set(path, std::move(patch), Condition::always);
     Targets targets;
     targets.assign(matches, any_kind);
     targets.drop_repeats();
     KEEL_TRY(targets.check_depth(cx_, depth_of(patch.node())));
     KEEL_TRY(check_growth(cx_, document()->root(), targets.size() * memory_of(patch.node())));
-    if (path.has_filter()) resolve_ambiguous_path(targets, text_bytes);
+    const bool records_results =
+        records_effects_ && (targets.has_nested() || !effects_.add_merge(document()->root(), targets, patch.node()));
     for (const Target& target : targets) changed_ |= merge_patch(*document(), target.location, patch.node());
-    if (!changed_) static_paths_.clear();
+    if (records_results && changed_) {
+        targets.keep_outermost();
+        effects_.add_values(document()->root(), targets);
+    }
     return true;
 }
 
@@ -100,9 +103,14 @@ void KeyWriter::commit(Bytes event) {
     if (changed_) cx_.changed(key_.text, Event{kNotifyModule, event});
 }
 
-void KeyWriter::replicate_correction() {
-    if (is_ambiguous_) replicate_document(cx_, *entry_);
-    if (replaced_root_with_ttl_) replicate_expiry(cx_, *entry_);
+void KeyWriter::replicate() {
+    if (supplements_request()) {
+        replicate_expiry(cx_, *entry_);
+    } else if (changed_) {
+        effects_.replicate(cx_, *entry_);
+        // The document is followed by its expiry time, if it still has one.
+        if (replaced_root_with_ttl_ && !entry_->has_deadline()) replicate_expiry(cx_, *entry_);
+    }
 }
 
 Document* KeyWriter::document() {
@@ -116,6 +124,7 @@ Result<bool> KeyWriter::set_root(Value value, Condition condition) {
     growth_bytes_ += memory_of(value.node());
     replacement_.emplace(std::move(value));
     replaced_root_with_ttl_ = entry_ != nullptr && entry_->has_deadline();
+    if (records_effects_) effects_.add_value(document()->root(), {});
     changed_ = true;
     return true;
 }
@@ -125,7 +134,7 @@ Result<bool> KeyWriter::set_root(Value value, Condition condition) {
 Status KeyWriter::select_new_parents(const Path& path, bool has_matches, Matches& parents) {
     if (path.is_static()) {
         if (has_matches) return {};
-        if (!path.last_name()) return kIndexOutOfBounds;
+        if (!path.last_name()) return kIndexOutOfRange;
     } else {
         if (!has_matches && !follows_valkey(cx_)) return kWrongStaticPath;
         if (!path.last_name() || path.text().find("..") != Bytes::npos) return {};
@@ -133,10 +142,13 @@ Status KeyWriter::select_new_parents(const Path& path, bool has_matches, Matches
     return path.select_parents(document()->root(), parents, steps_);
 }
 
-void KeyWriter::resolve_ambiguous_path(const Targets& targets, std::size_t text_bytes) {
-    if (is_ambiguous_) return;
-    static_paths_ = static_paths_of(cx_, document()->root(), targets, key_.text.size() + text_bytes);
-    is_ambiguous_ = static_paths_.empty();
+void KeyWriter::record_assignment(const Targets& replaced, const Targets& extended) {
+    effects_.add_values(document()->root(), replaced);
+    for (const Target& object : extended) {
+        std::vector<std::uint32_t> member{object.location.begin(), object.location.end()};
+        member.push_back(document()->at(object.location).size() - 1);
+        effects_.add_value(document()->root(), member);
+    }
 }
 
 Status KeyWriter::assign(const Targets& replaced, const Targets& extended, Bytes name, Value value) {

@@ -6,11 +6,13 @@
 // the old values, because a later assignment may depend on them and then fail.
 #pragma once
 
+#include "datatypes/json/commands/effect_commands.h"
 #include "datatypes/json/commands/replication.h"
 
 namespace keel::json {
 
 inline constexpr ErrorText kWrongStaticPath{"ERR wrong static path"};
+inline constexpr ErrorText kIndexOutOfRange{"ERR array index out of range"};
 
 enum class Condition : std::uint8_t { always, if_missing, if_present };
 
@@ -22,12 +24,11 @@ class KeyWriter {
     KeyWriter(Context& cx, const Key& key, Entry* entry, Undo undo, jsonpath::Budget* steps = nullptr);
 
     // Both return false if the condition is not met or the parent is missing. An error changes nothing.
-    // `text_bytes` is the size of the value in the request.
-    Result<bool> set(const Path& path, Value value, std::size_t text_bytes, Condition condition);
-    Result<bool> merge(const Path& path, Value patch, std::size_t text_bytes);
+    Result<bool> set(const Path& path, Value value, Condition condition);
+    Result<bool> merge(const Path& path, Value patch);
 
-    // If it is not empty, replicas must get these paths instead of that of the last assignment.
-    [[nodiscard]] StaticPaths take_static_paths() { return std::exchange(static_paths_, {}); }
+    // Replicas get the effects of the following assignments instead of the request, whatever their paths are.
+    void replace_request() { records_effects_ = cx_.effects.heard(); }
     // The sum over the calls of set() that added memory.
     [[nodiscard]] std::size_t growth_bytes() const { return growth_bytes_; }
 
@@ -36,11 +37,10 @@ class KeyWriter {
     // Stores a new root and reports the change, if there was one.
     void commit(Bytes event);
 
-    // Whether the request alone gives different data in Redis and Valkey. If so, call replicate_correction().
-    [[nodiscard]] bool needs_correction() const { return changed_ && (is_ambiguous_ || replaced_root_with_ttl_); }
-    void replicate_correction();
-    // Whether the correction is the whole document.
-    [[nodiscard]] bool is_ambiguous() const { return is_ambiguous_; }
+    // Whether replicate() adds to the request instead of replacing it. If so, call replicate_request() first.
+    [[nodiscard]] bool supplements_request() const { return replaced_root_with_ttl_ && effects_.empty(); }
+    // Call it after commit().
+    void replicate();
 
   private:
     struct UndoRecord {
@@ -52,7 +52,7 @@ class KeyWriter {
     [[nodiscard]] Document* document();
     Result<bool> set_root(Value value, Condition condition);
     Status select_new_parents(const Path& path, bool has_matches, Matches& parents);
-    void resolve_ambiguous_path(const Targets& targets, std::size_t text_bytes);
+    void record_assignment(const Targets& replaced, const Targets& extended);
     Status assign(const Targets& replaced, const Targets& extended, Bytes name, Value value);
 
     Context& cx_;
@@ -65,9 +65,9 @@ class KeyWriter {
     std::vector<UndoRecord> undo_log_;  // for stored_
     std::size_t undo_bytes_ = 0;
     std::size_t growth_bytes_ = 0;
-    StaticPaths static_paths_;
+    EffectCommands effects_;
     bool changed_ = false;
-    bool is_ambiguous_ = false;
+    bool records_effects_ = false;
     bool replaced_root_with_ttl_ = false;
 };
 

@@ -3,52 +3,24 @@
 
 #include <algorithm>
 
-#include "datatypes/json/document.h"
-#include "datatypes/json/printer.h"
+#include "datatypes/json/commands/static_path.h"
 
 namespace keel::json {
 
-namespace {
-
-// The approximate size of a command's name and RESP framing.
-constexpr std::size_t kCommandOverheadBytes = 40;
-
-// Redis and Valkey do not agree on escapes.
-bool is_portable_name(Bytes name) {
-    const auto needs_escape = [](unsigned char c) { return c < ' ' || c == '"' || c == '\\'; };
-    return !name.empty() && std::ranges::none_of(name, needs_escape);
+bool needs_static_paths(const Context& cx, const Path& path) {
+    return cx.effects.heard() && (cx.caller->replays_peer || !is_portable(path));
 }
 
-std::optional<std::string> static_path_of(Node node, Location location) {
-    if (location.empty()) return std::nullopt;  // commands treat the root path specially
-    std::string path = "$";
-    for (const std::uint32_t index : location) {
-        const Child child = *ChildIterator{node, index};
-        if (node.kind() == Kind::array) {
-            path.append("[").append(std::to_string(index)).append("]");
-        } else if (is_portable_name(child.name)) {
-            path.append("[\"").append(child.name).append("\"]");
-        } else {
-            return std::nullopt;
-        }
-        node = child.value;
-    }
-    return path;
-}
-
-}  // namespace
-
-StaticPaths static_paths_of(const Context& cx, Node root, const Targets& targets, std::size_t argument_bytes) {
-    if (!cx.effects.heard()) return {};
-    const std::size_t max_bytes = std::max(memory_of(root), encoding::kMaxPackedBytes) + argument_bytes;
+StaticPaths static_paths_of(Node root, const Targets& targets, std::size_t argument_bytes) {
+    const std::size_t max_bytes = max_rewritten_bytes(root) + argument_bytes;
     std::size_t bytes = targets.size() * (kCommandOverheadBytes + argument_bytes);
     StaticPaths paths;
     for (const Target& target : targets) {
-        std::optional<std::string> path = static_path_of(root, target.location);
-        if (!path) return {};
-        bytes += path->size();
-        if (bytes > max_bytes) return {};
-        paths.push_back(*std::move(path));
+        PortablePrefix prefix = portable_prefix_of(root, target.location);
+        bytes += prefix.path.size();
+        // Commands treat the root path specially.
+        if (target.location.empty() || !prefix.is_complete || bytes > max_bytes) return {};
+        paths.push_back(std::move(prefix.path));
     }
     return paths;
 }
@@ -78,12 +50,6 @@ void replicate_expiry(Context& cx, const Entry& entry) {
     } else {
         cx.effects.replicate_as(cx.db().index(), {Bytes{"PERSIST"}, entry.key()});
     }
-}
-
-void replicate_document(Context& cx, const Entry& entry) {
-    if (!cx.effects.heard()) return;
-    cx.effects.replicate_as(cx.db().index(), {"JSON.SET", entry.key(), "$", to_text(root_of(entry.payload()))});
-    if (entry.has_deadline()) replicate_expiry(cx, entry);
 }
 
 }  // namespace keel::json

@@ -2,6 +2,7 @@
 //
 // The commands that modify numbers, strings and booleans: JSON.NUMINCRBY, JSON.NUMMULTBY, JSON.NUMPOWBY,
 // JSON.STRAPPEND and JSON.TOGGLE. Arithmetic on two integers gives an integer; any other gives a double.
+#include <algorithm>
 #include <cmath>
 
 #include "datatypes/json/commands/update.h"
@@ -36,14 +37,35 @@ constexpr Arithmetic kAddition{"json.numincrby", add_checked, [](double a, doubl
 constexpr Arithmetic kMultiplication{"json.nummultby", mul_checked, [](double a, double b) { return a * b; }};
 constexpr Arithmetic kPower{"json.numpowby", power_checked, [](double a, double b) { return std::pow(a, b); }};
 
+// Valkey multiplies only doubles. It stores a whole result as an integer if it fits, or for a sum, if it has up to 17 digits.
+Value number_in_valkey(const Arithmetic& arithmetic, double result) {
+    constexpr double kMaxSum = 1e17;
+    constexpr double kMaxProduct = 0x1p63;
+    const bool is_negative_zero = result == 0 && std::signbit(result);
+    const bool fits = &arithmetic == &kAddition ? std::abs(result) < kMaxSum && !is_negative_zero
+                                                : result >= -kMaxProduct && result < kMaxProduct;
+    return fits && std::trunc(result) == result ? Value::integer(static_cast<std::int64_t>(result))
+                                                : Value::number(result);
+}
+
 Result<Value> calculate(const Context& cx, const Arithmetic& arithmetic, Node a, Node b) {
-    if (a.kind() == Kind::integer && b.kind() == Kind::integer) {
+    const bool as_valkey = path_limits(cx) == Limits::valkey;
+    if (a.kind() == Kind::integer && b.kind() == Kind::integer && (!as_valkey || &arithmetic == &kAddition)) {
         if (const auto exact = arithmetic.on_integers(a.integer(), b.integer())) return Value::integer(*exact);
         if (!cx.caller->is_obeyed) return kNumericOverflow;  // Valkey continues with a double
     }
     const double result = arithmetic.on_doubles(a.number(), b.number());
     if (!std::isfinite(result)) return kResultNotFinite;
-    return Value::number(result);
+    return as_valkey ? number_in_valkey(arithmetic, result) : Value::number(result);
+}
+
+// Whether Valkey, which also lacks JSON.NUMPOWBY, would store the same result.
+bool is_portable_result(const Arithmetic& arithmetic, Node result) {
+    constexpr double kMaxExactInteger = 0x1p53;
+    if (!result.is_numeric()) return true;  // of a match that is not a target
+    if (&arithmetic == &kPower) return false;
+    if (result.kind() == Kind::number) return std::trunc(result.number()) != result.number();
+    return &arithmetic == &kAddition || std::abs(result.number()) < kMaxExactInteger;
 }
 
 // RESP3 has an array of numbers for both kinds of path. RESP2 has JSON text.
@@ -91,7 +113,12 @@ Status update_numbers(Context& cx, const Arithmetic& arithmetic) {
             update.document.replace(target.location, std::move(result));
         }
     }
-    if (!update.targets.empty()) update.commit(arithmetic.event);
+    const auto is_portable = [&](const Value& result) { return is_portable_result(arithmetic, result.node()); };
+    if (cx.effects.heard() && !std::ranges::all_of(results, is_portable)) {
+        update.commit_values(arithmetic.event);
+    } else if (!update.targets.empty()) {
+        update.commit(arithmetic.event);
+    }
     reply_numbers(cx.reply(), update, path, results);
     return {};
 }
@@ -107,7 +134,7 @@ Status json_strappend(Context& cx) {
     KEEL_TRY(const Value value, next_value(cx));
     KEEL_TRY(finish_arguments(cx));
     const auto is_string = [](Node node) { return node.kind() == Kind::string; };
-    if (!is_string(value.node())) return wrong_kind(Kind::string, value.node().kind());
+    if (!is_string(value.node())) return wrong_kind(Kind::string);
     const Bytes suffix = value.node().string();
     KEEL_TRY(Entry* const entry, existing_entry(cx, key));
     Update update{cx, key, *entry};
@@ -133,6 +160,7 @@ Status json_toggle(Context& cx) {
     Update update{cx, key, *entry};
     const auto is_boolean = [](Node node) { return node.kind() == Kind::boolean; };
     KEEL_TRY(update.select(path, is_boolean, &kNotABoolean));
+    update.is_ambiguous |= cx.args.words().size() == 2;  // Redis requires the path
 
     Results results(update.match_count());
     for (const Target& target : update.targets) {

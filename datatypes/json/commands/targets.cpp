@@ -38,6 +38,19 @@ bool Targets::has_repeats() const { return std::adjacent_find(begin(), end(), is
 
 void Targets::drop_repeats() { targets_.erase(std::unique(targets_.begin(), targets_.end(), is_same_value), end()); }
 
+bool Targets::has_nested() const {
+    const auto is_nested = [](const Target& inner, const Target& outer) {
+        return is_within(inner.location, outer.location);
+    };
+    return std::adjacent_find(begin(), end(), is_nested) != end();
+}
+
+Location Targets::common_location() const {
+    const Location first = targets_.front().location;
+    const auto differing = std::ranges::mismatch(first, targets_.back().location).in1;
+    return {first.begin(), differing};
+}
+
 void Targets::keep_outermost() {
     std::size_t kept = 0;
     for (const Target& target : targets_) {

@@ -22,6 +22,8 @@ class Targets {
     void assign(const Matches& matches, Filter filter);
     [[nodiscard]] bool has_repeats() const;
     void drop_repeats();
+    // Whether a target is within another, or repeated.
+    [[nodiscard]] bool has_nested() const;
     // Also drops targets within other targets, for writes that discard the old value.
     void keep_outermost();
 
@@ -29,6 +31,9 @@ class Targets {
     [[nodiscard]] std::size_t size() const { return targets_.size(); }
     [[nodiscard]] const Target* begin() const { return targets_.begin(); }
     [[nodiscard]] const Target* end() const { return targets_.end(); }
+
+    // Of the innermost value that is or contains every target. Requires !empty().
+    [[nodiscard]] Location common_location() const;
 
     // Fails if a value with `depth` nested containers does not fit at every target.
     Status check_depth(const Context& cx, std::size_t depth) const;

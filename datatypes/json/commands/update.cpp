@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/commands/update.h"
 
+#include "datatypes/json/commands/effect_commands.h"
+
 namespace keel::json {
 
 Result<Entry*> existing_entry(Context& cx, const Key& key) {
@@ -34,21 +36,40 @@ Status Update::select_outermost(const Path& path, Targets::Filter filter) {
 }
 
 void Update::prepare_replication(const Path& path) {
-    if (!has_ambiguous_path_ && !path.has_filter()) return;
+    is_ambiguous |= cx_.caller->replays_peer;
+    if (!cx_.effects.heard() || (!has_ambiguous_path_ && !needs_static_paths(cx_, path))) return;
     std::size_t argument_bytes = key_.size();
     for (const Bytes argument : arguments_after_path(cx_)) argument_bytes += argument.size();
-    static_paths_ = static_paths_of(cx_, document.root(), targets, argument_bytes);
+    static_paths_ = static_paths_of(document.root(), targets, argument_bytes);
     is_ambiguous |= static_paths_.empty();
 }
 
 void Update::commit(Bytes event, std::span<const Bytes> new_arguments) {
     cx_.changed(key_, Event{kNotifyModule, event});
-    if (is_ambiguous) return replicate_document(cx_, entry_);
+    if (!cx_.effects.heard()) return;
+    if (is_ambiguous) return replicate_result();
     if (static_paths_.empty()) {
         if (new_arguments.empty()) return;
         static_paths_.emplace_back(cx_.args.words()[2]);
     }
     replicate_for_each(cx_, static_paths_, new_arguments.empty() ? arguments_after_path(cx_) : new_arguments);
+}
+
+void Update::commit_values(Bytes event) {
+    cx_.changed(key_, Event{kNotifyModule, event});
+    if (!cx_.effects.heard()) return;
+    EffectCommands commands;
+    commands.add_values(document.root(), targets);
+    commands.replicate(cx_, entry_);
+}
+
+// The locations of the targets may have shifted, but not that of a value that contains them all.
+void Update::replicate_result() {
+    Location location = targets.common_location();
+    if (removes_targets && targets.size() == 1) location = location.first(location.size() - 1);
+    EffectCommands commands;
+    commands.add_value(document.root(), location);
+    commands.replicate(cx_, entry_);
 }
 
 void Update::reply(const Results& results) const {

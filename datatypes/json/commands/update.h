@@ -36,6 +36,8 @@ class Update {
 
     // Reports that the document has changed. If there are `new_arguments`, replicas get them after the path.
     void commit(Bytes event, std::span<const Bytes> new_arguments = {});
+    // The same for a write that has replaced the targets. Replicas get the new values.
+    void commit_values(Bytes event);
 
     // An array for JSONPath, or else legacy_result().
     void reply(const Results& results) const;
@@ -45,9 +47,11 @@ class Update {
     Document document;
     Targets targets;
     bool is_ambiguous = false;  // Redis and Valkey would apply the request differently: commit() replicates the result
+    bool removes_targets = false;
 
   private:
     void prepare_replication(const Path& path);
+    void replicate_result();
 
     Context& cx_;
     Bytes key_;

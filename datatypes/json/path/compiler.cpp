@@ -120,7 +120,7 @@ class Compiler {
 
     ExpressionId comparison() {
         const ExpressionId left = sum();
-        const Function* relation = program_.limits == Limits::valkey ? accept_one_of(valkey_operators()) : nullptr;
+        const Function* relation = accept_one_of(peer_operators(program_.limits));
         if (relation == nullptr) relation = accept_operator(Precedence::relation);
         if (relation == nullptr) return left;
         in_.skip_blanks();
@@ -273,7 +273,13 @@ bool is_logical(const Expression& expression) {
 Result<Program> compile(Bytes text, Limits limits) {
     static constexpr ErrorText kInvalidUtf8{"ERR JSONPath is not valid UTF-8"};
     if (limits == Limits::client && text.size() > kMaxPathBytes) return kPathTooLong;
-    if (!is_valid_utf8(text)) return kInvalidUtf8;
+    if (limits != Limits::valkey && !is_valid_utf8(text)) return kInvalidUtf8;
+    if (limits == Limits::valkey && text.size() > 1 && text[0] == '$' && is_name_byte(text[1])) {
+        // Valkey reads $name as $.name.
+        Result<Program> program = Compiler{text.substr(1), limits}.compile_legacy();
+        if (program) program->is_legacy = false;
+        return program;
+    }
     if (starts_like_expression(text) || Scanner{text, limits}.at_call())
         return Compiler{text, limits}.compile_expression();
     Result<Program> legacy = Compiler{text, limits}.compile_legacy();

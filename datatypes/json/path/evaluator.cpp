@@ -29,6 +29,7 @@ class Evaluator {
     }
 
     Runtime& runtime() { return runtime_; }
+    [[nodiscard]] Limits limits() const { return program_.limits; }
     [[nodiscard]] bool follows_valkey() const { return program_.limits == Limits::valkey; }
 
     // Tests a filter, and frees the values that it computed.
@@ -143,7 +144,7 @@ class Traversal {
         std::optional<Child> child;
         switch (selector.type) {
             case Selector::Type::name: child = node.find(selector.name); break;
-            case Selector::Type::index: child = find_element(node, selector.index); break;
+            case Selector::Type::index: child = select_element(node, selector.index, evaluator_.limits()); break;
             case Selector::Type::wildcard: return enter_all(node, rest);
             case Selector::Type::slice: return apply_slice(selector, node, rest);
             case Selector::Type::filter: return apply_filter(selector.filter, node, rest);
@@ -169,6 +170,7 @@ class Traversal {
         if (node.kind() != Kind::array || node.size() == 0 || slice.step == 0) return true;
         const std::int64_t size = node.size();
         const std::int64_t step = std::clamp(slice.step, -size, size);
+        if (step < 0 && evaluator_.follows_valkey()) return apply_reverse_slice_as_valkey(slice, node, rest);
         const std::int64_t lowest = step > 0 ? 0 : -1;
         const auto bound = [&](std::int64_t at) { return std::clamp(at < 0 ? at + size : at, lowest, lowest + size); };
         const std::int64_t start = bound(slice.start.value_or(step > 0 ? INT64_MIN : INT64_MAX));
@@ -183,6 +185,18 @@ class Traversal {
         for (std::int64_t at = start; step > 0 ? at < end : at > end; at += step) {
             const auto index = static_cast<std::uint32_t>(at);
             if (!budget().spend_on_lookup(node) || !enter({index, {}, node.at(index)}, rest)) return false;
+        }
+        return true;
+    }
+
+    // Valkey uses the defaults and bounds of a positive step, so it never reaches the first element.
+    bool apply_reverse_slice_as_valkey(const Selector& slice, Node node, Segments rest) {
+        const std::int64_t size = node.size();
+        const auto bound = [&](std::int64_t at) { return std::clamp<std::int64_t>(at < 0 ? at + size : at, 0, size); };
+        const std::int64_t end = bound(slice.end.value_or(size));
+        for (std::int64_t at = bound(slice.start.value_or(0)); at > end; at += slice.step) {
+            const std::optional<Child> child = find_element(node, at);
+            if (child && !enter(*child, rest)) return false;
         }
         return true;
     }

@@ -74,7 +74,9 @@ Operand rounded(Runtime& runtime, Operands arguments) {
     const Node node = arguments[0].value();
     if (!truncated(node)) return {};
     if (node.kind() == Kind::integer) return Operand::of(node);
-    return number_result(runtime, is_upward ? std::ceil(node.number()) : std::floor(node.number()));
+    // A double that has a fraction is far below the limits of an integer.
+    return integer_result(runtime,
+                          static_cast<std::int64_t>(is_upward ? std::ceil(node.number()) : std::floor(node.number())));
 }
 
 // ---- Aggregates
@@ -94,19 +96,16 @@ double total_of(const Nodes& numbers) {
 
 double mean_of(const Nodes& numbers) { return total_of(numbers) / static_cast<double>(numbers.size()); }
 
-Operand minimum(Runtime&, const Nodes& numbers) { return Operand::of(std::ranges::min(numbers, {}, exact_number)); }
-Operand maximum(Runtime&, const Nodes& numbers) { return Operand::of(std::ranges::max(numbers, {}, exact_number)); }
-Operand average(Runtime& runtime, const Nodes& numbers) { return number_result(runtime, mean_of(numbers)); }
-
-Operand sum(Runtime& runtime, const Nodes& numbers) {
-    std::int64_t total = 0;
-    for (const Node node : numbers) {
-        const auto next = node.kind() == Kind::integer ? add_checked(total, node.integer()) : std::nullopt;
-        if (!next) return number_result(runtime, total_of(numbers));
-        total = *next;
-    }
-    return integer_result(runtime, total);
+Operand minimum(Runtime& runtime, const Nodes& numbers) {
+    return number_result(runtime, std::ranges::min(numbers, {}, exact_number).number());
 }
+
+Operand maximum(Runtime& runtime, const Nodes& numbers) {
+    return number_result(runtime, std::ranges::max(numbers, {}, exact_number).number());
+}
+
+Operand average(Runtime& runtime, const Nodes& numbers) { return number_result(runtime, mean_of(numbers)); }
+Operand sum(Runtime& runtime, const Nodes& numbers) { return number_result(runtime, total_of(numbers)); }
 
 Operand standard_deviation(Runtime& runtime, const Nodes& numbers) {
     const double mean = mean_of(numbers);
@@ -171,7 +170,8 @@ Operand indexed(Runtime& runtime, Operands arguments) {
 
 Operand append(Runtime& runtime, Operands arguments) {
     std::optional<Nodes> elements = elements_of(runtime.budget, arguments[0]);
-    if (!elements) return {};
+    if (arguments[0].form == Operand::Form::nothing) return {};
+    if (!elements) elements = arguments[0].nodes;  // a value that is not an array, or no match
     for (const Operand& argument : arguments.subspan(1)) {
         const bool is_several = argument.form == Operand::Form::sequence || argument.nodes.size() > 1;
         if (!is_several && argument.nodes.empty()) return {};

@@ -63,8 +63,8 @@ enum class Precedence : std::uint8_t { relation, additive, multiplicative, sign 
 [[nodiscard]] const Function* find_function(Bytes name);
 
 [[nodiscard]] std::span<const Function> relation_operators();
-// They replace the relation operators of the same names in commands from Valkey.
-[[nodiscard]] std::span<const Function> valkey_operators();
+// They replace the relation operators of the same names in commands from Redis or Valkey.
+[[nodiscard]] std::span<const Function> peer_operators(Limits limits);
 [[nodiscard]] std::span<const Function> relation_functions();
 
 // A temporary array with copies of the elements.
@@ -89,6 +89,11 @@ enum class Precedence : std::uint8_t { relation, additive, multiplicative, sign 
     const std::optional<std::uint32_t> position = resolve_index(index, node.kind() == Kind::array ? node.size() : 0);
     if (!position) return std::nullopt;
     return Child{*position, {}, node.at(*position)};
+}
+
+// For an index selector. Redis reads a negative index before the start as 0.
+[[nodiscard]] inline std::optional<Child> select_element(Node node, std::int64_t index, Limits limits) {
+    return find_element(node, limits == Limits::redis && index < -std::int64_t{node.size()} ? 0 : index);
 }
 
 }  // namespace keel::json::jsonpath

@@ -19,7 +19,7 @@ constexpr ErrorText kProjectionNotAllowed{"ERR this command does not accept a JS
 }  // namespace
 
 Result<Path> Path::parse(Bytes text, Limits limits) {
-    Path path{text};
+    Path path{text, limits};
     if (path.parse_simple()) return path;
     KEEL_TRY(jsonpath::Program program, jsonpath::compile(text, limits));
     path.step_count_ = 0;
@@ -107,8 +107,9 @@ Status Path::select_prefix(Node root, std::size_t omitted_segments, Matches& mat
     Node node = root;
     for (std::size_t i = 0; i < depth; ++i) {
         const Step step = steps_[i];
-        const std::optional<Child> child =
-            step.name_size == 0 ? jsonpath::find_element(node, step.index_or_offset) : node.find(name_of(step));
+        const std::optional<Child> child = step.name_size == 0
+                                               ? jsonpath::select_element(node, step.index_or_offset, limits_)
+                                               : node.find(name_of(step));
         if (!child) return {};
         location[i] = child->index;
         node = child->value;

@@ -30,8 +30,8 @@ struct Program;
 }  // namespace jsonpath
 
 // `primary` is for commands from the primary or the AOF. It lifts the limits and tolerates more syntax.
-// `valkey` does the same, and evaluates filters as Valkey does (docs/reference/compatibility.md).
-enum class Limits : std::uint8_t { client, primary, valkey };
+// `redis` and `valkey` do the same, and select what that server selects (docs/reference/compatibility.md).
+enum class Limits : std::uint8_t { client, primary, redis, valkey };
 
 inline constexpr std::size_t kMaxSimpleSteps = 16;
 
@@ -86,7 +86,7 @@ class Path {
     [[nodiscard]] bool has_filter() const;
     // Whether the path computes values, as `$.a + 1` does. Such a path is neither legacy nor static.
     [[nodiscard]] bool is_projection() const { return is_projection_; }
-    // The name, if the last segment is one name and not a descendant segment. Valid UTF-8.
+    // The name, if the last segment is one name and not a descendant segment.
     [[nodiscard]] std::optional<Bytes> last_name() const;
 
     // Appends to `matches`. Fails if a limit is exceeded, and for a projection.
@@ -108,7 +108,7 @@ class Path {
         std::uint32_t name_size;
     };
 
-    explicit Path(Bytes text) : text_(text) {}
+    Path(Bytes text, Limits limits) : text_(text), limits_(limits) {}
 
     bool parse_simple();
     std::size_t parse_simple_name(std::size_t start);
@@ -120,6 +120,7 @@ class Path {
     std::shared_ptr<const jsonpath::Program> program_;  // null for a simple path
     std::array<Step, kMaxSimpleSteps> steps_{};
     std::uint8_t step_count_ = 0;
+    Limits limits_;
     bool is_legacy_ = false;
     bool is_projection_ = false;
 };

@@ -3,7 +3,8 @@
 // Comparisons, membership, set relations and pattern matching.
 //
 // A relation holds if it holds for any node of an operand. A query without a match compares as in RFC 9535: it equals
-// another such query and differs from every value. Nothing, the result of a failed computation, fails every comparison.
+// another such query and differs from every value. Nothing, the result of a failed computation, differs from every value,
+// and fails all other comparisons.
 #include <algorithm>
 
 #include "datatypes/json/path/functions.h"
@@ -82,7 +83,9 @@ std::size_t absent_sides(Operands sides) {
 }
 
 bool equals(Runtime& runtime, Operands sides) { return absent_sides(sides) == 2 || holds<is_equal>(runtime, sides); }
-bool differs(Runtime& runtime, Operands sides) { return absent_sides(sides) == 1 || holds<is_unequal>(runtime, sides); }
+bool differs(Runtime& runtime, Operands sides) {
+    return sides[0].nodes.empty() != sides[1].nodes.empty() || holds<is_unequal>(runtime, sides);
+}
 
 // In RFC 9535, <= and >= hold for equal containers. Redis excludes array and object literals, which the RFC lacks.
 template <NodeRelation relation>
@@ -137,6 +140,24 @@ bool holds_for_sets(Runtime& runtime, Operands sides) {
     });
 }
 
+bool has_none_of(Runtime& runtime, Operands sides) {
+    const bool is_absent = sides[0].form == Operand::Form::single && sides[0].nodes.empty();
+    return is_absent || holds_for_sets<is_disjoint>(runtime, sides);
+}
+
+// In Redis, a query without a match equals nothing, not even another such query.
+template <auto test, bool if_absent>
+bool compares_in_redis(Runtime& runtime, Operands sides) {
+    return sides[0].nodes.empty() ? if_absent : test(runtime, sides);
+}
+
+constexpr Function kRedisOperators[] = {
+    {"==", 2, compares_in_redis<equals, false>},
+    {"!=", 2, compares_in_redis<differs, true>},
+    {"<=", 2, compares_in_redis<is_ordered_or_equal<is_at_most>, false>},
+    {">=", 2, compares_in_redis<is_ordered_or_equal<is_at_least>, false>},
+};
+
 // Valkey compares only scalars of the same type. It orders booleans, and null satisfies only ==.
 template <NodeRelation relation>
 bool compares_in_valkey(Runtime& runtime, Node a, Node b) {
@@ -159,7 +180,7 @@ constexpr Function kValkeyOperators[] = {
 
 constexpr Function kSubsetOf{"subsetof", 2, holds_for_sets<is_subset>};
 constexpr Function kAnyOf{"anyof", 2, holds_for_sets<intersects>};
-constexpr Function kNoneOf{"noneof", 2, holds_for_sets<is_disjoint>};
+constexpr Function kNoneOf{"noneof", 2, has_none_of};
 
 constexpr Function kRelationOperators[] = {
     {"==", 2, equals},
@@ -190,7 +211,14 @@ constexpr Function kRelationFunctions[] = {
 }  // namespace
 
 std::span<const Function> relation_operators() { return kRelationOperators; }
-std::span<const Function> valkey_operators() { return kValkeyOperators; }
 std::span<const Function> relation_functions() { return kRelationFunctions; }
+
+std::span<const Function> peer_operators(Limits limits) {
+    switch (limits) {
+        case Limits::redis: return kRedisOperators;
+        case Limits::valkey: return kValkeyOperators;
+        default: return {};
+    }
+}
 
 }  // namespace keel::json::jsonpath

@@ -74,6 +74,7 @@ Bytes Scanner::read_name(bool is_top_level) {
     const auto continues_name = [&](std::size_t at) {
         const char c = peek(at);
         if (is_name_byte(c)) return true;
+        if (is_top_level && limits_ == Limits::valkey && (c == ',' || c == '*')) return true;
         if (c != '~' && !(is_top_level && Bytes{"&|!?=<>"}.find(c) != Bytes::npos)) return false;
         return is_name_byte(peek(at + 1)) || (is_top_level && limits_ != Limits::client);
     };

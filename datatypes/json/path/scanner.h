@@ -35,7 +35,6 @@ class Scanner {
     // In a pattern, \b and the escapes that JSON lacks are left for the regular expression.
     enum class Escapes : std::uint8_t { json, pattern };
 
-    // `text` is valid UTF-8.
     Scanner(Bytes text, Limits limits) : rest_(text), size_(text.size()), limits_(limits) {}
 
     [[nodiscard]] bool at_end() const { return rest_.empty(); }

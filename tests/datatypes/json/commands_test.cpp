@@ -16,7 +16,7 @@ struct JsonCase {
 
 void run_json_cases(std::span<const JsonCase> cases, bool from_valkey = false) {
     ReplicatedRunner keel;
-    keel.primary.caller.is_obeyed = keel.primary.caller.replays_valkey = from_valkey;
+    keel.primary.caller.is_obeyed = keel.primary.caller.replays_peer = keel.primary.caller.replays_valkey = from_valkey;
     keel("SET text 1");
     for (const JsonCase& each : cases) {
         CAPTURE(each.before, each.command);
@@ -60,11 +60,11 @@ TEST_CASE("json: reads follow the conventions of legacy paths and JSONPath") {
         {"[1]", "MGET k text other $[0]", "*3 [1] nil nil"},
         {"[1,1.5,null]", "TYPE k $.*", "*3 integer number null"},
         {R"(["é",1])", "STRLEN k $.*", "*2 :2 nil"},
-        {"[]", "STRLEN k", "-WRONGTYPE wrong type of path value - expected string but found array"},
+        {"[]", "STRLEN k", "-WRONGTYPE wrong type of path value - expected string"},
         {R"([[1],{"a":1}])", "ARRLEN k $.*", "*2 :1 nil"},
         {R"([[1],{"a":1}])", "OBJKEYS k $.*", "*2 nil *1 a"},
         {"{}", "OBJLEN k .x", "nil"},
-        {"nil", "OBJLEN k $", "-ERR could not perform this operation on a key that doesn't exist"},
+        {"nil", "OBJLEN k $", "-ERR Path does not exist or not an object"},
         {R"({"a":[true,1.5]})", "RESP k", "*3 +{ a *3 +[ +true 1.5"},
         {"[3.0,3,3]", "ARRINDEX k . 3", ":1"},
         {"[1,2,3]", "ARRINDEX k . 3 0 -1", ":-1"},
@@ -84,7 +84,7 @@ TEST_CASE("json: SET replaces matches or creates one member") {
         {"{}", "SET k $.a.b 1", "nil"},
         {"[{}]", "SET k $.*.a 1", "-ERR wrong static path"},
         {R"([{},{"a":0}])", "SET k $.*.a 1", "+OK", R"([{},{"a":1}])"},
-        {"[]", "SET k $[0] 1", "-ERR index out of bounds"},
+        {"[]", "SET k $[0] 1", "-ERR array index out of range"},
         {R"({"a":{"a":1},"b":{"a":2}})", "SET k $..a []", "+OK", R"({"a":[],"b":{"a":[]}})"},
         {"1", "SET k $ [[2049,0.1,1e-9],[2049],0.1] FPHA FP16", "+OK", "[[2048.0,0.0999755859375,0.0],[2049],0.1]"},
         {"1", "SET k $ [259.0] FPHA bf16", "+OK", "[260.0]"},
@@ -204,8 +204,8 @@ TEST_CASE("json: writes with filters have the same effect on all replicas") {
 TEST_CASE("json: an ambiguous path is replicated as the paths of its targets") {
     ReplicatedRunner keel;
     const std::pair<const char*, Strings> cases[] = {
-        {"JSON.CLEAR k $[0].*", {"JSON.CLEAR", "k", R"($[0]["n"])"}},
-        {"JSON.SET k $.*.n 2 XX", {"JSON.SET", "k", R"($[0]["n"])", "2", "XX"}},
+        {"JSON.CLEAR k $[0].*", {"JSON.SET", "k", R"($[0]["n"])", "0"}},
+        {"JSON.SET k $.*.n 2 XX", {"JSON.SET", "k", R"($[0]["n"])", "2"}},
         {"JSON.DEL k $[?(@.n!=1)]", {"JSON.DEL", "k", "$[1]"}},
     };
     for (const auto& [command, replicated] : cases) {

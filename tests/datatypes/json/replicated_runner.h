@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Runs commands on a primary with two replicas, of which one applies Redis' rules and the other Valkey's.
+// Runs commands on a primary with three replicas, which apply the rules of keel, Redis and Valkey.
 #pragma once
 
 #include <catch2/catch.hpp>
@@ -14,7 +14,8 @@ class ReplicatedRunner {
   public:
     ReplicatedRunner() {
         for (CommandRunner& replica : replicas_) replica.caller.is_obeyed = true;
-        replicas_[1].caller.replays_valkey = true;
+        replicas_[1].caller.replays_peer = replicas_[2].caller.replays_peer = true;
+        replicas_[2].caller.replays_valkey = true;
     }
 
     // Splits the command at spaces only. Returns the lines of the reply, without bulk lengths, joined by spaces.
@@ -57,7 +58,7 @@ class ReplicatedRunner {
         for (CommandRunner& replica : replicas_) REQUIRE(replica.run(arguments)[0] != '-');
     }
 
-    CommandRunner replicas_[2];
+    CommandRunner replicas_[3];
 };
 
 inline std::string nested_arrays(std::size_t depth) { return std::string(depth, '[') + std::string(depth, ']'); }

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""JSON writes between keel, Redis and Valkey, beyond the records of test_types_replies.py."""
+import json
+import random
+import re
+
+import pytest
+
+import aof
+import group
+from keel import keel_only, plain_only, wait_for
+from played_peer import REPLID, PlayedPrimary, empty_snapshot, load_aof, propagated, replicate
+from resp import Error, encode
+
+pytestmark = [keel_only, plain_only]
+
+# Each write depends on who sent it.
+DIVERGING = [["JSON.SET", "k", "$", '{"a":[1],"b":[1,2],"n":19.5}'], ["JSON.DEL", "k", "$.*[-2]"], ["JSON.NUMINCRBY", "k", "n", "0.5"],
+             ["JSON.MSET", "k", "$.u", "{}", "k", "$.u.n", "2"]]
+RESULTS = {"keel": b'{"a":[1],"b":[2],"n":20.0,"u":{"n":2}}',
+           "Redis": b'{"a":[],"b":[2],"n":20.0,"u":{}}',
+           "Valkey": b'{"a":[1],"b":[2],"n":20,"u":{"n":2}}'}
+PEERS = pytest.mark.parametrize("peer", ["Redis", "Valkey"])
+
+
+def document(server, key="k"):
+    return group.call(server, "JSON.GET", key)
+
+
+def snapshot_of(server):
+    assert group.call(server, "SAVE") == "OK"
+    with open(server.file("dump.rdb"), "rb") as file:
+        return file.read()
+
+
+# ---- Whose rules apply
+
+def test_commands_that_an_earlier_release_appended_to_its_aof_keep_their_meaning(start):
+    server = aof.log_of(start)
+    server.kill()
+    server.wait_exit()
+    with open(aof.incremental(server), "ab") as file:
+        file.writelines(encode(*command) for command in [*DIVERGING, ["JSON.SET", "f", "$", "[0.1]", "FPHA", "FP32"]])
+        file.write(b"#PEER\r\n" + encode("JSON.SET", "g", "$", "[0.1]", "FPHA", "FP32"))
+    aof.again(server)
+    assert [document(server, key) for key in "kfg"] == [RESULTS["keel"], b"[0.10000000149011612]", b"[0.1]"]
+
+
+@pytest.mark.parametrize("author", RESULTS)
+def test_the_snapshot_of_a_backup_shows_the_author_of_the_commands_after_it(start, author):
+    source = start() if author == "keel" else replicate(start, author, [["SET", "other", 1]])[1]
+    assert document(load_aof(start, snapshot_of(source), DIVERGING)) == RESULTS[author]
+
+
+@PEERS
+def test_an_aof_without_an_rdb_preamble_records_the_peer(start, peer):
+    replica, second = replicate(start, peer, DIVERGING, {"aof-use-rdb-preamble": "no"})
+    assert document(second) == document(replica.restart()) == RESULTS[peer]
+
+
+@PEERS
+def test_a_peer_that_takes_over_without_a_full_sync_is_recognized(start, peer):
+    server = group.primary(start, {"appendonly": "yes"})
+    second = group.replica_of(start, server)
+    group.together(server, second)
+    with PlayedPrimary(peer) as primary:
+        assert group.call(server, "REPLICAOF", "127.0.0.1", primary.port) == "OK"
+        primary.accept(continues=True)
+        wait_for(lambda: group.position(second)[0] == REPLID.decode(), 20, what="the new replication ID")
+        group.linked(server, second)
+        primary.send(DIVERGING, server, second)
+    assert group.syncs(server)[0] == 1
+    assert document(second) == document(server.restart()) == RESULTS[peer]
+
+
+@PEERS
+def test_clients_of_a_promoted_replica_get_keels_rules(start, peer):
+    replica, second = replicate(start, peer, DIVERGING)
+    with replica.client() as c:
+        assert c("REPLICAOF", "NO", "ONE") == "OK"
+        assert not [reply for reply in c.pipeline(DIVERGING) if isinstance(reply, Error)]
+    group.together(replica, second)
+    assert document(second) == document(replica.restart()) == RESULTS["keel"]
+
+
+FOLLOWED = {
+    "Redis": [
+        (b"[1,2,3]", ["JSON.ARRPOP", "k", "$", "x"], b"[1,2]"),
+        (b"[1,2,3]", ["JSON.ARRPOP", "k", "$", "+01"], b"[1,3]"),
+        (b"[[1],[]]", ["JSON.NUMINCRBY", "k", "$..[-5][-5]", "1"], b"[[2],[]]"),
+        (b'[{"x":1,"y":1},{}]', ["JSON.DEL", "k", "$[?(@.x<=@.y)]"], b"[{}]"),
+        (b'{"a":1,"\\"":5}', ["JSON.MSET", "k", "$.a", "5", "k", "$[?(@==5)]", "0"], b'{"a":5,"\\"":0}'),
+        (b'{"a":{"b":1}}', ["JSON.MSET", "k", "$.a", "{}", "k", "$.a.b", "2"], b'{"a":{}}'),
+    ],
+    "Valkey": [
+        (b"[2.5,1e17]", ["JSON.NUMMULTBY", "k", "$[*]", "2"], b"[5,200000000000000000]"),
+        (b"[1e17]", ["JSON.NUMINCRBY", "k", "$[0]", "0.5"], b"[1e17]"),
+        (b"{}", ["JSON.SET", "k", b"$.Jos\xe9", b'"\xe9"'], b'{"Jos\xe9":"\xe9"}'),
+        (b"{}", ["JSON.SET", "k", "$a*b", "9e308"], b'{"a*b":1.7976931348623157e308}'),
+        (b"[0,1,2,3]", ["JSON.DEL", "k", "$[9:-9:-1]"], b"[0]"),
+    ],
+}
+
+
+@PEERS
+def test_a_command_of_a_peer_follows_its_rules(start, peer):
+    commands = []
+    for number, (before, command, _) in enumerate(FOLLOWED[peer]):
+        commands += [["JSON.SET", "k", "$", before], command, ["RENAME", "k", number]]
+    server = load_aof(start, empty_snapshot(peer), commands)
+    expected = [after for _, _, after in FOLLOWED[peer]]
+    assert [document(server, number) for number in range(len(expected))] == expected
+    assert group.call(server, "DEBUG", "RELOAD") == "OK"
+    assert [document(server, number) for number in range(len(expected))] == expected
+
+
+# ---- What keel propagates
+
+LARGE = {"text": "x" * 100_000, "o": {"n": 1, "l": [1, 2.5], "é": 1, 'a"b': 1, "a\\b": 1}}
+PROPAGATED = [
+    ("JSON.SET k $.o.n 2 XX", None),
+    ("JSON.NUMINCRBY k o.l[-1] 1", None),
+    ('JSON.DEL k $["o"].l[*]', None),
+    ("JSON.MSET k $.o.n 2 other $ 1", None),
+    ("JSON.MSET k $.o.m {} k $.o.m.n 2", 'JSON.SET k $["o"]["m"] {}; JSON.SET k $["o"]["m"]["n"] 2'),
+    ("JSON.NUMINCRBY k $.o.é 1", 'JSON.NUMINCRBY k $["o"]["é"] 1'),
+    (r'JSON.DEL k $.o["a\"b"]', """JSON.DEL k $["o"]['a"b']"""),
+    (r'JSON.DEL k $.o["a\\b"]', r'JSON.SET k $["o"] {"n":1,"l":[1,2.5],"é":1,"a\"b":1}'),
+    ("JSON.NUMINCRBY k $.o.l[1] 0.5", 'JSON.SET k $["o"]["l"][1] 3.0'),
+    ("JSON.NUMPOWBY k $.o.l[1] 2", 'JSON.SET k $["o"]["l"][1] 6.25'),
+    ("JSON.CLEAR k $.o.l[0]", 'JSON.SET k $["o"]["l"][0] 0'),
+    ('JSON.MERGE k $ {"o":{"n":null,"m":{"x":null}}}', 'JSON.SET k $["o"]["m"] {}; JSON.DEL k $["o"]["n"]'),
+    ("JSON.SET k $.v [0.1] FPHA FP32", 'JSON.SET k $["v"] [0.1]'),
+    ("JSON.SET k $.v 1 FORMAT JSON", 'JSON.SET k $["v"] 1'),
+    ("JSON.DEL k ($)", "DEL k"),
+]
+
+
+def test_a_write_is_propagated_verbatim_or_in_proportion_to_its_change(start):
+    server = aof.log_of(start)
+    with server.client() as c:
+        for command, expected in PROPAGATED:
+            assert c("JSON.SET", "k", "$", json.dumps(LARGE)) == "OK"
+            before = len(propagated(server))
+            assert not isinstance(c(*command.split()), Error), command
+            assert b"; ".join(map(b" ".join, propagated(server)[before:])).decode() == (expected or command)
+
+
+NAMES = ["a", "b", "é", "@t", 'q"', "b\\", ""]
+SEGMENTS = [".a", ".b", ".é", ".@t", *("[%s]" % json.dumps(name) for name in NAMES), "[0]", "[1]", "[-1]", "[-2]", "[*]", ".*", ".*", "..a",
+            "..*", "[0,0]", "[1:]", "[::-1]", "[?@.a==@.b]", "[?@!=1]"]
+WRITES = ["SET P V", "SET P V NX", "SET P V FPHA FP32", "MERGE P V", "MERGE P V", "DEL P", "CLEAR P", "TOGGLE P", 'STRAPPEND P "s"',
+          "ARRAPPEND P V", "ARRINSERT P I V", "ARRPOP P I", "ARRTRIM P I I", "NUMINCRBY P N", "NUMMULTBY P N", "NUMPOWBY P 2",
+          "MSET P V K P V"]
+PORTABLE_PATH = re.compile(rb"""\$(\.[ab*]|\[(\*|-?\d+|"[^"\\]+"|'[^'\\]+')\])*""")
+
+
+def random_value(depth):
+    kind = random.random()
+    if depth == 0 or kind < 0.2:
+        return random.choice([1, 2, 0.5, 0.1, 2 ** 53 + 1, "s", True, None])
+    if kind < 0.55:
+        return [random_value(depth - 1) for _ in range(random.randrange(4))]
+    return {name: random_value(depth - 1) for name in random.sample(NAMES, random.randrange(5))}
+
+
+def random_write(key):
+    makers = {"K": lambda: key, "V": lambda: json.dumps(random_value(2)), "I": lambda: random.randrange(-2, 3),
+              "N": lambda: random.choice([1, 3, 0.5, 2.0]), "P": lambda: "$" + "".join(random.choices(SEGMENTS, k=random.randrange(3)))}
+    name, *arguments = random.choice(WRITES).split()
+    return ["JSON." + name, key, *(makers[argument]() if argument in makers else argument for argument in arguments)]
+
+
+def test_random_writes_give_the_same_data_under_the_rules_of_each_server(start):
+    server = aof.log_of(start)
+    with server.client() as c:
+        for key in range(600):
+            c.pipeline([["JSON.SET", key, "$", json.dumps(random_value(3))], ["EXPIRE", key, 100_000 * (key % 5 + 1)],
+                        *(random_write(key) for _ in range(8))])
+    stream = propagated(server)
+    for name, *arguments in stream:
+        assert name not in (b"JSON.MERGE", b"JSON.NUMPOWBY") and b"FPHA" not in arguments
+        assert not name.startswith(b"JSON.") or PORTABLE_PATH.fullmatch(arguments[1]), arguments
+    expected = aof.digest(server)
+    assert aof.digest(server.restart()) == expected
+    for peer in ("Redis", "Valkey"):
+        assert aof.digest(load_aof(start, empty_snapshot(peer), stream)) == expected, peer
+
+
+# ---- Replies
+
+def test_a_user_who_may_only_write_can_set_values_but_not_test_them(start):
+    with start().client() as c:
+        assert c("ACL", "SETUSER", "writer", "on", "nopass", "%W~k", "+@all") == c("AUTH", "writer", "any") == "OK"
+        assert c("JSON.SET", "k", "$", "[1]") == c("JSON.SET", "k", "$[0]", "2") == "OK"
+        assert c("JSON.SET", "k", "$[?@==2]", "3").code == c("JSON.GET", "k").code == "NOPERM"
+
+
+def test_debug_fields_counts_as_valkey_does(c):
+    assert c("JSON.SET", "k", "$", '{"a":[1,{"b":2}],"c":3,"d":{}}') == "OK"
+    assert [c("JSON.DEBUG", "FIELDS", *arguments) for arguments in (["k"], ["k", "$.*"], ["none"])] == [6, [3, 1, 0], None]
+
+
+def test_format_is_an_option_only_before_the_name_of_a_format(c, c3):
+    assert c("JSON.SET", "k", "$", '{"format":1,"b":[true,null,"s"]}') == "OK"
+    assert c("JSON.GET", "k", "format", "b[0]") == b'{"format":1,"b[0]":true}'
+    assert c("JSON.GET", "k", "FORMAT", "EXPAND").code == "ERR"
+    assert c3("JSON.GET", "k", "FORMAT", "EXPAND1", "$.b.*", "$.x", "$.format + 1") == [[True, None, b"s"], [], [2]]
