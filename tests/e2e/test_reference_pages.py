@@ -15,8 +15,8 @@ from setting_usage import read_text, server_sources
 pytestmark = keel_only
 
 ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate docs/reference/info.md"
-# Log messages, file signatures and a time zone that look like an error reply.
-NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "REDIS", "TLS", "UTC", "VALKEY", "WARNING:"}
+# Log messages, file signatures, options and a time zone that look like an error reply.
+NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "KEEPEXPIRED", "RECOMPUTE", "REDIS", "TLS", "UTC", "VALKEY", "WARNING:", "ZONERULES"}
 
 
 def first_column(page):

@@ -139,9 +139,10 @@ TEST_CASE("cuckoo: model test with a replica") {
             REQUIRE(std::stol(keel("CF.COUNT copy " + item).substr(1)) >= std::ranges::count(model, item));
         }
         while (!model.empty()) erase_one();
+        REQUIRE(write("CF.ADD k only"));  // an empty filter has no chunks
         const Strings chunks = keel.copy_in_chunks("CF");
         REQUIRE(chunks.size() == 2);
-        CHECK(chunks[1].find_first_not_of('\0') == std::string::npos);
+        CHECK(std::ranges::count(chunks[1], '\0') == std::ssize(chunks[1]) - 1);
     }
 }
 
