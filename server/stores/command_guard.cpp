@@ -167,12 +167,13 @@ void CommandGuard::record_writes(int db, const Call& call, std::span<const Chang
         if (is_removal || !change.touches) continue;
         names_a_key = true;
         Store* const store = keys_.store_of(change.db, change.key);
-        if (store != nullptr && store->writes) record_write(*store, change.key, fields_of(change));
+        if (store != nullptr && store->writes)
+            record_write(*store, change.key, fields_of(change), change.event.name == events::kHdel.name);
     }
     if (names_a_key || dirty <= removals) return;
     // The change is replicated, but not announced: BITFIELD grows a string even if all its operations fail.
     static_cast<void>(keys_.each(db, call, [this](Store& store, Bytes key, Access access) {
-        if (is_write(access) && store.cache.is_in_memory(key)) record_write(store, key, {});
+        if (is_write(access) && store.cache.is_in_memory(key)) record_write(store, key, {}, false);
     }));
 }
 
@@ -183,10 +184,12 @@ std::span<const Bytes> CommandGuard::fields_of(const Change& change) const {
     return {};
 }
 
-void CommandGuard::record_write(Store& store, Bytes key, std::span<const Bytes> fields) {
+void CommandGuard::record_write(Store& store, Bytes key, std::span<const Bytes> fields, bool deletes_fields) {
     Writes& writes = *store.writes;
     const bool may_have_marker = writes.writer.pending().find(key) || writes.lifecycle.is_scanning();
-    writes.writer.on_write(key, writes.rows.mark_pending(key, fields, may_have_marker), deps_.clock.steady_us());
+    KeyChange change = writes.rows.mark_pending(key, fields, may_have_marker);
+    change.deletes_fields = deletes_fields;
+    writes.writer.on_write(key, change, deps_.clock.steady_us());
     if (store.settings.mode != StoreMode::write_through) return;
     ++through_writes_;
     if (through_ != nullptr) return;

@@ -28,7 +28,7 @@ class CommandGuard {
     void drop_migrating_keys(int db, const Call& call);
     void record_writes(int db, const Call& call, std::span<const Change> changes, std::uint64_t dirty);
     [[nodiscard]] std::span<const Bytes> fields_of(const Change& change) const;
-    void record_write(Store& store, Bytes key, std::span<const Bytes> fields);
+    void record_write(Store& store, Bytes key, std::span<const Bytes> fields, bool deletes_fields);
 
     const Dependencies& deps_;
     StoreList& stores_;

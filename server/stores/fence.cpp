@@ -136,7 +136,8 @@ std::optional<Fence::Succession> Fence::decide(const FenceRow& row, const repl::
     const Bytes writer = state ? first_id(state->ids) : Bytes{};
     // The row has gone back to an ancestor's, as after a restore of the database.
     if (has_held_ && (!state || history_has(history, writer))) return Succession{};
-    if (state && history_has(history, writer, state->saved_offset)) {
+    // Offset 1 covers only the keys that the holder adopted, and its stream may be empty.
+    if (state && history_has(history, writer, state->saved_offset == 1 ? 0 : state->saved_offset)) {
         return Succession{.saved_offset = state->saved_offset,
                           .has_markers = state->marked_offset && history_has(history, writer, *state->marked_offset)};
     }

@@ -29,7 +29,7 @@ std::string stray_marker(std::uint64_t generation) { return RowChanges{}.text(ge
 void PendingHashes::adopt(PendingWrites::Key& key, const FoundKey& found) const {
     key.hash = std::make_unique<PendingHash>(PendingHash{.is_deleted = found.is_delete});
     if (!found.is_delete) key.hash->changes = RowChanges::parse(found.marker, key.hash->found_generation);
-    key.hash->is_stray = found.marker == stray_marker(key.hash->found_generation);
+    key.hash->is_stray = found.has_lost_field || found.marker == stray_marker(key.hash->found_generation);
     if (generation_ != 0) verify(*key.hash, true);
 }
 
@@ -98,6 +98,8 @@ bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
         if (!is_first && !has_changed_field(hash.earlier, field)) append_counted(added, field);
         hash.changes.fields.emplace(field);
     }
+    if (change.deletes_fields && !std::exchange(hash.changes.has_deleted_fields, true) && !is_first)
+        added += RowChanges::kDeletionMark;
     if (is_first) host_.set_change_marker(key.name, hash.changes.text(generation_));
     if (!added.empty()) host_.extend_change_marker(key.name, added);
     return is_created;

@@ -6,7 +6,7 @@
 // Invariants:
 //   1. The change marker of a hash has the merged changes of all its writes. One that an older release has left
 //      without a marker replaces the whole row. Any other without one is stray: neither changed nor saved. Both kinds
-//      get markers that say so.
+//      get markers that say so. A hash that has lost a field without its marker saying so is stray too.
 //   2. A marker that was found in the data counts only if it has the generation of the fence.
 //   3. Neither a write nor a save makes a loaded field fresh, or undoes an invalidation.
 #pragma once
@@ -20,7 +20,8 @@ namespace keel::stores {
 struct FoundKey {
     Bytes name;
     bool is_delete = false;
-    Bytes marker{};  // the value of its change marker
+    Bytes marker{};               // the value of its change marker
+    bool has_lost_field = false;  // the marker lists a field as set, and the hash lacks it
 };
 
 class PendingHashes {

@@ -8,6 +8,7 @@
 
 #include "datatypes/cold/store.h"
 #include "datatypes/hash/hash.h"
+#include "datatypes/keyspace/keys_ahead.h"
 #include "datatypes/string/string_value.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
@@ -70,6 +71,18 @@ std::optional<std::string> marker_text(Keyspace& keyspace, const Entry* marker) 
     const Result<cold::LoadedValue> value = cold::value_of(keyspace, *marker);
     if (!value || value->get().is_integer()) return std::nullopt;
     return std::string{value->get().text};
+}
+
+// Only a write without the store can cause this. A hash that cannot be read fails in its save.
+bool has_lost_field(Keyspace& keyspace, const Entry* entry, Bytes marker) {
+    if (entry == nullptr || entry->logical_type() != Type::hash) return false;
+    std::uint64_t generation = 0;
+    const RowChanges changes = RowChanges::parse(marker, generation);
+    if (changes.fields.empty() || changes.has_deleted_fields) return false;
+    const Result<cold::LoadedValue> value = cold::value_of(keyspace, *entry);
+    if (!value) return false;
+    const hash::HashView view{value->get()};
+    return std::ranges::any_of(changes.fields, [&view](Bytes field) { return !view.locate(field).there(); });
 }
 
 // In amortized constant time, since a marker may list very many fields. Returns false if the entry has no block.
@@ -177,6 +190,12 @@ void PendingRows::extend_change_marker(Bytes key, Bytes text) {
     deps_.effects.before(settings_.db, {"APPEND", marker, text});
 }
 
+void PendingRows::prefetch(std::span<const Bytes> keys) const {
+    KeysAhead<kMaxPrefetchedKeys> ahead;
+    for (std::size_t i = 0; i < keys.size(); ++i) ahead.add(i, db().table(), Key{keys[i]}.hash);
+    ahead.fetch(keys.size(), [](std::size_t /*index*/, const Entry* /*entry*/) {});
+}
+
 void PendingRows::mark_saved(Bytes key, UnixMs stale_at) {
     const SlotState slot = slots_.of(key);
     if (slot == SlotState::migrating || slot == SlotState::foreign) return discard(key);
@@ -255,8 +274,8 @@ std::size_t PendingRows::encode(const WriteJournal::Step& step, Format format, s
 bool PendingRows::inspect(Bytes key, Visitor visit) const {
     const Entry* const entry = find(Key{key});
     if (entry != nullptr ? entry->has_deadline() : find(Key{marker_of(key)}) == nullptr) return false;
-    const Entry* const marker = find(Key{marker_of(key, kChangeMarkerPrefix)});
-    visit({key, entry == nullptr, marker_text(deps_.keyspace, marker).value_or("")});
+    const std::string marker = marker_text(deps_.keyspace, find(Key{marker_of(key, kChangeMarkerPrefix)})).value_or("");
+    visit({key, entry == nullptr, marker, has_lost_field(deps_.keyspace, entry, marker)});
     return true;
 }
 

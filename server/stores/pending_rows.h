@@ -43,6 +43,7 @@ class PendingRows final : public StoreWriter::Host {
     [[nodiscard]] UnixMs now_ms() const override { return deps_.keyspace.now(); }
     void set_change_marker(Bytes key, Bytes text) override;
     void extend_change_marker(Bytes key, Bytes text) override;
+    void prefetch(std::span<const Bytes> keys) const override;
     void mark_saved(Bytes key, UnixMs stale_at) override;
     void discard(Bytes key) override;
     void make_all_stale() override { cache_.make_all_stale(); }

@@ -10,6 +10,7 @@
 #include "persistence/rdb/value_loader.h"
 #include "persistence/rdb/writer.h"
 #include "protocol/base/log.h"
+#include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/stores/delete_marker.h"
@@ -174,7 +175,8 @@ bool RowCache::make_clean(Bytes key, UnixMs stale_at) {
         return true;
     }
     db().set_deadline(name, entry, deadline);
-    deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, std::to_string(deadline)});
+    char digits[kIntegerChars];
+    deps_.effects.replicate_as(settings_.db, {"PEXPIREAT", key, {digits, write_integer(digits, deadline)}});
     if (is_sweeping_) loaded_in_sweep_.emplace(key);
     return true;
 }

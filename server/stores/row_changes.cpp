@@ -14,10 +14,12 @@ constexpr std::array<Bytes, 3> kChangeKindNames{"update", "insert", "whole"};  /
 }
 
 void RowChanges::merge(const RowChanges& later) {
-    if (kind == Kind::whole || later.kind != Kind::update)
+    if (kind == Kind::whole || later.kind != Kind::update) {
         *this = {};
-    else
-        fields.insert(later.fields.begin(), later.fields.end());
+        return;
+    }
+    fields.insert(later.fields.begin(), later.fields.end());
+    has_deleted_fields = has_deleted_fields || later.has_deleted_fields;
 }
 
 std::string RowChanges::text(std::uint64_t generation) const {
@@ -25,6 +27,7 @@ std::string RowChanges::text(std::uint64_t generation) const {
     std::string out{kChangeKindNames[static_cast<std::size_t>(kind)]};
     (out += ' ').append(digits, std::to_chars(std::begin(digits), std::end(digits), generation, 16).ptr) += ' ';
     for (const std::string& field : fields) append_counted(out, field);
+    if (has_deleted_fields) out += kDeletionMark;
     return out;
 }
 
@@ -35,6 +38,11 @@ RowChanges RowChanges::parse(Bytes text, std::uint64_t& generation) {
     if (name == kChangeKindNames.end() || !repl::read_hex(repl::take_word(text, ' '), found)) return {};
     RowChanges changes{static_cast<Kind>(name - kChangeKindNames.begin())};
     while (changes.kind != Kind::whole && !text.empty()) {
+        if (text.starts_with(kDeletionMark)) {
+            changes.has_deleted_fields = true;
+            text.remove_prefix(1);
+            continue;
+        }
         const std::optional<Bytes> field = take_counted(text);
         if (!field) return {};
         changes.fields.emplace(*field);

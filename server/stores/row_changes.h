@@ -3,8 +3,9 @@
 // What clients have changed in a row, and its form as the value of a change marker (delete_marker.h):
 //
 //     update 5f3a9c 4:name6:visits        the kind, the generation (fence.h), and the fields with their lengths
+//     update 5f3a9c 4:name-6:visits       a `-` before or after any field: a client has deleted one of them
 //
-// The form is stored in RDB files and AOFs, so it is frozen. A field may occur twice.
+// The form is stored in RDB files and AOFs, so it is frozen. A field or `-` may occur twice.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +25,7 @@ struct KeyChange {
     std::optional<UnixMs> stale_at{};  // of a hash that was clean
     std::span<const Bytes> fields{};   // of a hash: set or deleted
     std::optional<Bytes> content{};    // for the WriteJournal: the string, or the result of append_field()
+    bool deletes_fields = false;
 };
 
 struct RowChanges {
@@ -34,6 +36,8 @@ struct RowChanges {
     };
     Kind kind = Kind::whole;
     std::set<std::string, std::less<>> fields{};
+    bool has_deleted_fields = false;  // otherwise the hash has all of `fields`
+    static constexpr char kDeletionMark = '-';
 
     void merge(const RowChanges& later);
     [[nodiscard]] std::string text(std::uint64_t generation) const;

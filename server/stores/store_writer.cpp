@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "persistence/tier/log_file.h"
@@ -30,6 +31,17 @@ std::uint64_t generation_after(const FenceRow& row, std::uint64_t own, const rep
     const std::string writer = state.ids.substr(0, state.ids.find(','));
     if (own != 0 && (writer.empty() || history.contains({writer, 0}))) return own;
     return state.generation != 0 ? state.generation : random.next() | 1U;
+}
+
+// For a loop that has taken `taken` writes from the front of the list. A backlog does not fit in the CPU's caches.
+void prefetch_next(const StoreWriter::Host& host, const std::list<PendingWrites::Position>& writes, std::size_t taken) {
+    constexpr std::size_t kGroup = StoreWriter::Host::kMaxPrefetchedKeys;
+    if (taken % kGroup != 0 || writes.size() < 2) return;
+    std::array<Bytes, kGroup> keys;
+    std::size_t count = 0;
+    for (auto write = writes.begin(); write != writes.end() && count < kGroup; ++write)
+        keys[count++] = (*write)->keys.front().name;
+    host.prefetch({keys.data(), count});
 }
 }  // namespace
 
@@ -268,6 +280,7 @@ void StoreWriter::fill_batch(Job& job, Encoder encode, std::int64_t now_us) {
     const std::list<Position>& queued = writes_.in(State::queued);
     std::size_t cost = 0;
     for (std::size_t i = 0; i < batch_limit_ && !queued.empty(); ++i) {
+        prefetch_next(host_, queued, i);
         const auto write = queued.front();
         if (cost >= kMaxBatchBytes || job.row_count >= kMaxBatchWrites || (write->is_isolated && i > 0)) return;
         if (write->lone_failures == kMaxLoneFailures) {
@@ -397,7 +410,10 @@ void StoreWriter::on_saved(std::int64_t now_us) {
 
 void StoreWriter::clean_saved() {
     const std::list<Position>& saved = writes_.in(State::saved);
-    while (!saved.empty()) finish(saved.front(), !saved.front()->is_invalidated, {});
+    for (std::size_t i = 0; !saved.empty(); ++i) {
+        prefetch_next(host_, saved, i);
+        finish(saved.front(), !saved.front()->is_invalidated, {});
+    }
 }
 
 // The connector may have repeated a batch that had committed, so the row decides.

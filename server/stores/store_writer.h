@@ -40,6 +40,9 @@ class StoreWriter {
         [[nodiscard]] virtual std::uint64_t offset() const = 0;
         // 0 without cluster mode.
         [[nodiscard]] virtual std::uint64_t config_epoch() const = 0;
+        // These keys will be encoded or changed next.
+        static constexpr std::size_t kMaxPrefetchedKeys = 16;
+        virtual void prefetch(std::span<const Bytes> /*keys*/) const {}
         // Each is a replicated change of a pending key: it becomes clean, or leaves memory.
         virtual void mark_saved(Bytes key, UnixMs stale_at) = 0;  // INT64_MAX: as after a load
         virtual void discard(Bytes key) = 0;
