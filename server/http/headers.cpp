@@ -22,6 +22,11 @@ std::optional<std::string> decode_base64(Bytes text) {
     return decoded;
 }
 
+Bytes without_blanks(Bytes text) {
+    text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+    return text.substr(0, text.find_last_not_of(" \t") + 1);  // npos + 1 is 0
+}
+
 }  // namespace
 
 std::optional<Credentials> parse_basic_authorization(Bytes value) {
@@ -40,6 +45,29 @@ bool is_address_or_localhost(Bytes host) {
     in6_addr address{};
     return host.empty() || equal_nocase(name, "localhost") ||
            inet_pton(is_ipv6 ? AF_INET6 : AF_INET, name.c_str(), &address) == 1;
+}
+
+bool accepts_gzip(Bytes codings) {
+    while (!codings.empty()) {
+        const Bytes coding = codings.substr(0, codings.find(','));
+        codings.remove_prefix(std::min(coding.size() + 1, codings.size()));
+        const std::size_t weight = coding.find(';');
+        if (equal_nocase(without_blanks(coding.substr(0, weight)), "gzip"))
+            return weight == Bytes::npos || coding.find_first_of("123456789", weight) != Bytes::npos;
+    }
+    return false;
+}
+
+RequestTarget parse_request_target(Bytes target) {
+    target = target.substr(0, target.find('?'));
+    for (const Bytes scheme : {"http://", "https://"}) {
+        if (!equal_nocase(target.substr(0, scheme.size()), scheme)) continue;
+        const Bytes rest = target.substr(scheme.size());
+        const Bytes host = rest.substr(0, rest.find('/'));
+        if (host.empty() || host.find('@') != Bytes::npos) break;  // invalid in HTTP
+        return {host.size() == rest.size() ? "/" : rest.substr(host.size()), host};
+    }
+    return {target};
 }
 
 }  // namespace keel

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Parsers for the values of the Authorization and Host headers.
+// Parsers for the request target and the values of headers.
 #pragma once
 
 #include <optional>
@@ -20,5 +20,14 @@ struct Credentials {
 
 // Whether a Host header, with or without a port, needs no name server: it is an IP address, `localhost`, or missing.
 [[nodiscard]] bool is_address_or_localhost(Bytes host);
+
+// Whether an Accept-Encoding header names gzip, with a weight above 0.
+[[nodiscard]] bool accepts_gzip(Bytes codings);
+
+struct RequestTarget {
+    Bytes path;                   // without the query
+    std::optional<Bytes> host{};  // of an absolute URL. It replaces the Host header (RFC 9112, 3.2.2)
+};
+[[nodiscard]] RequestTarget parse_request_target(Bytes target);
 
 }  // namespace keel

@@ -22,6 +22,8 @@
 #include <utility>
 
 #include "protocol/base/log.h"
+#include "server/http/gzip.h"
+#include "server/http/headers.h"
 #include "server/http/http_server.h"
 #include "server/net/poller.h"
 #include "server/net/socket_address.h"
@@ -52,7 +54,7 @@ constexpr const char* kContentPolicy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
     "frame-ancestors 'none'";
 
-http::response<http::string_body> make_message(HttpResponse response, bool keep_alive, bool is_head) {
+http::response<http::string_body> make_message(HttpResponse response, bool keep_alive, bool is_head, bool may_gzip) {
     http::response<http::string_body> message;
     message.result(static_cast<unsigned>(response.status));
     message.set(http::field::content_type, std::string{response.content_type});
@@ -64,6 +66,11 @@ http::response<http::string_body> make_message(HttpResponse response, bool keep_
     if (response.status == HttpStatus::method_not_allowed) message.set(http::field::allow, "GET, HEAD");
     message.keep_alive(keep_alive);
     message.body() = response.make_body ? response.make_body() : std::move(response.body);
+    // The size of a compressed body would reveal secrets that it has beside the text of clients, as the slow log does.
+    if (auto compressed = may_gzip && response.make_body ? gzip(message.body()) : std::nullopt) {
+        message.set(http::field::content_encoding, "gzip");
+        message.body() = std::move(*compressed);
+    }
     message.prepare_payload();
     if (is_head) message.body() = {};
     return message;
@@ -169,6 +176,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     std::string accepted_authorization_;
     bool keep_alive_ = false;
     bool is_head_ = false;
+    bool accepts_gzip_ = false;
     http::response<http::string_body> message_;
 };
 
@@ -228,8 +236,10 @@ void HttpServer::Connection::handle_request(const error_code& error) {
         return is_syntax ? reject(HttpStatus::bad_request, "expected an HTTP request without a body\n") : close();
     }
     const auto text = [](boost::beast::string_view view) { return std::string{view.data(), view.size()}; };
-    request_.path = text(parsed.target().substr(0, parsed.target().find('?')));
-    request_.host = text(parsed[http::field::host]);
+    const RequestTarget target = parse_request_target({parsed.target().data(), parsed.target().size()});
+    request_.path = target.path;
+    request_.host = target.host ? std::string{*target.host} : text(parsed[http::field::host]);
+    accepts_gzip_ = accepts_gzip(text(parsed[http::field::accept_encoding]));
     request_.authorization = text(parsed[http::field::authorization]);
     request_.repeats_login = request_.authorization == accepted_authorization_;
     keep_alive_ = parsed.version() >= 11 && parsed.keep_alive();
@@ -246,7 +256,7 @@ void HttpServer::Connection::respond(HttpResponse response) {
     if (response.accepts_login) accepted_authorization_ = request_.authorization;
     // Busy connections must not keep those in the listen queue waiting forever.
     keep_alive_ = keep_alive_ && !service_.is_full();
-    message_ = make_message(std::move(response), keep_alive_, is_head_);
+    message_ = make_message(std::move(response), keep_alive_, is_head_, accepts_gzip_);
     service_.reserve_output(message_.body().size());
     enter(State::writing, kTransferTimeout);
     auto done = then([this](const error_code& error) { handle_written(error); });

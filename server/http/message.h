@@ -38,7 +38,8 @@ struct HttpResponse {
     std::string body{};
     Bytes content_type = "text/plain; charset=utf-8";  // a literal
     bool accepts_login = false;
-    // If set, the HTTP thread calls it for the body. It must not refer to the server.
+    // If set, the HTTP thread calls it for the body. It must not refer to the server. Only such a body is
+    // compressed, so it must not have keys or values.
     std::function<std::string()> make_body{};
 };
 

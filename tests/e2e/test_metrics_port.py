@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The HTTP side of metrics-port: settings, logins, TLS, and bad or excessive requests."""
 import contextlib
+import gzip
 import json
 import os
 import select
@@ -246,6 +247,30 @@ def test_head_and_pipelined_requests(start):
     assert (replies.count(b"200 OK"), replies.count(b"Content-Length: 3"), replies.count(b"ok\n")) == (3, 3, 2)
     page = get(server, "/")
     assert page.headers["Content-Type"].startswith("text/html") and "default-src 'none'" in page.headers["Content-Security-Policy"]
+
+
+def test_gzip(start):
+    server = start(monitored())
+
+    def body(path, codings):
+        request = f"GET {path} HTTP/1.1\r\nAccept-Encoding: {codings}\r\nConnection: close\r\n\r\n"
+        head, _, content = exchange(server, request.encode()).partition(b"\r\n\r\n")
+        return ("gzip", gzip.decompress(content)) if b"Content-Encoding: gzip" in head else ("plain", content)
+    page = get(server, "/").text.encode()
+    for codings in ("gzip", "br, GZIP ;q=0.5, deflate"):
+        assert body("/", codings) == ("gzip", page)
+    for codings in ("", "br", "gzip;q=0.0, br;q=1"):
+        assert body("/", codings) == ("plain", page)
+    coding, metrics = body("/metrics", "gzip")
+    assert coding == "gzip" and metrics.count(b"\n") == get(server, "/metrics").text.count("\n")
+    assert body("/api/tables", "gzip")[0] == "plain"
+
+
+def test_an_absolute_url_names_the_path_and_the_host(start):
+    server = start(monitored())
+    for url, host, status in (("http://localhost:1/metrics?a=/b", "db.example", 200), ("HTTPS://[::1]?a", "db.example", 200),
+                              ("http://db.example/", "localhost", 403), ("http://localhost:1@db.example/", "localhost", 404)):
+        assert get(server, url, {"Host": host}).status == status, url
 
 
 def open_sockets(server):

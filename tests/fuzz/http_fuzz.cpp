@@ -17,6 +17,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         KEEL_CHECK(credentials->user.size() + credentials->password.size() < size);
     }
     static_cast<void>(is_address_or_localhost(text));
+    static_cast<void>(accepts_gzip(text));
+    KEEL_CHECK(parse_request_target(text).path.find('?') == Bytes::npos);
     std::string quoted;
     append_quoted_utf8(quoted, text);
     Bytes rest = Bytes{quoted}.substr(1);
