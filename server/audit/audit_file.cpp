@@ -3,12 +3,14 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <climits>
 #include <iterator>
 #include <system_error>
 #include <utility>
@@ -22,6 +24,7 @@ namespace {
 constexpr std::size_t kAuditChunkBytes = std::size_t{64} << 10;
 constexpr std::chrono::milliseconds kAuditBatchDelay{10};
 constexpr std::chrono::milliseconds kAuditRetryDelay{100};
+constexpr int kAuditReaderTimeoutMs = 1000;  // then a full pipe counts as a write error
 
 Error audit_open_error(const std::string& path, Bytes cause) {
     return Error{fmt::format("Can't open the audit-file '{}': {}", path, cause)};
@@ -42,6 +45,29 @@ bool truncate_file_end(int fd, std::size_t bytes) {
     return ::fstat(fd, &status) == 0 && ::ftruncate(fd, status.st_size - static_cast<off_t>(bytes)) == 0;
 }
 
+bool is_audit_stream(const struct stat& status) { return S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode); }
+
+bool is_audit_stream(int fd) {
+    struct stat status {};
+    return ::fstat(fd, &status) == 0 && is_audit_stream(status);
+}
+
+bool is_null_device(const struct stat& status) {
+    struct stat null {};
+    return S_ISCHR(status.st_mode) && ::stat("/dev/null", &null) == 0 && null.st_rdev == status.st_rdev;
+}
+
+// As write(2). A pipe keeps a write of up to PIPE_BUF bytes apart from those of the server's log.
+ssize_t write_some_lines(int fd, Bytes lines) {
+    const std::size_t fitting = lines.substr(0, PIPE_BUF).rfind('\n') + 1;  // npos + 1 is 0
+    const std::size_t size = fitting != 0 ? fitting : lines.find('\n') + 1;
+    const ssize_t count = ::write(fd, lines.data(), size);
+    if (count >= 0 || errno != EAGAIN) return count;
+    pollfd writable{.fd = fd, .events = POLLOUT, .revents = 0};
+    errno = ::poll(&writable, 1, kAuditReaderTimeoutMs) == 0 ? EAGAIN : EINTR;
+    return -1;
+}
+
 }  // namespace
 
 AuditFile::~AuditFile() {
@@ -58,7 +84,10 @@ Status AuditFile::check_path(const std::string& path) {
     struct stat status {};
     const bool exists = ::stat(path.c_str(), &status) == 0;
     if (!exists && errno != ENOENT) return audit_open_error(path, std::generic_category().message(errno));
-    if (exists && !S_ISREG(status.st_mode)) return audit_open_error(path, "it is not a regular file");
+    if (exists && !S_ISREG(status.st_mode) && !is_audit_stream(status))
+        return audit_open_error(path, "it is not a regular file, a pipe or a terminal");
+    if (exists && is_null_device(status))
+        return audit_open_error(path, "it is /dev/null, as is the output of a daemon");
     const std::string directory = path.substr(0, path.rfind('/') + 1) + ".";  // npos + 1 is 0
     if (::faccessat(AT_FDCWD, (exists ? path : directory).c_str(), W_OK, AT_EACCESS) == 0) return {};
     return audit_open_error(path, std::generic_category().message(errno));
@@ -66,11 +95,18 @@ Status AuditFile::check_path(const std::string& path) {
 
 Status AuditFile::open(const std::string& path) {
     KEEL_TRY(check_path(path));
-    if (const int error = file_.open(path, S_IRUSR | S_IWUSR); error != 0)
-        return audit_open_error(path, std::generic_category().message(error));
+    // Opening a pipe would wait for a reader.
+    const int probe = ::open(path.c_str(), O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (probe < 0 && errno == ENXIO) return audit_open_error(path, "nothing reads from it");
+    const int error = file_.open(path, S_IRUSR | S_IWUSR);
+    if (probe >= 0) ::close(probe);
+    if (error != 0) return audit_open_error(path, std::generic_category().message(error));
+    const bool is_stream = is_audit_stream(file_.descriptor());
+    if (is_stream && ::fcntl(file_.descriptor(), F_SETFL, O_NONBLOCK) != 0)
+        return audit_open_error(path, std::generic_category().message(errno));
     if (const Status& started = thread_.emplace([] {}, "bio_audit").started(); !started)
         return audit_open_error(path, started.error().text());
-    if (ends_in_partial_line(file_.path()) && ::write(file_.descriptor(), "\n", 1) != 1)
+    if (!is_stream && ends_in_partial_line(file_.path()) && ::write(file_.descriptor(), "\n", 1) != 1)
         log_warning("The audit log '{}' ends in a partial line, which the next line continues.", path);
     return {};
 }
@@ -94,7 +130,7 @@ void AuditFile::flush() {
     changed_.notify_all();
     changed_.wait(lock, [this] { return !wants_flush_; });
     lock.unlock();
-    if (::fdatasync(file_.descriptor()) != 0)
+    if (!is_audit_stream(file_.descriptor()) && ::fdatasync(file_.descriptor()) != 0)
         log_warning("Can't sync the audit log '{}': {}. Check the disk.", file_.path(),
                     std::generic_category().message(errno));
 }
@@ -124,7 +160,7 @@ void AuditFile::report_status(int error) {
     if (error == 0) return log_notice("The audit log '{}' is being written again.", file_.path());
     log_warning(
         "Can't write the audit log '{}': {}. Up to {} MiB of lines wait in memory, and later ones are dropped. Free "
-        "disk space or repair the file; the write is retried.",
+        "disk space, repair the file, or read the pipe; the write is retried.",
         file_.path(), std::generic_category().message(error), kMaxQueueBytes >> 20);
 }
 
@@ -147,10 +183,12 @@ int AuditFile::write_chunks(Chunks& chunks) {
 // Removes what it has written from the chunk.
 int AuditFile::write_chunk(std::string& chunk) {
     const int fd = file_.descriptor();
+    const bool is_stream = is_audit_stream(fd);
     std::size_t written = 0;
     int error = 0;
     while (error == 0 && written < chunk.size()) {
-        const ssize_t count = ::write(fd, chunk.data() + written, chunk.size() - written);
+        const Bytes rest = Bytes{chunk}.substr(written);
+        const ssize_t count = is_stream ? write_some_lines(fd, rest) : ::write(fd, rest.data(), rest.size());
         if (count > 0)
             written += static_cast<std::size_t>(count);
         else if (count == 0 || errno != EINTR)

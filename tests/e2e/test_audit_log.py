@@ -321,6 +321,7 @@ def test_shutdown_while_the_log_cannot_be_written(start):
 
 @pytest.mark.parametrize("text, message", [
     ("audit-file audit.log", ""), ("audit-file missing/audit.log", "No such file"), ("audit-file .", "not a regular file"),
+    ("audit-file /dev/stderr", ""), ("audit-file /dev/null", "it is /dev/null"),
     ("audit-commands +@nothing", "'+@nothing'"), ('audit-commands "+get ~key"', "'~key'"), ("audit-commands +select|0", "'+select|0'"),
     ("audit-commands +", "'+'"), ("audit-on-error stop", "continue, refuse")])
 def test_check_config(tmp_path, text, message):
@@ -329,6 +330,28 @@ def test_check_config(tmp_path, text, message):
                           timeout=60)
     assert (done.returncode != 0) == bool(message) and message in done.stderr
     assert os.listdir(tmp_path) == ["test.conf"]
+
+
+def test_a_pipe_gets_every_line_although_its_reader_stalls(start, tmp_path):
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    without_reader = start({"audit-file": pipe}, ready=False)
+    assert without_reader.wait_exit() != 0 and "nothing reads from it" in without_reader.log()
+
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+        server = start(WRITES | {"audit-file": pipe})
+        os.set_blocking(reader.fileno(), True)
+        with server.client() as c:
+            c.pipeline([["DEL", *["k" * 500] * (i % 12 + 1)] for i in range(400)])
+        wait_for(lambda: audit_info(server)["last_write_status"] == "err")
+        lines = [json.loads(reader.readline()) for _ in range(401)]
+        assert is_consecutive(lines) and len(select(lines)) == 400
+        wait_for(lambda: audit_info(server)["last_write_status"] == "ok")
+
+        with server.client() as c:
+            c.pipeline([["DEL", "k" * 500]] * 400)
+        server.kill()
+        assert server.wait_exit() == 0 and "Can't sync" not in server.log()
 
 
 def test_the_server_does_not_start_without_its_audit_file(start):
