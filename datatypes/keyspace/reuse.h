@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The state of the scan-resistant eviction policies. They take probation and ghost entries from S3-FIFO, without its
-// queues: a key that was used again may stay idle 8 to 32 times as long as one that was only inserted.
+// queues: a key that was used again may stay idle up to 8 to 32 times as long as one that was only inserted.
 //
 //     stamp, in each entry:     | tick of the last counted use, 16 bits | reuses, 2 bits |
 //     ghost, of an evicted key: | fingerprint, 14 bits, never 0         | reuses, 2 bits |
@@ -9,9 +9,14 @@
 // The clock ticks whenever 1/256 of the keys have been inserted, so it follows the turnover of the cache. It also ticks
 // once a minute, so that recency is known after a long time without insertions.
 //
+// That advantage adapts. The tracker counts the hits on keys that are near eviction, per memory that such keys take. While
+// new keys get clearly more of them than reused keys, it lowers the advantage, down to none, which is LRU. Ghosts cannot
+// give this signal: a client that misses a key need not insert it.
+//
 // Not here: where the stamp is stored (age.h), and how candidates are sampled (evict.h).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
@@ -32,7 +37,7 @@ class ReuseTracker {
 
     void set_minute(std::uint32_t minute);
     // A burst of uses counts once.
-    [[nodiscard]] Stamp on_use(Stamp before) const;
+    [[nodiscard]] Stamp on_use(Stamp before);
     [[nodiscard]] Stamp on_insert(std::uint64_t hash);
     void on_evict(std::uint64_t hash, Stamp stamp);
 
@@ -54,11 +59,23 @@ class ReuseTracker {
         std::uint32_t fingerprint;
     };
 
+    // Of new or of reused keys, in the recent past.
+    struct Margin {
+        float hits = 0;
+        float key_ticks = 0;  // the time that evicted keys were idle
+    };
+    static constexpr std::uint8_t kMaxAdvantage = 6;
+
     void tick();
+    void adapt();
+    [[nodiscard]] Margin& margin_of(Stamp stamp) { return margins_[reuses(stamp) == 0 ? 0 : 1]; }
     [[nodiscard]] GhostSlot ghost_slot(std::uint64_t hash);
 
     std::uint16_t tick_ = 0;
+    std::uint8_t advantage_ = kMaxAdvantage;
     std::uint32_t minute_ = 0;
+    float evicted_score_ = 0;  // a moving average; 0 before the first eviction
+    std::array<Margin, 2> margins_{};
     std::size_t insertions_ = 0;  // since the last tick
     std::size_t insertions_since_resize_ = kUnsized;
     std::size_t insertions_per_tick_ = 1;

@@ -167,3 +167,20 @@ def test_the_working_set_stays_when_maxmemory_drops_to_a_fifth(start, policy):
         assert c("DBSIZE") > 2000
         assert c("EXISTS", *HOT) > 0.95 * len(HOT)
         assert hot_share_after_scan(c) > 0.95
+
+
+def test_keys_that_are_read_once_after_a_delay_stay_until_then(start):
+    """Like job results. The keys that have been read must not displace those that have not."""
+    delay, count, misses = 1000, 16_000, 0
+    with start({"maxmemory-policy": "allkeys-reuse"}).client() as c:
+        limit_memory(c, 4 * delay * len(VALUE) * 11 // 10)
+        for first in range(0, count, 50):
+            insert(c, range(first, first + 50))
+            if first >= delay:
+                misses += 50 - c("TOUCH", *range(first - delay, first - delay + 50))
+        assert stat(c, "evicted_keys") > count / 2
+        assert misses < 0.05 * count
+        for _ in range(5):
+            insert(c, HOT)
+            scan(c, 500)
+        assert hot_share_after_scan(c) > 0.9
