@@ -18,6 +18,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/http/metrics_port.h"
 #include "server/net/listener.h"
+#include "server/process/machine_check.h"
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
 #include "server/server.h"
@@ -131,6 +132,7 @@ void follow_memory(Server& server) {
         [&server] { return server.apply_tier_settings(); });
     server.config.on_change({"maxmemory"}, [&server]() -> Status {
         const std::uint64_t limit = server.settings.memory.max_bytes;
+        warn_of_cgroup_limit(limit);
         const std::uint64_t used = used_memory();
         if (limit == 0 || used <= limit || server.evictor.waits_for_tier()) return {};
         log_warning(

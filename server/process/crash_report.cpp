@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/process/crash_report.h"
 
-#include <execinfo.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -159,9 +158,7 @@ void handle(int signal, void (*handler)(int, siginfo_t*, void*), int flags) {
 
 void install_crash_report() {
     if (g_installed.exchange(true)) return;
-    // The first call loads a library, and must not do so inside a handler.
-    std::array<void*, 1> warm_up;
-    backtrace(warm_up.data(), 1);
+    crash::prepare_stack_trace();
     const stack_t stack{.ss_sp = g_stack.data(), .ss_flags = 0, .ss_size = g_stack.size()};
     sigaltstack(&stack, nullptr);
 #if !defined(KEEL_SANITIZED)  // the sanitizers' own reports say more

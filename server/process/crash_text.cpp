@@ -3,7 +3,6 @@
 
 #include <cxxabi.h>
 #include <dlfcn.h>
-#include <execinfo.h>
 #include <fmt/format.h>
 #include <ucontext.h>
 
@@ -11,6 +10,12 @@
 #include <cstdlib>
 #include <memory>
 #include <span>
+
+// musl has none.
+#if __has_include(<execinfo.h>)
+#include <execinfo.h>
+#define KEEL_HAS_BACKTRACE
+#endif
 
 namespace keel::crash {
 
@@ -22,8 +27,6 @@ void write_line(fmt::string_view format, fmt::format_args arguments) noexcept {
 }
 
 namespace {
-
-constexpr int kMostFrames = 100;
 
 std::uint64_t offset_of(const void* address, const void* base) {
     return reinterpret_cast<std::uintptr_t>(address) - reinterpret_cast<std::uintptr_t>(base);
@@ -40,12 +43,19 @@ void write_frame(const void* address) noexcept {
 }
 
 std::span<void* const> frames() noexcept {
+#ifdef KEEL_HAS_BACKTRACE
+    constexpr int kMostFrames = 100;
     static std::array<void*, kMostFrames> addresses;
     const int count = backtrace(addresses.data(), kMostFrames);
     return {addresses.data(), static_cast<std::size_t>(count > 0 ? count : 0)};
+#else
+    return {};
+#endif
 }
 
 }  // namespace
+
+void prepare_stack_trace() noexcept { static_cast<void>(frames()); }
 
 void write_stack_trace(const void* context) noexcept {
     line("\n------ STACK TRACE ------");

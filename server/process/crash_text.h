@@ -24,6 +24,8 @@ void write_registers(const void* context) noexcept;
 // Where it stood; null if this processor is not known.
 [[nodiscard]] const void* instruction(const void* context) noexcept;
 
+// The first stack trace loads a library, which must not happen inside a signal handler.
+void prepare_stack_trace() noexcept;
 // The calls that led here: symbol, offset and file of each. `context` may be null.
 void write_stack_trace(const void* context) noexcept;
 // The same as names that people read. Allocates.

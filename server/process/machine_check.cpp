@@ -10,10 +10,12 @@
 #include <cstring>
 #include <span>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "server/process/memory_cgroup.h"
 
 namespace keel {
 
@@ -93,6 +95,16 @@ void warn_of_machine(const SettingsView& settings) {
     warn(backlog_problem(settings.network.tcp_backlog));
     warn(overcommit_problem());
     if (!settings.process.disable_thp) warn(huge_pages_problem());
+    warn_of_cgroup_limit(settings.memory.max_bytes);
+}
+
+void warn_of_cgroup_limit(std::uint64_t max_memory_bytes) {
+    const std::optional<std::uint64_t> limit = max_memory_bytes == 0 ? std::nullopt : cgroup_memory_limit();
+    if (!limit || max_memory_bytes <= *limit) return;
+    log_warning(
+        "WARNING: maxmemory ({}) is above the memory limit of the server's cgroup ({}). The kernel may kill the server "
+        "before maxmemory-policy applies. Lower maxmemory, or raise the limit of the container or service.",
+        max_memory_bytes, *limit);
 }
 
 bool check_system() {

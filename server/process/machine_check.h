@@ -3,6 +3,7 @@
 // Whether the machine is fit for a server: settings of the kernel that will hurt, and memory that forgets.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "conf/settings_view.h"
@@ -12,6 +13,8 @@ namespace keel {
 
 // Lines in the log about settings of the machine that will hurt.
 void warn_of_machine(const SettingsView& settings);
+// A line in the log if maxmemory is above the memory limit of the cgroup.
+void warn_of_cgroup_limit(std::uint64_t max_memory_bytes);
 
 // keel-server --check-system: prints each check and what to do about it. False if one failed.
 bool check_system();

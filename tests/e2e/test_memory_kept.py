@@ -269,3 +269,11 @@ def test_scripts_of_a_transaction_are_refused_alike(start):
     replies = c.pipeline([("MULTI",)] + [("EVAL", script, 1, "k:%d" % i) for i in range(60)] + [("EXEC",)])[-1]
     done = [reply == "OK" for reply in replies]
     assert 5 < sum(done) < 15 and done == sorted(done, reverse=True)
+
+
+def test_a_maxmemory_above_the_limit_of_the_cgroup_is_reported(start):
+    server = start({"maxmemory": "2gb"}, surroundings=[MemoryLimit(megabytes=1024)])
+    with server.client() as c:
+        for limit, warnings in (("512mb", 1), (0, 1), ("1025mb", 2)):
+            assert c("CONFIG", "SET", "maxmemory", limit) == "OK"
+            assert server.log().count("above the memory limit of the server's cgroup (%d)" % (1 << 30)) == warnings

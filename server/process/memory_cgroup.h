@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The memory limit that the kernel enforces on this process, with cgroup version 1 or 2.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace keel {
+
+// The lowest limit of the process' cgroup and of its visible ancestors. None if there is none, or it cannot be read.
+[[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::string& process_directory = "/proc/self");
+
+}  // namespace keel
