@@ -17,7 +17,7 @@ constexpr Named<TierMode> kTierModes[] = {
 
 void add_tier_rows(Rows& rows) {
     constexpr std::uint64_t kMaxDiskBytes = std::uint64_t{1} << 44;
-    constexpr std::uint64_t kMaxValueBytes = std::uint64_t{2} << 20;
+    constexpr std::uint64_t kMaxMinValueBytes = std::uint64_t{2} << 20;
     rows.push_back(choice("tier-mode", kTierField<&TierSettings::mode>, kTierModes, {},
                           "What happens to rarely used values near maxmemory, which must be set. compress: they are "
                           "compressed in memory. disk: they are also moved to tier-dir. They stay readable after a "
@@ -31,10 +31,10 @@ void add_tier_rows(Rows& rows) {
     rows.push_back(integer("tier-hot-percent", kTierField<&TierSettings::hot_percent>, {0, 90}, {},
                            "Share of maxmemory that cold keys may not take. When they have taken the rest, "
                            "maxmemory-policy applies."));
-    rows.push_back(memory("tier-min-value", kTierField<&TierSettings::min_value_bytes>, {0, kMaxValueBytes}, {},
+    rows.push_back(memory("tier-min-value", kTierField<&TierSettings::min_value_bytes>, {0, kMaxMinValueBytes}, {},
                           "Values that take less memory than this never become cold."));
-    rows.push_back(memory("tier-max-value", kTierField<&TierSettings::max_value_bytes>, {1, kMaxValueBytes}, {},
-                          "Values that take more memory than this never become cold."));
+    rows.push_back(memory("tier-max-value", kTierField<&TierSettings::max_value_bytes>, {0, kMaxDiskBytes}, {},
+                          "Values that take more memory than this never become cold. 0 means no limit."));
     rows.push_back(integer("tier-timeout", kTierField<&TierSettings::timeout_ms>, {1, kMaxInt}, {},
                            "Milliseconds that a read or write of the disk tier may take. After that, requests and "
                            "snapshots that need the disk fail until it responds. No key is evicted for this."));

@@ -387,7 +387,7 @@ Status Server::apply_tier_settings() {
     KEEL_TRY(Tier::check_settings(settings));
     if (!tier && settings.tier.mode != TierMode::off && !sentinel)
         tier = std::make_unique<Tier>(
-            keyspace, settings, clock, random, poller, [this] { return evictor.used_bytes(); },
+            keyspace, settings, clock, random, poller, lazy_free, loading, [this] { return evictor.used_bytes(); },
             [this] { return clients.memory_bytes(); });
     loads_keys = loads_keys || tier;
     return tier ? tier->apply_settings() : Status{};

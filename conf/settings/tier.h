@@ -16,10 +16,13 @@ struct TierSettings {
     std::uint64_t max_disk_bytes = 0;
     std::int32_t hot_percent = 20;
     std::uint64_t min_value_bytes = 128;
-    std::uint64_t max_value_bytes = std::uint64_t{1} << 20;
+    std::uint64_t max_value_bytes = 0;  // no limit
     std::int32_t timeout_ms = 10'000;
     bool always = false;  // for tests
 
+    [[nodiscard]] bool allows_value(std::uint64_t bytes) const {
+        return max_value_bytes == 0 || bytes <= max_value_bytes;
+    }
     [[nodiscard]] bool cools_everything() const { return always && mode != TierMode::off; }
 };
 

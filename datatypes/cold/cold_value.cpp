@@ -17,8 +17,11 @@ namespace {
 // Not on the small heap, which other threads may not use.
 struct Blob {
     std::atomic<std::uint32_t> references;
-    std::uint32_t size_and_class;
+    std::uint32_t size_and_traits;
 };
+constexpr std::uint32_t kWideBlobSize = (1U << 24) - 1;
+constexpr unsigned kMaxSizeClass = 31;
+constexpr unsigned kLargeTrait = 32;
 
 Blob* blob_at(std::uintptr_t word) { return reinterpret_cast<Blob*>(word); }  // NOLINT(performance-no-int-to-ptr)
 
@@ -38,7 +41,7 @@ std::size_t memory(const ValueRef& value, std::size_t /*samples*/) {
 
 std::uint64_t defragment(Entry& entry, std::uint64_t /*cursor*/) {
     const View view{entry.payload()};
-    if (view.is_on_disk() || view.is_shared()) return 0;
+    if (view.is_on_disk() || view.is_shared() || view.stored_bytes() > kMaxSmallValueBytes) return 0;
     if (void* const copy = copy_if_sparse(entry.payload(), view.stored_bytes())) {
         free_moved(entry.payload(), view.stored_bytes());
         entry.set_payload(entry.form(), copy);
@@ -48,15 +51,31 @@ std::uint64_t defragment(Entry& entry, std::uint64_t /*cursor*/) {
 
 }  // namespace
 
-unsigned View::size_class() const {
-    return static_cast<unsigned>(is_on_disk() ? word_ >> 1 : blob_at(word_)->size_and_class) & kMaxSizeClass;
+unsigned make_traits(unsigned size_class, bool is_large) {
+    return std::min(size_class, kMaxSizeClass) | (is_large ? kLargeTrait : 0);
 }
 
-std::size_t View::stored_bytes() const { return is_on_disk() ? location().bytes : sizeof(Blob) + envelope().size(); }
+unsigned View::traits() const {
+    const auto bits = static_cast<unsigned>(is_on_disk() ? word_ >> 1 : blob_at(word_)->size_and_traits);
+    return bits & (kLargeTrait | kMaxSizeClass);
+}
+
+unsigned View::size_class() const { return traits() & kMaxSizeClass; }
+
+bool View::is_large() const { return (traits() & kLargeTrait) != 0; }
+
+std::size_t View::stored_bytes() const {
+    if (is_on_disk()) return location().bytes;
+    const Bytes bytes = envelope();
+    return static_cast<std::size_t>(bytes.data() - reinterpret_cast<const char*>(blob_at(word_))) + bytes.size();
+}
 
 Bytes View::envelope() const {
     const Blob* const blob = blob_at(word_);
-    return {reinterpret_cast<const char*>(blob + 1), blob->size_and_class >> 8};
+    const auto* const after = reinterpret_cast<const char*>(blob + 1);
+    const std::uint32_t size = blob->size_and_traits >> 8;
+    return size == kWideBlobSize ? Bytes{after + sizeof(std::uint64_t), load<std::uint64_t>(after)}
+                                 : Bytes{after, size};
 }
 
 bool View::is_shared() const { return blob_at(word_)->references > 1; }
@@ -74,23 +93,34 @@ Ref::~Ref() {
     }
 }
 
-Ref Ref::in_memory(Bytes envelope, unsigned size_class) {
-    KEEL_CHECK(!envelope.empty() && envelope.size() < kSegmentBytes);
-    void* const room = std::malloc(sizeof(Blob) + envelope.size());
+Ref Ref::in_memory(Bytes envelope, unsigned traits) {
+    return in_memory(envelope.size(), traits, [envelope](char* to) { return envelope.copy(to, envelope.size()); });
+}
+
+Ref Ref::in_memory(std::size_t max_bytes, unsigned traits, absl::FunctionRef<std::size_t(char*)> write) {
+    const bool is_wide = max_bytes >= kWideBlobSize;
+    const std::size_t header_bytes = sizeof(Blob) + (is_wide ? sizeof(std::uint64_t) : 0);
+    auto* room = static_cast<char*>(std::malloc(header_bytes + max_bytes));
     if (room == nullptr) throw std::bad_alloc{};
-    const auto size = static_cast<std::uint32_t>(envelope.size());
-    std::memcpy(static_cast<char*>(room) + sizeof(Blob), envelope.data(), size);
+    const std::size_t size = write(room + header_bytes);
+    KEEL_CHECK(size != 0 && size <= max_bytes);
+    if (size < max_bytes) {
+        if (void* const smaller = std::realloc(room, header_bytes + size)) room = static_cast<char*>(smaller);
+    }
+    if (is_wide) store(room + sizeof(Blob), std::uint64_t{size});
+    const std::uint32_t narrow_size = is_wide ? kWideBlobSize : static_cast<std::uint32_t>(size);
     Ref ref;
-    ref.word_ = reinterpret_cast<std::uintptr_t>(new (room) Blob{1, size << 8 | std::min(size_class, kMaxSizeClass)});
+    ref.word_ = reinterpret_cast<std::uintptr_t>(new (room) Blob{1, narrow_size << 8 | traits});
     ++usage.blobs_by_codec.at(ref.codec());
     return ref;
 }
 
-Ref Ref::on_disk(Location location, unsigned size_class) {
-    KEEL_CHECK((location.offset | location.bytes) % kRecordAlignment == 0 && location.bytes < kSegmentBytes);
+Ref Ref::on_disk(Location location, unsigned traits) {
+    KEEL_CHECK((location.offset | location.bytes) % kRecordAlignment == 0);
+    const std::uint64_t units = std::min<std::uint64_t>(location.bytes / kRecordAlignment, kRunUnits);
     Ref ref;
-    ref.word_ = location.offset / kRecordAlignment << kOffsetShift | location.bytes / kRecordAlignment << kLengthShift |
-                size_class << 1 | 1;
+    ref.word_ = location.offset / kRecordAlignment << kOffsetShift | units << kLengthShift | traits << 1 | 1;
+    KEEL_CHECK(ref.location() == location);
     ++usage.segment(location.segment()).references;
     return ref;
 }
@@ -98,6 +128,7 @@ Ref Ref::on_disk(Location location, unsigned size_class) {
 ValueRef Ref::make_value(Type original) const {
     Usage::Total& total = total_of(*this);
     ++total.keys;
+    if (is_large()) ++usage.large_keys;
     total.bytes += occupied_bytes(*this);
     if (is_on_disk()) usage.segment(location().segment()).live_bytes += location().bytes;
     Ref owned{*this};
@@ -111,6 +142,7 @@ void Ref::destroy_value(const ValueRef& value) noexcept {
     owned.word_ = reinterpret_cast<std::uintptr_t>(value.payload);
     Usage::Total& total = total_of(owned);
     --total.keys;
+    if (owned.is_large()) --usage.large_keys;
     total.bytes -= occupied_bytes(owned);
     if (owned.is_on_disk()) usage.segment(owned.location().segment()).live_bytes -= owned.location().bytes;
 }
@@ -122,7 +154,7 @@ const TypeOps kOps{
     .clone = nullptr,
     .destroy = Ref::destroy_value,
     .memory = memory,
-    .free_effort = [](const ValueRef&) { return std::size_t{1}; },
+    .free_effort = [](const ValueRef& value) { return 1 + (memory(value, 0) >> 16); },
     .digest = nullptr,
     .compact = defragment,
     .tag = nullptr,

@@ -27,8 +27,18 @@ class LoadedValue {
     [[nodiscard]] static LoadedValue owning(const ValueRef& value, BlockPtr text = nullptr) {
         return {value, std::move(text), true};
     }
+    // Owns a large value, and frees it without blocking.
+    struct Holder {
+        virtual ~Holder() = default;
+        ValueRef value;  // without its payload after release()
+    };
+    explicit LoadedValue(std::unique_ptr<Holder> holder)
+        : value_(holder->value), holder_(std::move(holder)), is_owner_(false) {}
     LoadedValue(LoadedValue&& other) noexcept
-        : LoadedValue(other.value_, std::move(other.text_), std::exchange(other.is_owner_, false)) {}
+        : value_(other.value_),
+          text_(std::move(other.text_)),
+          holder_(std::move(other.holder_)),
+          is_owner_(std::exchange(other.is_owner_, false)) {}
     ~LoadedValue() {
         if (is_owner_) LazyFree::free_now(value_);
     }
@@ -37,6 +47,7 @@ class LoadedValue {
     // The payload is the caller's. Text stays valid while this object lives.
     [[nodiscard]] const ValueRef& release() {
         is_owner_ = false;
+        if (holder_) holder_->value.payload = nullptr;
         return value_;
     }
 
@@ -46,6 +57,7 @@ class LoadedValue {
 
     ValueRef value_;
     BlockPtr text_;
+    std::unique_ptr<Holder> holder_;
     bool is_owner_;
 };
 
@@ -72,11 +84,12 @@ enum class DiskEviction : std::uint8_t {
 
 class Store {
   public:
-    // Starts reading a value on disk. While the result is held, load() of that value does not block once it is done.
+    // Requires View::needs_prefetch(). While the result is held, load() of that value does not block once it is done. Of
+    // a large collection, that holds for one load().
     [[nodiscard]] virtual std::shared_ptr<const KeyLoad> prefetch(View value, Bytes key) = 0;
-    // Blocks until a result of prefetch() is done. Other reads proceed meanwhile.
+    // Blocks until a result of prefetch() for a small value is done. Other reads proceed meanwhile.
     virtual void wait_for(const KeyLoad& load) = 0;
-    // Of all results that are held.
+    // Of all results for small values that are held.
     [[nodiscard]] virtual std::uint64_t prefetched_bytes() const = 0;
     // A copy of the value. The error is a reply; `key` is for the log.
     virtual Result<LoadedValue> load(View value, Bytes key) = 0;

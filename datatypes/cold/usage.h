@@ -13,13 +13,14 @@ namespace keel::cold {
 
 inline constexpr std::uint32_t kSegmentBytes = std::uint32_t{4} << 20;
 inline constexpr std::uint32_t kMaxSegments = std::uint32_t{1} << 22;
-inline constexpr unsigned kCodecCount = 16;
+inline constexpr unsigned kCodecCount = 64;
 
 // Of one segment of the log. It may be reused once `references` is 0.
 struct SegmentUsage {
     std::atomic<std::uint32_t> references{};  // entries and Refs
-    std::atomic<std::uint32_t> live_bytes{};  // of the records that entries point to
     std::atomic<std::uint32_t> generation{};  // how often it was opened for writing
+    std::atomic<std::uint64_t> live_bytes{};  // of the records that entries point to
+    std::atomic<std::uint64_t> run_bytes{};   // of the record that starts here, if it has segments of its own
 };
 
 class Usage {
@@ -31,6 +32,8 @@ class Usage {
     Total uncompressed;
     Total compressed;
     Total disk;
+    std::atomic<std::uint64_t> large_keys{};    // of any of these
+    std::atomic<std::uint64_t> buffer_bytes{};  // see persistence/tier/uncounted_bytes.h
     std::array<std::atomic<std::uint64_t>, kCodecCount> blobs_by_codec{};
 
     [[nodiscard]] std::uint64_t keys() const { return uncompressed.keys + compressed.keys + disk.keys; }

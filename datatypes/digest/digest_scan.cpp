@@ -24,6 +24,9 @@ bool fits_budget(const ValueRef& value, std::size_t& budget_bytes) {
     return fits;
 }
 
+// Large values are loaded one at a time.
+std::size_t prefetch_cost(cold::View value) { return value.is_large() ? kPrefetchedBytes : value.stored_bytes(); }
+
 }  // namespace
 
 DigestScan::DatabaseScan::DatabaseScan(DigestScan& parent, Database& db)
@@ -77,19 +80,22 @@ void DigestScan::step_cold() {
     cold::Store& store = *keyspace_.cold_store;
     while (prefetched_ < std::min(cold_.size(), kPrefetchedKeys) && prefetched_bytes_ < kPrefetchedBytes) {
         ColdKey& next = cold_[prefetched_++];
-        prefetched_bytes_ += next.value.stored_bytes();
-        if (next.value.is_on_disk()) next.load = store.prefetch(next.value, next.name);
+        prefetched_bytes_ += prefetch_cost(next.value);
+        if (next.value.needs_prefetch()) next.load = store.prefetch(next.value, next.name);
     }
     ColdKey& first = cold_.front();
     awaits_disk_ = first.load && !first.load->is_done;
     if (awaits_disk_) return;
-    if (const Result<cold::LoadedValue> value = store.load(first.value, first.name))
-        digest_value(value->get(), first.chain).finish();
-    else
-        first.chain.add(hash_key(first.name));  // differs on each server, so the key is reported
-    sink_.add({first.db, first.name, first.name_hash, first.chain.value()});
+    if (!first.loaded) {
+        if (Result<cold::LoadedValue> value = store.load(first.value, first.name))
+            first.steps = digest_value(first.loaded.emplace(*std::move(value)).get(), first.chain);
+        else
+            first.chain.add(hash_key(first.name));  // differs on each server, so the key is reported
+    }
+    if (first.steps.step()) return;
+    sink_.add({first.db, first.name, first.name_hash, first.chain.value(), !first.loaded});
     --prefetched_;
-    prefetched_bytes_ -= first.value.stored_bytes();
+    prefetched_bytes_ -= prefetch_cost(first.value);
     cold_.pop_front();
 }
 

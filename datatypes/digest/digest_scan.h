@@ -80,6 +80,8 @@ class DigestScan {
         HashChain chain;
         cold::Ref value;
         std::shared_ptr<const KeyLoad> load{};
+        std::optional<cold::LoadedValue> loaded{};
+        Steps steps{};  // of `loaded`
     };
 
     void visit(const DatabaseScan& from, std::span<const Entry* const> entries);

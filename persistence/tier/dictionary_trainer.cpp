@@ -5,31 +5,25 @@
 
 #include <chrono>
 #include <system_error>
-#include <utility>
 
 namespace keel::tier {
 
 namespace {
-constexpr std::size_t kDictionaryBytes = std::size_t{64} << 10;
 constexpr std::size_t kSampleCount = 2000;
-constexpr std::size_t kMaxSampleBytes = 4096;
 constexpr std::size_t kMaxTrainingBytes = std::size_t{1536} << 10;
-constexpr std::size_t kWindowValues = 4000;
-constexpr double kRatioTolerance = 0.8;
-constexpr std::int64_t kMinTrainingIntervalUs = 10'000'000;
 }  // namespace
 
-void DictionaryTrainer::offer_sample(Bytes image) {
-    if (state_ != State::sampling) return;
+DictionaryTrainer::DictionaryTrainer() : memory_(kMaxTrainingBytes) { samples_.reserve(kMaxTrainingBytes); }
+
+void DictionaryTrainer::add_sample(Bytes image) {
     const Bytes sample = image.substr(0, kMaxSampleBytes);
     samples_.insert(samples_.end(), sample.begin(), sample.end());
     sample_sizes_.push_back(sample.size());
-    if (sample_sizes_.size() == kSampleCount || samples_.size() >= kMaxTrainingBytes) start_training();
+    if (sample_sizes_.size() == kSampleCount || samples_.size() + kMaxSampleBytes > kMaxTrainingBytes) start();
 }
 
 // Not a Background thread, whose allocations count in used_memory: zstd's temporary tables would cause evictions.
-void DictionaryTrainer::start_training() {
-    state_ = State::training;
+void DictionaryTrainer::start() {
     dictionary_.resize(kDictionaryBytes);
     try {
         training_ = std::async(std::launch::async, [this] {
@@ -37,42 +31,21 @@ void DictionaryTrainer::start_training() {
                                          static_cast<unsigned>(sample_sizes_.size()));
         });
 #ifndef KEEL_JEMALLOC
-        training_.wait();  // other allocators count the memory of every thread
+        training_
+            .wait();  // other allocators count the memory of every thread; no key is evicted while values are pending
 #endif
-    } catch (const std::system_error&) {  // no thread is available: the current dictionary stays
-        training_ = {};
+    } catch (const std::system_error&) {  // no thread is available
+        training_ = std::async(std::launch::deferred, [] { return std::size_t{0}; });
     }
 }
 
-std::optional<std::string> DictionaryTrainer::take_dictionary(std::int64_t now_us) {
-    if (samples_.size() >= kDictionaryBytes && !std::exchange(has_first_dictionary_, true))
-        return std::string{samples_.data(), kDictionaryBytes};
-    if (state_ != State::training) return std::nullopt;
-    if (training_.valid() && training_.wait_for(std::chrono::seconds{0}) != std::future_status::ready)
-        return std::nullopt;
-    const std::size_t bytes = training_.valid() ? training_.get() : 0;
-    state_ = State::watching;
-    samples_ = std::vector<char>{};
-    sample_sizes_.clear();
-    usual_ratio_ = 0;
-    next_training_us_ = now_us + kMinTrainingIntervalUs;
-    if (bytes == 0 || ZDICT_isError(bytes) != 0) return std::nullopt;
-    ++trained_count_;
-    has_first_dictionary_ = true;
-    return std::exchange(dictionary_, {}).substr(0, bytes);
+bool DictionaryTrainer::is_done() const {
+    return training_.wait_for(std::chrono::seconds{0}) != std::future_status::timeout;
 }
 
-// A ratio that rises also means other data, for which there is a better dictionary.
-void DictionaryTrainer::note_compressed(std::size_t values, std::size_t image_bytes, std::size_t stored_bytes,
-                                        std::int64_t now_us) {
-    if (state_ != State::watching) return;
-    window_ = {window_.values + values, window_.image_bytes + image_bytes, window_.stored_bytes + stored_bytes};
-    if (window_.values < kWindowValues) return;
-    const double ratio = static_cast<double>(window_.image_bytes) / static_cast<double>(window_.stored_bytes);
-    window_ = {};
-    if (usual_ratio_ == 0) usual_ratio_ = ratio;
-    const bool has_changed = ratio < usual_ratio_ * kRatioTolerance || usual_ratio_ < ratio * kRatioTolerance;
-    if (has_changed && now_us >= next_training_us_) state_ = State::sampling;
+std::string DictionaryTrainer::take_dictionary() {
+    const std::size_t bytes = training_.get();
+    return ZDICT_isError(bytes) != 0 ? std::string{} : dictionary_.substr(0, bytes);
 }
 
 }  // namespace keel::tier

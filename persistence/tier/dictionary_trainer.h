@@ -1,51 +1,44 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Decides when to train a zstd dictionary, and trains it on a thread of its own.
+// Trains one zstd dictionary from sample values, on a thread of its own.
 //
-//     sampling ── enough samples ──> training ── take_dictionary() ──> watching ── the ratio has changed ──> sampling
-//
-// Training takes long enough for many values to become cold. So the first samples themselves serve as a dictionary
-// meanwhile, which is nearly as good.
+//     sampling ── enough samples ──> training ── take_dictionary()
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <future>
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "persistence/tier/uncounted_bytes.h"
 #include "protocol/base/bytes.h"
 
 namespace keel::tier {
 
+inline constexpr std::size_t kDictionaryBytes = std::size_t{64} << 10;
+// Of one value.
+inline constexpr std::size_t kMaxSampleBytes = 4096;
+
 class DictionaryTrainer {
   public:
-    void offer_sample(Bytes image);
-    // The result of compressing some values with the current dictionary.
-    void note_compressed(std::size_t values, std::size_t image_bytes, std::size_t stored_bytes, std::int64_t now_us);
-    [[nodiscard]] std::optional<std::string> take_dictionary(std::int64_t now_us);
+    DictionaryTrainer();
 
-    [[nodiscard]] std::uint64_t trained_count() const { return trained_count_; }
-    [[nodiscard]] std::size_t buffer_bytes() const { return samples_.capacity(); }
+    // Requires !has_started().
+    void add_sample(Bytes image);
+    [[nodiscard]] bool has_started() const { return training_.valid(); }
+
+    // These require has_started().
+    [[nodiscard]] bool is_done() const;
+    // Waits until is_done(). Empty if the training has failed.
+    [[nodiscard]] std::string take_dictionary();
 
   private:
-    enum class State : std::uint8_t { sampling, training, watching };
-    struct Window {
-        std::size_t values = 0;
-        std::size_t image_bytes = 0;
-        std::size_t stored_bytes = 0;
-    };
-    void start_training();
+    void start();
 
-    State state_ = State::sampling;
-    bool has_first_dictionary_ = false;
+    UncountedBytes memory_;
     std::vector<char> samples_;
     std::vector<std::size_t> sample_sizes_;
     std::string dictionary_;
-    Window window_;
-    double usual_ratio_ = 0;  // of the first window after training
-    std::int64_t next_training_us_ = 0;
-    std::uint64_t trained_count_ = 0;
     std::future<std::size_t> training_;  // last: its destructor waits for the thread
 };
 

@@ -2,7 +2,9 @@
 #include "persistence/tier/log_file.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,6 +15,7 @@
 
 #include "persistence/file_system.h"
 #include "persistence/tier/record.h"
+#include "persistence/tier/uncounted_bytes.h"
 #include "protocol/base/log.h"
 
 namespace keel::tier {
@@ -20,10 +23,12 @@ namespace keel::tier {
 namespace {
 
 template <typename SystemCall>
-int transfer_all(SystemCall call, int descriptor, const Extent& extent) {
+int transfer_all(SystemCall call, int descriptor, const Extent& extent, CallTimer* timer) {
     for (std::size_t done = 0; done < extent.size();) {
+        if (timer != nullptr && done != 0) timer->restart();
+        const std::size_t wanted = std::min<std::size_t>(extent.size() - done, cold::kSegmentBytes);
         const ssize_t bytes =
-            call(descriptor, extent.data() + done, extent.size() - done, static_cast<off_t>(extent.offset() + done));
+            call(descriptor, extent.data() + done, wanted, static_cast<off_t>(extent.offset() + done));
         if (bytes == 0) return ENODATA;
         if (bytes < 0 && errno != EINTR) return errno;
         if (bytes > 0) done += static_cast<std::size_t>(bytes);
@@ -31,12 +36,24 @@ int transfer_all(SystemCall call, int descriptor, const Extent& extent) {
     return 0;
 }
 
+bool is_in_memory_file_system(int descriptor) {
+    struct statfs system {};
+    if (::fstatfs(descriptor, &system) != 0) return false;
+    const auto type = static_cast<std::uint32_t>(system.f_type);
+    return type == TMPFS_MAGIC || type == RAMFS_MAGIC;
+}
+
 }  // namespace
 
-Extent::Extent(cold::Location covered)
-    : offset_(covered.offset / kBlockBytes * kBlockBytes),
-      size_(static_cast<std::uint32_t>(round_up_to_block(covered.end()) - offset_)),
-      data_(static_cast<char*>(std::aligned_alloc(kBlockBytes, size_))) {
+std::size_t system_page_bytes() {
+    return std::max<std::size_t>(static_cast<std::size_t>(::sysconf(_SC_PAGESIZE)), kBlockBytes);
+}
+
+Extent::Extent(cold::Location covered, std::size_t page_bytes)
+    : offset_(covered.offset / kBlockBytes * kBlockBytes), size_(round_up_to_block(covered.end()) - offset_) {
+    const std::size_t padded_bytes = (size_ + page_bytes - 1) / page_bytes * page_bytes;
+    memory_bytes_ = allocation_bytes(padded_bytes);
+    data_.reset(static_cast<char*>(std::aligned_alloc(page_bytes, padded_bytes)));
     if (!data_) throw std::bad_alloc{};
 }
 
@@ -72,8 +89,15 @@ Status LogFile::open(const std::string& directory) {
     if (::unlink(path_.c_str()) != 0 && errno != ENOENT) return io_error("Can't replace", path_, errno);
     descriptor_ = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOATIME, S_IRUSR | S_IWUSR);
     if (!is_open()) return io_error("Can't create", path_, errno);
-    if (::fcntl(descriptor_, F_SETFL, O_DIRECT | O_NOATIME) != 0)
+    const bool is_direct = ::fcntl(descriptor_, F_SETFL, O_DIRECT | O_NOATIME) == 0;
+    if (is_in_memory_file_system(descriptor_)) {
+        log_warning(
+            "{} is on tmpfs or ramfs, so cold values take memory that maxmemory does not count. Set tier-dir to a "
+            "directory on a local SSD",
+            path_);
+    } else if (!is_direct) {
         log_warning("The file system of {} has no direct I/O: cold values also take memory in the page cache", path_);
+    }
     return {};
 }
 
@@ -81,25 +105,23 @@ void LogFile::unlink() const {
     if (is_open()) ::unlink(path_.c_str());
 }
 
-int LogFile::read(Extent& extent) const {
-    return faults.reads.apply() ? EIO : transfer_all(::pread, descriptor_, extent);
+int LogFile::read(Extent& extent, CallTimer* timer) const {
+    return faults.reads.apply() ? EIO : transfer_all(::pread, descriptor_, extent, timer);
 }
 
-int LogFile::write(const Extent& extent) const {
+int LogFile::write(const Extent& extent, std::uint64_t reserved_bytes, CallTimer& timer) const {
     if (faults.writes.apply()) return EIO;
     const auto offset = static_cast<off_t>(extent.offset());
-    const bool starts_segment = offset % cold::kSegmentBytes == 0;
-    if (offset + (starts_segment ? cold::kSegmentBytes : extent.size()) > faults.space_bytes) return ENOSPC;
+    const auto reserved = static_cast<off_t>(reserved_bytes);
+    if (offset + std::max(reserved, static_cast<off_t>(extent.size())) > faults.space_bytes) return ENOSPC;
     // Also because a write that extends the file blocks all reads of it.
-    if (starts_segment && ::fallocate(descriptor_, 0, offset, cold::kSegmentBytes) != 0 && errno != EOPNOTSUPP)
-        return errno;
-    return transfer_all(::pwrite, descriptor_, extent);
+    if (reserved != 0 && ::fallocate(descriptor_, 0, offset, reserved) != 0 && errno != EOPNOTSUPP) return errno;
+    return transfer_all(::pwrite, descriptor_, extent, &timer);
 }
 
-void LogFile::discard(std::uint32_t segment) const {
-    const off_t offset = off_t{segment} * cold::kSegmentBytes;
-    static_cast<void>(
-        ::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, cold::kSegmentBytes));
+void LogFile::discard(cold::Location part) const {
+    static_cast<void>(::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                  static_cast<off_t>(part.offset), static_cast<off_t>(part.bytes)));
 }
 
 Result<Bytes> LogFile::envelope_in(const Extent& extent, int error, cold::Location location) {

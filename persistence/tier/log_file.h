@@ -28,14 +28,20 @@ inline constexpr ErrorText kDiskTimeout{"the disk has not responded within tier-
     return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
 }
 
+[[nodiscard]] std::size_t system_page_bytes();
+
 // A buffer for the whole blocks that cover a part of the file, as direct I/O requires.
+//
+// It shares no page with other data. If it did, a write to that data after a fork would give this process a copy of the
+// page, and a read in progress would fill the child's (open(2), O_DIRECT).
 class Extent {
   public:
     Extent() = default;
-    explicit Extent(cold::Location covered);
+    explicit Extent(cold::Location covered, std::size_t page_bytes = system_page_bytes());
 
     [[nodiscard]] std::uint64_t offset() const { return offset_; }
-    [[nodiscard]] std::uint32_t size() const { return size_; }
+    [[nodiscard]] std::size_t size() const { return size_; }
+    [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     [[nodiscard]] char* data() const { return data_.get(); }
     [[nodiscard]] Bytes bytes_at(cold::Location part) const { return {data() + (part.offset - offset_), part.bytes}; }
 
@@ -44,7 +50,8 @@ class Extent {
         void operator()(char* data) const { std::free(data); }
     };
     std::uint64_t offset_ = 0;
-    std::uint32_t size_ = 0;
+    std::size_t size_ = 0;
+    std::size_t memory_bytes_ = 0;
     std::unique_ptr<char, Free> data_;
 };
 
@@ -77,6 +84,9 @@ class CallTimer {
       private:
         CallTimer& timer_;
     };
+
+    // Inside a Scope, between two calls.
+    void restart() { started_ms_ = now_ms(); }
 
     [[nodiscard]] bool exceeds(std::int64_t limit_ms) const {
         const std::int64_t started_ms = started_ms_;
@@ -133,11 +143,12 @@ class LogFile {
     [[nodiscard]] int descriptor() const { return descriptor_; }
     [[nodiscard]] const std::string& path() const { return path_; }
 
-    // These return 0 or an errno value. A write to the start of a segment first reserves all of its space.
-    [[nodiscard]] int read(Extent& extent) const;
-    [[nodiscard]] int write(const Extent& extent) const;
+    // These return 0 or an errno value. A large extent takes several calls, and `timer` is restarted for each.
+    [[nodiscard]] int read(Extent& extent, CallTimer* timer = nullptr) const;
+    // It first reserves `reserved_bytes` from the start of the extent.
+    [[nodiscard]] int write(const Extent& extent, std::uint64_t reserved_bytes, CallTimer& timer) const;
     // Returns the space to the file system, if that can.
-    void discard(std::uint32_t segment) const;
+    void discard(cold::Location part) const;
 
     // Checks a record after a read that returned `error`.
     static Result<Bytes> envelope_in(const Extent& extent, int error, cold::Location location);

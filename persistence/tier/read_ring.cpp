@@ -38,10 +38,11 @@ ReadRing::~ReadRing() {
 int ReadRing::descriptor() const { return ring_ ? ring_->ring_fd : -1; }
 
 void ReadRing::add(Extent& extent, std::uint64_t id) {
-    KEEL_CHECK(in_progress_ < kDepth);
+    KEEL_CHECK(in_progress_ < kDepth && extent.size() <= cold::kSegmentBytes);
     ++in_progress_;
     io_uring_sqe* const request = io_uring_get_sqe(ring_.get());
-    io_uring_prep_read(request, file_.descriptor(), extent.data(), extent.size(), extent.offset());
+    io_uring_prep_read(request, file_.descriptor(), extent.data(), static_cast<unsigned>(extent.size()),
+                       extent.offset());
     // On FUSE, for example, the submission itself would wait for the file system.
     if (!request_flags_) request_flags_ = supports_nowait(file_.descriptor()) ? 0U : unsigned{IOSQE_ASYNC};
     io_uring_sqe_set_flags(request, *request_flags_);

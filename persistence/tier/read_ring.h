@@ -33,7 +33,7 @@ class ReadRing {
     [[nodiscard]] int descriptor() const;
     [[nodiscard]] unsigned in_progress() const { return in_progress_; }
 
-    // Requires in_progress() < kDepth.
+    // Requires in_progress() < kDepth, and an extent of at most a segment.
     void add(Extent& extent, std::uint64_t id);
     void submit();
     // Submits, and blocks until there is a completion.

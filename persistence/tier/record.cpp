@@ -10,8 +10,8 @@ namespace keel::tier {
 namespace {
 
 constexpr std::size_t kDatabaseAt = 8;
-constexpr std::size_t kKeyLengthAt = 12;
-constexpr std::size_t kEnvelopeLengthAt = 16;
+constexpr std::size_t kLengthsAt = 12;
+constexpr unsigned kKeyLengthBits = 24;
 constexpr std::size_t kKeyAt = 20;
 constexpr ErrorText kBadRecord{"the record has a wrong checksum"};
 
@@ -24,13 +24,12 @@ std::uint64_t record_checksum(const char* record, cold::Location location) {
 
 cold::Location Record::location() const {
     const std::size_t units = (kKeyAt + key.size() + envelope.size() - 1) / cold::kRecordAlignment + 1;
-    return {offset, static_cast<std::uint32_t>(units * cold::kRecordAlignment)};
+    return {offset, units * cold::kRecordAlignment};
 }
 
 void encode_record(const Record& record, char* to) {
     store(to + kDatabaseAt, record.database_id);
-    store(to + kKeyLengthAt, static_cast<std::uint32_t>(record.key.size()));
-    store(to + kEnvelopeLengthAt, static_cast<std::uint32_t>(record.envelope.size()));
+    store(to + kLengthsAt, std::uint64_t{record.envelope.size()} << kKeyLengthBits | record.key.size());
     char* end = std::copy(record.key.begin(), record.key.end(), to + kKeyAt);
     end = std::copy(record.envelope.begin(), record.envelope.end(), end);
     std::fill(end, to + record.location().bytes, '\0');
@@ -39,8 +38,9 @@ void encode_record(const Record& record, char* to) {
 
 Result<Record> decode_record(Bytes bytes, std::uint64_t offset) {
     if (bytes.size() < kKeyAt) return kBadRecord;
-    const std::size_t key_bytes = load<std::uint32_t>(bytes.data() + kKeyLengthAt);
-    const std::size_t envelope_bytes = load<std::uint32_t>(bytes.data() + kEnvelopeLengthAt);
+    const auto lengths = load<std::uint64_t>(bytes.data() + kLengthsAt);
+    const std::size_t key_bytes = lengths % (1U << kKeyLengthBits);
+    const std::size_t envelope_bytes = lengths >> kKeyLengthBits;
     if (envelope_bytes == 0 || kKeyAt + key_bytes + envelope_bytes > bytes.size()) return kBadRecord;
     const Record record{load<std::uint32_t>(bytes.data() + kDatabaseAt), bytes.substr(kKeyAt, key_bytes),
                         bytes.substr(kKeyAt + key_bytes, envelope_bytes), offset};

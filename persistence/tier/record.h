@@ -2,7 +2,7 @@
 //
 // A record of the log. It is live if the entry of its key points to it.
 //
-//     | checksum u64 | database id u32 | key length u32 | envelope length u32 | key | envelope | zeros, to 16 bytes |
+//     | checksum u64 | database id u32 | key length u24 | envelope length u40 | key | envelope | zeros, to 16 bytes |
 //
 // The checksum is XXH3 of all behind it, seeded with the record's offset and the generation of its segment. So a lost or
 // misdirected write is detected, although it leaves a record that was valid at another time or place.

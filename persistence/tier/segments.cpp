@@ -4,18 +4,25 @@
 #include <algorithm>
 #include <utility>
 
+#include "persistence/tier/log_file.h"
 #include "protocol/base/check.h"
 
 namespace keel::tier {
 
 using cold::kSegmentBytes;
 
+namespace {
+std::uint32_t segments_for(std::uint64_t bytes) {
+    return static_cast<std::uint32_t>((bytes + kSegmentBytes - 1) / kSegmentBytes);
+}
+}  // namespace
+
 void Segments::set_child(std::uint64_t forks, bool is_running) {
     forks_ = forks;
     has_child_ = is_running;
 }
 
-std::optional<cold::Location> Segments::find_space(std::uint32_t min_bytes) {
+std::optional<cold::Location> Segments::find_space(std::uint64_t min_bytes) {
     if (!open_ || segments_[*open_].filled_bytes + min_bytes > kSegmentBytes) open_next();
     if (!open_) return std::nullopt;
     const std::uint32_t filled = segments_[*open_].filled_bytes;
@@ -29,17 +36,80 @@ void Segments::open_next() {
         free_.pop_back();
     } else if (allocated() >= limit_) {
         return;
-    } else if (!unallocated_.empty()) {
-        open_ = unallocated_.extract(unallocated_.begin()).value();
     } else {
-        open_ = static_cast<std::uint32_t>(segments_.size());
-        segments_.emplace_back();
-        cold::usage.add_segment(*open_);
+        open_ = take_consecutive(1);
+        if (!open_) return;
     }
     cold::SegmentUsage& usage = cold::usage.segment(*open_);
     KEEL_CHECK(usage.references == 0 && usage.live_bytes == 0);
     ++usage.generation;
     segments_[*open_] = {.forks = forks_};
+}
+
+// The first fit among the first unallocated segments, or else at the end of the file.
+std::optional<std::uint32_t> Segments::take_consecutive(std::uint32_t count) {
+    constexpr std::size_t kMaxSearched = 16384;
+    std::uint32_t first = 0;
+    std::uint32_t found = 0;
+    std::size_t searched = 0;
+    for (auto at = unallocated_.begin(); at != unallocated_.end() && found < count && searched++ < kMaxSearched; ++at) {
+        found = *at == first + found ? found + 1 : 1;
+        first = *at + 1 - found;
+    }
+    if (found < count && first + found != segments_.size()) first = static_cast<std::uint32_t>(segments_.size());
+    if (first + count > cold::kMaxSegments) return std::nullopt;
+    unallocated_.erase(unallocated_.lower_bound(first), unallocated_.lower_bound(first + count));
+    for (; segments_.size() < first + count; segments_.emplace_back())
+        cold::usage.add_segment(static_cast<std::uint32_t>(segments_.size()));
+    return first;
+}
+
+std::uint32_t Segments::allocated_with(std::uint64_t record_bytes) const {
+    const auto shared = static_cast<std::uint32_t>(segments_.size() - unallocated_.size()) - run_segments_;
+    return shared + segments_for(run_bytes_ + round_up_to_block(record_bytes));
+}
+
+std::optional<std::uint64_t> Segments::allocate_run(std::uint64_t record_bytes, std::uint8_t codec) {
+    if (allocated_with(record_bytes) > limit_) return std::nullopt;
+    const std::optional<std::uint32_t> first = take_consecutive(segments_for(record_bytes));
+    if (!first) return std::nullopt;
+    run_segments_ += segments_for(record_bytes);
+    run_bytes_ += round_up_to_block(record_bytes);
+    cold::SegmentUsage& usage = cold::usage.segment(*first);
+    KEEL_CHECK(usage.references == 0 && usage.live_bytes == 0);
+    ++usage.generation;
+    usage.run_bytes = record_bytes;
+    segments_[*first] = {.starts_run = true, .codecs = CodecSet{}.set(codec), .forks = forks_};
+    return std::uint64_t{*first} * kSegmentBytes;
+}
+
+cold::Location Segments::release_run(std::uint32_t first) {
+    const std::uint64_t record_bytes = cold::usage.segment(first).run_bytes;
+    const std::uint32_t count = segments_for(record_bytes);
+    KEEL_CHECK(cold::usage.segment(first).references == 0 && run_segments_ >= count);  // invariant 2
+    segments_[first] = {};
+    for (std::uint32_t i = 0; i < count; ++i) unallocated_.insert(first + i);
+    run_segments_ -= count;
+    run_bytes_ -= round_up_to_block(record_bytes);
+    return {std::uint64_t{first} * kSegmentBytes, std::uint64_t{count} * kSegmentBytes};
+}
+
+std::optional<cold::Location> Segments::take_dead_run() {
+    if (dead_runs_.empty()) return std::nullopt;
+    const std::uint32_t first = dead_runs_.back();
+    dead_runs_.pop_back();
+    return release_run(first);
+}
+
+void Segments::sweep_run(std::uint32_t first) {
+    const cold::SegmentUsage& usage = cold::usage.segment(first);
+    if (usage.live_bytes != 0) return;
+    if (usage.references != 0 || (has_child_ && segments_[first].forks != forks_)) {
+        awaits_readers_ = true;
+        return;
+    }
+    segments_[first] = {};
+    dead_runs_.push_back(first);
 }
 
 void Segments::commit(std::uint64_t end, CodecSet codecs) {
@@ -66,12 +136,13 @@ std::optional<cold::Location> Segments::sweep(std::int64_t now_us, bool is_urgen
     std::uint32_t most_dead_bytes = 0;
     awaits_readers_ = false;
     for (std::size_t seen = 0; seen < segments_.size(); ++seen) {
-        if (seen >= kSample && (!is_urgent || best || !free_.empty())) break;
+        if (seen >= kSample && (!is_urgent || best || !free_.empty() || !dead_runs_.empty())) break;
         cursor_ = cursor_ + 1 < segments_.size() ? cursor_ + 1 : 0;
         Segment& segment = segments_[cursor_];
+        if (segment.starts_run) sweep_run(cursor_);
         if (segment.filled_bytes == 0 || open_ == cursor_) continue;
         const cold::SegmentUsage& usage = cold::usage.segment(cursor_);
-        const std::uint32_t live_bytes = usage.live_bytes;
+        const auto live_bytes = static_cast<std::uint32_t>(usage.live_bytes);
         // The unwritten end of a segment is usually too short for the next record, and would be so again.
         const bool was_abandoned = segment.filled_bytes < kSegmentBytes / 4;
         const std::uint32_t dead_bytes = (was_abandoned ? kSegmentBytes : segment.filled_bytes) - live_bytes;
@@ -98,7 +169,7 @@ void Segments::note_compacted(std::uint32_t segment, std::int64_t now_us) {
 
 std::optional<std::uint32_t> Segments::take_surplus() {
     std::size_t kept = allocated() > limit_ ? 1 : std::size_t{2} * kSpareSegments;
-    if (filled_bytes_ == 0 && !open_) kept = 0;
+    if ((filled_bytes_ == 0 && !open_) || (waiting_run_bytes_ != 0 && demanded() > limit_)) kept = 0;
     if (free_.size() <= kept) return std::nullopt;
     const std::uint32_t segment = free_.back();
     free_.pop_back();
@@ -107,7 +178,7 @@ std::optional<std::uint32_t> Segments::take_surplus() {
 }
 
 std::uint64_t Segments::capacity_bytes() const {
-    return std::uint64_t{limit_ - std::min(limit_, kSpareSegments)} * kSegmentBytes / 5 * 4;
+    return std::uint64_t{limit_ - std::min(limit_, kSpareSegments)} * kSegmentBytes / 10 * (is_loading_ ? 9 : 8);
 }
 
 CodecSet Segments::codecs() const {

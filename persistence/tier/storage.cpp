@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "persistence/tier/read_ring.h"
@@ -52,6 +53,7 @@ class OrderedRead {
     struct Run {
         std::span<const std::uint32_t> records;
         Extent extent;
+        UncountedBytes large_extent{};
         bool is_in_ring = false;
         std::optional<int> error{};  // once it has been read
     };
@@ -61,7 +63,10 @@ class OrderedRead {
         while (!unread_.empty() && runs_.size() < kMaxRuns && buffered_bytes_ < kBulkReadAheadBytes) {
             Run& added = runs_.emplace_back(take_run());
             buffered_bytes_ += added.extent.size();
-            added.is_in_ring = ring_.is_usable() && file_->abandoned_reads == 0;
+            if (added.extent.size() > kBulkReadAheadBytes) added.large_extent = UncountedBytes{added.extent.size()};
+            // The time limit is for at most a segment.
+            added.is_in_ring =
+                ring_.is_usable() && file_->abandoned_reads == 0 && added.extent.size() <= cold::kSegmentBytes;
             if (added.is_in_ring) ring_.add(added.extent, first_id_ + runs_.size() - 1);
         }
         ring_.submit();
@@ -73,7 +78,7 @@ class OrderedRead {
         for (; count < unread_.size(); ++count) {
             const cold::Location next = values_[unread_[count]].location();
             if (next.offset > covered.end() + kMaxGapBytes || next.end() > covered.offset + kMaxRunBytes) break;
-            covered.bytes = static_cast<std::uint32_t>(next.end() - covered.offset);
+            covered.bytes = next.end() - covered.offset;
         }
         return {std::exchange(unread_, unread_.subspan(count)).first(count), Extent{covered}};
     }
@@ -90,7 +95,7 @@ class OrderedRead {
         const auto take = [this](std::uint64_t id, std::int64_t bytes) {
             Run& run = runs_[id - first_id_];
             run.is_in_ring = false;
-            if (bytes == run.extent.size()) run.error = 0;
+            if (std::cmp_equal(bytes, run.extent.size())) run.error = 0;
         };
         CallTimer timer;
         const CallTimer::Scope waiting{timer};

@@ -72,7 +72,7 @@ class ReadThread {
         for (TimedRead& read : self.reads_) {
             if (self.is_cancelled_) break;
             const CallTimer::Scope call{self.timer_};
-            read.error = self.file_.read(read.extent);
+            read.error = self.file_.read(read.extent, &self.timer_);
         }
         return nullptr;
     }

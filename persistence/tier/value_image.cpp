@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "persistence/tier/value_image.h"
 
+#include <cstring>
+
 #include "conf/settings/encodings.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/encodings/table.h"
 #include "datatypes/string/string_value.h"
-#include "persistence/forkless/tape.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/value_loader.h"
 #include "persistence/rdb/writer.h"
@@ -15,11 +16,34 @@ namespace keel::tier {
 namespace {
 
 constexpr std::size_t kImageHeaderBytes = 2;
-constexpr std::size_t kOrderBytes = sizeof(std::uint64_t);
+constexpr std::size_t kImageFieldBytes = sizeof(std::uint64_t);
+constexpr char kHasOrder = 1;
+constexpr char kHasMemory = 2;
+
+bool has_flag(Bytes image, char flag) { return (image[1] & flag) != 0; }
+
+void append_field(std::uint64_t field, std::string& out) {
+    out.resize(out.size() + kImageFieldBytes);
+    store(&out[out.size() - kImageFieldBytes], field);
+}
+
+std::size_t tape_start(Bytes image) {
+    return kImageHeaderBytes + (has_flag(image, kHasOrder) ? kImageFieldBytes : 0) +
+           (has_flag(image, kHasMemory) ? kImageFieldBytes : 0);
+}
 
 table::TableCore* member_table_of(const ValueRef& value) {
     const auto find = type_ops(value.type).member_table;
     return find == nullptr ? nullptr : const_cast<table::TableCore*>(find(value.form, value.payload));
+}
+
+void append_header(const ValueRef& value, bool is_large, std::string& out) {
+    out += static_cast<char>(*type_ops(value.type).tag(value, kRedis70));
+    if (value.type == Type::string) return out.push_back(static_cast<char>(value.form));
+    const table::TableCore* const members = member_table_of(value);
+    out += static_cast<char>((members != nullptr ? kHasOrder : 0) | (is_large ? kHasMemory : 0));
+    if (members != nullptr) append_field(members->order(), out);
+    if (is_large) append_field(estimated_bytes(value), out);
 }
 
 cold::LoadedValue load_string(StringForm form, Bytes text) {
@@ -39,43 +63,60 @@ bool has_image(const ValueRef& value) {
 
 void append_image(const ValueRef& value, std::string& out) {
     constexpr std::size_t kChunkBytes = 4096;
-    const TypeOps& ops = type_ops(value.type);
-    const RdbTag tag = *ops.tag(value, kRedis70);
-    out += static_cast<char>(tag);
+    append_header(value, false, out);
     if (value.type == Type::string) {
-        out += static_cast<char>(value.form);
         if (value.is_integer())
             out += integer_text(value.integer);
         else
             out += value.text;
         return;
     }
-    const table::TableCore* const members = member_table_of(value);
-    out += static_cast<char>(members != nullptr);
-    if (members != nullptr) {
-        out.resize(out.size() + kOrderBytes);
-        store(&out[out.size() - kOrderBytes], members->order());
-    }
+    const TypeOps& ops = type_ops(value.type);
     forkless::TapeWriter tape{kChunkBytes, [&out](const forkless::TapeChunk& chunk) {
                                   KEEL_CHECK(chunk.blocks.empty());  // only strings share their memory
                                   out.append(chunk.data.get(), chunk.size);
                               }};
-    ops.save(value, tag, tape).finish();
+    ops.save(value, *ops.tag(value, kRedis70), tape).finish();
     tape.flush();
 }
 
+Steps ImagePieces::record(const ValueRef& value) {
+    append_header(value, true, header_);
+    if (value.type != Type::string) return record_calls(value);
+    KEEL_CHECK(value.string_form() == StringForm::heap);
+    text_.reset(static_cast<Block*>(value.payload)->share());
+    return {};
+}
+
+Steps ImagePieces::record_calls(ValueRef value) {
+    constexpr std::size_t kChunkBytes = std::size_t{128} << 10;
+    forkless::TapeWriter tape{kChunkBytes, [this](forkless::TapeChunk chunk) {
+                                  KEEL_CHECK(chunk.blocks.empty());
+                                  copied_bytes_ += chunk.memory_bytes;
+                                  chunks_.push_back(std::move(chunk));
+                              }};
+    Steps steps = type_ops(value.type).save(value, tag_of_image(header_), tape);
+    while (steps.step()) co_await kEndOfStep;
+    tape.flush();
+}
+
+std::vector<Bytes> ImagePieces::all() const {
+    std::vector<Bytes> pieces{Bytes{header_}};
+    if (text_) pieces.push_back(text_->bytes());
+    for (const forkless::TapeChunk& chunk : chunks_) pieces.emplace_back(chunk.data.get(), chunk.size);
+    return pieces;
+}
+
 void save_image(Bytes image, Saver& out) {
-    const Bytes body = image.substr(kImageHeaderBytes);
-    if (tag_of_image(image) == RdbTag::string) return out.string(body);
-    for (forkless::TapeReader tape{body.substr(image[1] != 0 ? kOrderBytes : 0)}; !tape.at_end();)
-        tape.replay(tape.next_op(), out);
+    if (tag_of_image(image) == RdbTag::string) return out.string(image.substr(kImageHeaderBytes));
+    for (forkless::TapeReader tape{image.substr(tape_start(image))}; !tape.at_end();) tape.replay(tape.next_op(), out);
 }
 
 Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
     if (tag_of_image(image) == RdbTag::string)
         return load_string(static_cast<StringForm>(image[1]), image.substr(kImageHeaderBytes));
     Encodings limits = settings;
-    if (image[1] != 0) {
+    if (has_flag(image, kHasOrder)) {
         limits.hash_max_listpack_entries = limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 0;
         limits.set_max_intset_entries = 0;
     }
@@ -85,10 +126,23 @@ Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
     KEEL_TRY(const ValueRef value, rdb::load_value(tag_of_image(image), in, limits));
     if (table::TableCore* const members = member_table_of(value)) {
         // A packed value gets a table if the limits were lowered. That too must be the same each time.
-        const auto order = image[1] != 0 ? load<std::uint64_t>(&image[kImageHeaderBytes]) : hash_bytes(image);
+        const auto order =
+            has_flag(image, kHasOrder) ? load<std::uint64_t>(&image[kImageHeaderBytes]) : hash_bytes(image);
         type_ops(value.type).reorder_members(*members, order);
     }
     return cold::LoadedValue::owning(value);
+}
+
+// The value, and its RDB form.
+std::size_t bytes_to_load(Bytes image) {
+    KEEL_CHECK(tag_of_image(image) != RdbTag::string && has_flag(image, kHasMemory));
+    return load<std::uint64_t>(&image[tape_start(image) - kImageFieldBytes]) + image.size();
+}
+
+ValueRef string_from_image(BlockPtr image) {
+    image->size -= kImageHeaderBytes;
+    std::memmove(image->data(), image->data() + kImageHeaderBytes, image->size);
+    return string::value_of(std::move(image));
 }
 
 }  // namespace keel::tier

@@ -20,15 +20,21 @@ constexpr int kMaxRepairAttempts = 3;
 }  // namespace
 
 Bytes verdict_name(Verdict verdict) {
-    constexpr std::array<Bytes, 8> kNames{"checking",  "equal", "different",   "repaired",
-                                          "resyncing", "busy",  "unsupported", "aborted"};
+    constexpr std::array<Bytes, 9> kNames{"checking", "equal",       "different", "repaired",      "resyncing",
+                                          "busy",     "unsupported", "aborted",   "primary-faulty"};
     return kNames[static_cast<std::size_t>(verdict)];
 }
 
 void Comparison::on_round(const Summary& primary, const Summary& replica) {
     KEEL_CHECK(step_ <= Step::list_keys);
+    const std::set<KeyName>& unreadable = primary.unreadable_keys();
+    if (unreadable.size() > kMaxKeys) {
+        is_truncated_ = true;
+        return end(Verdict::primary_faulty);
+    }
     if (step_ == Step::list_keys) {
         std::optional<std::vector<KeyName>> keys = primary.differing_keys(replica);
+        if (keys) std::erase_if(*keys, [&unreadable](const KeyName& key) { return unreadable.contains(key); });
         is_truncated_ = is_truncated_ || !keys;
         return on_keys_found(std::move(keys).value_or(std::vector<KeyName>{}));
     }
@@ -61,7 +67,7 @@ void Comparison::on_keys_found(std::vector<KeyName> keys) {
         if (keys_.size() < kMaxKeys) keys_.insert(key);
         is_truncated_ = is_truncated_ || !keys_.contains(key);
     }
-    if (!repairs_) return end(Verdict::different);
+    if (!repairs_ || is_primary_faulty_) return end(Verdict::different);
     if (is_truncated_) return require_resync("too many keys differ");
     if (++repair_attempts_ > kMaxRepairAttempts) return require_resync("the replica differed again after each repair");
     unrepaired_ = std::move(keys);
@@ -82,6 +88,12 @@ void Comparison::continue_repair() {
     if (step_ == Step::repair && repair_bytes_ >= kMaxRepairBytes) require_resync("the differing keys are too large");
 }
 
+void Comparison::on_primary_faulty() {
+    if (step_ == Step::done) return;
+    is_primary_faulty_ = true;
+    if (step_ == Step::repair || step_ == Step::resync) end(Verdict::primary_faulty);
+}
+
 void Comparison::require_resync(Bytes reason) {
     step_ = Step::resync;
     reason_ = reason;
@@ -89,7 +101,8 @@ void Comparison::require_resync(Bytes reason) {
 
 void Comparison::end(Verdict verdict) {
     step_ = Step::done;
-    verdict_ = verdict;
+    verdict_ = is_primary_faulty_ ? Verdict::primary_faulty : verdict;
+    if (is_primary_faulty_) reason_ = "the primary cannot read some of its values; see unreadable-keys";
 }
 
 void Comparison::abort(Bytes reason) {

@@ -9,6 +9,8 @@
 //   1. `equal` and `repaired` come only from a round over all keys. Writes between rounds may move a difference.
 //   2. `different` means that such a round differed. It stays if a later round fails.
 //   3. The number of rounds is bounded: sum_ranges repeats only while it halves the keys, and repairs are counted.
+//   4. A primary that has failed to read a value neither repairs nor resynchronizes: the replica may have the only intact
+//      copy, and the snapshot would fail. The verdict is `primary_faulty`, with the other keys that differ.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +22,17 @@
 
 namespace keel::repl::verify {
 
-enum class Verdict : std::uint8_t { checking, equal, different, repaired, resyncing, busy, unsupported, aborted };
+enum class Verdict : std::uint8_t {
+    checking,
+    equal,
+    different,
+    repaired,
+    resyncing,
+    busy,
+    unsupported,
+    aborted,
+    primary_faulty
+};
 [[nodiscard]] Bytes verdict_name(Verdict verdict);
 
 class Comparison {
@@ -38,6 +50,8 @@ class Comparison {
     [[nodiscard]] const KeyName& key_to_repair() const { return unrepaired_.back(); }
     // `bytes`: what the repair added to the replication stream; none if the key cannot be repaired that way.
     void on_key_repaired(std::optional<std::uint64_t> bytes);
+    // The primary could not read a value.
+    void on_primary_faulty();
 
     void end(Verdict verdict);
     // Has no effect once the comparison is done.
@@ -64,6 +78,7 @@ class Comparison {
     std::uint64_t list_bytes_ = 0;  // of the keys in ranges_
     std::set<KeyName> keys_;
     bool is_truncated_ = false;
+    bool is_primary_faulty_ = false;
     std::vector<KeyName> unrepaired_;
     int repair_attempts_ = 0;
     std::uint64_t repair_bytes_ = 0;

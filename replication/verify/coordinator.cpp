@@ -20,6 +20,12 @@ void log_verdict(const std::string& address, const Comparison& comparison) {
                 "VERIFY: replica {} differs from this primary. VERIFY STATUS lists {} keys. If the primary's data is "
                 "correct, run VERIFY START REPAIR",
                 address, keys);
+        case Verdict::primary_faulty:
+            return log_warning(
+                "VERIFY: this primary cannot read some of its values, so replica {} was left as it is. VERIFY STATUS "
+                "lists them, and {} other keys that differ. Check the disk. Fail over to a replica, and run VERIFY "
+                "START REPAIR there",
+                address, keys);
         case Verdict::repaired: return log_warning("VERIFY: repaired {} keys on replica {}", keys, address);
         case Verdict::resyncing:
             return log_warning("VERIFY: requested a full resynchronization of replica {}: {}", address,
@@ -59,6 +65,11 @@ void Coordinator::on_demoted() {
     different_.clear();
 }
 
+void Coordinator::on_scanned() {
+    has_scanned_ = true;
+    if (own_) note_unreadable(own_->unreadable_keys());
+}
+
 void Coordinator::on_answer(std::uint64_t session, Bytes text) {
     const auto target = std::find_if(check_.targets.begin(), check_.targets.end(),
                                      [session](const Target& one) { return one.peer.session == session; });
@@ -96,9 +107,23 @@ void Coordinator::advance() {
                          [](const Target& a, const Target& b) { return a.comparison.step() < b.comparison.step(); });
     if (next == check_.targets.end() || next->comparison.step() == Step::done) return end_check(State::done);
     Comparison& comparison = next->comparison;
-    if (comparison.step() == Step::repair) return comparison.on_key_repaired(host_.repair(comparison.key_to_repair()));
+    if (comparison.step() == Step::repair) return repair_next(comparison);
     if (comparison.step() != Step::resync) return begin_round(*next);
     request_resync(*next);
+}
+
+void Coordinator::repair_next(Comparison& comparison) {
+    const Host::Repair repair = host_.repair(comparison.key_to_repair());
+    if (repair.is_unreadable) return note_unreadable({comparison.key_to_repair()});
+    comparison.on_key_repaired(repair.bytes);
+}
+
+void Coordinator::note_unreadable(const std::set<KeyName>& keys) {
+    if (keys.empty()) return;
+    for (const KeyName& key : keys) {
+        if (check_.unreadable_keys.size() < kMaxKeys) check_.unreadable_keys.insert(key);
+    }
+    for (Target& target : check_.targets) target.comparison.on_primary_faulty();
 }
 
 void Coordinator::request_resync(Target& target) {
@@ -170,7 +195,7 @@ void Coordinator::end_check(State state) {
         const Verdict verdict = target.comparison.verdict();
         if (verdict == Verdict::equal || verdict == Verdict::repaired) continue;
         are_all_equal = false;
-        if (verdict == Verdict::different || verdict == Verdict::resyncing ||
+        if (verdict == Verdict::different || verdict == Verdict::resyncing || !target.comparison.keys().empty() ||
             was_different.contains(target.peer.run_id))
             different_.insert(target.peer.run_id);
     }

@@ -43,8 +43,12 @@ class Coordinator {
         // Whether the group can do without a replica now: none is synchronizing, and no voter is missing.
         [[nodiscard]] virtual bool can_spare_replica() const = 0;
         virtual void write_query(Bytes text) = 0;
-        // Writes the key's present state to the stream, and returns its size; none if that is not possible.
-        virtual std::optional<std::uint64_t> repair(const KeyName& key) = 0;
+        struct Repair {
+            std::optional<std::uint64_t> bytes{};  // added to the stream; none if that is not possible
+            bool is_unreadable = false;            // the reason is that this server cannot read the value
+        };
+        // Writes the key's present state to the stream.
+        virtual Repair repair(const KeyName& key) = 0;
 
       protected:
         ~Host() = default;
@@ -66,6 +70,7 @@ class Coordinator {
         std::int64_t started_us = 0;
         std::int64_t ended_us = 0;
         std::vector<Target> targets{};
+        std::set<KeyName> unreadable_keys{};  // on the primary; at most kMaxKeys
     };
 
     Coordinator(Host& host, Scanner& scanner, std::string run_id, const Clock& clock)
@@ -74,7 +79,7 @@ class Coordinator {
     void start(const std::vector<Peer>& peers, bool repairs, std::uint64_t salt);
     void cancel(Bytes reason);
     void on_demoted();
-    void on_scanned() { has_scanned_ = true; }
+    void on_scanned();
     void on_answer(std::uint64_t session, Bytes text);
     // Several times a second.
     void tick(std::int64_t timeout_us);
@@ -97,6 +102,8 @@ class Coordinator {
     void write_query(Query::Kind kind, std::vector<std::string> replicas, const Ranges& ranges);
     void begin_round(const Target& first);
     void request_resync(Target& target);
+    void repair_next(Comparison& comparison);
+    void note_unreadable(const std::set<KeyName>& keys);
     void compare_next();
     void end_round();
     void abort(Target& target, Bytes reason);

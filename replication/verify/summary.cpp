@@ -46,6 +46,7 @@ void Summary::add(const KeyDigest& key) {
     const std::optional<std::size_t> range = range_of(key.name_hash);
     if (!range) return;
     if (key.db != kLibraryDb) ++added_keys_;
+    if (key.is_unreadable && unreadable_.size() <= kMaxKeys) unreadable_.insert({key.db, std::string{key.name}});
     const std::uint64_t bytes = kKeyHeaderBytes + key.name.size();
     if (parts_.empty()) {
         list_bytes_ += bytes;

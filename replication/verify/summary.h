@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,8 @@ class Summary final : public KeyDigestSink {
     [[nodiscard]] bool selects(std::uint64_t name_hash) const override { return range_of(name_hash).has_value(); }
     void add(const KeyDigest& key) override;
     [[nodiscard]] std::uint64_t added_keys() const { return added_keys_; }
+    // The keys whose values this server could not read: one more than kMaxKeys at most. They are not encoded.
+    [[nodiscard]] const std::set<KeyName>& unreadable_keys() const { return unreadable_; }
 
     [[nodiscard]] std::string encode() const;
     [[nodiscard]] static std::optional<Summary> decode(const Query& query, Bytes bytes);
@@ -70,6 +73,7 @@ class Summary final : public KeyDigestSink {
     unsigned split_bits_ = 0;
     std::vector<Part> parts_;  // empty for a query of keys
     std::map<KeyName, std::uint64_t> digests_;
+    std::set<KeyName> unreadable_;
     std::uint64_t list_bytes_ = 0;
     bool has_overflowed_ = false;
     std::uint64_t added_keys_ = 0;

@@ -12,6 +12,12 @@ namespace keel {
 
 namespace {
 
+void reply_key_name(Reply& reply, const repl::verify::KeyName& key) {
+    reply.array(2);
+    reply.integer(key.db);
+    reply.bulk(key.name);
+}
+
 void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Target& target) {
     const repl::verify::Comparison& comparison = target.comparison;
     const auto& names = comparison.keys();
@@ -26,11 +32,7 @@ void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Targe
     reply.bulk(comparison.reason());
     reply.bulk("keys");
     reply.array(names.size() - libraries);
-    std::for_each(first_key, names.end(), [&reply](const repl::verify::KeyName& key) {
-        reply.array(2);
-        reply.integer(key.db);
-        reply.bulk(key.name);
-    });
+    std::for_each(first_key, names.end(), [&reply](const repl::verify::KeyName& key) { reply_key_name(reply, key); });
     reply.bulk("libraries");
     reply.array(libraries);
     std::for_each(names.begin(), first_key, [&reply](const repl::verify::KeyName& key) { reply.bulk(key.name); });
@@ -55,7 +57,7 @@ Status VerifyCommands::status(Context& cx) {
     const repl::verify::Coordinator& coordinator = server_.verification.coordinator();
     const repl::verify::Coordinator::Check& check = coordinator.check();
     Reply& reply = cx.reply();
-    reply.map(6);
+    reply.map(7);
     reply.bulk("state");
     reply.bulk(kStateNames[static_cast<std::size_t>(check.state)]);
     reply.bulk("repair");
@@ -69,6 +71,9 @@ Status VerifyCommands::status(Context& cx) {
     reply.bulk("replicas");
     reply.array(check.targets.size());
     for (const auto& target : check.targets) reply_verified_replica(reply, target);
+    reply.bulk("unreadable-keys");
+    reply.array(check.unreadable_keys.size());
+    for (const auto& key : check.unreadable_keys) reply_key_name(reply, key);
     return {};
 }
 

@@ -37,7 +37,7 @@ bool KeyGate::has_cold_value(Footprint& footprint) {
 }
 
 void KeyGate::add_load(Hold& hold, const Entry& entry) const {
-    if (cold::is_on_disk(&entry))
+    if (cold::View{entry.payload()}.needs_prefetch())
         hold.loads.push_back(keyspace_.cold_store->prefetch(cold::View{entry.payload()}, entry.key()));
 }
 
@@ -63,7 +63,7 @@ bool KeyGate::ends_turn(Session& session) {
 Result<Ran> KeyGate::admit(Session& session, Footprint& footprint) {
     if (session.deny_blocking) return Ran::done;
     if (ends_turn(session)) return Ran::parked;
-    if (cold::usage.disk.keys == 0) return Ran::done;
+    if (cold::usage.disk.keys == 0 && cold::usage.large_keys == 0) return Ran::done;
     const cold::Store& store = *keyspace_.cold_store;
     const bool must_queue = is_over_budget() || holds_.size() >= kMaxLoadingClients;
     const std::uint64_t bytes_before = store.prefetched_bytes();
@@ -109,6 +109,7 @@ void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
     cold_keys_.each(keyspace_.db(db), call, [&](const Key&, const Entry& entry, Use) {
         // A transaction of the stream is one request, which may exceed the budget.
         const bool is_one_request = &hold == &stream_ && is_stream_in_transaction_;
+        if (!is_one_request && cold::View{entry.payload()}.is_large()) return;  // the budget does not cover it
         if (is_one_request ? keyspace_.cold_store->prefetched_bytes() < max_request_load_bytes(settings_)
                            : !is_over_budget())
             add_load(hold, entry);

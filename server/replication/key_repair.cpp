@@ -24,11 +24,19 @@ namespace keel {
 namespace {
 
 // Serializing a value blocks the primary, and loading it blocks every replica.
+constexpr std::size_t kMaxRepairedValueBytes = std::size_t{8} << 20;
+constexpr std::size_t kMaxRepairedAllocations = 100'000;
+
 bool is_too_large_to_repair(const ValueRef& value) {
-    constexpr std::size_t kMaxValueBytes = std::size_t{8} << 20;
-    constexpr std::size_t kMaxValueAllocations = 100'000;
     const TypeOps& ops = type_ops(value.type);
-    return ops.free_effort(value) > kMaxValueAllocations || ops.memory(value, 0) > kMaxValueBytes;
+    return ops.free_effort(value) > kMaxRepairedAllocations || ops.memory(value, 0) > kMaxRepairedValueBytes;
+}
+
+// As far as that is known without loading it.
+bool is_too_large_to_load(const Entry& entry) {
+    if (!entry.is_cold()) return false;
+    const std::size_t min_count = cold::kOps.count(entry.value());
+    return std::max(cold::View{entry.payload()}.stored_bytes(), min_count) > kMaxRepairedValueBytes;
 }
 
 // Whether the stream and the AOF may hold payloads that Redis 7.0 cannot load.
@@ -51,34 +59,38 @@ std::optional<std::string> repair_payload(const ReplicationDependencies& deps, c
     return std::string{out.bytes()};
 }
 
-// Empty if there is none.
-std::vector<std::string> repair_command(const ReplicationDependencies& deps, const repl::verify::KeyName& key) {
+using RepairCommand = std::vector<std::string>;
+
+// Empty if there is none. An error if the value cannot be read.
+Result<RepairCommand> repair_command(const ReplicationDependencies& deps, const repl::verify::KeyName& key) {
     // FUNCTION DELETE would fail on the replicas that do not have the library.
-    if (key.db == repl::verify::kLibraryDb) return {"FUNCTION", "RESTORE", deps.scripting.libraries.dump(), "FLUSH"};
-    if (key.db >= deps.keyspace.count()) return {};
+    if (key.db == repl::verify::kLibraryDb)
+        return RepairCommand{"FUNCTION", "RESTORE", deps.scripting.libraries.dump(), "FLUSH"};
+    if (key.db >= deps.keyspace.count()) return RepairCommand{};
     // An expired key counts until the primary deletes it.
     const Entry* const entry = deps.keyspace.db(key.db).table().find(key.name, hash_key(key.name));
-    if (entry == nullptr) return {"UNLINK", key.name};
-    const Result<cold::LoadedValue> value = cold::value_of(deps.keyspace, *entry);
-    if (!value) return {};
-    const std::optional<std::string> payload = repair_payload(deps, value->get());
-    if (!payload) return {};
+    if (entry == nullptr) return RepairCommand{"UNLINK", key.name};
+    if (is_too_large_to_load(*entry)) return RepairCommand{};
+    KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps.keyspace, *entry));
+    const std::optional<std::string> payload = repair_payload(deps, value.get());
+    if (!payload) return RepairCommand{};
     const UnixMs expiry = entry->has_deadline() ? std::max<UnixMs>(entry->deadline(), 1) : 0;
-    return {"RESTORE", key.name, std::to_string(expiry), *payload, "REPLACE", "ABSTTL"};
+    return RepairCommand{"RESTORE", key.name, std::to_string(expiry), *payload, "REPLACE", "ABSTTL"};
 }
 
 }  // namespace
 
-std::optional<std::uint64_t> propagate_repair(const ReplicationDependencies& deps, const repl::verify::KeyName& key) {
-    std::vector<std::string> command = repair_command(deps, key);
-    if (command.empty()) return std::nullopt;
+repl::verify::Coordinator::Host::Repair propagate_repair(const ReplicationDependencies& deps,
+                                                         const repl::verify::KeyName& key) {
+    Result<RepairCommand> command = repair_command(deps, key);
+    if (!command || command->empty()) return {.is_unreadable = !command};
     const int db = std::max(key.db, 0);
     const std::uint64_t before = deps.stream.position();
     Effects effects;
     effects.set_heard(true);
-    effects.replicate_as(db, std::move(command));
+    effects.replicate_as(db, *std::move(command));
     deps.stream.note(effects, nullptr, db);
-    return deps.stream.position() - before;
+    return {.bytes = deps.stream.position() - before};
 }
 
 }  // namespace keel

@@ -7,18 +7,15 @@
 // replica. The primary's data does not change.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-
-#include "replication/verify/summary.h"
+#include "replication/verify/coordinator.h"
 
 namespace keel {
 
 struct ReplicationDependencies;
 
-// Returns the bytes added to the stream. None, and nothing is added, if the value is too large to serialize at once,
-// a reader of the stream might not load it, or the primary lacks the database.
-[[nodiscard]] std::optional<std::uint64_t> propagate_repair(const ReplicationDependencies& deps,
-                                                            const repl::verify::KeyName& key);
+// Nothing is added to the stream if the value is unreadable or too large to serialize at once, a reader of the stream might
+// not load it, or the primary lacks the database.
+[[nodiscard]] repl::verify::Coordinator::Host::Repair propagate_repair(const ReplicationDependencies& deps,
+                                                                       const repl::verify::KeyName& key);
 
 }  // namespace keel

@@ -97,9 +97,7 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
         append_request(record, {"PING", std::string{repl::StreamReader::kVerifyRecord}.append(text)});
         if (deps.role.feeds_replicas) deps.stream.tell_replicas(record);
     }
-    std::optional<std::uint64_t> repair(const repl::verify::KeyName& key) override {
-        return propagate_repair(deps, key);
-    }
+    Repair repair(const repl::verify::KeyName& key) override { return propagate_repair(deps, key); }
 
     [[nodiscard]] Bytes connected_primary() const override {
         const repl::ReplicaLink& link = deps.replicator.node().link();

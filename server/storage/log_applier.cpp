@@ -70,7 +70,8 @@ std::vector<std::shared_ptr<const KeyLoad>> read_in_parallel(cold::Store& store,
         if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) continue;
         if (is_named(call, "select")) break;
         keys.each(db, call, [&](const Key& key, const Entry& entry, Use) {
-            if (cold::is_on_disk(&entry)) loads.push_back(store.prefetch(cold::View{entry.payload()}, key.text));
+            const cold::View value{entry.payload()};
+            if (value.is_on_disk() && !value.is_large()) loads.push_back(store.prefetch(value, key.text));
         });
     }
     for (const auto& load : loads) store.wait_for(*load);

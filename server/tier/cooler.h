@@ -5,24 +5,25 @@
 //     hot ── cool(): serialized at once ──> blob ── on a thread ──> compressed blob ── with tier-mode disk ──> `to_disk`
 //
 // The entry is cold from the first step on, and a blob never changes. So the thread needs no lock, and commands need no
-// hook: a write replaces the blob, and the thread's result is then dropped.
+// hook: a write replaces the blob, and the thread's result is then dropped. Large values take
+// another way to their blob: see large_cooler.h.
 #pragma once
 
 #include <functional>
 #include <string>
 #include <vector>
 
-#include "persistence/tier/dictionary_trainer.h"
+#include "persistence/tier/adaptive_compressor.h"
 #include "persistence/tier/segments.h"
 #include "protocol/base/background.h"
-#include "server/tier/shared.h"
+#include "server/tier/large_cooler.h"
 
 namespace keel::tier {
 
 class Cooler {
   public:
-    Cooler(Shared& shared, const Segments& segments, std::function<void(PendingValue)> to_disk)
-        : shared_(shared), segments_(segments), to_disk_(std::move(to_disk)), thread_(shared.wake, "tier_compress") {}
+    Cooler(Shared& shared, const Segments& segments, std::function<void(PendingValue)> to_disk,
+           std::function<bool()> is_over_limit);
 
     // An estimate of the memory that cooling the entry frees. 0 if it cannot be cooled.
     [[nodiscard]] std::size_t coolable_bytes(const Entry& entry) const;
@@ -30,22 +31,28 @@ class Cooler {
     bool cool(Database& db, Entry& entry);
     // Starts compressing what cool() has collected.
     void flush();
-    void update_dictionary();
 
-    [[nodiscard]] std::uint64_t pending_bytes() const { return pending_bytes_; }
+    [[nodiscard]] std::uint64_t pending_bytes() const { return pending_blob_bytes_ + large_.pending_bytes(); }
+    [[nodiscard]] std::uint64_t pending_blob_bytes() const { return pending_blob_bytes_; }
     // What a cold key takes besides its blob, on average.
     [[nodiscard]] double bytes_per_key() const { return bytes_per_key_; }
-    [[nodiscard]] const DictionaryTrainer& trainer() const { return trainer_; }
+    [[nodiscard]] std::uint64_t dictionary_count() const { return compressor_.learned_count(); }
+    [[nodiscard]] LargeCooler& large() { return large_; }
+    [[nodiscard]] const LargeCooler& large() const { return large_; }
     [[nodiscard]] Background& thread() { return thread_; }
 
   private:
     struct Batch {
         std::vector<PendingValue> values;
-        Codec codec;
+        std::vector<Codec> codecs;  // spare ones for the compressor; afterwards those that it has retired
+        std::uint64_t max_memory_bytes;
         bool may_skip;
         std::string envelopes{};
         std::vector<std::size_t> ends{};  // in `envelopes`, where an incompressible value has no bytes
     };
+    void replace_value(Entry& entry, const PendingValue& value);
+    void on_large_blob(Entry& entry, PendingValue value);
+    [[nodiscard]] std::vector<Codec> reserve_codecs();
     void compress(Batch& batch);
     void on_compressed(Batch& batch);
 
@@ -54,13 +61,15 @@ class Cooler {
     std::function<void(PendingValue)> to_disk_;
     std::vector<PendingValue> collected_;
     std::string envelope_;
-    std::uint64_t pending_bytes_ = 0;
+    std::uint64_t pending_blob_bytes_ = 0;
     std::uint64_t cooled_count_ = 0;
     double bytes_per_key_ = 0;
-    DictionaryTrainer trainer_;
-    Codec codec_;
+    std::uint64_t reserved_codecs_ = 0;
+    std::int64_t next_reserve_us_ = 0;
+    LargeCooler large_;
     // Only for the thread.
-    Compressor compressor_;
+    AdaptiveCompressor compressor_;
+    Compressor large_compressor_;
     std::uint64_t incompressible_run_ = 0;
     Background thread_;
 };

@@ -2,6 +2,7 @@
 #include "server/tier/disk_reads.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "protocol/base/check.h"
 #include "protocol/base/user_data.h"
@@ -13,6 +14,20 @@ namespace {
 constexpr std::size_t kMaxReadThreads = 16;
 constexpr std::size_t kLoggedKeyBytes = 128;
 }  // namespace
+
+void log_unreadable_record(const LogFile& file, cold::View value, Bytes key, const Error& cause) {
+    log_warning(
+        "Can't read the value of key {} from {} at offset {}: {}. Check the disk. Delete the key, or fail over to a "
+        "replica",
+        user_data(quoted(key.substr(0, kLoggedKeyBytes))), file.path(), value.location().offset, cause.text());
+}
+
+void log_overdue_read(const LogFile& file) {
+    log_warning(
+        "A read of {} has taken more than {} ms (`tier-timeout`). Until it returns, requests for values on disk fail, "
+        "and replicated commands and AOF replay wait. Check the disk, or fail over to a replica",
+        file.path(), file.timeout_ms.load());
+}
 
 DiskReads::Read::Read(DiskReads& reads, cold::View value, Bytes name)
     : owner(reads), record(value), key(name.substr(0, kLoggedKeyBytes)), started_us(reads.shared_.clock.steady_us()) {
@@ -99,11 +114,7 @@ void DiskReads::check_timeout() {
     }
     if (!is_overdue) return;
     ++shared_.counters.errors;
-    if (!timeout_warnings_.allows(now_us)) return;
-    log_warning(
-        "A read of {} has taken more than {} ms (`tier-timeout`). Until it returns, requests for values on disk fail, "
-        "and replicated commands and AOF replay wait. Check the disk, or fail over to a replica",
-        file.path(), file.timeout_ms.load());
+    if (timeout_warnings_.allows(now_us)) log_overdue_read(file);
 }
 
 bool DiskReads::take_results() {
@@ -113,7 +124,7 @@ bool DiskReads::take_results() {
     }
     ring_.take_completions([this](std::uint64_t offset, std::int64_t bytes) {
         Read& read = *running_.at(offset);
-        if (bytes == read.extent.size())
+        if (std::cmp_equal(bytes, read.extent.size()))
             complete(read, 0);
         else
             read_on_thread(read);
@@ -138,9 +149,9 @@ void DiskReads::submit(const std::shared_ptr<Read>& read) {
     KEEL_DCHECK(by_offset_.at(location.offset).lock() == read && !running_.contains(location.offset));  // invariant 1
     read->timer = WaitTimer{shared_.clock.steady_us() / 1000};
     read->extent = Extent{location};
-    buffer_bytes_ += read->buffer_bytes = read->extent.size();
+    buffer_bytes_ += read->buffer_bytes = read->extent.memory_bytes();
     running_.emplace(location.offset, read);
-    if (ring_.is_usable())
+    if (ring_.is_usable() && read->extent.size() <= cold::kSegmentBytes)
         ring_.add(read->extent, location.offset);
     else
         read_on_thread(*read);
@@ -191,15 +202,9 @@ Result<cold::Ref> DiskReads::decode(const Extent& extent, int error, cold::View 
     ++shared_.counters.reads;
     shared_.counters.read_us += static_cast<std::uint64_t>(now_us - started_us);
     const Result<Bytes> envelope = LogFile::envelope_in(extent, error, value.location());
-    if (envelope) return cold::Ref::in_memory(*envelope, value.size_class());
+    if (envelope) return cold::Ref::in_memory(*envelope, value.traits());
     ++shared_.counters.errors;
-    if (warnings_.allows(now_us)) {
-        log_warning(
-            "Can't read the value of key {} from {} at offset {}: {}. Check the disk. Delete the "
-            "key, or fail over to a replica",
-            user_data(quoted(key.substr(0, kLoggedKeyBytes))), shared_.storage->file.path(), value.location().offset,
-            envelope.error().text());
-    }
+    if (warnings_.allows(now_us)) log_unreadable_record(shared_.storage->file, value, key, envelope.error());
     return cold::read_error(envelope.error());
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Reads single records for the event loop: through an io_uring, or on threads where that is forbidden.
+// Reads the records of small values for the event loop: through an io_uring, or on threads where that is forbidden.
 //
 // A result is found by the record's position, and is not stored in the keyspace. So a write, a flush or SWAPDB need not
 // cancel a read: if no entry points to the record any more, the result is unused.
@@ -22,6 +22,9 @@
 #include "server/tier/shared.h"
 
 namespace keel::tier {
+
+void log_unreadable_record(const LogFile& file, cold::View value, Bytes key, const Error& cause);
+void log_overdue_read(const LogFile& file);
 
 class DiskReads {
   public:

@@ -79,7 +79,7 @@ void LogCompactor::relocate(const Record& record) {
     if (!cold::is_on_disk(entry)) return;
     const cold::View current{entry->payload()};
     if (current.location() != record.location()) return;
-    cold::Ref blob = cold::Ref::in_memory(record.envelope, current.size_class());
+    cold::Ref blob = cold::Ref::in_memory(record.envelope, current.traits());
     db.change_form(key, *entry, blob.make_value(entry->logical_type()));
     writer_.add({&db, std::string{key.text}, key.hash, std::move(blob), true});
 }

@@ -20,7 +20,7 @@ class LogCompactor {
     [[nodiscard]] bool has_work() const;
     // The writer has no space, and will get none until keys are removed.
     [[nodiscard]] bool is_log_full() const { return has_failed_to_free_ && writer_.lacks_space(); }
-    [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.size(); }
+    [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.memory_bytes(); }
     // The read of a segment has taken longer than tier-timeout, and has not returned.
     [[nodiscard]] bool is_overdue() const { return timer_.exceeds(shared_.settings.tier.timeout_ms); }
     [[nodiscard]] Background& thread() { return thread_; }

@@ -36,48 +36,95 @@ void encode_all(std::span<const PendingValue> values, const Extent& extent) {
 void LogWriter::add(PendingValue value) {
     KEEL_CHECK(!value.blob.is_on_disk());  // invariant 1
     bytes_of_kind(value) += value.bytes();
-    queued_.push_back(std::move(value));
+    (record_of(value).location().bytes > kMaxSharedRecordBytes ? queued_runs_ : queued_).push_back(std::move(value));
 }
 
 void LogWriter::work() {
     if (!writing_.empty()) return;
     lacks_space_ = false;
-    for (; !queued_.empty() && !queued_.front().blob.is_shared(); queued_.pop_front())
-        bytes_of_kind(queued_.front()) -= queued_.front().bytes();
+    drop_unwanted();
     if (is_failing_ && retry_us_ != 0) return;
-    if (queued_.empty()) {
+    if (queued_.empty() && queued_runs_.empty()) {
         KEEL_CHECK(cooled_bytes_ == 0 && relocated_bytes_ == 0);  // invariant 2: no blob was lost
         is_failing_ = false;
-    } else if (const auto space = segments_.find_space(record_of(queued_.front()).location().bytes)) {
-        start_write(*space);
-    } else {
-        lacks_space_ = true;
-        is_failing_ = false;  // so that compaction may make space for the retry
+        return;
     }
+    if (!queued_runs_.empty() && start_run()) return;
+    if (!queued_.empty()) {
+        while (const auto dead = segments_.take_dead_run()) discard(*dead);
+        if (const auto space = segments_.find_space(record_of(queued_.front()).location().bytes))
+            return start_batch(*space);
+    }
+    lacks_space_ = true;
+    is_failing_ = false;  // so that compaction may make space for the retry
 }
 
-void LogWriter::start_write(cold::Location space) {
-    KEEL_CHECK(writing_.empty());  // one write at a time
-    std::uint32_t bytes = 0;
+void LogWriter::drop_unwanted() {
+    for (std::deque<PendingValue>* const queue : {&queued_, &queued_runs_}) {
+        for (; !queue->empty(); queue->pop_front()) {
+            const PendingValue& first = queue->front();
+            if (first.blob.is_shared() && segments_.has_capacity_for(record_of(first).location().bytes)) break;
+            bytes_of_kind(first) -= first.bytes();
+        }
+    }
+    segments_.set_waiting_run(queued_runs_.empty() ? 0 : record_of(queued_runs_.front()).location().bytes);
+}
+
+// False if there is no space.
+bool LogWriter::start_run() {
+    const std::uint64_t bytes = record_of(queued_runs_.front()).location().bytes;
+    discard_surplus();
+    const std::optional<std::uint64_t> offset = segments_.allocate_run(bytes, queued_runs_.front().blob.codec());
+    if (!offset) return false;
+    segments_.set_waiting_run(0);
+    run_ = cold::Ref::on_disk({*offset, bytes}, 0);
+    writing_.push_back(std::move(queued_runs_.front()));
+    queued_runs_.pop_front();
+    start_write({*offset, bytes}, round_up_to_block(bytes));
+    return true;
+}
+
+void LogWriter::start_batch(cold::Location space) {
+    std::uint64_t bytes = 0;
     for (; !queued_.empty() && writing_.size() < kMaxWriteRecords && bytes < kMaxWriteBytes; queued_.pop_front()) {
-        const std::uint32_t more = record_of(queued_.front()).location().bytes;
+        const std::uint64_t more = record_of(queued_.front()).location().bytes;
         if (bytes + more > space.bytes) break;
         bytes += more;
         writing_.push_back(std::move(queued_.front()));
     }
     KEEL_CHECK(!writing_.empty());  // a record fits in a segment
-    extent_ = Extent{{space.offset, bytes}};
+    start_write({space.offset, bytes}, space.offset % cold::kSegmentBytes == 0 ? cold::kSegmentBytes : 0);
+}
+
+void LogWriter::start_write(cold::Location part, std::uint64_t reserved_bytes) {
+    extent_ = Extent{part};
     thread_.submit(
-        [this] {
+        [this, reserved_bytes] {
             encode_all(writing_, extent_);
             const CallTimer::Scope call{timer_};
-            return shared_.storage->file.write(extent_);
+            return shared_.storage->file.write(extent_, reserved_bytes, timer_);
         },
         [this](int error) {
             error == 0 ? on_written() : on_failed(error);
-            writing_.clear();
-            extent_ = {};
+            release_buffers();
         });
+}
+
+// Returning much memory to the system takes time, so the thread does that.
+void LogWriter::release_buffers() {
+    if (extent_.size() > cold::kSegmentBytes) {
+        const bool is_last_owner = writing_.front().blob != cold::View{} && !writing_.front().blob.is_shared();
+        UncountedBytes memory{extent_.memory_bytes()};
+        UncountedBytes blob_memory{is_last_owner ? writing_.front().blob.stored_bytes() : 0};
+        thread_.submit([memory = std::move(memory), blob_memory = std::move(blob_memory), extent = std::move(extent_),
+                        blob = std::move(writing_.front().blob)]() mutable {
+            extent = {};
+            blob = {};
+        });
+    }
+    writing_.clear();
+    extent_ = {};
+    run_ = {};
 }
 
 void LogWriter::on_written() {
@@ -87,19 +134,25 @@ void LogWriter::on_written() {
     for (const PendingValue& value : writing_) {
         const cold::Location location = record_of(value, offset).location();
         offset = location.end();
-        if (value.replace_with(cold::Ref::on_disk(location, value.blob.size_class()))) codecs.set(value.blob.codec());
+        if (value.replace_with(cold::Ref::on_disk(location, value.blob.traits()))) codecs.set(value.blob.codec());
         bytes_of_kind(value) -= value.bytes();
     }
     KEEL_CHECK(offset <= extent_.offset() + extent_.size());  // invariant 1: each record was written
-    segments_.commit(extent_.offset() + extent_.size(), codecs);
+    if (!run_.is_on_disk()) segments_.commit(extent_.offset() + extent_.size(), codecs);
     shared_.counters.written_bytes += extent_.size();
     failures_in_a_row_ = 0;
     is_failing_ = false;
 }
 
 void LogWriter::on_failed(int error) {
-    queued_.insert(queued_.begin(), std::move_iterator{writing_.begin()}, std::move_iterator{writing_.end()});
-    segments_.abandon_open();
+    std::deque<PendingValue>& queue = run_.is_on_disk() ? queued_runs_ : queued_;
+    queue.insert(queue.begin(), std::move_iterator{writing_.begin()}, std::move_iterator{writing_.end()});
+    if (run_.is_on_disk()) {
+        const std::uint32_t first = std::exchange(run_, {}).location().segment();
+        discard(segments_.release_run(first));
+    } else {
+        segments_.abandon_open();
+    }
     const std::int64_t now_us = shared_.clock.steady_us();
     retry_us_ = now_us + kWriteRetryUs;
     const bool is_full = error == ENOSPC || error == EDQUOT || error == EFBIG;
@@ -119,23 +172,31 @@ void LogWriter::apply_size_limit() {
 }
 
 void LogWriter::cron() {
-    constexpr int kMaxDiscards = 32;
     if (shared_.clock.steady_us() >= retry_us_) {
         retry_us_ = 0;
         available_segments_.reset();
         apply_size_limit();
     }
     if (writing_.empty() && queued_.empty()) segments_.seal_if_dead();
-    if (thread_.pending() > 1) return;
-    for (int i = 0; i < kMaxDiscards; ++i) {
+    if (thread_.pending() <= 1) discard_surplus();
+}
+
+void LogWriter::discard_surplus() {
+    constexpr int kMaxDiscards = 32;  // unless a run needs the space
+    while (const auto dead = segments_.take_dead_run()) discard(*dead);
+    for (int i = 0; i < kMaxDiscards || !queued_runs_.empty(); ++i) {
         const std::optional<std::uint32_t> segment = segments_.take_surplus();
         if (!segment) break;
-        // On the same thread, so that it precedes the next write to that segment.
-        thread_.submit([this, index = *segment] {
-            const CallTimer::Scope call{timer_};
-            shared_.storage->file.discard(index);
-        });
+        discard({std::uint64_t{*segment} * cold::kSegmentBytes, cold::kSegmentBytes});
     }
+}
+
+// On the same thread, so that it precedes the next write to that part.
+void LogWriter::discard(cold::Location part) {
+    thread_.submit([this, part] {
+        const CallTimer::Scope call{timer_};
+        shared_.storage->file.discard(part);
+    });
 }
 
 }  // namespace keel::tier

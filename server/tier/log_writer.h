@@ -5,6 +5,8 @@
 // Invariants:
 //   1. An entry keeps its blob until the write has succeeded, and is then changed only if it still has that blob.
 //   2. After a failure the blobs stay queued, and go to another segment.
+//   3. A blob that needs a run does not delay others while it waits for space, and is dropped from the queue if it
+//      exceeds the capacity. Its entry keeps it.
 #pragma once
 
 #include <deque>
@@ -32,7 +34,7 @@ class LogWriter {
     // Of the blobs that are queued or being written.
     [[nodiscard]] std::uint64_t cooled_bytes() const { return cooled_bytes_; }
     [[nodiscard]] std::uint64_t relocated_bytes() const { return relocated_bytes_; }
-    [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.size() + relocated_bytes_; }
+    [[nodiscard]] std::uint64_t buffer_bytes() const { return extent_.memory_bytes() + relocated_bytes_; }
     [[nodiscard]] bool lacks_space() const { return lacks_space_; }
     // From the third I/O error in a row until a write succeeds, or nothing is left to write.
     [[nodiscard]] bool is_failing() const { return is_failing_; }
@@ -41,7 +43,13 @@ class LogWriter {
     [[nodiscard]] Background& thread() { return thread_; }
 
   private:
-    void start_write(cold::Location space);
+    void drop_unwanted();
+    bool start_run();
+    void start_batch(cold::Location space);
+    void start_write(cold::Location part, std::uint64_t reserved_bytes);
+    void discard_surplus();
+    void discard(cold::Location part);
+    void release_buffers();
     void on_written();
     void on_failed(int error);
     std::uint64_t& bytes_of_kind(const PendingValue& value) {
@@ -51,7 +59,9 @@ class LogWriter {
     Shared& shared_;
     Segments& segments_;
     std::deque<PendingValue> queued_;
+    std::deque<PendingValue> queued_runs_;
     std::vector<PendingValue> writing_;
+    cold::Ref run_;  // if that is being written
     Extent extent_;
     std::uint64_t cooled_bytes_ = 0;
     std::uint64_t relocated_bytes_ = 0;

@@ -50,6 +50,13 @@ struct Pressure {
         return used_bytes > max_bytes && disk_free_bytes != INT64_MAX ? Limit::disk_speed : Limit::nothing;
     }
 
+    // Whether a value of this size can become hot, with others or itself cooled in exchange.
+    [[nodiscard]] bool can_absorb(std::int64_t bytes) const {
+        const std::int64_t hot_share = max_bytes - cold_bytes - 2 * headroom();
+        return !is_disk_blocked() && bytes < disk_free_bytes && bytes < hot_share &&
+               hot_share > max_bytes / 100 * hot_percent;
+    }
+
     [[nodiscard]] bool is_making_room() const {
         const Limit reason = limit();
         if (reason == Limit::keys || is_disk_blocked()) return false;

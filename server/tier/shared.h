@@ -11,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 
 #include "conf/settings/memory.h"
 #include "conf/settings/tier.h"
@@ -68,6 +69,15 @@ struct Shared {
     std::shared_ptr<Storage> storage = std::make_shared<Storage>();
     Counters counters{};
     JobSignal job_signal{};
+    const void* spared_value = nullptr;  // the payload of a large value that must stay hot: see Tier::make_room()
+
+    // Whatever lazyfree-lazy-server-del says.
+    Entry* change_form(Database& db, const Key& key, Entry& entry, const ValueRef& value, bool frees_lazily) const {
+        const bool usual = std::exchange(keyspace.lazy_overwrite, frees_lazily);
+        Entry* const changed = db.change_form(key, entry, value);
+        keyspace.lazy_overwrite = usual;
+        return changed;
+    }
 };
 
 // Limits one kind of warning to one in ten seconds.

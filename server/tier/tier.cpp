@@ -7,6 +7,7 @@
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
 #include "protocol/base/check.h"
+#include "server/core/loading.h"
 #include "server/core/scheduler.h"
 #include "server/net/poller.h"
 
@@ -21,8 +22,10 @@ std::int64_t signed_bytes(std::uint64_t bytes) {
 }  // namespace
 
 Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-           std::function<std::uint64_t()> used_bytes, std::function<std::uint64_t()> client_bytes)
+           LazyFree& lazy_free, const Loading& loading, std::function<std::uint64_t()> used_bytes,
+           std::function<std::uint64_t()> client_bytes)
     : poller_(poller),
+      loading_(loading),
       used_bytes_(std::move(used_bytes)),
       client_bytes_(std::move(client_bytes)),
       shared_{keyspace, settings, clock, random,
@@ -31,9 +34,12 @@ Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock,
                   shared_.job_signal.notify();
               }},
       decompressor_(shared_.storage->dictionaries),
-      cooler_(shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); }),
+      cooler_(
+          shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); },
+          [this] { return is_on() && used_bytes_() > shared_.settings.memory.max_bytes; }),
       walk_(shared_, cooler_),
-      lender_(shared_, [this] { return pressure(); }) {
+      large_loads_(shared_, lazy_free),
+      lender_(shared_, large_loads_, [this] { return pressure(); }) {
     keyspace.cold_store = this;
 }
 
@@ -52,7 +58,7 @@ Status Tier::check_settings(const SettingsView& settings) {
         return Error{"tier-mode needs maxmemory. Set maxmemory, or set tier-mode to off"};
     if (own.mode == TierMode::disk && own.max_disk_bytes < kMinDiskBytes)
         return Error{"tier-mode disk needs a tier-max-size of at least 32mb"};
-    if (own.min_value_bytes > own.max_value_bytes) return Error{"tier-min-value is greater than tier-max-value"};
+    if (!own.allows_value(own.min_value_bytes)) return Error{"tier-min-value is greater than tier-max-value"};
     return {};
 }
 
@@ -99,9 +105,12 @@ Status Tier::run(Context& cx, const Call& call) {
         has_unnamed_keys_ = has_unnamed_keys_ || call.command->name() == "debug";
     }
     // Inside a transaction or a script, a write cannot wait for room in any other way.
-    if (call.command->is(Flag::write) && cx.caller->deny_blocking &&
-        loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings))
-        make_room_now();
+    if (call.command->is(Flag::write) && cx.caller->deny_blocking) {
+        const auto key_at = static_cast<std::size_t>(call.command->first_key());
+        written_db_ = cx.db().index();
+        written_key_ = key_at < call.words.size() ? call.words[key_at] : Bytes{};
+        if (loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings)) make_room();
+    }
     const bool was_applying = is_applying_;  // of the script that calls this command
     is_applying_ = was_applying || (cx.caller->is_obeyed && cx.caller->deny_blocking);
     Status status = lender_.run(cx, call);
@@ -115,11 +124,13 @@ std::uint64_t Tier::prefetched_bytes() const {
 }
 
 std::shared_ptr<const KeyLoad> Tier::prefetch(cold::View value, Bytes key) {
+    if (value.is_large()) return large_loads_.start(value, key);
     KEEL_CHECK(disk_ && value.is_on_disk());
     return disk_->reads.start(value, key);
 }
 
 Result<cold::LoadedValue> Tier::load(cold::View value, Bytes key) {
+    if (value.is_large()) return large_loads_.get(value, key, !is_applying_);
     cold::Ref from_disk;
     if (value.is_on_disk()) {
         KEEL_CHECK(disk_);
@@ -144,11 +155,11 @@ tier::Pressure Tier::pressure() const {
     const bool uses_disk = disk_ && shared_.settings.tier.mode == TierMode::disk;
     tier::Pressure now{
         .max_bytes = signed_bytes(shared_.settings.memory.max_bytes),
-        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), unfreed_bytes)),
+        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), unfreed_bytes)) - spared_bytes_,
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
-        .hot_percent = shared_.settings.tier.hot_percent,
-        .is_exhausted = walk_.is_exhausted()};
+        .hot_percent = has_loaded_ ? 0 : shared_.settings.tier.hot_percent};
+    now.is_exhausted = walk_.is_exhausted() && !has_used_memory_changed(now.used_bytes);
     if (uses_disk) {
         now.disk_free_bytes = signed_bytes(segments_.capacity_bytes()) - now.pending_bytes -
                               signed_bytes(usage.disk.bytes + disk_->writer.relocated_bytes());
@@ -156,7 +167,7 @@ tier::Pressure Tier::pressure() const {
         now.is_disk_failing = disk_->writer.is_failing();
     } else {
         const std::uint64_t blob_bytes = usage.compressed.bytes + usage.uncompressed.bytes;
-        now.cold_bytes += signed_bytes(tier::saturating_minus(blob_bytes, cooler_.pending_bytes()));
+        now.cold_bytes += signed_bytes(tier::saturating_minus(blob_bytes, cooler_.pending_blob_bytes()));
     }
     return now;
 }
@@ -165,7 +176,7 @@ tier::Pressure Tier::pressure() const {
 bool Tier::is_making_room() const {
     if (!is_on()) return false;
     const tier::Pressure now = pressure();
-    return now.used_bytes <= now.max_bytes || now.is_making_room();
+    return now.used_bytes <= now.max_bytes || now.is_making_room() || (has_loaded_ && !loading_.active());
 }
 
 bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
@@ -208,13 +219,19 @@ cold::DiskEviction Tier::disk_eviction() const {
 }
 
 void Tier::work() {
+    if (has_loaded_ && !loading_.active()) [[unlikely]]
+        finish_loading();
+    cool();
+}
+
+void Tier::cool() {
     loaded_before_work_ = loaded_bytes();
     has_progressed_ = is_cooling_;
     advance_jobs();
     const bool was_cooling = std::exchange(is_cooling_, false);
     if (is_on()) {
         const tier::Pressure now = pressure();
-        update_exhaustion(now);
+        if (walk_.is_exhausted() && !now.is_exhausted) walk_.restart();
         if (was_cooling ? now.wanted_bytes() > 0 : now.should_start()) cool_slice(now);
     }
     if (!is_cooling_) cooler_.flush();
@@ -228,6 +245,12 @@ void Tier::advance_jobs() {
         cooler_.thread().run_completions();
         if (disk_) disk_->writer.thread().run_completions();
         if (disk_) disk_->compactor.thread().run_completions();
+    }
+    has_progressed_ = large_loads_.work() || has_progressed_;
+    if (cooler_.large().has_steps()) {
+        const std::int64_t end_us = shared_.clock.steady_us() + kCoolingSliceUs;
+        do cooler_.large().step();
+        while (cooler_.large().has_steps() && shared_.clock.steady_us() < end_us);
     }
     if (!disk_) return;
     has_progressed_ = disk_->reads.take_results() || has_progressed_;
@@ -256,20 +279,20 @@ void Tier::cool_slice(const tier::Pressure& before) {
 }
 
 // The slow search may be far behind when much data has come or gone.
-void Tier::update_exhaustion(const tier::Pressure& now) {
-    if (now.is_exhausted && std::abs(now.used_bytes - used_when_exhausted_) > used_when_exhausted_ / 16)
-        walk_.restart();
+bool Tier::has_used_memory_changed(std::int64_t used_bytes) const {
+    return std::abs(used_bytes - used_when_exhausted_) > used_when_exhausted_ / 16;
 }
 
 std::int64_t Tier::next_work_us(std::int64_t now_us) const {
-    if (is_cooling_ || has_progressed_ || (disk_ && (disk_->compactor.has_work() || disk_->reads.has_unsubmitted())))
+    if (is_cooling_ || has_progressed_ || cooler_.large().has_steps() || (has_loaded_ && !loading_.active()) ||
+        (disk_ && (disk_->compactor.has_work() || disk_->reads.has_unsubmitted())))
         return now_us;
     const bool awaits_space = disk_ && disk_->writer.lacks_space() && !disk_->compactor.is_log_full();
     return awaits_space ? now_us + 1000 : kNeverUs;
 }
 
 void Tier::cron() {
-    cooler_.update_dictionary();
+    has_progressed_ = large_loads_.work() || has_progressed_;
     if (!disk_) return;
     segments_.set_child(shared_.keyspace.forks(), shared_.keyspace.beside_child());
     static_cast<void>(segments_.sweep(shared_.clock.steady_us(), false));
@@ -277,14 +300,46 @@ void Tier::cron() {
     check_timeouts();
 }
 
+// A load may take the hot share, and more of the disk. Otherwise data that fitted would not fit again if it compresses a
+// little worse in its new order.
 void Tier::make_room_now() {
+    has_loaded_ = has_loaded_ || loading_.active();
+    segments_.set_loading(has_loaded_);
+    make_room();
+}
+
+// The last search may predate the last values. The margin is for the first clients.
+void Tier::finish_loading() {
+    written_key_.clear();
+    walk_.restart();
+    make_room(pressure().headroom() / 2);
+    has_loaded_ = false;
+    segments_.set_loading(false);
+}
+
+void Tier::make_room(std::int64_t margin_bytes) {
     has_unnamed_keys_ = true;
     if (!is_on()) return;
-    for (work();; work()) {
+    spare_written_value();
+    for (cool();; cool()) {
         const tier::Pressure now = pressure();
-        if (now.used_bytes <= now.max_bytes || !now.is_making_room()) return;
-        if ((now.is_exhausted || !now.should_start()) && !wait_for_a_job()) return;
+        if (now.used_bytes + margin_bytes <= now.max_bytes || !now.is_making_room()) break;
+        if ((now.is_exhausted || !now.should_start()) && !wait_for_a_job()) break;
     }
+    shared_.spared_value = nullptr;
+    spared_bytes_ = 0;
+}
+
+// An AOF builds a large collection with many commands. If it does not fit in memory, each would load and cool all of it.
+void Tier::spare_written_value() {
+    if (written_key_.empty()) return;
+    const Entry* const entry = shared_.keyspace.db(written_db_).table().find(written_key_, hash_key(written_key_));
+    if (entry == nullptr || entry->is_cold()) return;
+    const std::size_t bytes = estimated_bytes(entry->value());
+    if (bytes <= cold::kMaxSmallValueBytes) return;
+    shared_.spared_value = entry->value().payload;
+    const tier::Pressure now = pressure();
+    if (!now.can_absorb(signed_bytes(bytes))) spared_bytes_ = signed_bytes(bytes);
 }
 
 // False if there is none, or only one that has exceeded tier-timeout.
@@ -307,6 +362,7 @@ bool Tier::wait_for_a_job() {
         return true;
     };
     cooler_.flush();
+    if (cooler_.large().has_steps()) return true;
     if (!disk_) return drain_cooler();
     disk_->writer.work();
     return disk_->compactor.has_work() || drain(disk_->writer) || drain_cooler() || drain(disk_->compactor);
@@ -321,6 +377,7 @@ void Tier::settle() {
         do advance_jobs();
         while (wait_for_a_job());
     }
+    has_progressed_ = large_loads_.work() || has_progressed_;
     if (disk_) disk_->reads.submit_queued();  // the disk works while replies are sent
 }
 
@@ -370,9 +427,9 @@ std::uint64_t Tier::spare_bytes() const {
 }
 
 std::uint64_t Tier::buffer_bytes() const {
-    const std::uint64_t samples = cooler_.trainer().buffer_bytes();
-    if (!disk_) return samples;
-    return samples + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
+    const std::uint64_t shared = cold::usage.buffer_bytes;
+    if (!disk_) return shared;
+    return shared + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
 }
 
 bool Tier::do_keys_fill_memory() const {
@@ -389,7 +446,7 @@ Tier::Figures Tier::figures() const {
                 .file_bytes = std::uint64_t{segments_.allocated()} * cold::kSegmentBytes,
                 .capacity_bytes = segments_.capacity_bytes(),
                 .pending_bytes = pending_bytes() + (disk_ ? disk_->writer.relocated_bytes() : 0),
-                .dictionaries = cooler_.trainer().trained_count()};
+                .dictionaries = cooler_.dictionary_count()};
     if (is_on()) out.limit = pressure().limit();
     if (out.limit == tier::Limit::large_values && do_keys_fill_memory()) out.limit = tier::Limit::keys;
     if (is_on() && is_writing_overdue()) out.limit = tier::Limit::disk_error;

@@ -20,6 +20,7 @@
 
 namespace keel {
 
+class Loading;
 class Poller;
 
 inline constexpr ErrorText kTierWriteTimeout{
@@ -29,7 +30,8 @@ class Tier final : public cold::Store {
   public:
     // `used_bytes` returns the memory that counts against maxmemory, and `client_bytes` that of client buffers.
     Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-         std::function<std::uint64_t()> used_bytes, std::function<std::uint64_t()> client_bytes);
+         LazyFree& lazy_free, const Loading& loading, std::function<std::uint64_t()> used_bytes,
+         std::function<std::uint64_t()> client_bytes);
     ~Tier();
     Tier(const Tier&) = delete;
     Tier& operator=(const Tier&) = delete;
@@ -89,17 +91,22 @@ class Tier final : public cold::Store {
     [[nodiscard]] std::uint64_t pending_bytes() const;
     [[nodiscard]] bool do_keys_fill_memory() const;
     [[nodiscard]] bool is_writing_overdue() const;
+    [[nodiscard]] bool has_used_memory_changed(std::int64_t used_bytes) const;
     void check_timeouts();
     Status open_disk();
     void advance_jobs();
     [[nodiscard]] bool wait_for_a_job();
     void cool_slice(const tier::Pressure& before);
-    void update_exhaustion(const tier::Pressure& now);
+    void cool();
+    void make_room(std::int64_t margin_bytes = 0);
+    void spare_written_value();
+    void finish_loading();
     // For tier-always.
     void cool_named_keys();
     void cool_all_keys();
 
     Poller& poller_;
+    const Loading& loading_;
     std::function<std::uint64_t()> used_bytes_;
     std::function<std::uint64_t()> client_bytes_;
     std::atomic<bool> has_completions_ = false;
@@ -109,7 +116,13 @@ class Tier final : public cold::Store {
     std::optional<tier::DiskLog> disk_;
     tier::Cooler cooler_;
     tier::VictimWalk walk_;
+    tier::LargeLoads large_loads_;
     tier::ValueLender lender_;
+    bool has_loaded_ = false;  // since the last finish_loading()
+    // The first key of the last write that could not wait.
+    int written_db_ = 0;
+    std::string written_key_;
+    std::int64_t spared_bytes_ = 0;
     bool is_cooling_ = false;
     bool is_applying_ = false;  // a command of the primary or the AOF, which must not fail
     bool was_writing_overdue_ = false;

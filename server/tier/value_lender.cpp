@@ -28,7 +28,8 @@ Status ValueLender::run(Context& cx, const Call& call) {
     shared_.counters.compressed_hits += std::min(saturating_minus(hits, loaded.from_disk), loaded.decompressed);
     for (const Loan& loan : loaded.loans) {
         if (Entry* const entry = db.table().find(loan.key.text, loan.key.hash))
-            db.change_form(loan.key, *entry, loan.value.make_value(entry->type()));
+            shared_.change_form(db, loan.key, *entry, loan.value.make_value(entry->type()),
+                                cx.keyspace.lazy_overwrite || loan.value.is_large());
     }
     return status;
 }
@@ -48,19 +49,23 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     const bool only_reads = (cx.command->is(Flag::readonly) && has(use, Use::ro)) || cx.command->name() == "getex";
     // OBJECT ENCODING does not count as an access.
     const bool is_access = !static_cast<const Session*>(cx.caller)->no_touch && cx.command->parent() == nullptr;
-    if (only_reads && !(is_access && should_promote(key.hash, bytes)))
+    const bool is_large_collection = stored.is_large() && value.get().type != Type::string;
+    if (only_reads && !(is_access && should_promote(key.hash, bytes, is_large_collection))) {
         loaded.loans.push_back({key, cold::Ref{stored}});
-    else
+    } else {
         ++shared_.counters.promoted;
+        if (stored.is_large()) large_loads_.note_promoted(stored);
+    }
     cx.db().change_form(key, entry, value.release());
     return {};
 }
 
-bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes) {
+bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection) {
     if (shared_.settings.tier.cools_everything()) return false;
     const Pressure now = pressure_();
     const bool has_room = now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom();
     if (has_room && !shared_.keyspace.beside_child()) return true;
+    if (is_large_collection && now.can_absorb(static_cast<std::int64_t>(bytes))) return true;
     // Another value becomes cold in exchange, or is evicted. A full server is usually just above its limit; but while
     // writers wait for room, reads must not take it.
     const std::int64_t limit = now.max_bytes + (now.is_making_room() ? 0 : now.headroom());

@@ -4,7 +4,7 @@
 //
 // A write promotes a value: it stays hot. A read borrows it: afterwards the entry points to its blob or record again, so
 // the read costs no disk write and no memory, and a scan displaces nothing. A read promotes only if there is free memory,
-// or if the key was read a short while ago.
+// or if the key was read a short while ago. A large collection is promoted whenever other values can make room for it.
 //
 // Invariant: if a value cannot be loaded, the handler does not run.
 #pragma once
@@ -14,6 +14,7 @@
 
 #include "datatypes/command/context.h"
 #include "server/core/cold_keys.h"
+#include "server/tier/large_loads.h"
 #include "server/tier/pressure.h"
 #include "server/tier/shared.h"
 
@@ -21,7 +22,8 @@ namespace keel::tier {
 
 class ValueLender {
   public:
-    ValueLender(Shared& shared, std::function<Pressure()> pressure) : shared_(shared), pressure_(std::move(pressure)) {}
+    ValueLender(Shared& shared, LargeLoads& large_loads, std::function<Pressure()> pressure)
+        : shared_(shared), large_loads_(large_loads), pressure_(std::move(pressure)) {}
 
     Status run(Context& cx, const Call& call);
     [[nodiscard]] std::uint64_t loaded_bytes() const { return loaded_bytes_; }
@@ -38,10 +40,11 @@ class ValueLender {
         std::uint64_t decompressed = 0;
     };
     Status load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded);
-    [[nodiscard]] bool should_promote(std::uint64_t hash, std::size_t bytes);
+    [[nodiscard]] bool should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection);
     [[nodiscard]] bool was_read_recently(std::uint64_t hash);
 
     Shared& shared_;
+    LargeLoads& large_loads_;
     std::function<Pressure()> pressure_;
     ColdKeys cold_keys_;
     std::uint64_t loaded_bytes_ = 0;

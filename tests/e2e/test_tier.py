@@ -24,7 +24,7 @@ def large_noise(number, version=0):
 
 
 def test_the_tier_is_off_by_default(server, c):
-    defaults = {"mode": "off", "dir": "tier", "hot-percent": "20", "min-value": "128", "max-value": str(MB)}
+    defaults = {"mode": "off", "dir": "tier", "hot-percent": "20", "min-value": "128", "max-value": "0"}
     assert {name: config_get(c, "tier-" + name) for name in defaults} == defaults
     assert b"tier-always" not in c("CONFIG", "GET", "tier-*")
     write(c, [0])
@@ -36,7 +36,7 @@ def test_the_tier_is_off_by_default(server, c):
 @pytest.mark.parametrize("settings, cause", [
     ("tier-mode ssd", "tier-mode"), ("tier-mode compress", "maxmemory"), ("tier-mode disk tier-max-size 1gb", "maxmemory"),
     ("tier-mode disk maxmemory 1gb", "tier-max-size"), ("tier-mode disk maxmemory 1gb tier-max-size 31mb", "tier-max-size"),
-    ("tier-hot-percent 91", "tier-hot-percent"), ("tier-hot-percent -1", "tier-hot-percent"), ("tier-max-value 3mb", "tier-max-value"),
+    ("tier-hot-percent 91", "tier-hot-percent"), ("tier-hot-percent -1", "tier-hot-percent"), ("tier-max-value -1", "tier-max-value"),
     ("tier-min-value small", "tier-min-value"), ("tier-max-size -1", "tier-max-size")])
 def test_invalid_settings_are_refused(start, c, settings, cause):
     pairs = settings.split()
@@ -306,7 +306,7 @@ def test_a_collection_that_is_read_often_is_promoted_during_a_forked_save(start)
 
 
 def test_a_filter_is_reserved_only_if_cooling_can_make_room(start):
-    with start_limited(start, megabytes=24).client() as c:
+    with start_limited(start, {"tier-max-value": "1mb"}, megabytes=24).client() as c:
         write(c, range(1200), large_noise)
         assert c("CF.RESERVE", "a", 16 * MB) == "OK"
         wait_until_settled(c)

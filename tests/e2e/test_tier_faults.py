@@ -10,7 +10,7 @@ from keel import both_snapshot_methods, keel_only, plain_only, wait_for
 from resp import Error
 from slicing import finish_snapshot, load_into, stat
 from surroundings import SmallDisk
-from test_verify import check as verify, verdicts, wait_online
+from test_verify import check as verify, status, verdicts, wait_online
 from tiers import (ALL_CALLS, ALWAYS, LOG, MB, ROOMY, check, configure, cool_all, corrupt, fault, is_ioerr, key, noise, overwrite_log,
                    start_limited, tier_of, wait_for_limit, write, write_until_oom)
 
@@ -252,6 +252,31 @@ def test_verify_repairs_an_unreadable_value(corrupt_replica):
 def test_verify_keeps_the_replicas_copy_of_a_value_that_the_primary_cannot_read(corrupt_replica):
     primary, replica = corrupt_replica
     corrupt(primary, B)
-    assert verdicts(verify(primary, "REPAIR"))[0] not in ("equal", "repaired")
+    for options in ([], ["REPAIR"]):
+        assert [(one["status"], one["keys"]) for one in verify(primary, *options)] == [("primary-faulty", [[0, A.encode()]])]
+    with primary.client() as c:
+        assert status(c)["unreadable-keys"] == [[0, B.encode()]]
     with replica.client() as c:
         check(c, [1])
+
+
+@plain_only
+def test_a_failover_and_a_repair_restore_a_value_that_the_primary_cannot_read(start):
+    primary = start_with_cold_values(start)
+    replica = group.replica_of(start, primary, ROOMY)
+    wait_online(primary, replica)
+    corrupt(primary, A)
+    assert [(one["status"], one["keys"]) for one in verify(primary, "REPAIR")] == [("primary-faulty", [])]
+    assert group.replication(primary)["verify_different_replicas"] == "0"
+    assert "this primary cannot read some of its values" in primary.log()
+    assert group.call(primary, "FAILOVER") == "OK"
+    wait_for(lambda: group.replication(replica)["role"] == "master")
+    wait_online(replica, primary)
+    assert verdicts(verify(replica, "REPAIR")) == ["repaired"]
+    assert (group.syncs(primary)[0], group.syncs(replica)[0]) == (1, 0)
+    with primary.client() as c:
+        check(c, range(10))
+
+
+def test_a_directory_on_tmpfs_is_reported(start):
+    assert "is on tmpfs" in start(ROOMY, surroundings=[SmallDisk(8)]).log()

@@ -65,9 +65,10 @@ struct ModelPrimary final : ModelScanner, Coordinator::Host {
                 replica.stream.emplace_back([&replica, copy = Blob{text}] { replica.responder.on_query(copy); });
         }
     }
-    std::optional<std::uint64_t> repair(const KeyName& key) override {
+    Repair repair(const KeyName& key) override {
+        if (fails_to_read) return {.is_unreadable = true};
         if (repairs_work) write(key.name, data.contains(key.name) ? data[key.name] : 0);
-        return repair_bytes;
+        return {.bytes = repair_bytes};
     }
 
     bool loses() { return is_lossy && random.below(12) == 0; }
@@ -122,6 +123,7 @@ struct ModelPrimary final : ModelScanner, Coordinator::Host {
     bool is_lossy = false;
     bool repairs_work = true;
     std::uint64_t repair_bytes = 1;
+    bool fails_to_read = false;  // in a repair
     int queries = 0;
 };
 
@@ -179,6 +181,17 @@ TEST_CASE("verify: a repair that cannot succeed ends with a full resynchronizati
     CHECK(primary.result(0).verdict() == Verdict::resyncing);
     CHECK(primary.replicas[0].resyncs == 1);
     CHECK(primary.replicas[1].resyncs == 0);
+}
+
+TEST_CASE("verify: a value that becomes unreadable before its repair causes no resynchronization") {
+    ModelPrimary primary{1, 10};
+    primary.replicas[0].data.clear();
+    primary.fails_to_read = true;
+    primary.run_check(true);
+    primary.drain();
+    CHECK(primary.result(0).verdict() == Verdict::primary_faulty);
+    CHECK(primary.coordinator.check().unreadable_keys.size() == 1);
+    CHECK(primary.replicas[0].resyncs == 0);
 }
 
 TEST_CASE("verify: a replica answers only valid queries, and only to the server that wrote them") {

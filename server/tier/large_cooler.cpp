@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/tier/large_cooler.h"
+
+#include <algorithm>
+
+namespace keel::tier {
+
+LargeCooler::Job::Job(LargeCooler& parent, Database& db, const Entry& entry, unsigned value_traits)
+    : owner(parent),
+      key{&db, std::string{entry.key()}, hash_key(entry.key()), {}},
+      traits(value_traits),
+      bytes(std::max(estimated_bytes(entry.value()), cold::kMaxSmallValueBytes)),
+      steps(image->pieces.record(entry.value())) {
+    pin(db.read_views(), entry.value());
+}
+
+void LargeCooler::Job::hurry() {
+    if (!owner.is_over_limit_()) finish();
+}
+
+void LargeCooler::Job::finish() { owner.remove(*this); }
+
+void LargeCooler::start(Database& db, const Entry& entry, unsigned traits) {
+    if (std::ranges::any_of(jobs_, [&entry](const Job& job) { return job.has_value(entry.value()); })) return;
+    pending_bytes_ += jobs_.emplace_back(*this, db, entry, traits).bytes;
+}
+
+// Jobs are recorded in order.
+bool LargeCooler::has_steps() const { return !jobs_.empty() && !jobs_.back().is_recorded; }
+
+void LargeCooler::step() {
+    Job& job = *std::ranges::find(jobs_, false, &Job::is_recorded);
+    job.is_recorded = !job.steps.step();
+    Image& image = *job.image;
+    if (image.pieces.copied_bytes() > image.pieces_memory.bytes())
+        image.pieces_memory = UncountedBytes{image.pieces.copied_bytes()};
+    if (job.is_recorded) compress(job.image, job.traits);
+}
+
+void LargeCooler::compress(const std::shared_ptr<Image>& image, unsigned traits) {
+    thread_.submit(
+        [image, traits, &compressor = compressor_] {
+            const std::vector<Bytes> pieces = image->pieces.all();
+            std::size_t bytes = 0;
+            for (const Bytes piece : pieces) bytes += piece.size();
+            image->blob_memory = UncountedBytes{bytes};
+            image->blob = compressor.make_blob(pieces, traits);
+            image->blob_memory = UncountedBytes{image->blob.stored_bytes()};
+            image->pieces = {};
+            image->pieces_memory = {};
+        },
+        [this, image] { on_compressed(*image); });
+}
+
+void LargeCooler::on_compressed(const Image& image) {
+    const auto job = std::ranges::find(jobs_, &image, [](const Job& one) -> const Image* { return one.image.get(); });
+    if (job == jobs_.end()) return;
+    PendingValue value = std::move(job->key);
+    Entry* const entry = value.db->table().find(value.key, value.hash);
+    // The pin has kept the address from being reused.
+    const bool is_current = entry != nullptr && !entry->is_cold() && job->has_value(entry->value());
+    value.blob = std::move(job->image->blob);
+    remove(*job);
+    if (is_current && shared_.keyspace.may_cool(*value.db, *entry)) on_blob_(*entry, std::move(value));
+}
+
+// The thread frees the pieces.
+void LargeCooler::remove(const Job& job) {
+    const auto found = std::ranges::find(jobs_, &job, [](const Job& one) { return &one; });
+    pending_bytes_ -= found->bytes;
+    std::shared_ptr<Image> image = std::move(found->image);
+    const bool is_recorded = found->is_recorded;
+    jobs_.erase(found);
+    if (!is_recorded) thread_.submit([unfinished = std::move(image)] {});
+}
+
+}  // namespace keel::tier
