@@ -43,7 +43,7 @@ TEST_CASE("tier record: those behind padding and damage are found") {
     bytes.resize(4096);
     append_tier_record(bytes, "b", std::string(500, '2'));
     append_tier_record(bytes, "c", "3");
-    bytes[4096 + 17] = 0;  // its length
+    bytes[4096 + 16] = 0;  // its length
     const std::vector<Record> records = decode_segment(bytes, 0);
     REQUIRE(records.size() == 2);
     CHECK((records[0].key == "a" && records[1].key == "c"));
