@@ -317,7 +317,7 @@ set(e2e_forkless test_append_log test_consistency_command test_failover test_inh
                  test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
                  test_snapshot_files test_voters test_wait)
 # Files that need gigabytes of memory and disk, or many servers, and run only in the long form.
-set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory)
+set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory test_backup_memory_long)
 # Files that need a browser, and run only in the second stage.
 set(e2e_extended test_dashboard)
 function(add_e2e prefix server label)

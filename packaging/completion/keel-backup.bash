@@ -7,6 +7,7 @@ _keel_backup() {
     local connection='-a --pass --user --askpass -t --tls --cacert --cacertdir --cert --key --sni --insecure'
     connection+=' --tls-ciphers --tls-ciphersuites'
     local choices='--config --key-file --spool-dir --endpoint --region --credentials-file --s3-cacert --help'
+    choices+=' --rename-command'
     choices+=' --instance-role --s3-addressing --s3-sse --s3-kms-key --s3-retry-time'
     local retention='--keep --keep-daily --keep-weekly --keep-monthly'
     case ${COMP_WORDS[1]} in
@@ -18,13 +19,15 @@ _keel_backup() {
         restore)
             choices+=' --at --before-flush --offset --timeline'
             choices+=" --dir --into --db --match --replace --server-program $connection"
+            choices+=' --rdb --to-db --dry-run --memory'
             ;;
-        verify) choices+=' --load --server-program' ;;
+        history) choices+=' --quoted-key --db --since --last' ;;
+        verify) choices+=' --load --server-program --memory' ;;
         status) choices+=' --max-age' ;;
     esac
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
-        choices='run prune list restore verify status --help --version'
+        choices='run prune list history restore verify status --help --version'
     elif [[ $word != -* ]]; then
         compopt -o default 2>/dev/null  # files
         return

@@ -31,6 +31,7 @@ SERVER_CONFIG = {"repl-diskless-sync-delay": 0, "repl-backlog-size": "64mb", "hz
 TIME_PATTERN = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"
 
 Moment = collections.namedtuple("Moment", "time offset data")
+Event = collections.namedtuple("Event", "time timeline db kind restore command")
 
 
 def now():
@@ -68,6 +69,12 @@ def write(server, *commands):
         replies = client.pipeline(commands or [["INCR", "counter"]])
     assert not any(isinstance(reply, keel.Error) for reply in replies), replies
     return record(server)
+
+
+def history(archive, *arguments):
+    """The Events that `keel-backup history` prints. `restore` is a list of options."""
+    lines = [line for line in archive.command("history", *arguments).stdout.splitlines() if re.match(TIME_PATTERN, line)]
+    return [Event(*fields[:4], fields[4].split(), fields[5]) for fields in (re.split("  +", line, maxsplit=5) for line in lines)]
 
 
 def load(directory):

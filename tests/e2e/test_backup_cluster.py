@@ -132,3 +132,47 @@ def test_a_time_inside_a_slot_migration_is_refused_but_keys_can_be_restored_into
     for moment in (earlier, later):
         assert "Existing keys kept: 10" in archive.command("restore", "--at", time_text(moment), "--into", address(source)).stdout
     archive.command("restore", "--at", time_text(inside), "--timeline", 1, "--dir", archive.new_path())
+
+
+@pytest.mark.parametrize("kind", ["keel", "redis"])
+def test_a_slot_that_is_left_importing_does_not_block_restores(start, archive, kind):
+    nodes = source, target = clusters.cluster(start, 2, kinds=[kind], config=CONFIG)
+    order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    archive.run("--cluster", address(source))
+    data = clusters.fill(nodes, 50)
+    with target.client() as c:
+        assert c.pipeline([["ASKING"], ["SET", TAG + "invisible", 1]]) == ["OK", "OK"]
+    moment = restorable_time(archive)
+    for node in nodes:
+        run(node, "FLUSHALL")
+    done = archive.command("restore", "--at", moment, "--into", address(source))
+    assert not clusters.missing(nodes, data) and key_count(nodes) == len(data)
+    assert "skipped 1 keys of database 0 in slots that their shard did not own" in done.stderr
+    run(source, "FLUSHALL")
+    archive.command("restore", "--before-flush", "--into", address(source))
+    assert not clusters.missing(nodes, data)
+
+
+def test_history_follows_a_key_to_another_shard_and_each_shard_gets_an_rdb_file(start, archive, tmp_path):
+    nodes = source, target = clusters.cluster(start, 2, config=CONFIG)
+    writer = archive.run("--cluster", address(source))
+    data = clusters.fill(nodes, 50)
+    key = TAG + "k"
+    backups.write(source, ["SET", key, 1])
+    migrate(source, target)
+    clusters.agreed(nodes)
+    archive.wait_for()
+    backups.write(target, ["INCR", key])
+    backups.write(target, ["DEL", key])
+    archive.wait_for()
+    writer.stop()
+    events = backups.history(archive, key)
+    first, last = events[0], events[-1]
+    assert first.command.startswith("SET") and last.command.startswith("DEL") and first.timeline != last.timeline
+    assert [event.kind for event in events if event.timeline == first.timeline] == ["changed", "deleted"]
+    archive.command("restore", *last.restore, "--match", key, "--into", address(source))
+    assert run(target, "GET", key) == b"2"
+
+    archive.command("restore", "--rdb", tmp_path / "dump.rdb")
+    shards = [start({"dir": tmp_path, "dbfilename": "dump-shard-%d.rdb" % number}) for number in (1, 2)]
+    assert key_count(shards) == len(data) and run(shards[0], "DBSIZE") == run(source, "DBSIZE")

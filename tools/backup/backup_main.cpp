@@ -39,6 +39,7 @@ Status read_archive(const Options& options) {
     KEEL_TRY(Catalog catalog, Catalog::load(archive));
     if (catalog.timelines().empty()) return Error{fmt::format("{} contains no backup", store.location)};
     if (options.action == Action::list) return list_archive(catalog);
+    if (options.action == Action::history) return print_history(options, catalog);
     if (options.action == Action::status) return report_status(options, catalog);
     return options.action == Action::verify ? verify_archive(options, catalog) : restore_archive(options, catalog);
 }
@@ -61,6 +62,7 @@ int main(int argc, char** argv) try {
         fmt::print(stderr, "keel-backup: {}\nSee keel-backup --help.\n", single_line(options.error().text()));
         return 2;
     }
+    if (!options->note.empty()) fmt::print(stderr, "Note: {}\n", options->note);
     install_signal_handlers(options->action);
     const Status status = execute(*options);
     if (!status) fmt::print(stderr, "keel-backup: {}\n", single_line(status.error().text()));

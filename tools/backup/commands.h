@@ -21,8 +21,9 @@ inline constexpr ErrorText kOtherSource{
 [[nodiscard]] Status report_status(const Options& options, const Catalog& catalog);
 [[nodiscard]] Status restore_archive(const Options& options, Catalog& catalog);
 [[nodiscard]] Status verify_archive(const Options& options, Catalog& catalog);
+[[nodiscard]] Status print_history(const Options& options, Catalog& catalog);
 
-// The summary of list and verify.
+// The summary of list, verify and history.
 void print_coverage(const Catalog& catalog);
 [[nodiscard]] Status check_for_defects(const Catalog& catalog);
 

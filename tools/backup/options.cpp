@@ -41,16 +41,25 @@ prune: delete what --keep, --keep-daily, --keep-weekly and --keep-monthly do not
 
 list: show the restorable times, gaps and flushes
 
+history ARCHIVE KEY: show when a key was changed or deleted, and how to restore the state before
+  --quoted-key '"TEXT"'    instead of KEY: with escapes such as \x00, or if it begins with a dash
+  --db N                   only this database
+  --since TIME             read only this part of the archive
+  --last N                 how many events are shown (100)
+
 restore: restore the newest state, or the one selected by
-  --at TIME                such as 2026-03-05T14:32:10+01:00, 2026-03-05T13:32:10.250Z or @1772717530
+  --at TIME                such as 2026-03-05T14:32:10+01:00, "05 Mar 2026 13:32:10.250 UTC" or 1772717530
   --before-flush           just before the last FLUSHALL or FLUSHDB
   --offset N               a replication offset
   --timeline N             use only this timeline; in a cluster, that is one shard
  to one of
   --dir DIRECTORY          a new or empty directory, which receives an AOF
   --into ADDRESS           a running server or cluster
-  --db N, --match PATTERN  with --into: only these keys
+  --rdb FILE               a new RDB file; for a cluster, one for each shard
+  --db N, --match PATTERN  with --into or --rdb: only these keys
+  --to-db N                with --db: the database that receives them
   --replace                with --into: overwrite keys that exist
+  --dry-run                change nothing, and show what would be restored
 
 verify: check every object
   --load                   also load the newest state into a temporary server
@@ -62,7 +71,9 @@ General options:
   --config FILE            read lines of the form "option value", and "archive ARCHIVE"
   --key-file FILE          encrypt with the first key in the file, and decrypt with any
   --spool-dir DIRECTORY    for temporary files ($TMPDIR, or /var/tmp)
-  --server-program FILE    the keel-server for --into and --load (next to keel-backup, or on the PATH)
+  --server-program FILE    the keel-server for --into, --rdb and --load (next to keel-backup, or on the PATH)
+  --memory SIZE            its maxmemory, beyond which values go to --spool-dir (64mb; 0: no limit)
+  --rename-command LIST    the commands that the archived server has renamed: FLUSHALL=wipe,DEL=erase
   --endpoint URL           the S3 service, if it is not AWS
   --region NAME            the S3 region
   --credentials-file FILE  S3 credentials in the format of ~/.aws/credentials, instead of the AWS_* variables
@@ -76,7 +87,7 @@ General options:
 
 )";
 
-constexpr Bytes kActionNames[] = {"run", "prune", "list", "restore", "verify", "status"};
+constexpr Bytes kActionNames[] = {"run", "prune", "list", "restore", "verify", "status", "history"};
 
 template <typename Field>
 Status set_text(Field& field, Bytes value) {
@@ -103,10 +114,35 @@ Status set_number(std::optional<std::int64_t>& field, Bytes value) {
     return {};
 }
 
-Status set_time(Options& options, Bytes value) {
-    options.target.time = parse_time(value);
-    if (options.target.time) return {};
-    return Error{fmt::format("{} is not a time with a time zone, such as 2026-03-05T14:32:10Z", quoted(value))};
+Status set_time(std::optional<UnixMs>& field, Options& options, Bytes value) {
+    field = parse_time(value);
+    const bool lacks_zone = parse_time(std::string{value} + " UTC").has_value();
+    if (field && lacks_zone)
+        options.note = fmt::format("{} is read in this machine's time zone, as {}", quoted(value), time_text(*field));
+    if (field) return {};
+    return Error{fmt::format("{} {}", quoted(value),
+                             lacks_zone ? "needs a time zone: append UTC, or an offset such as +01:00"
+                                        : "is not a time such as 2026-03-05T14:32:10+01:00. Of the names of time "
+                                          "zones, only UTC, GMT and this machine's are known")};
+}
+
+Status set_server_memory(Options& options, Bytes value) {
+    options.memory_bytes = parse_memory(value).value_or(1);
+    if (options.memory_bytes == 0 || options.memory_bytes >= 8'000'000) return {};
+    return Error{fmt::format("{} is neither 0 nor a size of 8mb or more", quoted(value))};
+}
+
+Status set_quoted_key(Options& options, Bytes value) {
+    std::vector<std::string> words;
+    if (!value.starts_with('"') || !split_words(value, words) || words.size() != 1)
+        return Error{"expected one string in double quotes"};
+    options.key = std::move(words[0]);
+    return {};
+}
+
+Status set_max_events(Options& options, Bytes value) {
+    options.max_events = parse_integer(value).value_or(0);
+    return options.max_events > 0 ? Status{} : Error{fmt::format("{} is not an integer of 1 or more", quoted(value))};
 }
 
 Status set_keep(Options& options, Bytes value) {
@@ -174,7 +210,7 @@ constexpr OptionSpec kOptionSpecs[] = {
     {"--accept-new-source", [](Options& o, Bytes) { return set_flag(o.accept_new_source); }, Action::run, true},
     {"--dry-run", [](Options& o, Bytes) { return set_flag(o.dry_run); }, Action::prune, true},
     {"--spool-size", set_spool_size, Action::run},
-    {"--at", set_time, Action::restore},
+    {"--at", [](Options& o, Bytes v) { return set_time(o.target.time, o, v); }, Action::restore},
     {"--before-flush", [](Options& o, Bytes) { return set_flag(o.target.before_flush); }, Action::restore, true},
     {"--offset", [](Options& o, Bytes v) { return set_number(o.target.offset, v); }, Action::restore},
     {"--timeline", [](Options& o, Bytes v) { return set_number(o.target.timeline, v); }, Action::restore},
@@ -183,6 +219,15 @@ constexpr OptionSpec kOptionSpecs[] = {
     {"--db", [](Options& o, Bytes v) { return set_number(o.database, v); }, Action::restore},
     {"--match", [](Options& o, Bytes v) { return set_text(o.pattern, v); }, Action::restore},
     {"--replace", [](Options& o, Bytes) { return set_flag(o.replace); }, Action::restore, true},
+    {"--rdb", [](Options& o, Bytes v) { return set_text(o.rdb_file, v); }, Action::restore},
+    {"--to-db", [](Options& o, Bytes v) { return set_number(o.to_database, v); }, Action::restore},
+    {"--dry-run", [](Options& o, Bytes) { return set_flag(o.dry_run); }, Action::restore, true},
+    {"--memory", set_server_memory},
+    {"--rename-command", [](Options& o, Bytes v) { return o.command_names.add(v); }},
+    {"--quoted-key", set_quoted_key, Action::history},
+    {"--db", [](Options& o, Bytes v) { return set_number(o.database, v); }, Action::history},
+    {"--since", [](Options& o, Bytes v) { return set_time(o.since, o, v); }, Action::history},
+    {"--last", set_max_events, Action::history},
     {"--load", [](Options& o, Bytes) { return set_flag(o.load); }, Action::verify, true},
     {"--max-age", [](Options& o, Bytes v) { return set_duration(o.max_age_ms, v); }, Action::status},
 };
@@ -207,8 +252,9 @@ Result<bool> takes_value(Bytes name) {
 
 bool applies_to(Bytes name, Action action) {
     if (action == Action::prune && (name.starts_with("--keep") || name == "--base-interval")) return true;
-    const OptionSpec* const spec = find_spec(name);
-    return spec == nullptr || spec->only_for.value_or(action) == action;
+    return find_spec(name) == nullptr || std::ranges::any_of(kOptionSpecs, [&](const OptionSpec& spec) {
+               return spec.name == name && spec.only_for.value_or(action) == action;
+           });
 }
 
 Status apply_setting(const Setting& setting, Options& options) {
@@ -285,6 +331,17 @@ Result<std::vector<Setting>> split_arguments(std::span<const std::string> argume
     return settings;
 }
 
+// The last argument without an option is the key. The archive may be in the configuration file.
+Status take_key_argument(std::vector<Setting>& settings) {
+    if (std::ranges::count(settings, "--quoted-key", &Setting::name) > 0) return {};
+    const auto is_plain = [](const Setting& setting) { return setting.name == "--archive"; };
+    const auto key = std::find_if(settings.rbegin(), settings.rend(), is_plain);
+    const int needed = std::ranges::count(settings, "--config", &Setting::name) > 0 ? 1 : 2;
+    if (std::ranges::count_if(settings, is_plain) < needed) return Error{"'history' needs an archive and a key"};
+    *key = {"--quoted-key", quoted(key->value)};
+    return {};
+}
+
 Status apply_settings(const std::vector<Setting>& settings, Options& options) {
     const std::set<std::string> sources{"--server", "--sentinel", "--cluster"};
     std::set<std::string> given;
@@ -333,12 +390,14 @@ Status check_combination(const Options& options) {
             return Error{"--sentinel-user needs --sentinel-pass"};
     } else if (options.action == Action::restore) {
         const Target& target = options.target;
-        if (options.directory.empty() != options.into.has_value())
-            return Error{"'restore' needs exactly one of --dir and --into"};
+        if (!options.directory.empty() + options.into.has_value() + !options.rdb_file.empty() != 1)
+            return Error{"'restore' needs exactly one of --dir, --into and --rdb"};
         if (target.time.has_value() + target.offset.has_value() + target.before_flush > 1)
             return Error{"--at, --offset and --before-flush exclude each other"};
-        if (!options.into && (options.database || options.pattern || options.replace))
-            return Error{"--db, --match and --replace need --into"};
+        if (!options.directory.empty() && (options.database || options.pattern))
+            return Error{"--db and --match need --into or --rdb"};
+        if (options.replace && !options.into) return Error{"--replace needs --into"};
+        if (options.to_database && !options.database) return Error{"--to-db needs --db"};
     }
     return {};
 }
@@ -363,12 +422,15 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     }
     const auto* const action = std::ranges::find(kActionNames, Bytes{arguments[0]});
     if (action == std::end(kActionNames))
-        return Error{"the first argument must be run, prune, list, restore, verify or status"};
+        return Error{"the first argument must be run, prune, list, restore, verify, status or history"};
     options.action = static_cast<Action>(action - std::begin(kActionNames));
     const char* const temporary = std::getenv("TMPDIR");
     options.spool_directory = temporary != nullptr && *temporary != '\0' ? temporary : "/var/tmp";
 
-    KEEL_TRY(const auto settings, split_arguments(arguments.subspan(1)));
+    KEEL_TRY(auto settings, split_arguments(arguments.subspan(1)));
+    if (options.action == Action::history) {
+        KEEL_TRY(take_key_argument(settings));
+    }
     KEEL_TRY(apply_settings(settings, options));
     KEEL_TRY(check_combination(options));
     KEEL_TRY(check_retention(options));

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/backup/archive/command_names.h"
 #include "tools/backup/archive/target.h"
 #include "tools/backup/run/retention_policy.h"
 #include "tools/backup/store/object_store.h"
@@ -18,7 +19,7 @@
 
 namespace keel::backup {
 
-enum class Action : std::uint8_t { run, prune, list, restore, verify, status, help, version };
+enum class Action : std::uint8_t { run, prune, list, restore, verify, status, history, help, version };
 
 struct Options {
     Action action = Action::help;
@@ -52,6 +53,16 @@ struct Options {
     std::optional<std::string> pattern;
     bool replace = false;
     std::string server_program;
+    std::string rdb_file;
+    std::optional<std::int64_t> to_database;
+    std::uint64_t memory_bytes = 64U << 20U;  // of the temporary server
+    CommandNames command_names;               // also for the other commands
+    std::string note;                         // on how an option was read
+
+    // history, which also has `database`
+    std::optional<std::string> key;
+    std::optional<UnixMs> since;
+    std::int64_t max_events = 100;
 
     bool load = false;                  // verify
     std::int64_t max_age_ms = 120'000;  // status

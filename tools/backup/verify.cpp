@@ -7,8 +7,7 @@
 #include "tools/backup/archive/stream_scanner.h"
 #include "tools/backup/commands.h"
 #include "tools/backup/progress.h"
-#include "tools/backup/restore/extraction.h"
-#include "tools/backup/restore/scratch_server.h"
+#include "tools/backup/restore/loaded_shard.h"
 
 namespace keel::backup {
 
@@ -120,9 +119,9 @@ Status load_newest_state(const Options& options, Catalog& catalog, const std::st
     KEEL_TRY(const Extraction extraction, extract(catalog, {}, options.spool_directory, Extraction::Purpose::load));
     std::int64_t keys = 0;
     for (std::size_t index = 0; index < extraction.plan.shards.size(); ++index) {
-        ScratchServer server{program, extraction.shard_path(index)};
-        KEEL_TRY(server.load());
-        KEEL_TRY(const auto databases, server.count_keys());
+        LoadedShard shard{options, program, extraction, index};
+        KEEL_TRY(shard.load());
+        KEEL_TRY(const auto databases, shard.server().count_keys());
         for (const auto& [database, count] : databases) keys += count;
     }
     fmt::print("Loaded {}\nKeys loaded: {}\n", extraction.plan.description, keys);

@@ -2,6 +2,8 @@
 #include "tools/backup/options.h"
 
 #include <catch2/catch.hpp>
+#include <cstdlib>
+#include <ctime>
 #include <fstream>
 
 #include "protocol/base/words.h"
@@ -29,10 +31,44 @@ TEST_CASE("backup options: a time needs a time zone and a valid date") {
     for (const Bytes text : {"2026-03-05T13:32:10.25Z", "2026-03-05 14:32:10.250999+01:00",
                              "2026-03-05t08:02:10,25 -0530", "2026-03-05 13:32:10.250 UTC", "@1772717530.25"})
         CHECK(parse_time(text).value_or(0) == 1'772'717'530'250);
-    for (const Bytes text : {"2026-03-05T13:32:10", "2026-02-30T13:32:10Z", "2026-03-05T13:32:10 CET", "14:32:10Z",
-                             "@1772717530250", "@", "1772717530", "2026-03-05T13:32:10Zx", ""})
+    for (const Bytes text : {"2026-03-05T13:32:10", "2026-02-30T13:32:10Z", "2026-03-05T13:32:10 XYZ", "14:32:10Z",
+                             "@1772717530250", "@", "20260305", "2026-03-05T13:32:10Zx", ""})
         CHECK_FALSE(parse_time(text).has_value());
     CHECK(time_text(1'772'717'530'250) == "2026-03-05T13:32:10.250Z");
+}
+
+TEST_CASE("backup options: times in the layouts of date, the log and SLOWLOG") {
+    const char* const zone = std::getenv("TZ");
+    const std::optional<std::string> old_zone = zone == nullptr ? std::nullopt : std::optional<std::string>{zone};
+    ::setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    const std::pair<Bytes, Bytes> cases[] = {
+        {"2026-03-05 14:32Z", "2026-03-05T14:32:00.000Z"},
+        {"2026-03-05T14:32+01:00", "2026-03-05T13:32:00.000Z"},
+        {"Thu, 05 Mar 2026 13:32:10 GMT", "2026-03-05T13:32:10.000Z"},
+        {"Thu Mar  5 13:32:10 UTC 2026", "2026-03-05T13:32:10.000Z"},
+        {"Thu Mar  5 04:32:10 PM +03 2026", "2026-03-05T13:32:10.000Z"},
+        {"Thu 05 Mar 2026 12:32:10 AM CET", "2026-03-04T23:32:10.000Z"},
+        {"05 Mar 2026 13:32:10.250 UTC", "2026-03-05T13:32:10.250Z"},
+        {"05 Mar 2026 14:32:10.250", "2026-03-05T13:32:10.250Z"},
+        {"05 Jul 2026 14:32:10.250", "2026-07-05T12:32:10.250Z"},
+        {"25 Oct 2026 02:30:00 CEST", "2026-10-25T00:30:00.000Z"},
+        {"25 Oct 2026 02:30:00 CET", "2026-10-25T01:30:00.000Z"},
+        {"1772717530", "2026-03-05T13:32:10.000Z"},
+        {"1772717530250", "2026-03-05T13:32:10.250Z"},
+        {"25 Oct 2026 02:30:00", "refused"},  // it occurs twice
+        {"29 Mar 2026 02:30:00", "refused"},  // it does not occur
+        {"30 Feb 2026 12:00:00", "refused"},
+        {"05 Jul 2026 14:32:10 CET", "refused"},
+        {"Thu Mar  5 13:32:10 2026", "refused"},
+        {"Thu Mar  5 13:32:10 PM UTC 2026", "refused"},
+    };
+    for (const auto& [text, expected] : cases) {
+        CAPTURE(text);
+        const std::optional<UnixMs> time = parse_time(text);
+        CHECK((time ? time_text(*time) : "refused") == std::string{expected});
+    }
+    old_zone ? ::setenv("TZ", old_zone->c_str(), 1) : ::unsetenv("TZ");
+    ::tzset();
 }
 
 TEST_CASE("backup options: a URL has credentials and TLS, and no error repeats them") {
@@ -65,6 +101,15 @@ TEST_CASE("backup options: no option is silently without effect") {
         {"restore a --dir d --offset 1 --before-flush", "exclude each other"},
         {"restore a --into s --match x --match y", "given twice"},
         {"restore a --into s --replace=no", "takes no value"},
+        {"restore a --rdb f --dir d", "exactly one of"},
+        {"restore a --rdb f --replace", "needs --into"},
+        {"restore a --into s --to-db 1", "needs --db"},
+        {"restore a --into s --memory 64", "neither 0 nor"},
+        {"list a --db 0", "not an option of 'list'"},
+        {"list a --rename-command DEL", "expected a list"},
+        {"history a", "needs an archive and a key"},
+        {"history a k --last 0", "1 or more"},
+        {"history a --quoted-key k", "double quotes"},
         {"restore a --into", "needs a value"},
     };
     for (const auto& [line, error] : cases) CHECK_THAT(backup_usage_error(line), Catch::Contains(error));

@@ -70,7 +70,8 @@ Result<bool> StreamScanner::advance(Bytes& input) {
     if (number_ == 0) return kInvalidStream;
     argument_count_ = static_cast<std::size_t>(number_);
     argument_index_ = 0;
-    for (std::string& word : words_) word.clear();
+    kept_.clear();
+    ends_.clear();
     state_ = State::dollar;
     return false;
 }
@@ -88,26 +89,35 @@ Result<bool> StreamScanner::scan_number(Bytes& input) {
 }
 
 bool StreamScanner::scan_argument(Bytes& input) {
-    constexpr std::size_t kKeptBytes = 26;
+    constexpr std::size_t kKeptBytes = CommandNames::kMaxNameBytes + 1;
     const auto remaining = static_cast<std::size_t>(number_);
     const std::size_t size = std::min(remaining, input.size());
-    if (argument_index_ < words_.size() && remaining > 2) {
-        std::string& word = words_[argument_index_];
-        word.append(input.data(), std::min({size, remaining - 2, kKeptBytes - word.size()}));
+    const bool is_kept = keep_ == Keep::arguments || argument_index_ < 2;
+    if (is_kept && remaining > 2) {
+        const std::size_t begin = ends_.empty() ? 0 : ends_.back();
+        const std::size_t limit = keep_ == Keep::arguments ? size : kKeptBytes - (kept_.size() - begin);
+        kept_.append(input.data(), std::min({size, remaining - 2, limit}));
     }
     input.remove_prefix(size);
     number_ -= static_cast<std::int64_t>(size);
     if (number_ > 0) return false;
+    if (is_kept) ends_.push_back(kept_.size());
     state_ = State::dollar;
     return ++argument_index_ == argument_count_;
 }
 
 StreamItem StreamScanner::classify() {
     using Kind = StreamItem::Kind;
-    const auto is = [name = Bytes{words_[0]}](Bytes command) { return equal_nocase(name, command); };
-    if (is("ping")) return classify_ping(words_[1]);
-    if (is("select"))
-        return {Kind::select, std::clamp<std::int64_t>(parse_integer(words_[1]).value_or(0), 0, INT32_MAX)};
+    arguments_.clear();
+    for (std::size_t begin = 0; const std::size_t end : ends_) {
+        arguments_.push_back(Bytes{kept_}.substr(begin, end - begin));
+        begin = end;
+    }
+    arguments_[0] = names_.original(arguments_[0]);
+    const Bytes second = arguments_.size() > 1 ? arguments_[1] : "";
+    const auto is = [name = arguments_[0]](Bytes command) { return equal_nocase(name, command); };
+    if (is("ping")) return classify_ping(second);
+    if (is("select")) return {Kind::select, std::clamp<std::int64_t>(parse_integer(second).value_or(0), 0, INT32_MAX)};
     if (is("multi") || is("exec")) {
         in_transaction_ = is("multi");
         return {Kind::bookkeeping};
@@ -115,7 +125,7 @@ StreamItem StreamScanner::classify() {
     if (is("replconf") || is("publish") || is("spublish")) return {Kind::transient};
     if (is("flushall")) return {Kind::flushall};
     if (is("flushdb")) return {Kind::flushdb};
-    if (is("cluster")) return classify_cluster_command(words_[1]);
+    if (is("cluster")) return classify_cluster_command(second);
     return {.kind = Kind::write, .is_migration = is("restore-asking") || is("trimslots")};
 }
 

@@ -4,13 +4,15 @@
 //
 //     #1772717530250 | SELECT 0 | SET a 1 | PING "keel1 time 1772717530251" | MULTI | INCR b | EXEC
 //
-// Unlike RequestParser, it keeps only the beginning of a command, so a value of any size passes in constant memory.
+// By default it keeps only the beginning of a command, so a value of any size passes in constant memory.
 #pragma once
 
-#include <array>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "protocol/base/result.h"
+#include "tools/backup/archive/command_names.h"
 
 namespace keel::backup {
 
@@ -38,10 +40,17 @@ struct StreamItem {
 
 class StreamScanner {
   public:
+    enum class Keep : std::uint8_t { beginning, arguments };
+
+    explicit StreamScanner(CommandNames names = {}, Keep keep = Keep::beginning)
+        : names_(std::move(names)), keep_(keep) {}
+
     // Removes bytes from the front of `input`, at most up to the end of one item.
     [[nodiscard]] Result<StreamItem> scan(Bytes& input);
     // Neither inside a command nor inside a transaction.
     [[nodiscard]] bool at_boundary() const { return state_ == State::start && !in_transaction_; }
+    // With Keep::arguments: the command that scan() has just returned, under its original name.
+    [[nodiscard]] std::span<const Bytes> arguments() const { return arguments_; }
 
   private:
     enum class State : std::uint8_t { start, mark, count, dollar, length, argument };
@@ -51,12 +60,16 @@ class StreamScanner {
     [[nodiscard]] bool scan_argument(Bytes& input);
     [[nodiscard]] StreamItem classify();
 
+    CommandNames names_;
+    Keep keep_;
     State state_ = State::start;
     std::int64_t number_ = 0;  // being read; in an argument: its remaining bytes, CR LF included
     std::size_t argument_count_ = 0;
     std::size_t argument_index_ = 0;
     std::int64_t item_bytes_ = 0;
-    std::array<std::string, 2> words_;  // the beginnings of the first two arguments
+    std::string kept_;               // all arguments, or the beginnings of the first two
+    std::vector<std::size_t> ends_;  // of the complete ones, in kept_
+    std::vector<Bytes> arguments_;
     bool in_transaction_ = false;
 };
 

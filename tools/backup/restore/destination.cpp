@@ -10,6 +10,15 @@
 
 namespace keel::backup {
 
+namespace {
+
+Result<std::int64_t> read_evicted_keys(client::Connection& connection) {
+    KEEL_TRY(const client::InfoFields info, read_info(connection, "stats"));
+    return parse_integer(info.text("evicted_keys")).value_or(0);
+}
+
+}  // namespace
+
 Result<Destination> Destination::inspect(const client::ConnectionOptions& options, const client::Address& address) {
     Destination destination;
     KEEL_TRY(destination.connector_, client::Connector::create(options));
@@ -58,6 +67,8 @@ Result<Destination::Node*> Destination::node(const client::Address& address, std
         auto connection = connector_.connect(address);
         if (!connection)
             return Error{fmt::format("cannot connect to {}: {}", address.text(), connection.error().text())};
+        KEEL_TRY(const std::int64_t evicted, read_evicted_keys(**connection));
+        evicted_at_start_.emplace(std::pair{address.port, address.host}, evicted);
         node = {address, *std::move(connection)};
     }
     if (node.database != database) {
@@ -67,6 +78,17 @@ Result<Destination::Node*> Destination::node(const client::Address& address, std
         node.database = database;
     }
     return &node;
+}
+
+// On new connections: after a failure, the others may have unread replies.
+Result<std::int64_t> Destination::count_evictions() const {
+    std::int64_t total = 0;
+    for (const auto& [endpoint, at_start] : evicted_at_start_) {
+        KEEL_TRY(const auto connection, connector_.connect({endpoint.second, endpoint.first}));
+        KEEL_TRY(const std::int64_t now, read_evicted_keys(*connection));
+        total += now >= at_start ? now - at_start : now;  // CONFIG RESETSTAT
+    }
+    return total;
 }
 
 }  // namespace keel::backup

@@ -30,6 +30,8 @@ class Destination {
     // Connects and selects the database if necessary, for which no reply may be outstanding.
     [[nodiscard]] Result<Node*> node(const client::Address& address, std::int64_t database);
     void disconnect() { nodes_.clear(); }
+    // By all nodes, since node() has first connected to each. Evictions that other clients cause count too.
+    [[nodiscard]] Result<std::int64_t> count_evictions() const;
 
   private:
     [[nodiscard]] Status read_topology(const client::Address& address);
@@ -39,6 +41,7 @@ class Destination {
     std::vector<client::Address> primaries_;
     std::vector<std::size_t> slot_owners_;  // indexes of primaries_; empty without a cluster
     std::map<std::pair<std::uint16_t, std::string>, Node> nodes_;
+    std::map<std::pair<std::uint16_t, std::string>, std::int64_t> evicted_at_start_;
 };
 
 }  // namespace keel::backup

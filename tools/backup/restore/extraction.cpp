@@ -13,21 +13,18 @@ namespace keel::backup {
 
 namespace {
 
-// Returns the selected database.
-Result<std::int64_t> extract_base(Catalog& catalog, const Base& base, AppendFile& out) {
-    Progress progress{"Reading snapshot " + base.name.text()};
-    SnapshotFilter filter{out};
-    std::int64_t bytes = 0;
-    const auto consume = [&](Bytes piece) -> Status {
-        KEEL_TRY(progress.update(bytes += std::ssize(piece), base.header.bytes));
-        return filter.write(piece);
-    };
-    for (ObjectReader parts{catalog, base}; parts.has_next();) {
-        KEEL_TRY(parts.next());
-        KEEL_TRY(parts.read_payload(consume));
+constexpr Bytes kAofPrefix = "appendonly.aof";
+
+struct AofLayout {
+    aof::Manifest manifest;
+    AofPaths paths;
+
+    explicit AofLayout(const std::string& directory) {
+        manifest.replace_base(kAofPrefix, true, 0);
+        paths.snapshot = join_path(directory, manifest.base()->name);
+        paths.commands = join_path(directory, manifest.add_incremental(kAofPrefix).name);
     }
-    return filter.finish();
-}
+};
 
 Status extract_logs(Catalog& catalog, const ShardPlan& shard, std::int64_t database, AppendFile& out) {
     const Header& base = shard.base.header;
@@ -63,21 +60,19 @@ Status write_nodes_conf(const std::string& directory, const SlotMap& map, std::s
 
 Status extract_aof(Catalog& catalog, const ShardPlan& shard, const std::string& directory,
                    Extraction::Purpose purpose) {
-    constexpr Bytes kPrefix = "appendonly.aof";
     FileSystem& files = system_files();
-    aof::Manifest manifest;
-    manifest.replace_base(kPrefix, true, 0);
+    const AofLayout layout{directory};
     KEEL_TRY(files.make_folder(directory));
-    KEEL_TRY(const auto snapshot, files.create(join_path(directory, manifest.base()->name)));
-    KEEL_TRY(const auto commands, files.create(join_path(directory, manifest.add_incremental(kPrefix).name)));
+    KEEL_TRY(const auto snapshot, files.create(layout.paths.snapshot));
+    KEEL_TRY(const auto commands, files.create(layout.paths.commands));
     KEEL_TRY(const std::int64_t database, extract_base(catalog, shard.base, *snapshot));
     KEEL_TRY(extract_logs(catalog, shard, database, *commands));
     if (purpose == Extraction::Purpose::keep) {
         KEEL_TRY(snapshot->sync());
         KEEL_TRY(commands->sync());
     }
-    return replace_file(files, join_path(directory, kPrefix) + ".manifest", join_path(directory, "temp"),
-                        manifest.text());
+    return replace_file(files, join_path(directory, kAofPrefix) + ".manifest", join_path(directory, "temp"),
+                        layout.manifest.text());
 }
 
 Status extract_shards(Catalog& catalog, const Extraction& extraction, Extraction::Purpose purpose) {
@@ -93,6 +88,25 @@ Status extract_shards(Catalog& catalog, const Extraction& extraction, Extraction
 }
 
 }  // namespace
+
+AofPaths Extraction::aof_paths(std::size_t index) const {
+    return AofLayout{join_path(shard_path(index), "appendonlydir")}.paths;
+}
+
+Result<std::int64_t> extract_base(Catalog& catalog, const Base& base, AppendFile& out) {
+    Progress progress{"Reading snapshot " + base.name.text()};
+    SnapshotFilter filter{out};
+    std::int64_t bytes = 0;
+    const auto consume = [&](Bytes piece) -> Status {
+        KEEL_TRY(progress.update(bytes += std::ssize(piece), base.header.bytes));
+        return filter.write(piece);
+    };
+    for (ObjectReader parts{catalog, base}; parts.has_next();) {
+        KEEL_TRY(parts.next());
+        KEEL_TRY(parts.read_payload(consume));
+    }
+    return filter.finish();
+}
 
 Result<Extraction> extract(Catalog& catalog, const Target& target, const std::string& parent,
                            Extraction::Purpose purpose) {

@@ -12,8 +12,17 @@
 
 namespace keel::backup {
 
+struct AofPaths {
+    std::string snapshot;
+    std::string commands;
+};
+
 struct Extraction {
-    enum class Purpose : std::uint8_t { keep, load };  // files to keep are fsynced
+    enum class Purpose : std::uint8_t {
+        keep,  // the files are fsynced
+        read,
+        load,  // for a live server: of a flushed cluster, only the flushed shards
+    };
 
     Plan plan;
     WorkDirectory directory;
@@ -22,9 +31,12 @@ struct Extraction {
     [[nodiscard]] std::string shard_path(std::size_t index) const {
         return join_path(directory.path(), shard_name(index));
     }
+    [[nodiscard]] AofPaths aof_paths(std::size_t index) const;
 };
 
 [[nodiscard]] Result<Extraction> extract(Catalog& catalog, const Target& target, const std::string& parent,
                                          Extraction::Purpose purpose);
+// Writes the RDB file of a base, and returns the database that the stream has selected there. May return kDefectFound.
+[[nodiscard]] Result<std::int64_t> extract_base(Catalog& catalog, const Base& base, AppendFile& out);
 
 }  // namespace keel::backup

@@ -248,7 +248,11 @@ class RestorePlanner {
         }
         const auto lost = std::ranges::find_if(timelines_, &Timeline::has_lost_end);
         if (all.empty() && lost != timelines_.end()) return refuse(kLastFlush, describe_defects(**lost), kEndOfTime);
-        if (all.empty()) return refuse(kLastFlush, "the archive has no FLUSHALL or FLUSHDB", kEndOfTime);
+        if (all.empty())
+            return refuse(kLastFlush,
+                          "the archive has no FLUSHALL or FLUSHDB (a renamed one counts only if 'run' had "
+                          "--rename-command; otherwise 'history' finds it)",
+                          kEndOfTime);
         std::ranges::sort(all, std::greater<>{}, [](const FoundFlush& found) { return found.flush.time; });
         std::vector<FoundFlush> last;
         client::Slots covered;

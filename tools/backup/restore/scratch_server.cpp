@@ -53,12 +53,25 @@ Status ScratchServer::load() {
     }
 }
 
-Status ScratchServer::spawn(int databases) {
+std::vector<std::string> ScratchServer::command_line(int databases) const {
     constexpr Bytes kSettings =
         "--port 0 --unixsocket socket --appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0 "
         "--aof-load-truncated no --propagation-error-behavior panic --proto-max-bulk-len 1024gb --loglevel warning";
     std::vector<std::string> arguments{program_, "--save", "", "--databases", std::to_string(databases)};
     for (const Bytes word : client::split(kSettings, " ")) arguments.emplace_back(word);
+    if (memory_bytes_ == 0) return arguments;
+    // Loading never evicts or refuses a key. If the keys alone exceed maxmemory, the hot share stays for values.
+    std::error_code unknown;  // gives the largest number
+    const std::uint64_t disk_bytes = std::clamp<std::uint64_t>(std::filesystem::space(directory_, unknown).available,
+                                                               std::uint64_t{1} << 30U, std::uint64_t{1} << 43U);
+    arguments.insert(arguments.end(),
+                     {"--maxmemory", std::to_string(memory_bytes_), "--maxmemory-policy", "noeviction", "--tier-mode",
+                      "disk", "--tier-hot-percent", "50", "--tier-max-size", std::to_string(disk_bytes)});
+    return arguments;
+}
+
+Status ScratchServer::spawn(int databases) {
+    std::vector<std::string> arguments = command_line(databases);
     std::vector<char*> pointers(arguments.size() + 1);
     std::ranges::transform(arguments, pointers.begin(), [](std::string& argument) { return argument.data(); });
     const pid_t parent = ::getpid();
@@ -108,14 +121,31 @@ Status ScratchServer::await_loading() {
     return kInterrupted;
 }
 
+std::string ScratchServer::read_log() const {
+    return read_file(system_files(), join_path(directory_, "log"), 16U << 20U).value_or("");
+}
+
 Error ScratchServer::describe_exit(int status) const {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
-        return Error{"the temporary server was killed; it needs memory for all data of the server or shard"};
-    const std::string log = read_file(system_files(), join_path(directory_, "log"), 16U << 20U).value_or("");
+        return Error{"the temporary server was killed; it needs memory for all keys and small values"};
+    const std::string log = read_log();
     const std::vector<Bytes> lines = client::split(log, "\n");
+    const Bytes cause = lines.empty() ? "it has exited" : lines.back();
+    const Bytes hint = log.find("Unknown command") != Bytes::npos ? ". If it is renamed, add --rename-command"
+                       : log.find("'tier-") != Bytes::npos        ? ". If it has no disk tier, add --memory 0"
+                                                                  : "";
+    return Error{fmt::format("{} cannot load the restored data: {}{}", program_, cause, hint)};
+}
 
-    return Error{
-        fmt::format("{} cannot load the restored data: {}", program_, lines.empty() ? "it has exited" : lines.back())};
+Result<std::string> ScratchServer::save() {
+    constexpr int kTimeoutS = 7 * 86'400;
+    KEEL_TRY(connection_->write("SAVE\r\n"));
+    KEEL_TRY(await_input(*connection_, g_interrupted, kTimeoutS));
+    KEEL_TRY(const ReplyValue reply, connection_->receive());
+    if (!reply.is_error()) return join_path(directory_, "dump.rdb");
+    const std::string log = read_log();
+    const std::vector<Bytes> lines = client::split(log, "\n");
+    return Error{fmt::format("the temporary server cannot save: {}", lines.empty() ? Bytes{reply.text} : lines.back())};
 }
 
 Result<std::map<std::int64_t, std::int64_t>> ScratchServer::count_keys() {

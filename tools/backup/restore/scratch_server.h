@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // A temporary keel-server that has loaded an extracted directory. It listens only on a Unix socket in that directory,
-// and ends with this object or with this process.
+// and ends with this object or with this process. Values that exceed its memory go to a disk tier there.
 #pragma once
 
 #include <sys/types.h>
@@ -17,8 +17,9 @@ namespace keel::backup {
 
 class ScratchServer {
   public:
-    ScratchServer(std::string program, std::string directory)
-        : program_(std::move(program)), directory_(std::move(directory)) {}
+    // `memory_bytes` is its maxmemory; 0: no limit, and no tier.
+    ScratchServer(std::string program, std::string directory, std::uint64_t memory_bytes)
+        : program_(std::move(program)), directory_(std::move(directory)), memory_bytes_(memory_bytes) {}
     ScratchServer(const ScratchServer&) = delete;
     ScratchServer& operator=(const ScratchServer&) = delete;
     ~ScratchServer();
@@ -28,15 +29,20 @@ class ScratchServer {
     [[nodiscard]] client::Connection& connection() { return *connection_; }
     // By database.
     [[nodiscard]] Result<std::map<std::int64_t, std::int64_t>> count_keys();
+    // Writes an RDB file, and returns its path.
+    [[nodiscard]] Result<std::string> save();
 
   private:
+    [[nodiscard]] std::vector<std::string> command_line(int databases) const;
     [[nodiscard]] Status spawn(int databases);
     [[nodiscard]] Status await_loading();
     void try_connect();
+    [[nodiscard]] std::string read_log() const;
     [[nodiscard]] Error describe_exit(int status) const;
 
     std::string program_;
     std::string directory_;
+    std::uint64_t memory_bytes_;
     pid_t pid_ = 0;
     std::unique_ptr<client::Connection> connection_;
 };

@@ -23,6 +23,7 @@ class LogWriter {
         std::string spool_directory;
         std::uint64_t object_bytes;  // a log is closed at this size
         std::function<void(std::int64_t number, const Header& header, TempFile payload)> emit;
+        CommandNames command_names{};
     };
 
     // Continues after log `number`, which has this header. For a new timeline that is 0, with the starting position.
@@ -65,7 +66,7 @@ class LogWriter {
     std::int64_t number_;
     Header header_;
     Header previous_;
-    StreamScanner scanner_;
+    StreamScanner scanner_{config_.command_names};
     Unit unit_;
     std::optional<TempFile> file_;
     std::string buffer_;                 // follows file_

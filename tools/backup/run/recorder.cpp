@@ -18,7 +18,8 @@ Recorder::Recorder(RunContext& context, OpenTimeline& timeline, client::Address 
     : context_(context),
       timeline_(timeline),
       address_(std::move(address)),
-      writer_({context.options.spool_directory, context.object_bytes(), std::bind_front(&Recorder::submit_log, this)},
+      writer_({context.options.spool_directory, context.object_bytes(), std::bind_front(&Recorder::submit_log, this),
+               context.options.command_names},
               timeline.last_log, timeline.tail) {
     writer_.set_last_base(timeline.base ? timeline.base->name.number : 0);
     if (snapshot) begin_base(std::move(snapshot));

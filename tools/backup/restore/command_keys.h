@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Which keys a command of the replication stream reads and writes, according to the server's command definitions.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "datatypes/command/registry.h"
+
+namespace keel::backup {
+
+struct KeyedCommand {
+    enum class Kind : std::uint8_t {
+        unknown,    // it may use any key: a renamed command, one of a module, or a whole script
+        keyless,    // SELECT, MULTI, FLUSHALL, SWAPDB, FUNCTION, CLUSTER and the like
+        separable,  // it is one independent command for each key, like DEL and MSET
+        coupled,    // the result for each written key may depend on all its keys
+    };
+    Kind kind = Kind::unknown;
+    std::span<const Bytes> arguments;  // the first one is the name
+    const Command* definition = nullptr;
+    std::span<const KeyPosition> keys{};
+
+    // The key specs of XREADGROUP call all its keys read-only.
+    [[nodiscard]] bool writes(const KeyPosition& key) const {
+        return !has(key.use, Use::ro) || definition->name() == "xreadgroup";
+    }
+    // Of a separable command: the key and its values.
+    [[nodiscard]] std::span<const Bytes> arguments_of(const KeyPosition& key) const {
+        return arguments.subspan(key.index, static_cast<std::size_t>(definition->key_step()));
+    }
+};
+
+class CommandKeys {
+  public:
+    CommandKeys();
+
+    // Valid until the next call.
+    [[nodiscard]] KeyedCommand analyze(std::span<const Bytes> arguments);
+
+  private:
+    Registry registry_;
+    KeyList keys_;
+};
+
+}  // namespace keel::backup
