@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "protocol/base/number.h"
+#include "tools/client/fields.h"
 
 namespace keel::backup {
 
@@ -36,6 +37,70 @@ std::optional<UnixMs> parse_unix_time(Bytes text) {
     return *seconds * 1000 + milliseconds;
 }
 
+// `text` must be followed by a zero byte.
+bool take_layout(Bytes& text, const char* layout, std::tm& fields) {
+    std::tm parsed = fields;
+    const char* const end = ::strptime(text.data(), layout, &parsed);
+    if (end == nullptr) return false;
+    fields = parsed;
+    text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+    return true;
+}
+
+// Nothing for a time that the local zone skips or repeats, unless `abbreviation` tells which one is meant.
+std::optional<std::time_t> local_seconds(const std::tm& fields, Bytes abbreviation) {
+    std::optional<std::time_t> found;
+    for (const int is_summer : {0, 1}) {
+        std::tm local = fields;
+        local.tm_isdst = is_summer;
+        const std::time_t seconds = std::mktime(&local);
+        if (seconds < 0 || local.tm_isdst != is_summer || local.tm_mday != fields.tm_mday) continue;
+        if (!abbreviation.empty() && !equal_nocase(abbreviation, local.tm_zone)) continue;
+        if (found) return std::nullopt;
+        found = seconds;
+    }
+    return found;
+}
+
+std::optional<std::time_t> unix_seconds(std::tm fields, const std::string& zone) {
+    std::tm offset{};
+    Bytes rest = zone;
+    if (zone != "UTC" && zone != "GMT" && (!take_layout(rest, "%z", offset) || !rest.empty()))
+        return local_seconds(fields, zone);
+    const int day = fields.tm_mday;
+    const std::time_t seconds = ::timegm(&fields) - offset.tm_gmtoff;  // turns 30 February into a day of March
+    return fields.tm_mday == day && seconds >= 0 ? std::optional{seconds} : std::nullopt;
+}
+
+// In upper case.
+std::optional<UnixMs> parse_calendar_time(const std::string& text) {
+    Bytes rest = text;
+    std::tm fields{};
+    if (!take_layout(rest, "%a,", fields)) take_layout(rest, "%a", fields);
+    const bool is_iso = take_layout(rest, "%Y-%m-%dT", fields) || take_layout(rest, "%Y-%m-%d", fields);
+    const bool is_log_layout = !is_iso && take_layout(rest, "%d %b %Y", fields);
+    const bool ends_with_year = !is_iso && !is_log_layout;
+    if ((ends_with_year && !take_layout(rest, " %b %d", fields)) || !take_layout(rest, "%H:%M", fields))
+        return std::nullopt;
+    const std::int64_t milliseconds = take_layout(rest, ":%S", fields) ? take_milliseconds(rest) : 0;
+
+    std::vector<Bytes> words = client::split(rest, " ");
+    if (!words.empty() && (words[0] == "AM" || words[0] == "PM")) {
+        if (fields.tm_hour < 1 || fields.tm_hour > 12) return std::nullopt;
+        fields.tm_hour = fields.tm_hour % 12 + (words[0] == "PM" ? 12 : 0);
+        words.erase(words.begin());
+    }
+    if (ends_with_year) {
+        const std::int64_t year = words.empty() ? 0 : parse_integer(words.back()).value_or(0);
+        if (year < 1970 || year > 9999) return std::nullopt;
+        fields.tm_year = static_cast<int>(year - 1900);
+        words.pop_back();
+    }
+    if (words.size() > 1 || (words.empty() && !is_log_layout)) return std::nullopt;
+    const auto seconds = unix_seconds(fields, std::string{words.empty() ? "" : words[0]});
+    return seconds ? std::optional<UnixMs>{*seconds * 1000 + milliseconds} : std::nullopt;
+}
+
 }  // namespace
 
 std::string time_text(UnixMs time) {
@@ -48,21 +113,11 @@ std::string time_text(UnixMs time) {
 
 std::optional<UnixMs> parse_time(Bytes text) {
     if (text.starts_with('@')) return parse_unix_time(text.substr(1));
-    std::string normalized = upper(text);
-    if (normalized.ends_with("UTC")) normalized.replace(normalized.size() - 3, 3, "Z");
-    std::replace(normalized.begin(), normalized.end(), 'T', ' ');
-    std::tm fields{};
-    const char* end = ::strptime(normalized.c_str(), "%Y-%m-%d %H:%M:%S", &fields);
-    if (end == nullptr) return std::nullopt;
-    Bytes rest = end;
-    const std::int64_t milliseconds = take_milliseconds(rest);
-    std::tm zone{};
-    end = ::strptime(rest.data(), "%z", &zone);
-    if (end == nullptr || *end != '\0') return std::nullopt;
-    const int day = fields.tm_mday;
-    const std::time_t seconds = ::timegm(&fields) - zone.tm_gmtoff;  // turns 30 February into a day of March
-    if (fields.tm_mday != day || seconds < 0) return std::nullopt;
-    return seconds * 1000 + milliseconds;
+    // Other lengths are more likely a year, or a date such as 20260305.
+    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+    if (digits == 10) return parse_unix_time(text);
+    if (digits == 13) return parse_integer(text);
+    return parse_calendar_time(upper(text));
 }
 
 std::optional<std::int64_t> parse_duration(Bytes text) {
