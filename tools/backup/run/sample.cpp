@@ -39,7 +39,8 @@ Status sample_slots(client::Connection& connection, Sample& sample) {
     KEEL_TRY(const client::View view, read_cluster_view(connection, {}));
     sample.slots.owned = client::ranges_text(view.self().slots);
     sample.slots.assigned = static_cast<std::int64_t>(view.assigned_slots().count());
-    sample.is_migrating = is_atomic || view.self().open_slots.any();
+    // Clients reach an IMPORTING slot only while its owner has it MIGRATING, and the owner's timeline excludes that time.
+    sample.is_migrating = is_atomic || (view.self().open_slots & view.self().slots).any();
     return {};
 }
 
