@@ -43,7 +43,7 @@ struct Options {
     // run and prune
     RetentionPolicy retention;
     std::string keep_text;  // as it was given
-    bool dry_run = false;
+    bool dry_run = false;  // also for restore
 
     // restore
     Target target;
