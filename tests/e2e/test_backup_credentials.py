@@ -199,6 +199,15 @@ def test_a_refused_token_is_explained_and_not_retried(cloud, archive, tmp_path):
     assert cloud.issuer_requests == 1
 
 
+def test_the_nested_settings_of_other_services_are_ignored(cloud, archive):
+    archive.options = []
+    keys = json.dumps({"Version": 1, **cloud.issue("SessionToken")})
+    write_config(archive, "[default]\nendpoint_url = %s\ndynamodb =\n  # local\n\n  endpoint_url = %s\n\tregion = other\n"
+                 "credential_process = /bin/echo '%s'\n" % (cloud.endpoint, cloud.issuer, keys))
+    assert "contains no backup" in archive.refusal()
+    assert cloud.issuer_requests == 0
+
+
 def test_failures_of_a_process_are_explained_without_its_output(cloud, archive, tmp_path):
     keys = '"AccessKeyId": "a", "SecretAccessKey": "hidden"'
     for script, text in (("echo hidden; exit 3", "status 3"), ("echo hidden", "not valid JSON"),

@@ -29,10 +29,17 @@ std::string find_shared_file(const Environment& environment, const char* variabl
 }  // namespace
 
 Result<bool> read_profile(const std::string& path, Profile& profile) {
-    KEEL_TRY(const auto lines, posix::read_lines(path));
+    KEEL_TRY(const auto lines, posix::read_indented_lines(path));
     bool is_selected = profile.name == "default";
     bool is_found = false;
-    for (const Bytes line : lines) {
+    // A setting without a value, such as "dynamodb =", begins a block of further indented ones for that service.
+    std::size_t block_indent = Bytes::npos;
+    for (const Bytes indented : lines) {
+        const Bytes line = posix::trim_blanks(indented);
+        if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
+        const std::size_t indent = indented.find_first_not_of(" \t");
+        if (indent > block_indent && !line.starts_with('[')) continue;
+        block_indent = line.find('=') == line.size() - 1 ? indent : Bytes::npos;
         if (line.starts_with('[')) is_selected = section_name(line) == profile.name;
         is_found = is_found || is_selected;
         const std::size_t equals = line.find('=');

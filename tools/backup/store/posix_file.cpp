@@ -52,7 +52,7 @@ Status sync_directory(const std::string& path) {
     return {};
 }
 
-Result<std::vector<std::string>> read_lines(const std::string& path) {
+Result<std::vector<std::string>> read_indented_lines(const std::string& path) {
     constexpr std::size_t kMaxTextBytes = 256 * 1024;
     constexpr Bytes kByteOrderMark = "\xEF\xBB\xBF";
     const Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
@@ -63,9 +63,15 @@ Result<std::vector<std::string>> read_lines(const std::string& path) {
     std::vector<std::string> lines;
     for (std::size_t start = text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0; start < text.size();) {
         const std::size_t end = std::min(text.find('\n', start), text.size());
-        lines.emplace_back(trim_blanks(Bytes{text}.substr(start, end - start)));
+        lines.emplace_back(Bytes{text}.substr(start, end - start));
         start = end + 1;
     }
+    return lines;
+}
+
+Result<std::vector<std::string>> read_lines(const std::string& path) {
+    KEEL_TRY(std::vector<std::string> lines, read_indented_lines(path));
+    for (std::string& line : lines) line = std::string{trim_blanks(line)};
     return lines;
 }
 

@@ -37,7 +37,9 @@ Error last_error(Bytes action, Bytes path);
 [[nodiscard]] Result<std::string> read_next(const Descriptor& file, std::size_t size, Bytes path);
 [[nodiscard]] Status sync_directory(const std::string& path);
 
-// The lines of a small text file or pipe, without a byte order mark, line ends and surrounding blanks.
+// The lines of a small text file or pipe, without a byte order mark and line feeds.
+[[nodiscard]] Result<std::vector<std::string>> read_indented_lines(const std::string& path);
+// The same without surrounding blanks.
 [[nodiscard]] Result<std::vector<std::string>> read_lines(const std::string& path);
 [[nodiscard]] Bytes trim_blanks(Bytes text);
 
