@@ -156,6 +156,33 @@ def test_a_retained_time_of_a_cluster_has_all_shards(start, archive):
     assert "has no FLUSHALL" in archive.refusal("--before-flush")
 
 
+def test_the_other_shards_stay_while_a_retained_snapshot_is_lost(start, archive):
+    days = Days(start, archive, shards=2)
+    clusters.form(days.servers, [])
+    days.keys = [clusters.key_in(slots) for slots in clusters.ranges(2)]
+    days.back_up("01-10", "03-01", "03-05")
+    policy = ["--keep", "1d", "--keep-monthly", 3]
+    archive.command("prune", *policy)
+    names, oldest = archive.objects(), archive.status()["oldest"]
+    lost = archive.location / archive.objects("*/base-*-*")[0]
+    away = lost.rename(archive.new_path())
+    archive.command("prune", *policy, status=1)
+    away.rename(lost)
+    assert archive.objects() == names and archive.status()["oldest"] == oldest and oldest.startswith("2031-01-10")
+    archive.command("prune", "--keep", "1d", "--keep-monthly", 1)
+    assert snapshot_dates(archive) == "03-01 03-05 03-01 03-05"
+
+
+@pytest.mark.skipif(os.getuid() != 0, reason="takes root")
+def test_prune_as_root_leaves_the_archive_readable_for_its_owner(start, archive):
+    Days(start, archive).back_up("01-10", "03-01", "03-05")
+    for path in (archive.location, *archive.location.rglob("*")):
+        os.chown(path, 999, 999)
+    archive.command("prune", "--keep", "1d", "--keep-monthly", 3)
+    assert archive.objects("*/retained-*")
+    assert {path.stat().st_uid for path in archive.location.rglob("*")} == {999}
+
+
 def two_timelines(start, archive):
     """The first is older than a day."""
     days = Days(start, archive)

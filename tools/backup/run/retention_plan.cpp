@@ -78,7 +78,7 @@ class RetentionPlanner {
             KEEL_TRY(retain(point.time));
         }
         for (auto& [number, deletion] : deletions_) {
-            retain_unusable(deletion);
+            KEEL_TRY(retain_unusable(deletion));
             const bool has_new_record =
                 !deletion.record().retained.empty() && deletion.record() != deletion.timeline->expiry;
             if (deletion.object_count() > 0 || has_new_record) needed.push_back(deletion);
@@ -171,15 +171,25 @@ class RetentionPlanner {
         return {};
     }
 
-    void retain_unusable(Deletion& deletion) const {
+    // Also if the base itself is intact, but another shard's part of its time is lost.
+    Result<bool> is_unusable(const Timeline& timeline, const RetainedBase& base) {
+        if (std::ranges::any_of(timeline.defects, [&base](const auto& entry) { return base.includes(entry.first); }))
+            return true;
+        KEEL_TRY(const Header* const closing, catalog_.header(ObjectName::base(timeline.number, base.base)));
+        KEEL_TRY(const Header* const log, catalog_.header(ObjectName::log(timeline.number, base.last_log)));
+        if (closing == nullptr || log == nullptr) return true;
+        return coverage_.latest_until(log->end_ms).value_or(0) < closing->end_ms;
+    }
+
+    Status retain_unusable(Deletion& deletion) {
         const Timeline& timeline = *deletion.timeline;
         for (const RetainedBase& base : timeline.expiry.retained) {
             if (base.base >= deletion.expiry.before_base || base.base < wall_ms() - policy_.calendar_span_ms())
                 continue;
-            if (std::ranges::any_of(timeline.defects,
-                                    [&base](const auto& entry) { return base.includes(entry.first); }))
-                retain_base(deletion, base);
+            KEEL_TRY(const bool must_stay, is_unusable(timeline, base));
+            if (must_stay) retain_base(deletion, base);
         }
+        return {};
     }
 
     static bool loses_base_during(const Deletion& deletion, const RetainedPoint& point) {

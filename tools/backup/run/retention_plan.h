@@ -10,6 +10,7 @@
 //   3. An object must be old by the server's clock and by this machine's. A timeline whose age cannot be read is kept,
 //      and so is the last one.
 //   4. A retained base that is unusable stays for its period, so that it can be repaired, and `verify` reports it.
+//      The other shards' bases of that time stay with it.
 #pragma once
 
 #include "tools/backup/archive/catalog.h"

@@ -59,6 +59,17 @@ Result<bool> rename_exclusively(const std::string& from, const std::string& to) 
     return posix::last_error("create", to);
 }
 
+// Objects have mode 0600, so the service could not read one that root has added, as with `sudo keel-backup prune`.
+Status give_to_directory_owner(const posix::Descriptor& file, const std::string& path) {
+    struct stat directory = {};
+    if (::geteuid() != 0 || ::stat(parent_of(path).c_str(), &directory) != 0 || directory.st_uid == 0) return {};
+    // With these errors, the file system or a user namespace decides on the owner.
+    if (::fchown(file.get(), directory.st_uid, directory.st_gid) != 0 && errno != EPERM && errno != EINVAL &&
+        errno != ENOTSUP)
+        return posix::last_error("change the owner of", path);
+    return {};
+}
+
 class DirectoryStore final : public ObjectStore {
   public:
     explicit DirectoryStore(const StoreOptions& options) : root_(options.location), cancelled_(options.cancelled) {}
@@ -161,6 +172,7 @@ class DirectoryStore final : public ObjectStore {
     }
 
     Status write_durably(const posix::Descriptor& file, const TempFile& content, const std::string& path) const {
+        KEEL_TRY(give_to_directory_owner(file, path));
         std::uint64_t position = 0;
         const auto write = [&](Bytes bytes) -> Status {
             if (!posix::write_at(file.get(), position, bytes)) return posix::last_error("write", path);
