@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """keel-backup run with wrong clocks, a full spool disk, lost snapshots, a second writer and an unrelated server."""
 import os
+import shutil
 import signal
 import socket
 
@@ -80,19 +81,51 @@ def test_an_unrelated_server_is_refused_unless_told(start, archive):
     assert_refused(archive, first)
 
 
-def test_the_same_loopback_address_on_another_machine_is_refused(start, archive):
+def move_to_machine(archive, name, variable=None):
     def rename_machine():
         surroundings._enter_namespace(surroundings.CLONE_NEWUTS)
-        socket.sethostname("staging")
+        socket.sethostname(name)
 
     surroundings._skip_unless_allowed("a host name of the test's own", rename_machine)
+    archive.before_exec = rename_machine
+    archive.environment = {key: value for key, value in archive.environment.items() if not key.startswith(("KUBERNETES_", "ECS_"))}
+    if variable:
+        archive.environment[variable] = "set"
+
+
+def test_the_same_loopback_address_on_another_machine_is_refused(start, archive):
+    move_to_machine(archive, "production")
     server = start(SERVER_CONFIG)
     archive.run(server).stop()
     group.restarted(server, signal.SIGKILL)
-    archive.before_exec = rename_machine
+    move_to_machine(archive, "staging")
     assert_refused(archive, server)
-    archive.before_exec = None
+    move_to_machine(archive, "production")
     archive.run(server).stop()
+
+
+@pytest.mark.parametrize("old, new, variable", [("keel-5d4f8-x7k2p", "keel-5d4f8-b9qzw", "KUBERNETES_SERVICE_HOST"),
+                                                ("ip-10-0-0-1", "ip-10-0-0-2", "ECS_CONTAINER_METADATA_URI_V4"),
+                                                ("3f2a9c01b7de", "a81c44e0f925", None)])
+def test_a_sidecar_continues_when_it_is_replaced_with_its_server(start, archive, old, new, variable):
+    move_to_machine(archive, old, variable)
+    server = start(SERVER_CONFIG)
+    archive.run(server).stop()
+    group.restarted(server, signal.SIGKILL)
+    move_to_machine(archive, new, variable)
+    archive.run(server).stop()
+
+
+def test_an_archive_of_f4801fab_is_continued_after_sentinel_has_replaced_its_server(start, archive):
+    shutil.copytree(os.path.join(keel.ROOT, "tests/e2e/backup_f4801fab/plain"), archive.location)
+    server, other = start(SERVER_CONFIG), start(SERVER_CONFIG)
+    first, second = (["--sentinel", address(sentinels.start_sentinel(start, "keel", sentinels.address_of(one))), "--name", "group"]
+                     for one in (server, other))
+    writer = archive.run(*first, wait=False)
+    writer.wait_for_bases()
+    writer.stop()
+    assert "did not record the configured addresses" in writer.log()
+    assert_refused(archive, *second)
 
 
 def test_a_restart_or_a_failover_while_it_was_stopped_is_accepted(start, archive):

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cstdlib>
 
 #include "protocol/base/words.h"
 #include "tools/backup/commands.h"
@@ -15,13 +16,22 @@ namespace keel::backup {
 
 namespace {
 
+// A container gets a new host name whenever it is replaced, so all containers count as one machine.
+std::string machine_name() {
+    std::array<char, 256> buffer{};
+    ::gethostname(buffer.data(), buffer.size() - 1);
+    const std::string name = buffer.data();
+    const bool is_docker_id = name.size() == 12 && name.find_first_not_of("0123456789abcdef") == std::string::npos;
+    const bool is_container = is_docker_id || std::getenv("KUBERNETES_SERVICE_HOST") != nullptr ||
+                              std::getenv("ECS_CONTAINER_METADATA_URI_V4") != nullptr;
+    return is_container ? "container" : name;
+}
+
 // A loopback address names another server on each machine, so it gets the machine's name: "db1/127.0.0.1:6379".
 std::string qualified_address(const client::Address& address) {
     if (address.host != "localhost" && address.host != "::1" && !address.host.starts_with("127."))
         return address.text();
-    std::array<char, 256> machine{};
-    ::gethostname(machine.data(), machine.size() - 1);
-    return fmt::format("{}/127.0.0.1:{}", machine.data(), address.port);
+    return fmt::format("{}/127.0.0.1:{}", machine_name(), address.port);
 }
 
 std::set<std::string> configured_names(const Options& options) {
@@ -51,6 +61,8 @@ ArchivedSource::ArchivedSource(const Catalog& catalog) {
         if (last_server_.empty()) {
             last_server_ = recorded_names(*log);
             epoch_ = log->source_epoch;
+            lacks_sources_ = log->sources.empty();
+            is_cluster_ = log->slots.is_cluster();
         }
         if (log->source_epoch != epoch_) continue;
         replication_ids_.insert(log->replication_id);
@@ -100,9 +112,14 @@ Result<std::int64_t> ArchivedSource::admit(const Options& options, Discovery& di
     if (*is_known) return epoch_;
     log_warning("The archive has the data of {}, and {} shares neither an address nor a replication ID with that",
                 single_line(last_server_), single_line(joined(configured_names(options), " ")));
-    if (!options.accept_new_source) return kOtherSource;
-    log_notice("The new source is accepted. Remove --accept-new-source before the next start");
-    return epoch_ + 1;
+    if (options.accept_new_source) {
+        log_notice("The new source is accepted. Remove --accept-new-source before the next start");
+        return epoch_ + 1;
+    }
+    const bool discovers_primaries = is_cluster_ ? !options.cluster_nodes.empty() : !options.sentinels.empty();
+    if (!lacks_sources_ || !discovers_primaries) return kOtherSource;
+    log_notice("The source is accepted, because the earlier release did not record the configured addresses");
+    return epoch_;
 }
 
 }  // namespace keel::backup

@@ -35,6 +35,8 @@ class ArchivedSource {
 
     std::int64_t epoch_ = 0;
     std::string last_server_;  // empty for a new archive
+    bool lacks_sources_ = false;  // an earlier release has written the last log
+    bool is_cluster_ = false;
     std::set<std::string> names_;
     std::set<std::string> replication_ids_;
 };
