@@ -82,3 +82,11 @@ def test_repeating_the_command_updates_the_zone(start, tmp_path):
         execute(c, f"TS.ADD raw {11 * DAY + 12 * HOUR} 1")
     group.together(server, replica)
     assert days(replica) == days(server.restart()) == IN_JAPAN
+
+
+def test_clock_changes_less_than_a_day_apart_are_refused(c):
+    """Thousands of them within a day made the check of a chained rule block the server."""
+    execute(c, "TS.CREATE raw;TS.CREATE day")
+    create = (RULE + "Mars/Olympus ZONERULES").split()
+    assert "rules of a time zone are invalid" in c(*create, "1997 0 5 60 86399 0")
+    assert c(*create, "1997 0 5 60 86400 0") == "OK"

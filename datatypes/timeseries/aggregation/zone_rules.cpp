@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::int64_t kMinEndYear = ZoneRules::kFirstYear + 28;  // invariant 2
 constexpr std::int64_t kMaxOffsetSeconds = std::int64_t{24} * 3600;
+// In the tz database, changes are almost a week apart at least.
+constexpr std::int64_t kMinSecondsBetweenChanges = std::int64_t{24} * 3600;
 constexpr std::size_t kMaxRulesTextBytes = std::size_t{16} * 1024;
 
 std::size_t calendar_of(std::int64_t year) {
@@ -77,7 +79,8 @@ std::optional<ZoneRules> ZoneRules::parse(Bytes text) {
     rules.first_offset_ = *first_offset;
     rules.set_end_year(*end_year);
     for (std::int64_t time = start_of_year(kFirstYear); !text.empty();) {
-        const auto elapsed = take_number(text, 1, rules.end_time_ - 1 - time);
+        const std::int64_t min_elapsed = rules.changes_.empty() ? 1 : kMinSecondsBetweenChanges;
+        const auto elapsed = take_number(text, min_elapsed, rules.end_time_ - 1 - time);
         const auto offset = take_number(text, -kMaxOffsetSeconds, kMaxOffsetSeconds);
         if (!elapsed || !offset) return std::nullopt;
         time += *elapsed;

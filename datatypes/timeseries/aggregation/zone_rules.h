@@ -8,7 +8,7 @@
 //     end-year first-offset { time-since-the-previous-change offset }        the first time counts from 1969
 //
 // Invariants:
-//   1. The changes are in order of time, and before the end year.
+//   1. The changes are at least a day apart, which bounds the cost of a lookup, and before the end year.
 //   2. The listed years include all 14 calendars.
 //
 // Not here: names and the system's database (time_zones.h).

@@ -57,7 +57,7 @@ TEST_CASE("time zones: equal rules share one object") {
 
 TEST_CASE("time zones: invalid rules are refused") {
     for (const Bytes text : {"", "1997", "1996 0", "2201 0", "1997 86401", "1997 0 5", "1997 0 0 60", "1997 0 -5 60",
-                             "1997 0 5 -86401", "1997 0 999999999 60", "1997 0 5 x"}) {
+                             "1997 0 5 -86401", "1997 0 999999999 60", "1997 0 5 x", "1997 0 5 60 86399 0"}) {
         CAPTURE(text);
         CHECK_FALSE(ZoneRules::parse(text).has_value());
     }
