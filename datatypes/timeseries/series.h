@@ -66,9 +66,10 @@ class Series {
     // Null if the series is empty.
     [[nodiscard]] const Sample* last() const { return samples.last(); }
 
-    // Null if the series has never had a source or a rule under its name.
+    // Null if the series has had no source or rule under its name since its samples last changed.
     [[nodiscard]] const Links* links() const { return is_renamed_ ? nullptr : links_.get(); }
     Links& edit_links();
+    void forget_links() { links_.reset(); }
     [[nodiscard]] std::optional<Bytes> source_key() const;
     // Whether it has neither a source nor rules, valid or not.
     [[nodiscard]] bool is_standalone() const;

@@ -13,7 +13,7 @@ import aof
 import group
 import played_peer
 from keel import keel_only, plain_only
-from resp import Error
+from resp import Error, encode
 from test_types_replies import RECORDS, as_recorded
 from value_types import TYPES, execute, requests
 
@@ -196,6 +196,32 @@ def test_expired_samples_are_deleted_also_if_the_series_keeps_being_loaded(c):
 
 
 # ---- Rollups
+
+def replaced_rule(between):
+    """The first rule has kept two expired samples. The late sample makes the second rule read its bucket."""
+    return ("TS.CREATE k RETENTION 10;TS.CREATE old;TS.CREATE new;TS.CREATERULE k old AGGREGATION sum 1000;"
+            f"TS.MADD k 1 1 k 2 2 k 48 0 k 50 4;TS.DELETERULE k old;{between}TS.CREATERULE k new AGGREGATION sum 1000;"
+            "TS.ADD k 45 8;TS.ADD k 1001 1")
+
+
+@pytest.mark.parametrize("between, total", [("", "15"), ("TS.ADD k 51 0;", "12"), ("TS.DEL k 48 48;", "12")])
+def test_a_replaced_rule_of_an_earlier_release_gives_the_same_sum(start, between, total):
+    """The totals are those of a6beb253, which logs these commands verbatim."""
+    server = aof.log_of(start)
+    server.kill()
+    server.wait_exit()
+    [log] = pathlib.Path(server.file(aof.FOLDER)).glob("*.incr.aof")
+    log.write_bytes(log.read_bytes() + b"".join(encode(*command.split()) for command in replaced_rule(between).split(";")))
+    assert samples(aof.again(server), "new") == [[0, total]]
+
+
+def test_a_replaced_rule_sees_no_expired_samples(replicated):
+    server, check = replicated
+    with server.client() as c:
+        execute(c, replaced_rule(""))
+    assert samples(server, "new") == [[0, "12"]]
+    check()
+
 
 @pytest.mark.parametrize("write", ["TS.ADD a 55 101375", "TS.MADD a 120 1 a 55 101375", "TS.DEL a 10 30"])
 def test_a_late_change_corrects_a_variance_that_redis_computed(replicated, write):

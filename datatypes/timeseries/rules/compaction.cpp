@@ -34,12 +34,14 @@ void trim_series(Series& series, Timestamp correctable_from = kMaxTimestamp) {
 void trim_after_grace(Series& series) {
     constexpr std::size_t kGraceSamples = 128;
     if (series.options.retention_ms == 0 || series.samples.stored_count() % kGraceSamples != 0) return;
+    if (series.samples.chunks().begin()->first >= series.retained_from()) return;  // saves decoding a chunk
     auto cursor = series.samples.range(0, kMaxTimestamp, Direction::reverse);
     for (std::size_t newer = 0; const Sample* sample = cursor.next(); ++newer)
         if (newer == kGraceSamples) return series.samples.trim_before(sample->time - series.options.retention_ms);
 }
 
 std::size_t delete_standalone_samples(Context& cx, Series& series, Timestamp from, Timestamp to) {
+    series.forget_links();
     const Timestamp retained_from = series.retained_from();
     // A keel primary sends the samples that become visible again (replication.h).
     if (retained_from > 0 && to >= series.last()->time && replays_keel(cx)) trim_series(series);
@@ -194,9 +196,12 @@ class Level {
 }  // namespace
 
 void store_sample(Context& cx, Series& series, Sample sample) {
-    if (!series.is_standalone()) {
-        Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
-        return;
+    if (series.links() != nullptr) {
+        if (!series.is_standalone()) {
+            Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
+            return;
+        }
+        series.forget_links();
     }
     const std::size_t count = series.samples.stored_count();
     series.samples.put(sample, series.options.format);

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <numeric>
 
+#include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/chained_rule.h"
+#include "protocol/base/number.h"
 
 namespace keel::timeseries {
 
@@ -80,6 +82,15 @@ std::optional<OpenRollup> open_rollup(const Series& destination, SeriesLookup lo
     return OpenRollup{rule, rollup_of(*rule, *bucket, summary)};
 }
 
+// Rules read expired samples, which must then be the same on all servers.
+void drop_expired_before_link(Context& cx, Series& series) {
+    if (!series.is_standalone() || series.retained_from() == 0) return;
+    // In the first release, a new rule saw the samples that a deleted rule had kept, unless a write came in between.
+    if (series.links() != nullptr && replays_keel(cx)) return;
+    series.samples.trim_before(series.retained_from());
+    cx.effects.before(cx.db().index(), {"TS.DEL", series.key(), "0", integer_text(series.retained_from() - 1)});
+}
+
 }  // namespace
 
 std::optional<Sample> open_bucket(const Series& destination, SeriesLookup lookup) {
@@ -126,9 +137,8 @@ Status check_new_rule(Context& cx, const Series& source, const Series& destinati
 }
 
 void add_rule(Context& cx, Series& source, Series& destination, Rule rule) {
-    // Rules read expired samples, which must then be the same on all servers.
-    for (Series* const series : {&source, &destination})
-        if (series->is_standalone()) series->samples.trim_before(series->retained_from());
+    drop_expired_before_link(cx, source);
+    drop_expired_before_link(cx, destination);
     drop_invalid_links(cx, source);
     drop_invalid_links(cx, destination);
     if (source.source_key()) make_chained(rule, source.samples);
