@@ -94,12 +94,12 @@ bool PendingHashes::on_write(PendingWrites::Key& key, const KeyChange& change) {
     if (hash.changes.kind == ChangeKind::whole) return is_created;
     std::string added;
     for (const Bytes field : change.fields) {
-        if (hash.changes.fields.contains(field)) continue;
-        if (!is_first && !has_changed_field(hash.earlier, field)) append_counted(added, field);
+        const bool is_first_deletion = change.deletes_fields && hash.changes.deleted_fields.emplace(field).second;
+        if (hash.changes.fields.contains(field) && !is_first_deletion) continue;
+        if (!is_first && is_first_deletion) added += RowChanges::kDeletionMark;
+        if (!is_first && (is_first_deletion || !has_changed_field(hash.earlier, field))) append_counted(added, field);
         hash.changes.fields.emplace(field);
     }
-    if (change.deletes_fields && !std::exchange(hash.changes.has_deleted_fields, true) && !is_first)
-        added += RowChanges::kDeletionMark;
     if (is_first) host_.set_change_marker(key.name, hash.changes.text(generation_));
     if (!added.empty()) host_.extend_change_marker(key.name, added);
     return is_created;

@@ -21,7 +21,7 @@ struct FoundKey {
     Bytes name;
     bool is_delete = false;
     Bytes marker{};               // the value of its change marker
-    bool has_lost_field = false;  // the marker lists a field as set, and the hash lacks it
+    bool has_lost_field = false;  // the marker lists a field as set, and the hash lacks it or lets it expire
 };
 
 class PendingHashes {

@@ -78,11 +78,14 @@ bool has_lost_field(Keyspace& keyspace, const Entry* entry, Bytes marker) {
     if (entry == nullptr || entry->logical_type() != Type::hash) return false;
     std::uint64_t generation = 0;
     const RowChanges changes = RowChanges::parse(marker, generation);
-    if (changes.fields.empty() || changes.has_deleted_fields) return false;
+    if (changes.fields.empty()) return false;
     const Result<cold::LoadedValue> value = cold::value_of(keyspace, *entry);
     if (!value) return false;
     const hash::HashView view{value->get()};
-    return std::ranges::any_of(changes.fields, [&view](Bytes field) { return !view.locate(field).there(); });
+    return std::ranges::any_of(changes.fields, [&](Bytes field) {
+        const hash::Spot spot = view.locate(field);
+        return spot.there() ? view.deadline(spot) != kNoDeadline : !changes.deleted_fields.contains(field);
+    });
 }
 
 // In amortized constant time, since a marker may list very many fields. Returns false if the entry has no block.

@@ -19,15 +19,17 @@ void RowChanges::merge(const RowChanges& later) {
         return;
     }
     fields.insert(later.fields.begin(), later.fields.end());
-    has_deleted_fields = has_deleted_fields || later.has_deleted_fields;
+    deleted_fields.insert(later.deleted_fields.begin(), later.deleted_fields.end());
 }
 
 std::string RowChanges::text(std::uint64_t generation) const {
     char digits[16];
     std::string out{kChangeKindNames[static_cast<std::size_t>(kind)]};
     (out += ' ').append(digits, std::to_chars(std::begin(digits), std::end(digits), generation, 16).ptr) += ' ';
-    for (const std::string& field : fields) append_counted(out, field);
-    if (has_deleted_fields) out += kDeletionMark;
+    for (const std::string& field : fields) {
+        if (deleted_fields.contains(field)) out += kDeletionMark;
+        append_counted(out, field);
+    }
     return out;
 }
 
@@ -38,14 +40,12 @@ RowChanges RowChanges::parse(Bytes text, std::uint64_t& generation) {
     if (name == kChangeKindNames.end() || !repl::read_hex(repl::take_word(text, ' '), found)) return {};
     RowChanges changes{static_cast<Kind>(name - kChangeKindNames.begin())};
     while (changes.kind != Kind::whole && !text.empty()) {
-        if (text.starts_with(kDeletionMark)) {
-            changes.has_deleted_fields = true;
-            text.remove_prefix(1);
-            continue;
-        }
+        const bool is_deleted = text.starts_with(kDeletionMark);
+        if (is_deleted) text.remove_prefix(1);
         const std::optional<Bytes> field = take_counted(text);
         if (!field) return {};
         changes.fields.emplace(*field);
+        if (is_deleted) changes.deleted_fields.emplace(*field);
     }
     generation = found;
     return changes;

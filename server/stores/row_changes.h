@@ -3,9 +3,9 @@
 // What clients have changed in a row, and its form as the value of a change marker (delete_marker.h):
 //
 //     update 5f3a9c 4:name6:visits        the kind, the generation (fence.h), and the fields with their lengths
-//     update 5f3a9c 4:name-6:visits       a `-` before or after any field: a client has deleted one of them
+//     update 5f3a9c 4:name-6:visits       with a `-`, a client has deleted the field, and may have set it again
 //
-// The form is stored in RDB files and AOFs, so it is frozen. A field or `-` may occur twice.
+// The form is stored in RDB files and AOFs, so it is frozen. A field may occur twice.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ struct RowChanges {
     };
     Kind kind = Kind::whole;
     std::set<std::string, std::less<>> fields{};
-    bool has_deleted_fields = false;  // otherwise the hash has all of `fields`
+    std::set<std::string, std::less<>> deleted_fields{};  // those of `fields` that the hash may lack
     static constexpr char kDeletionMark = '-';
 
     void merge(const RowChanges& later);

@@ -145,7 +145,7 @@ def test_a_long_marker_grows_in_place(store):
         assert set(c.pipeline([["HSET", "s:1", field, 1] for field in fields])) == {1}
         text, size = c("GET", MARKER), c("MEMORY", "USAGE", MARKER)
         assert text.endswith(b"".join(b"1000:" + field for field in fields)) and size > len(text) * 3 // 2
-        assert c.pipeline([["GET", MARKER], ["HDEL", "s:1", "name"], ["GET", MARKER]]) == [text, 1, text + b"4:name-"]
+        assert c.pipeline([["GET", MARKER], ["HDEL", "s:1", "name"], ["GET", MARKER]]) == [text, 1, text + b"-4:name"]
     update(store, banned=1)
     restarted(store.server, signal.SIGKILL)
     assert store.ready().sync() == 0 and store.rows["s:1"] == {b"visits": b"0", b"banned": b"1"} | dict.fromkeys(fields, b"1")
@@ -182,12 +182,12 @@ def test_hashes_from_a_time_without_the_store_are_never_saved(store):
 
 
 def test_a_pending_field_that_is_lost_without_the_store_is_not_saved_as_null(store):
-    assert run(store, "HSET s:1 visits 5", "HSET s:2 visits 5", "HSET s:3 visits 5", "HDEL s:3 visits") == [0, 0, 0, 1]
-    assert without_the_store(store, "DEL s:2", "HSET s:2 name x") == [1, 1]
+    assert run(store, "HSET s:1 visits 5", "HSET s:2 visits 5", "HDEL s:2 banned", "HSET s:3 visits 5", "HDEL s:3 visits") == [0, 0, 1, 0, 1]
+    assert without_the_store(store, "DEL s:2", "HSET s:2 name x", "HEXPIRE s:1 1000 FIELDS 1 visits") == [1, 1, [1]]
     for _ in range(2):
         store.server.restart()
-        assert store.ready().sync() == 1 and store.failed() == ["s:2"]
-    assert store.rows == {"s:1": user(visits=5), "s:2": user("Bob"), "s:3": {b"name": b"Cy", b"banned": b"0"}}
+        assert store.ready().sync() == 2 and store.failed() == ["s:1", "s:2"]
+    assert store.rows == {"s:1": user(), "s:2": user("Bob"), "s:3": {b"name": b"Cy", b"banned": b"0"}}
 
 
 def test_a_store_without_any_write_knows_the_hashes_from_a_time_without_it(store):

@@ -112,9 +112,8 @@ TEST_CASE("store row changes: a marker's text keeps any field names, and other t
     CHECK((parsed.kind == changes.kind && parsed.fields == changes.fields && generation == 0xabc));
     for (const Bytes text : {"", "4:name", "update", "update x 1:a", "update 1 2:a", "update 1 1:ab", "other 1 1:a"})
         CHECK((RowChanges::parse(text, generation).kind == RowChanges::Kind::whole && generation == 0));
-    CHECK_FALSE(parsed.has_deleted_fields);
-    const RowChanges with_deletion = RowChanges::parse("update abc 1:a-1:--", generation);
-    CHECK((with_deletion.has_deleted_fields && with_deletion.text(generation) == "update abc 1:-1:a-"));
+    CHECK(parsed.deleted_fields.empty());
+    CHECK(RowChanges::parse("update abc 1:a1:--1:a", generation).text(0xabc) == "update abc 1:--1:a");
     CHECK(RowChanges{}.text(0xabc) == "whole abc ");
     CHECK((RowChanges::parse("whole abc 1:a", generation).fields.empty() && generation == 0xabc));
 }
