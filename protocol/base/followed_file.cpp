@@ -13,7 +13,7 @@ namespace keel {
 
 namespace {
 
-constexpr int kAppend = O_WRONLY | O_APPEND | O_CLOEXEC;
+constexpr int kAppend = O_WRONLY | O_APPEND | O_CLOEXEC | O_NOCTTY;
 
 bool same_file(const struct stat& one, const struct stat& other) {
     return one.st_dev == other.st_dev && one.st_ino == other.st_ino;

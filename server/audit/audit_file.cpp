@@ -24,7 +24,7 @@ namespace {
 constexpr std::size_t kAuditChunkBytes = std::size_t{64} << 10;
 constexpr std::chrono::milliseconds kAuditBatchDelay{10};
 constexpr std::chrono::milliseconds kAuditRetryDelay{100};
-constexpr int kAuditReaderTimeoutMs = 1000;  // then a full pipe counts as a write error
+constexpr std::chrono::seconds kAuditReaderTimeout{1};  // for a chunk; then a full pipe counts as a write error
 
 Error audit_open_error(const std::string& path, Bytes cause) {
     return Error{fmt::format("Can't open the audit-file '{}': {}", path, cause)};
@@ -58,14 +58,30 @@ bool is_null_device(const struct stat& status) {
 }
 
 // As write(2). A pipe keeps a write of up to PIPE_BUF bytes apart from those of the server's log.
-ssize_t write_some_lines(int fd, Bytes lines) {
+ssize_t write_some_lines(int fd, Bytes lines, std::chrono::steady_clock::time_point deadline) {
     const std::size_t fitting = lines.substr(0, PIPE_BUF).rfind('\n') + 1;  // npos + 1 is 0
     const std::size_t size = fitting != 0 ? fitting : lines.find('\n') + 1;
     const ssize_t count = ::write(fd, lines.data(), size);
     if (count >= 0 || errno != EAGAIN) return count;
     pollfd writable{.fd = fd, .events = POLLOUT, .revents = 0};
-    errno = ::poll(&writable, 1, kAuditReaderTimeoutMs) == 0 ? EAGAIN : EINTR;
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+    errno = left.count() <= 0 || ::poll(&writable, 1, static_cast<int>(left.count())) == 0 ? EAGAIN : EINTR;
     return -1;
+}
+
+// After `> FILE` in a shell, the server's log would overwrite the lines that are appended to /dev/stdout.
+Status prepare_audit_descriptor(int fd) {
+    const auto failure = [] { return Error{std::generic_category().message(errno)}; };
+    struct stat own {};
+    if (::fstat(fd, &own) != 0) return failure();
+    if (S_ISCHR(own.st_mode) && ::isatty(fd) == 0) return Error{"it is a device, but not a terminal"};
+    if (is_audit_stream(own)) return ::fcntl(fd, F_SETFL, O_NONBLOCK) == 0 ? Status{} : failure();
+    for (const int output : {STDOUT_FILENO, STDERR_FILENO}) {
+        struct stat other {};
+        const bool is_same = ::fstat(output, &other) == 0 && other.st_dev == own.st_dev && other.st_ino == own.st_ino;
+        if (is_same && ::fcntl(output, F_SETFL, O_APPEND) != 0) return failure();
+    }
+    return {};
 }
 
 }  // namespace
@@ -102,8 +118,8 @@ Status AuditFile::open(const std::string& path) {
     if (probe >= 0) ::close(probe);
     if (error != 0) return audit_open_error(path, std::generic_category().message(error));
     const bool is_stream = is_audit_stream(file_.descriptor());
-    if (is_stream && ::fcntl(file_.descriptor(), F_SETFL, O_NONBLOCK) != 0)
-        return audit_open_error(path, std::generic_category().message(errno));
+    if (const Status prepared = prepare_audit_descriptor(file_.descriptor()); !prepared)
+        return audit_open_error(path, prepared.error().text());
     if (const Status& started = thread_.emplace([] {}, "bio_audit").started(); !started)
         return audit_open_error(path, started.error().text());
     if (!is_stream && ends_in_partial_line(file_.path()) && ::write(file_.descriptor(), "\n", 1) != 1)
@@ -184,11 +200,12 @@ int AuditFile::write_chunks(Chunks& chunks) {
 int AuditFile::write_chunk(std::string& chunk) {
     const int fd = file_.descriptor();
     const bool is_stream = is_audit_stream(fd);
+    const auto deadline = std::chrono::steady_clock::now() + kAuditReaderTimeout;
     std::size_t written = 0;
     int error = 0;
     while (error == 0 && written < chunk.size()) {
         const Bytes rest = Bytes{chunk}.substr(written);
-        const ssize_t count = is_stream ? write_some_lines(fd, rest) : ::write(fd, rest.data(), rest.size());
+        const ssize_t count = is_stream ? write_some_lines(fd, rest, deadline) : ::write(fd, rest.data(), rest.size());
         if (count > 0)
             written += static_cast<std::size_t>(count);
         else if (count == 0 || errno != EINTR)

@@ -354,7 +354,22 @@ def test_a_pipe_gets_every_line_although_its_reader_stalls(start, tmp_path):
         assert server.wait_exit() == 0 and "Can't sync" not in server.log()
 
 
+def test_the_log_does_not_overwrite_the_lines_in_a_redirected_output(tmp_path):
+    port, path = free_port(), tmp_path / "output"
+    with open(path, "w") as output:
+        process = subprocess.Popen([BINARY, "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--audit-file", "/dev/stdout"],
+                                   cwd=tmp_path, stdout=output)
+    try:
+        wait_for(lambda: "Ready to accept" in path.read_text())
+    finally:
+        process.terminate()
+        process.wait(60)
+    assert [json.loads(line)["event"] for line in path.read_text().splitlines() if line.startswith("{")] == ["start", "stop"]
+
+
 def test_the_server_does_not_start_without_its_audit_file(start):
+    server = start({"audit-file": "/dev/zero"}, ready=False)
+    assert server.wait_exit() != 0 and "not a terminal" in server.log()
     server = start({"audit-file": "missing/audit.log"}, ready=False)
     assert server.wait_exit() == 1 and "Can't open the audit-file 'missing/audit.log'" in server.stderr()
 
