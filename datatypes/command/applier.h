@@ -23,6 +23,8 @@ enum class Author : std::uint8_t {
     peer,  // Redis or Valkey; the last snapshot shows which
     valkey,
     unknown,  // the last snapshot shows whether it was keel
+    // Possibly a peer, but release f4801fab applied the command: by keel's rules, except for geo COUNT ANY.
+    peer_via_release,
 };
 
 class Applier {

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "persistence/aof/log_reader.h"
 #include "protocol/base/log.h"
 
 namespace keel::aof {
@@ -25,8 +26,9 @@ Log::~Log() = default;
 
 // ---- life
 
-Status Log::open(Manifest manifest, const Chain& chain, std::int64_t now_ms) {
+Status Log::open(Manifest manifest, const Chain& chain, std::int64_t now_ms, bool is_foreign_file) {
     KEEL_CHECK(mode_ == Mode::off);
+    is_foreign_file_ = is_foreign_file;
     manifest_ = std::move(manifest);
     chain_ = chain;
     KEEL_TRY(folder_.files().make_folder(folder_.path()));
@@ -191,6 +193,10 @@ bool Log::write_postponed() {
 bool Log::put_buffer(bool seal) {
     postponed_ms_ = 0;
     if (const Status cut = cut_back(); !cut) return fail(Trouble::write, cut.error()), false;
+    if (is_foreign_file_) [[unlikely]] {
+        buffer_.insert(0, LogReader::kAdoptedLine);
+        is_foreign_file_ = false;
+    }
     Chain next = chain_;
     if (next.position() == 0) {
         const std::string line = next.start_line();

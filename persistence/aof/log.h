@@ -81,7 +81,8 @@ class Log final : public Durability {
 
     // Goes on with a log that was replayed: `chain` is where that ended. An empty manifest begins a log without base:
     // for a server without data.
-    [[nodiscard]] Status open(Manifest manifest, const Chain& chain, std::int64_t now_ms);
+    // `is_foreign_file`: another server wrote the last file, so the first write begins with LogReader::kAdoptedLine.
+    [[nodiscard]] Status open(Manifest manifest, const Chain& chain, std::int64_t now_ms, bool is_foreign_file = false);
     // What is on the disk of a log that stays off, for a rewrite.
     void set_manifest(Manifest manifest) { manifest_ = std::move(manifest); }
     // Begins a log beside data that is in none: see Mode::waiting. `manifest` is what is on the disk from before
@@ -252,6 +253,7 @@ class Log final : public Durability {
     bool child_active_ = false;
     bool sync_requested_ = false;
     bool dirty_ = false;  // something was written since the last sync began
+    bool is_foreign_file_ = false;
     SyncLanes syncs_{helper_};
     // Set on the helper: a sync failed, and the loop is about to hear of it. What is written behind the bytes that it
     // forgot would make a gap of zeros in front of good bytes.

@@ -157,7 +157,10 @@ LogReader::Found LogReader::annotation() {
     const Bytes line = text.substr(0, newline + 1);
     if (line.starts_with("#KEEL")) return our_line(line);
     if (line.starts_with(PlaceReader::kPrefix)) places_.read(line, chain_.offset());
-    if (line == kPeerLine && !annotated_author_) annotated_author_ = Author::peer;
+    if (line.starts_with("#REPL:")) annotated_author_.reset();
+    if (line == kPeerLine) has_peer_line_ = true;
+    if (line == kAdoptedLine && seals_ == 0) is_adopted_ = true;
+    if (line == kRedisLine) annotated_author_ = Author::peer;
     if (line == kValkeyLine) annotated_author_ = Author::valkey;
     if (line.starts_with("#TS:")) {
         const std::size_t digits = line.find_first_of("\r\n", 4) - 4;

@@ -84,13 +84,22 @@ class LogReader {
     // Where the last seal that was right ends; 0: there was none.
     [[nodiscard]] std::uint64_t sealed() const { return sealed_; }
     [[nodiscard]] std::uint64_t seals() const { return seals_; }
-    // A replica writes the first line before a command whose effect depends on its author, and for Valkey also the second.
+    // A replica writes the first line, and one of the next two, before a command whose effect depends on its author. Those
+    // two apply up to the next replication position. Release f4801fab knows only the first, which applies to the rest of the file.
     static constexpr Bytes kPeerLine = "#PEER\r\n";
+    static constexpr Bytes kRedisLine = "#REDIS\r\n";
     static constexpr Bytes kValkeyLine = "#VALKEY\r\n";
-    // Of the current command. keel appends to the file of another server, which the first checksum record shows.
+    // Precedes what keel appends to the file of another server. Releases up to f4801fab appended without it.
+    static constexpr Bytes kAdoptedLine = "#ADOPTED\r\n";
+    // Of the current command.
     [[nodiscard]] Author author() const {
-        return annotated_author_.value_or(ours_ || seals_ > 0 ? Author::keel : Author::unknown);
+        if (annotated_author_) return *annotated_author_;
+        if (has_peer_line_) return Author::peer_via_release;
+        return ours_ || is_adopted_ ? Author::keel : Author::unknown;
     }
+    [[nodiscard]] bool is_adopted() const { return is_adopted_; }
+    // As if the file began with kPeerLine.
+    void assume_peer_line() { has_peer_line_ = true; }
     [[nodiscard]] bool in_transaction() const { return in_transaction_; }
     // The last #TS line before the current command, in seconds; and where it begins.
     [[nodiscard]] std::optional<std::int64_t> timestamp() const { return timestamp_; }
@@ -148,6 +157,8 @@ class LogReader {
     std::uint64_t seals_ = 0;
     bool ours_ = false;   // the file has a first line of ours
     bool ended_ = false;  // ... and a last one
+    bool has_peer_line_ = false;
+    bool is_adopted_ = false;
     std::optional<Author> annotated_author_;
     bool in_transaction_ = false;
     bool bad_form_ = false;

@@ -33,6 +33,23 @@ Result<bool> commands_follow(FileSystem& files, const std::string& path, std::ui
     }
 }
 
+// Whether a release up to f4801fab has appended to the file of another server. It had loaded all of the file by its own
+// rules, and the start of its commands is not marked. `chain` is that of the files before.
+Result<bool> was_continued_by_release(FileSystem& files, const std::string& path, const Chain& chain) {
+    using Found = LogReader::Found;
+    KEEL_TRY(auto file, files.open_read(path));
+    LogReader reader{std::move(file), chain, LogReader::Kind::next_incremental, 0};
+    ArgumentList words;
+    Found found = Found::command;
+    while ((found == Found::command || found == Found::drained) && reader.seals() == 0 && !reader.is_adopted()) {
+        words.clear();
+        if (found == Found::drained) reader.refill();
+        found = reader.next(words);
+    }
+    if (found == Found::failed) return Error{reader.reason()};
+    return reader.seals() > 0 && !reader.is_adopted();
+}
+
 }  // namespace
 
 Replay::Replay(const Folder& folder, Manifest manifest, bool load_truncated, Applier& applier, Preamble preamble,
@@ -105,6 +122,7 @@ Status Replay::open_file() {
     const Kind kind = is_base() ? Kind::base : first ? Kind::first_incremental : Kind::next_incremental;
     reader_ = std::make_unique<LogReader>(std::move(file), chain_, kind, offset);
     reader_->set_places(places_);
+    author_ = Author::keel;
     return {};
 }
 
@@ -114,8 +132,7 @@ Result<bool> Replay::read(std::uint64_t until) {
         const LogReader::Found found = reader_->next(words_);
         if (found == LogReader::Found::command) [[likely]] {
             if (reader_->author() != author_) [[unlikely]] {
-                KEEL_TRY(apply_batch());
-                author_ = reader_->author();
+                KEEL_TRY(change_author());
             }
             batch_.push_back(reader_->request());
             positions_.push_back(reader_->position());
@@ -132,6 +149,16 @@ Result<bool> Replay::read(std::uint64_t until) {
         KEEL_TRY(end_of_file(found));
         return true;
     }
+}
+
+Status Replay::change_author() {
+    KEEL_TRY(apply_batch());
+    if (reader_->author() == Author::unknown && !is_base()) {
+        KEEL_TRY(const bool continued, was_continued_by_release(folder_.files(), folder_.path_of(file()), chain_));
+        if (continued) reader_->assume_peer_line();
+    }
+    author_ = reader_->author();
+    return {};
 }
 
 Status Replay::apply() {
@@ -244,6 +271,7 @@ void Replay::next_file() {
                static_cast<double>(clock_.steady_us() - opened_us_) / 1e6);
     before_ += reader_->size();
     places_ = reader_->places();
+    ends_in_foreign_file_ = !is_base() && author_ == Author::unknown;
     reader_.reset();
     ++index_;
 }

@@ -60,6 +60,8 @@ class Replay {
     // When all is loaded: where the log goes on, and whether its end was cut.
     [[nodiscard]] const Chain& chain() const { return chain_; }
     [[nodiscard]] bool truncated() const { return truncated_; }
+    // ... whether the last command is in an incremental file of another server,
+    [[nodiscard]] bool ends_in_foreign_file() const { return ends_in_foreign_file_; }
     // ... and where that is in the replication stream, if the log says so.
     [[nodiscard]] std::optional<StreamPlace> place() const { return places_.at(chain_.offset()); }
 
@@ -69,6 +71,7 @@ class Replay {
     Status measure();
     Status open_file();
     Result<bool> read(std::uint64_t until);
+    Status change_author();
     Status apply();
     Status apply_batch();
     Status apply_failed(std::size_t index, const Error& why);
@@ -99,6 +102,7 @@ class Replay {
     std::uint64_t before_ = 0;  // bytes of the files that are done
     bool measured_ = false;
     bool truncated_ = false;
+    bool ends_in_foreign_file_ = false;
     PlaceReader places_;
     Chain chain_;
 };

@@ -47,6 +47,8 @@ StreamApplier::StreamApplier(const ReplicationDependencies& deps) : CommandAppli
 Applier::Outcome StreamApplier::apply(ArgumentList& words, std::span<const Request> batch) {
     repl::Node& node = deps_.replicator.node();
     set_author(node.link().author());
+    // The next line with the position ends the peer's rules in the AOF.
+    if (!session_.replays_peer && replay_.stream.has_peer_origin().value_or(false)) deps_.append_log.note_new_history();
     replay_.stream.set_peer_origin(session_.replays_peer);
     if (mode_ == Mode::direct) [[likely]]
         return apply_now(words, batch);

@@ -56,6 +56,7 @@ struct AppendLog::Parts {
     aof::Log log;
     aof::Rewrite rewrite;
     repl::StallDetector stall;
+    bool ends_in_foreign_file = false;  // according to the last replay
 };
 
 }  // namespace keel

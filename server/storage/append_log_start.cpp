@@ -110,6 +110,7 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
             failed_commands_, std::min(failed_commands_, kMaxLoggedFailures), folder.path());
     }
     deps_.stats.dirty = 0;
+    parts_->ends_in_foreign_file = replay.ends_in_foreign_file();
     if (const auto place = replay.place())
         deps_.replication.note_loaded(*place, applier.database());
     else if (replay.commands() > 0)
@@ -119,7 +120,7 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
 
 // All that the manifest lists was loaded: what comes is written behind it.
 Status AppendLog::go_on(aof::Manifest manifest, const aof::Chain& chain) {
-    KEEL_TRY(parts_->log.open(std::move(manifest), chain, deps_.clock.wall_ms()));
+    KEEL_TRY(parts_->log.open(std::move(manifest), chain, deps_.clock.wall_ms(), parts_->ends_in_foreign_file));
     on_durable(parts_->log.durable_offset());
     set_on(true);
     return {};

@@ -72,13 +72,16 @@ void AppendLog::take_other_version(std::string&& bytes, int selected) {
 void AppendLog::mark_peer_commands() {
     if (!on_) return;
     parts_->log.annotate(aof::LogReader::kPeerLine);
-    if (deps_.replay.stream.has_valkey_origin()) parts_->log.annotate(aof::LogReader::kValkeyLine);
+    const bool is_valkey = deps_.replay.stream.has_valkey_origin();
+    parts_->log.annotate(is_valkey ? aof::LogReader::kValkeyLine : aof::LogReader::kRedisLine);
 }
 
 void AppendLog::take_applied(const repl::AppliedPart& part) {
     if (!on_) return;
     if (!part.data) return skip(part.bytes.size());
+    const bool ends_peer_rules = place_due_;  // as the line with the position does
     annotate(part.db_before);
+    if (ends_peer_rules && deps_.replay.stream.has_peer_origin().value_or(false)) mark_peer_commands();
     parts_->log.append(part.bytes, part.db_after, deps_.clock.wall_ms());
 }
 

@@ -101,6 +101,11 @@ LogApplier::~LogApplier() {
     replay_.effects.set_heard(replay_.stream.on());
 }
 
+void LogApplier::set_author(Author author) {
+    CommandApplier::set_author(author);
+    limits_peer_rules_to_geo_ = author == Author::peer_via_release;
+}
+
 void CommandApplier::reset() {
     session_.db_index = 0;
     queueing_ = false;
@@ -245,6 +250,8 @@ Status LogApplier::run(Call& call) {
     if (call.command->parent() != nullptr && (is_named(call, "cluster|setslot") || is_shutdown_failover(call)))
         [[unlikely]]
         return {};
+    if (limits_peer_rules_to_geo_) [[unlikely]]
+        session_.replays_peer = call.command->spec().group == Group::geo;
     const std::uint64_t errors_before = session_.reply.errors_written();
     replay_.executor.replay(session_, call);
     if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();

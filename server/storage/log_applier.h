@@ -77,8 +77,12 @@ class LogApplier final : public CommandApplier {
     explicit LogApplier(const ReplayDependencies& deps);
     ~LogApplier() override;
 
+    void set_author(Author author) override;
+
   private:
     Status run(Call& call) override;
+
+    bool limits_peer_rules_to_geo_ = false;
 };
 
 }  // namespace keel

@@ -48,7 +48,7 @@ def load_aof(start, base, commands):
 
 
 class PlayedPrimary:
-    """A primary for one keel replica. `peer` is "Redis" or "Valkey"."""
+    """A primary for one keel replica. `peer` is "Redis", "Valkey", or "keel" for an earlier release."""
 
     def __init__(self, peer):
         self.peer = peer
@@ -73,7 +73,8 @@ class PlayedPrimary:
         with self.link.makefile("rb") as requests:
             while (request := read_command(requests))[0] != b"PSYNC":
                 is_unknown = b"version" in request and self.peer == "Redis"
-                self.link.sendall(b"-ERR Unrecognized REPLCONF option: version\r\n" if is_unknown else b"+OK\r\n")
+                accepted = b"+OK via:%s\r\n" % (b"b" * 40) if b"keel1" in request and self.peer == "keel" else b"+OK\r\n"
+                self.link.sendall(b"-ERR Unrecognized REPLCONF option: version\r\n" if is_unknown else accepted)
         if continues:
             self.offset = int(request[2]) - 1
             self.link.sendall(b"+CONTINUE %s\r\n" % REPLID)

@@ -41,9 +41,54 @@ def test_commands_that_an_earlier_release_appended_to_its_aof_keep_their_meaning
     server.wait_exit()
     with open(aof.incremental(server), "ab") as file:
         file.writelines(encode(*command) for command in [*DIVERGING, ["JSON.SET", "f", "$", "[0.1]", "FPHA", "FP32"]])
-        file.write(b"#PEER\r\n" + encode("JSON.SET", "g", "$", "[0.1]", "FPHA", "FP32"))
+        file.write(b"#REDIS\r\n" + encode("JSON.SET", "g", "$", "[0.1]", "FPHA", "FP32"))
     aof.again(server)
     assert [document(server, key) for key in "kfg"] == [RESULTS["keel"], b"[0.10000000149011612]", b"[0.1]"]
+
+
+def test_the_geo_annotation_of_an_earlier_release_does_not_change_other_commands(start):
+    server = aof.log_of(start)
+    server.kill()
+    server.wait_exit()
+    with open(aof.incremental(server), "ab") as file:
+        file.writelines([b"#PEER\r\n", *(encode(*command) for command in DIVERGING)])
+    assert document(aof.again(server)) == RESULTS["keel"]
+
+
+# Release f4801fab loaded DIVERGING from an AOF of Redis, and appended these bytes.
+APPENDED_BY_RELEASE = [encode("SELECT", 0), encode("JSON.SET", "f", "$", "[0.1]", "FPHA", "FP32"), b"#KEEL:133:133:a6fad30d423dd67f\r\n"]
+
+
+def test_an_aof_of_redis_that_an_earlier_release_continued_keeps_its_values(start):
+    server = load_aof(start, empty_snapshot("Redis"), DIVERGING)
+    server.kill()
+    server.wait_exit()
+    with open(aof.incremental(server), "wb") as file:
+        file.writelines([*(encode(*command) for command in DIVERGING), *APPENDED_BY_RELEASE])
+    expected = [RESULTS["keel"], b"[0.10000000149011612]"]
+    assert [document(aof.again(server)), document(server, "f")] == expected
+    assert group.call(server, "SET", "other", 1) == "OK"
+    assert [document(server.restart()), document(server, "f")] == expected
+
+
+@PEERS
+def test_an_aof_of_a_peer_keeps_its_rules_after_keel_has_continued_it(start, peer):
+    server = load_aof(start, empty_snapshot(peer), DIVERGING)
+    for _ in range(2):
+        assert group.call(server, "SET", "other", 1) == "OK"
+        assert document(server.restart()) == RESULTS[peer]
+
+
+@PEERS
+def test_the_peers_rules_end_in_the_aof_when_an_earlier_release_takes_over(start, peer):
+    replica, _ = replicate(start, peer, [*DIVERGING, ["RENAME", "k", "before"]])
+    with PlayedPrimary("keel") as primary:
+        assert group.call(replica, "REPLICAOF", "127.0.0.1", primary.port) == "OK"
+        primary.accept(continues=True)
+        group.linked(replica)
+        primary.send(DIVERGING, replica)
+    assert document(replica) == document(replica.restart()) == RESULTS["keel"]
+    assert document(replica, "before") == RESULTS[peer]
 
 
 @pytest.mark.parametrize("author", RESULTS)
