@@ -162,8 +162,8 @@ void SmallHeap::trim() noexcept {
 
 void SmallHeap::share(bool on) noexcept {
     KEEL_CHECK(on || sharers_ > 0);
-    on ? ++sharers_ : --sharers_;
-    shared_ = sharers_ > 0;
+    // Only the first and the last write the flag: the thread of another sharer may be reading it.
+    if (on ? sharers_++ == 0 : --sharers_ == 0) shared_ = on;
 }
 
 void* SmallHeap::allocate_shared(std::size_t n) {
