@@ -124,7 +124,9 @@ bool KeyGate::must_stream_wait(Footprint& footprint) {
         ColdKeys::each_of(keyspace_.db(step.db), *step.call, step.keys,
                           [&](const Key&, const Entry& entry, Use) { add_load(wanted, entry); });
     }
-    if (!wanted.is_done()) {
+    // Large values that exceed the budget together are never all there.
+    wanted.rounds = std::exchange(stream_.rounds, 0) + (stream_.is_done() ? 1 : 0);
+    if (!wanted.is_done() && wanted.rounds < kMaxLoadRounds) {
         stream_ = std::move(wanted);
         return true;
     }
