@@ -133,10 +133,12 @@ Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings) {
     return cold::LoadedValue::owning(value);
 }
 
-// The value, and its RDB form.
+// Too low a figure would evict keys. The value's memory is from a sample, which can miss its largest elements; there is
+// also its RDB form; and a buffer that doubles, as that of the JSON parser, briefly takes three times its content.
 std::size_t bytes_to_load(Bytes image) {
+    constexpr std::size_t kCopies = 3;
     KEEL_CHECK(tag_of_image(image) != RdbTag::string && has_flag(image, kHasMemory));
-    return load<std::uint64_t>(&image[tape_start(image) - kImageFieldBytes]) + image.size();
+    return kCopies * (load<std::uint64_t>(&image[tape_start(image) - kImageFieldBytes]) + image.size());
 }
 
 ValueRef string_from_image(BlockPtr image) {

@@ -18,6 +18,11 @@ bool is_shared_string(const ValueRef& value) {
 }
 }  // namespace
 
+LargeLoads::Built::~Built() {
+    if (unsampled_bytes > owner.unsampled_memory_.bytes()) owner.unsampled_memory_ = UncountedBytes{unsampled_bytes};
+    owner.lazy_free_.retire(value);
+}
+
 LargeLoads::~LargeLoads() {
     thread_.reset();
     if (running_) small_heap().share(false);
@@ -32,6 +37,8 @@ std::shared_ptr<LargeLoads::Load> LargeLoads::find_or_queue(cold::View value, By
     if (const auto found = find(value); found != loads_.end()) return *found;
     const auto load = loads_.emplace_back(std::make_shared<Load>());
     load->stored = cold::Ref{value};
+    if (!value.is_on_disk() && shared_.settings.tier.mode == TierMode::disk)
+        load->blob_memory = UncountedBytes{value.stored_bytes()};
     load->key = key;
     load->started_us = shared_.clock.steady_us();
     if (is_overdue_) load->status = cold::read_error(kDiskTimeout);
@@ -76,6 +83,8 @@ void LargeLoads::drop_unused() {
 }
 
 bool LargeLoads::work() {
+    if (unsampled_memory_.bytes() != 0 && lazy_free_.pending_bytes() == 0 && shared_.keyspace.views.retained_bytes == 0)
+        unsampled_memory_ = {};
     if (loads_.empty()) return false;
     bool has_changed = thread_ && thread_->run_completions() != 0;
     drop_unused();
@@ -109,7 +118,7 @@ bool LargeLoads::start_next() {
 
 void LargeLoads::submit(const std::shared_ptr<Load>& load) {
     running_ = load;
-    building_ = std::make_unique<Built>(lazy_free_);
+    building_ = std::make_unique<Built>(*this);
     small_heap().share(true);
     const auto job = [this, encodings = shared_.settings.encodings] { return build(*running_, encodings, *building_); };
     if (!thread_ || !thread_->started()) thread_ = std::make_unique<Background>(shared_.wake, "tier_load");
@@ -149,7 +158,9 @@ Status LargeLoads::build(const Load& load, const Encodings& encodings, Built& bu
     built.memory = UncountedBytes{bytes_to_load(image->bytes())};
     KEEL_TRY(cold::LoadedValue value, load_image(image->bytes(), encodings));
     built.value = value.release();
-    built.memory = UncountedBytes{estimated_bytes(built.value)};
+    const std::size_t bytes = type_ops(built.value.type).memory(built.value, 0);
+    built.memory = UncountedBytes{bytes};
+    built.unsampled_bytes = saturating_minus(bytes, estimated_bytes(built.value));
     return {};
 }
 

@@ -41,16 +41,18 @@ class LargeLoads {
 
   private:
     struct Built final : cold::LoadedValue::Holder {
-        explicit Built(LazyFree& free) : lazy_free(free) {}
-        ~Built() override { lazy_free.retire(value); }
+        explicit Built(LargeLoads& loads) : owner(loads) {}
+        ~Built() override;
         Built(const Built&) = delete;
         Built& operator=(const Built&) = delete;
 
-        LazyFree& lazy_free;
+        LargeLoads& owner;
         UncountedBytes memory;
+        std::size_t unsampled_bytes = 0;  // the part of the value that estimated_bytes() misses
     };
     struct Load : KeyLoad {
         cold::Ref stored;
+        UncountedBytes blob_memory;  // of a blob that may be written to disk meanwhile, and then has no other owner
         std::string key;
         std::int64_t started_us = 0;
         std::unique_ptr<Built> built;  // null after an error, or once it was taken
@@ -68,6 +70,8 @@ class LargeLoads {
 
     Shared& shared_;
     LazyFree& lazy_free_;
+    // Lazy freeing and sliced replies account for a value that was lent only by estimated_bytes(). This is the rest.
+    UncountedBytes unsampled_memory_;
     Loads loads_;  // in the order of their requests
     std::shared_ptr<Load> running_;
     std::unique_ptr<Built> building_;

@@ -113,9 +113,10 @@ void LogWriter::start_write(cold::Location part, std::uint64_t reserved_bytes) {
 // Returning much memory to the system takes time, so the thread does that.
 void LogWriter::release_buffers() {
     if (extent_.size() > cold::kSegmentBytes) {
-        const bool is_last_owner = writing_.front().blob != cold::View{} && !writing_.front().blob.is_shared();
+        // Also if it is shared: lazy freeing may drop the other reference first.
+        const bool has_blob = writing_.front().blob != cold::View{};
         UncountedBytes memory{extent_.memory_bytes()};
-        UncountedBytes blob_memory{is_last_owner ? writing_.front().blob.stored_bytes() : 0};
+        UncountedBytes blob_memory{has_blob ? writing_.front().blob.stored_bytes() : 0};
         thread_.submit([memory = std::move(memory), blob_memory = std::move(blob_memory), extent = std::move(extent_),
                         blob = std::move(writing_.front().blob)]() mutable {
             extent = {};

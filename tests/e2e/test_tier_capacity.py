@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Data that fits also fits after a restart, in any order, and values of any size become cold."""
+import json
+import random
+
 import pytest
 
 import aof
@@ -59,6 +62,30 @@ def test_each_database_has_another_kind_of_value(start, source):
         counts = key_counts(c)
         assert stat(c, "evicted_keys") == 0
     assert_all_kept(reloaded(start, server, source, config, 5), counts)
+
+
+def order_and_fragment(n):
+    pick = random.Random(n).randrange
+    order = json.dumps({"order_id": n, "customer": {"id": pick(10**6), "email": "u%x@example.com" % pick(10**6)}, "status": "delivered",
+                        "items": [{"sku": "SKU-%d" % pick(9999), "quantity": pick(5), "unit_price": pick(9999) / 100} for _ in range(4)]})
+    fragment = ('<div class="product-card col-md-4" data-id="%d"><a href="/products/%x"><img src="/static/img/%d.jpg" loading="lazy"></a>'
+                '<h3 class="title">Item %x</h3><span class="price text-muted">%d.99</span>'
+                '<button type="submit" class="btn btn-primary add-to-cart">Add to cart</button></div>')
+    return [["SET", "order:%d" % n, order], ["SET", "html:%d" % n, fragment % (n, pick(10**6), pick(10**5), pick(10**6), pick(500))]]
+
+
+def test_one_of_two_mixed_kinds_is_moved_to_another_database(start):
+    config = {**LRU, "tier-mode": "compress"}
+    server = start_limited(start, config)
+    groups = [range(first, first + 100) for first in range(0, 8000, 100)]
+    with server.client() as c:
+        for numbers in groups:
+            assert set(c.pipeline(request for n in numbers for request in order_and_fragment(n))) == {"OK"}
+        for numbers in groups:
+            assert set(c.pipeline(["MOVE", "html:%d" % n, 1] for n in numbers)) == {1}
+        counts = key_counts(c)
+        assert stat(c, "evicted_keys") == 0
+    assert_all_kept(reloaded(start, server, "rdb", config, 4), counts)
 
 
 def write_mixed_data(c, total_bytes):
@@ -132,6 +159,55 @@ def test_a_value_larger_than_maxmemory(start):
         assert (c("DBSIZE"), stat(c, "evicted_keys"), stat(c, "tier_blocking_reads")) == (101, 0, 0)
         assert c("DEL", "large") == 1
         wait_for(lambda: allocated_bytes(server) < 5 * MB)
+
+
+@pytest.mark.parametrize("read", ["HLEN", "HVALS", "JSON.ARRLEN"])
+def test_reading_a_collection_larger_than_maxmemory_evicts_nothing(start, read):
+    server = start({**ROOMY, **LRU})
+    with server.client() as c, server.client() as reader:
+        if read == "JSON.ARRLEN":
+            assert c("JSON.SET", "large", "$", json.dumps(["v" * 1000] * 10_000)) == "OK"
+        else:  # a sample of its fields misses the large one
+            assert c("HSET", "large", "blob", noise(0, 0, 10 * MB), *(n // 2 for n in range(40_000))) == 20_001
+        write(c, range(100))
+        cool_all(c)
+        wait_for(lambda: stat(c, "used_memory") < stat(c, "used_memory_startup") + 4 * MB)
+        configure(c, "maxmemory", stat(c, "used_memory") + 2 * MB)
+        reader.send(read, "large")
+        wait_for(lambda: c("SET", "other", 1) == "OK" and (stat(c, "tier_disk_hits") or stat(c, "evicted_keys")))
+        assert reader.read()
+        wait_until_settled(c)
+        assert (c("DBSIZE"), stat(c, "evicted_keys")) == (102, 0)
+
+
+@pytest.mark.parametrize("sizes", [[10_000] * 1000, [10 * MB] + [1] * 600], ids=["even", "skewed"])
+def test_writing_to_a_collection_larger_than_maxmemory_evicts_nothing(start, sizes):
+    with start({**ROOMY, **LRU}).client() as c:
+        assert c("HSET", "large", *(word for n, size in enumerate(sizes) for word in (n, noise(n, 0, size)))) == len(sizes)
+        write(c, range(100))
+        cool_all(c)
+        wait_for(lambda: stat(c, "used_memory") < stat(c, "used_memory_startup") + 4 * MB)
+        configure(c, "maxmemory", stat(c, "used_memory") + 6 * MB)
+        for n in range(4):
+            assert c("HSET", "large", "new%d" % n, 1) == 1
+            assert c("SET", "other", n) == "OK"
+            wait_for(lambda: c("OBJECT", "TIER", "large") in (b"disk", None))
+        assert (c("DBSIZE"), stat(c, "evicted_keys")) == (102, 0)
+
+
+@pytest.mark.parametrize("requests", [[["BITOP", "OR", "result", *"abc"]],
+                                      [["MULTI"], *(["APPEND", name, "x"] for name in "abc"), ["SET", "result", 1], ["EXEC"]]],
+                         ids=["command", "transaction"])
+def test_a_replica_applies_a_request_whose_large_values_exceed_maxmemory(start, requests):
+    primary = start({"repl-diskless-sync-delay": 0})
+    replica = reloaded(start, primary, "replica", {}, 4)
+    with primary.client() as c, replica.client() as on_replica:
+        configure(on_replica, "replica-ignore-maxmemory", "yes")
+        for name in "abc":
+            assert c("SETRANGE", name, 9 * MB, "x") == 9 * MB + 1
+        wait_for(lambda: all(on_replica("OBJECT", "TIER", name) == b"disk" for name in "abc"))
+        c.pipeline(requests)
+        wait_for(lambda: on_replica("DBSIZE") == 4)
 
 
 def test_large_and_small_values_share_a_small_log(start):
