@@ -100,6 +100,27 @@ def test_prune_keeps_daily_weekly_and_monthly_snapshots(start, archive):
     archive.command("verify")
 
 
+def test_history_and_dry_runs_work_on_a_pruned_archive(start, archive):
+    days = Days(start, archive)
+    write(days.servers[0], ["SET", "k", "kept"])
+    days.back_up("01-10", "01-20")
+    write(days.servers[0], ["DEL", "k"])
+    days.back_up("01-25", "02-10", "03-01", "03-05")
+    archive.command("prune", "--keep", "1d", "--keep-monthly", 3)
+    names = archive.objects()
+    events = backups.history(archive, "k")
+    assert [(event.time[5:10], event.kind) for event in events] == [("01-10", "present"), ("02-10", "missing")]
+    destination = start()
+    for event in events:
+        options = [*event.restore, "--match", "k", "--into", address(destination)]
+        assert "Keys to restore: 1" in archive.command("restore", *options, "--dry-run").stdout
+        archive.command("restore", *options)
+        with destination.client() as client:
+            assert client("GETDEL", "k") == b"kept"
+    assert backups.history(archive, "k", "--since", "2031-02-01T00:00Z") == events[1:]
+    assert archive.objects() == names
+
+
 @pytest.mark.parametrize("pattern", ["base-*-*", "log-*"])
 def test_a_corrupt_snapshot_does_not_stand_for_its_month(start, archive, pattern):
     Days(start, archive).back_up("01-10", "01-20", "01-25", "03-01", "03-05")

@@ -17,12 +17,29 @@ namespace keel::backup {
 
 namespace {
 
+bool owns_key(const SlotMap& map, Bytes key) { return !map.is_cluster() || owned_slots(map)[slot_of(key)]; }
+
+// If --since is in a gap, only the span before it shows whether the key disappeared there.
+const Span* span_before_gap(const Options& options, const Catalog& catalog) {
+    const Span* found = nullptr;
+    for (const auto& [number, timeline] : catalog.timelines()) {
+        for (const Span& span : timeline.spans) {
+            if (span.times().first >= options.since.value_or(0)) continue;
+            if (!owns_key(span.last.slots, options.key.value_or(""))) continue;
+            if (found == nullptr || span.last.end_ms > found->last.end_ms) found = &span;
+        }
+    }
+    return found;
+}
+
 // In the order of timelines and spans.
 Result<std::vector<SpanHistory>> read_histories(const Options& options, Catalog& catalog) {
     std::vector<SpanHistory> histories;
+    const UnixMs since = options.since.value_or(0);
+    const Span* const before_gap = span_before_gap(options, catalog);
     for (const auto& [number, timeline] : catalog.timelines()) {
         for (const Span& span : timeline.spans) {
-            if (std::max(span.last.end_ms, span.last.write_ms) < options.since.value_or(0)) continue;
+            if (std::max(span.last.end_ms, span.last.write_ms) < since && &span != before_gap) continue;
             KEEL_TRY(SpanHistory history, read_span_history(options, catalog, span));
             histories.push_back(std::move(history));
         }
@@ -30,14 +47,13 @@ Result<std::vector<SpanHistory>> read_histories(const Options& options, Catalog&
     return histories;
 }
 
-bool owns_key(const SlotMap& map, Bytes key) { return !map.is_cluster() || owned_slots(map)[slot_of(key)]; }
-
 // A key can disappear in a gap, as when its server restarts without it.
 void add_loss_in_gap(const Options& options, std::span<const SpanHistory> all, SpanHistory& later) {
     const std::string key = options.key.value_or("");
     const bool is_after_gap = later.base == &later.span->bases.front();
     if (!is_after_gap || !later.is_absent_at_start || !owns_key(later.span->slots.begin()->second, key)) return;
     const UnixMs time = later.base->header.end_ms;
+    if (time < options.since.value_or(0)) return;
     const SpanHistory* earlier = nullptr;
     for (const SpanHistory& other : all) {
         const Header& last = other.span->last;
