@@ -14,8 +14,8 @@
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_cgroup.h"
 #include "protocol/base/number.h"
-#include "server/process/memory_cgroup.h"
 
 namespace keel {
 

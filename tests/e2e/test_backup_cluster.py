@@ -64,7 +64,7 @@ def test_a_flushed_cluster_is_restored_in_place_and_as_a_new_cluster(start, arch
 def test_a_flush_is_undone_in_some_shards_only_if_the_others_had_none(start, archive):
     nodes = clusters.cluster(start, 2, config=CONFIG)
     data = clusters.fill(nodes, 20)
-    permissions = "+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations"  # as in the guide
+    permissions = "+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations"  # as in earlier guides
     for node in nodes:
         assert run(node, "ACL", "SETUSER", "backup", "on", ">secret", *permissions.split()) == "OK"
     archive.run("--cluster", address(nodes[0]), "--user", "backup", "--pass", "secret")
@@ -140,17 +140,42 @@ def test_a_slot_that_is_left_importing_does_not_block_restores(start, archive, k
     order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
     archive.run("--cluster", address(source))
     data = clusters.fill(nodes, 50)
-    with target.client() as c:
-        assert c.pipeline([["ASKING"], ["SET", TAG + "invisible", 1]]) == ["OK", "OK"]
     moment = restorable_time(archive)
     for node in nodes:
         run(node, "FLUSHALL")
-    done = archive.command("restore", "--at", moment, "--into", address(source))
+    archive.command("restore", "--at", moment, "--into", address(source))
     assert not clusters.missing(nodes, data) and key_count(nodes) == len(data)
-    assert "skipped 1 keys of database 0 in slots that their shard did not own" in done.stderr
     run(source, "FLUSHALL")
     archive.command("restore", "--before-flush", "--into", address(source))
     assert not clusters.missing(nodes, data)
+
+
+def test_an_importing_slot_with_keys_counts_as_a_migration(start, archive):
+    """Restored with --dir, a Redis or Valkey node would claim that slot, and its owner would lose its keys."""
+    nodes = source, target = clusters.cluster(start, 2, config=CONFIG)
+    data = clusters.fill(nodes, 10, TAG)
+    archive.run("--cluster", address(source))
+    order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    with target.client() as c:
+        assert c.pipeline([["ASKING"], ["SET", TAG + "invisible", 1]]) == ["OK", "OK"]
+    inside = backups.now()
+    keel.wait_for(lambda: "slots were migrating" in archive.command(
+        "restore", "--dry-run", "--dir", archive.new_path(), "--at", time_text(inside), status=1).stderr, 60)
+    order(target, "SETSLOT", SLOT, "STABLE")
+    destination = start()
+    done = archive.command("restore", "--at", restorable_time(archive), "--into", address(destination))
+    assert "skipped 1 keys of database 0 in slots that their shard did not own" in done.stderr
+    assert run(destination, "DBSIZE") == len(data)
+
+
+def test_the_files_of_a_shard_are_removed_before_the_next_is_loaded(start, archive, tmp_path):
+    nodes = clusters.cluster(start, 2, config=CONFIG)
+    archive.run("--cluster", address(nodes[0])).stop()
+    program = tmp_path / "server"
+    program.write_text('#!/bin/sh\necho ../* >> %s/listings\nexec %s "$@"\n' % (tmp_path, keel.BINARY))
+    program.chmod(0o700)
+    archive.command("verify", "--load", "--server-program", program)
+    assert (tmp_path / "listings").read_text() == "../shard-1 ../shard-2\n../shard-2\n"
 
 
 def test_history_follows_a_key_to_another_shard_and_each_shard_gets_an_rdb_file(start, archive, tmp_path):

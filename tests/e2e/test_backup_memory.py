@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A restore of a tiered server needs far less memory than its data. test_backup_memory_long.py has the full size."""
 import contextlib
+import os
 import pathlib
 import re
 import subprocess
@@ -83,3 +84,15 @@ def check_bounded_restores(start, archive, data_bytes, bound_for_one_key, bound_
 
 def test_a_deleted_key_and_a_whole_server_are_restored_in_bounded_memory(start, archive):
     check_bounded_restores(start, archive, 64 * MB, 60 * MB, 85 * MB, ["--memory", "8mb"])
+
+
+def test_the_default_limit_grows_if_the_writes_keep_fetching_cold_values(start, archive):
+    server = start(SERVER_CONFIG)
+    keys = ["key:%d" % number for number in range(100)]
+    with server.client() as c:
+        c.pipeline([["SET", "key", os.urandom(800_000)], *(["COPY", "key", key] for key in keys)])
+        writer = archive.run(server)
+        c.pipeline([["SETRANGE", key, 0, "x" * 200] for key in keys * 20])
+    writer.stop()
+    done = archive.command("verify", "--load")
+    assert "Keys loaded: 101" in done.stdout and "may now use 128 MB" in done.stderr and "512 MB" not in done.stderr

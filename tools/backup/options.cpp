@@ -72,7 +72,7 @@ General options:
   --key-file FILE          encrypt with the first key in the file, and decrypt with any
   --spool-dir DIRECTORY    for temporary files ($TMPDIR, or /var/tmp)
   --server-program FILE    the keel-server for --into, --rdb and --load (next to keel-backup, or on the PATH)
-  --memory SIZE            its maxmemory, beyond which values go to --spool-dir (64mb; 0: no limit)
+  --memory SIZE            its maxmemory, beyond which values go to --spool-dir (from 64mb, as needed; 0: no limit)
   --rename-command LIST    the commands that the archived server has renamed: FLUSHALL=wipe,DEL=erase
   --endpoint URL           the S3 service, if it is not AWS
   --region NAME            the S3 region
@@ -127,8 +127,8 @@ Status set_time(std::optional<UnixMs>& field, Options& options, Bytes value) {
 }
 
 Status set_server_memory(Options& options, Bytes value) {
-    options.memory_bytes = parse_memory(value).value_or(1);
-    if (options.memory_bytes == 0 || options.memory_bytes >= 8'000'000) return {};
+    const std::uint64_t bytes = options.memory_bytes.emplace(parse_memory(value).value_or(1));
+    if (bytes == 0 || bytes >= 8'000'000) return {};
     return Error{fmt::format("{} is neither 0 nor a size of 8mb or more", quoted(value))};
 }
 

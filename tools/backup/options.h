@@ -55,7 +55,7 @@ struct Options {
     std::string server_program;
     std::string rdb_file;
     std::optional<std::int64_t> to_database;
-    std::uint64_t memory_bytes = 64U << 20U;  // of the temporary server
+    std::optional<std::uint64_t> memory_bytes;  // of the temporary server
     CommandNames command_names;               // also for the other commands
     std::string note;                         // on how an option was read
 

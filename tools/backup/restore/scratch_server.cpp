@@ -10,12 +10,30 @@
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 
 #include "persistence/posix_file_system.h"
+#include "protocol/base/memory_cgroup.h"
 #include "tools/backup/progress.h"
 #include "tools/backup/requests.h"
 
 namespace keel::backup {
+
+namespace {
+
+constexpr std::uint64_t kInitialMemoryBytes = 64U << 20U;
+
+// 0 if it is unknown.
+std::uint64_t available_memory_bytes() {
+    std::ifstream lines{"/proc/meminfo"};
+    std::uint64_t kilobytes = 0;
+    for (std::string word; lines >> word;) {
+        if (word == "MemAvailable:") lines >> kilobytes;
+    }
+    return std::min(kilobytes * 1024, cgroup_memory_limit().value_or(UINT64_MAX));
+}
+
+}  // namespace
 
 Result<std::string> find_server_program(const std::string& configured) {
     namespace fs = std::filesystem;
@@ -37,10 +55,20 @@ Result<std::string> find_server_program(const std::string& configured) {
     return Error{"this needs the program keel-server: install it, or name it with --server-program"};
 }
 
+ScratchServer::ScratchServer(std::string program, std::string directory, std::optional<std::uint64_t> memory_bytes)
+    : program_(std::move(program)),
+      directory_(std::move(directory)),
+      memory_bytes_(memory_bytes.value_or(kInitialMemoryBytes)),
+      max_memory_bytes_(memory_bytes.value_or(available_memory_bytes() / 2)) {}
+
+// The next shard needs the disk space, and a killed server leaves its tier's file behind.
 ScratchServer::~ScratchServer() {
-    if (pid_ <= 0) return;
-    ::kill(pid_, SIGKILL);
-    ::waitpid(pid_, nullptr, 0);
+    if (pid_ > 0) {
+        ::kill(pid_, SIGKILL);
+        ::waitpid(pid_, nullptr, 0);
+    }
+    std::error_code ignored;
+    std::filesystem::remove_all(directory_, ignored);
 }
 
 // The archive does not know the server's `databases`, and each database costs memory.
@@ -60,6 +88,8 @@ std::vector<std::string> ScratchServer::command_line(int databases) const {
     std::vector<std::string> arguments{program_, "--save", "", "--databases", std::to_string(databases)};
     for (const Bytes word : client::split(kSettings, " ")) arguments.emplace_back(word);
     if (memory_bytes_ == 0) return arguments;
+    // With cold values, the default interval can take minutes, in which the server answers nothing.
+    arguments.insert(arguments.end(), {"--loading-process-events-interval-bytes", "8192"});
     // Loading never evicts or refuses a key. If the keys alone exceed maxmemory, the hot share stays for values.
     std::error_code unknown;  // gives the largest number
     const std::uint64_t disk_bytes = std::clamp<std::uint64_t>(std::filesystem::space(directory_, unknown).available,
@@ -116,9 +146,25 @@ Status ScratchServer::await_loading() {
         reached_ms = steady_ms();
         if (!info) continue;
         if (info->text("loading") == "0") return {};
+        if (!grow_if_thrashing()) continue;  // the server may have exited
         KEEL_TRY(progress.update(static_cast<std::int64_t>(info->number("loading_loaded_perc")), 100));
     }
     return kInterrupted;
+}
+
+// A write to a cold value loads and stores all of it, which for a large collection takes thousands of times as long.
+Status ScratchServer::grow_if_thrashing() {
+    if (memory_bytes_ >= max_memory_bytes_) return {};
+    KEEL_TRY(const client::InfoFields info, read_info(*connection_, "tier"));
+    const double rewritten = info.number("tier_disk_written_bytes") - info.number("tier_disk_bytes");
+    if (info.number("tier_disk_reads") == 0 || rewritten - rewritten_bytes_ < static_cast<double>(memory_bytes_) / 4)
+        return {};
+    const std::uint64_t bytes = std::min(memory_bytes_ * 2, max_memory_bytes_);
+    KEEL_TRY(request(*connection_, {"CONFIG", "SET", "maxmemory", std::to_string(bytes)}));
+    memory_bytes_ = bytes;
+    rewritten_bytes_ = rewritten;
+    fmt::print(stderr, "Note: the temporary server may now use {} MB; --memory sets a fixed limit\n", bytes >> 20U);
+    return {};
 }
 
 std::string ScratchServer::read_log() const {

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // A temporary keel-server that has loaded an extracted directory. It listens only on a Unix socket in that directory,
-// and ends with this object or with this process. Values that exceed its memory go to a disk tier there.
+// and ends with this object or with this process. Values that exceed its memory go to a disk tier there. The directory
+// is removed with this object.
 #pragma once
 
 #include <sys/types.h>
 
 #include <map>
+#include <optional>
 
 #include "tools/client/connection.h"
 
@@ -17,9 +19,8 @@ namespace keel::backup {
 
 class ScratchServer {
   public:
-    // `memory_bytes` is its maxmemory; 0: no limit, and no tier.
-    ScratchServer(std::string program, std::string directory, std::uint64_t memory_bytes)
-        : program_(std::move(program)), directory_(std::move(directory)), memory_bytes_(memory_bytes) {}
+    // `memory_bytes` is its maxmemory; 0: no limit, and no tier; none: it grows with the working set of the writes.
+    ScratchServer(std::string program, std::string directory, std::optional<std::uint64_t> memory_bytes);
     ScratchServer(const ScratchServer&) = delete;
     ScratchServer& operator=(const ScratchServer&) = delete;
     ~ScratchServer();
@@ -36,6 +37,7 @@ class ScratchServer {
     [[nodiscard]] std::vector<std::string> command_line(int databases) const;
     [[nodiscard]] Status spawn(int databases);
     [[nodiscard]] Status await_loading();
+    [[nodiscard]] Status grow_if_thrashing();
     void try_connect();
     [[nodiscard]] std::string read_log() const;
     [[nodiscard]] Error describe_exit(int status) const;
@@ -43,6 +45,8 @@ class ScratchServer {
     std::string program_;
     std::string directory_;
     std::uint64_t memory_bytes_;
+    std::uint64_t max_memory_bytes_;
+    double rewritten_bytes_ = 0;  // by the tier, when memory_bytes_ was last raised
     pid_t pid_ = 0;
     std::unique_ptr<client::Connection> connection_;
 };

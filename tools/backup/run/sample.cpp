@@ -34,13 +34,25 @@ Result<bool> has_atomic_migration(client::Connection& connection) {
     return info.number("cluster_slot_migration_active_tasks") > 0;
 }
 
+// Clients reach an IMPORTING slot only while its owner has it MIGRATING, and the owner's timeline excludes that time. But
+// with a key in that slot, a restored Redis or Valkey node claims it, and the owner then deletes its own keys.
+Result<bool> has_open_migration(client::Connection& connection, const client::NodeLine& self) {
+    constexpr std::size_t kMaxCountedSlots = 64;
+    if ((self.open_slots & self.slots).any() || self.open_slots.count() > kMaxCountedSlots) return true;
+    for (const unsigned slot : client::slots_in(self.open_slots)) {
+        KEEL_TRY(const ReplyValue keys, connection.send({"CLUSTER", "COUNTKEYSINSLOT", std::to_string(slot)}));
+        if (keys.is_error() || keys.integer != 0) return true;  // the user may lack the permission
+    }
+    return false;
+}
+
 Status sample_slots(client::Connection& connection, Sample& sample) {
     KEEL_TRY(const bool is_atomic, has_atomic_migration(connection));
     KEEL_TRY(const client::View view, read_cluster_view(connection, {}));
     sample.slots.owned = client::ranges_text(view.self().slots);
     sample.slots.assigned = static_cast<std::int64_t>(view.assigned_slots().count());
-    // Clients reach an IMPORTING slot only while its owner has it MIGRATING, and the owner's timeline excludes that time.
-    sample.is_migrating = is_atomic || (view.self().open_slots & view.self().slots).any();
+    KEEL_TRY(const bool is_open, has_open_migration(connection, view.self()));
+    sample.is_migrating = is_atomic || is_open;
     return {};
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/process/memory_cgroup.h"
+#include "protocol/base/memory_cgroup.h"
 
 #include <algorithm>
 #include <fstream>
