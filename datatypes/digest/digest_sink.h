@@ -12,8 +12,8 @@ namespace keel {
 struct KeyDigest {
     int db;
     Bytes name;
-    std::uint64_t name_hash;  // of the salt, the database and the name
-    std::uint64_t digest;     // of those, the expiry time and the value
+    std::uint64_t name_hash;     // of the salt, the database and the name
+    std::uint64_t digest;        // of those, the expiry time and the value
     bool is_unreadable = false;  // the tier could not read the value; the digest then differs on each server
 };
 

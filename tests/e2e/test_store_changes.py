@@ -182,7 +182,8 @@ def test_hashes_from_a_time_without_the_store_are_never_saved(store):
 
 
 def test_a_pending_field_that_is_lost_without_the_store_is_not_saved_as_null(store):
-    assert run(store, "HSET s:1 visits 5", "HSET s:2 visits 5", "HDEL s:2 banned", "HSET s:3 visits 5", "HDEL s:3 visits") == [0, 0, 1, 0, 1]
+    assert run(store, "HSET s:1 visits 5", "HSET s:2 visits 5", "HDEL s:2 banned") == [0, 0, 1]
+    assert run(store, "HSET s:3 visits 5", "HDEL s:3 visits") == [0, 1]
     assert without_the_store(store, "DEL s:2", "HSET s:2 name x", "HEXPIRE s:1 1000 FIELDS 1 visits") == [1, 1, [1]]
     for _ in range(2):
         store.server.restart()

@@ -43,7 +43,7 @@ struct Options {
     // run and prune
     RetentionPolicy retention;
     std::string keep_text;  // as it was given
-    bool dry_run = false;  // also for restore
+    bool dry_run = false;   // also for restore
 
     // restore
     Target target;
@@ -56,8 +56,8 @@ struct Options {
     std::string rdb_file;
     std::optional<std::int64_t> to_database;
     std::optional<std::uint64_t> memory_bytes;  // of the temporary server
-    CommandNames command_names;               // also for the other commands
-    std::string note;                         // on how an option was read
+    CommandNames command_names;                 // also for the other commands
+    std::string note;                           // on how an option was read
 
     // history, which also has `database`
     std::optional<std::string> key;

@@ -20,7 +20,7 @@ struct Inspection {
     const ErrorText* legacy_missing_key = nullptr;
     const ErrorText* legacy_missing_path = &kMissingPath;
     const ErrorText* legacy_wrong_kind = nullptr;  // null: WRONGTYPE
-    bool reads_contents = false;  // the work depends on the size of the matches
+    bool reads_contents = false;                   // the work depends on the size of the matches
     bool nested_in_resp3 = false;
 };
 

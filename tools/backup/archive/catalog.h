@@ -49,7 +49,7 @@ struct Timeline {
     std::map<ObjectName, Defect> defects;
     std::optional<Header> head;  // of the first and the last log, if those are usable
     std::optional<Header> tail;
-    std::vector<Span> spans;  // oldest first
+    std::vector<Span> spans;             // oldest first
     std::set<std::int64_t> records;      // the numbers of its retention records
     Expiry expiry;                       // of the last valid one
     bool has_unverified_marker = false;  // an empty one of an earlier release, or a forged one

@@ -19,7 +19,7 @@ struct RunContext {
     const client::Connector& sample_connector;  // with a short timeout: a frozen primary delays the switch to the next
     Timelines& timelines;
     Uploader& logs;
-    Uploader& bases;                          // separate, so that a snapshot does not delay the logs
+    Uploader& bases;  // separate, so that a snapshot does not delay the logs
     std::int64_t source_epoch;
     std::atomic<UnixMs> latest_change_ms{0};  // of any shard: all shards must archive that time
 

@@ -34,7 +34,7 @@ class ArchivedSource {
     [[nodiscard]] Result<bool> knows_primaries(Discovery& discovery, const client::Connector& connector) const;
 
     std::int64_t epoch_ = 0;
-    std::string last_server_;  // empty for a new archive
+    std::string last_server_;     // empty for a new archive
     bool lacks_sources_ = false;  // an earlier release has written the last log
     bool is_cluster_ = false;
     std::set<std::string> names_;
