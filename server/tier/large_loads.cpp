@@ -97,6 +97,7 @@ bool LargeLoads::start_next() {
     constexpr std::int64_t kMaxBudgetWaitUs = 500'000;
     const auto next = std::ranges::find_if(loads_, [](const auto& load) { return !load->is_done; });
     if (running_ || next == loads_.end()) return false;
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it may be erased from the list
     const std::shared_ptr<Load> load = *next;
     std::uint64_t held_bytes = 0;
     for (const auto& other : loads_) {
