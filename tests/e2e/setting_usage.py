@@ -64,6 +64,8 @@ class Usage:
     def __init__(self, sources):
         self.sources = {path: re.sub(r"//.*", "", text) for path, text in sources.items()}
         self.area_names = dict(re.findall(r"const (\w+)& (\w+);", read_text("conf/settings_view.h")))
+        headers = "".join(path.read_text() for path in pathlib.Path(ROOT, "conf/settings").glob("*.h"))
+        self.methods = re.findall(r"(\w+)\([^()]*\) const \{([^{}]*)\}", headers)
         self.members = collections.defaultdict(list)
         for path, text in self.sources.items():
             for match in re.finditer(r"(?:(?<=[\w)\]])\.|->)(\w+)\b(?!\(| = )", text):
@@ -77,9 +79,15 @@ class Usage:
         text += "".join(self.sources.get(header, "") for header in headers)
         return re.search(r"\b%s[&*]? %s\b|auto& %s = [^;]*\.%s;" % (area, name, name, self.area_names[area]), text)
 
+    def _calls_that_read(self, field):
+        """The calls of the settings' own methods that use this field."""
+        names = [name for name, body in self.methods if re.search(r"\b%s\b" % field, body)]
+        return [(path, match.start(), match.end()) for name in names for path, text in self.sources.items()
+                if name in text for match in re.finditer(r"\.%s(?=\()" % name, text)]
+
     def reads(self, setting):
         found = []
-        for path, begin, end in self.members[setting.field]:
+        for path, begin, end in self.members[setting.field] + self._calls_that_read(setting.field):
             text = self.sources[path]
             before = text[text.rfind("\n", 0, begin) + 1:begin]
             receiver = re.search(r"(\w+)(\(\))?$", before)
