@@ -87,7 +87,7 @@ def test_prune_keeps_daily_weekly_and_monthly_snapshots(start, archive):
     names = archive.objects()
     for policy in (CALENDAR, ["--keep", "1000d"]):
         assert archive.command("prune", *policy).stdout == "Objects deleted: 0\n" and archive.objects() == names
-    archive.command("prune", "--keep", "14d", "--keep-monthly", 2)  # a longer period than before
+    archive.command("prune", "--keep", "14d", "--keep-daily", 0, "--keep-weekly", 0, "--keep-monthly", 2)  # a longer period than before
     assert snapshot_dates(archive) == "02-03 02-12 03-01 03-03 03-04 03-05 03-06"
     archive.command("verify")
 
@@ -95,9 +95,55 @@ def test_prune_keeps_daily_weekly_and_monthly_snapshots(start, archive):
     writer.wait_log("Retention: deleted", 2)
     writer.stop()
     assert snapshot_dates(archive) == "03-01 03-04 03-05 03-06"
-    archive.command("prune", "--keep", "36h")
+    archive.command("prune", "--keep", "36h", "--keep-monthly", 0)
     assert snapshot_dates(archive) == "03-04 03-05 03-06" and not archive.objects("*/retained-*")
     archive.command("verify")
+
+
+def test_an_omitted_count_deletes_nothing(start, archive):
+    days = Days(start, archive)
+    days.back_up("01-10", "01-20", "02-10", "02-20", "03-01", "03-05")
+    assert "Keeping" not in archive.command("prune", "--keep", "1000d").stderr and not archive.objects("keep-*")
+    archive.command("prune", "--keep", "1000d", "--keep-monthly", 3)  # nothing is old enough to be retained yet
+    archive.command("prune", "--keep", "1d", "--keep-monthly", 0, "--dry-run")
+    done = archive.command("prune", "--keep", "1d", "--keep-daily", 3)
+    assert snapshot_dates(archive) == "01-10 02-10 02-20 03-01 03-05" and "Keeping 3 daily, 0 weekly and 3 monthly" in done.stderr
+    writer = archive.run(*days.source, "--keep", "1d", "--keep-daily", 0, wait=False)
+    writer.wait_log("Retention: deleted")
+    writer.stop()
+    assert "Keeping 0 daily, 0 weekly and 3 monthly" in writer.log()
+    (archive.location / "keep-0-0-1").touch()  # anyone who can add an object can forge this
+    archive.command("prune", "--keep", "1d")
+    assert snapshot_dates(archive) == "01-10 02-10 03-01 03-05" and archive.objects("keep-*") == ["keep-0-0-3"]
+    (archive.location / "keep-0-0-3").unlink()
+    assert "has lost their counts" in archive.command("prune", "--keep", "1d", "--keep-daily", 1, status=1).stderr
+    assert snapshot_dates(archive) == "01-10 02-10 03-01 03-05"
+    archive.command("prune", "--keep", "1d", "--keep-daily", 0, "--keep-weekly", 0, "--keep-monthly", 0)
+    assert snapshot_dates(archive) == "03-01 03-05"
+
+
+@pytest.mark.parametrize("counts", [[], ["--keep-monthly", 2]], ids=["plain", "calendar"])
+def test_prune_succeeds_whenever_another_overtakes_it(start, archive, counts):
+    with contextlib.closing(MockS3()) as s3:
+        s3.page_size, s3.max_skew = 10, 10**9
+        archive.use_s3(s3)
+        two_timelines(start, archive)
+        before, first = dict(s3.objects), s3.requests
+        archive.command("prune", "--keep", "1d", *counts)
+        after, requests = dict(s3.objects), s3.requests - first
+
+        def overtake(method, target):
+            if s3.requests == overtaken_at:
+                s3.objects = dict(after)
+            writes.append(method == "DELETE")
+
+        s3.fault = overtake
+        for step in range(3, requests, 2):
+            s3.objects, overtaken_at, writes = dict(before), s3.requests + step, []
+            archive.command("prune", "--keep", "1d", *counts)
+            assert s3.objects.keys() == after.keys()
+            if any(writes[:step]):  # it had finished reading
+                break
 
 
 def test_history_and_dry_runs_work_on_a_pruned_archive(start, archive):

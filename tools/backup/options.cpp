@@ -32,7 +32,8 @@ run: archive snapshots and all writes, until SIGTERM or SIGINT; SIGUSR1 requests
   --base-interval DURATION how often a new snapshot is taken (1d)
   --keep DURATION          how far back a restore stays possible (7d)
   --keep-daily N, --keep-weekly N, --keep-monthly N
-                           also keep one snapshot for each of the last N days, weeks or months (0)
+                           also keep one snapshot for each of the last N days, weeks or months;
+                           the archive remembers each count until another is given, such as 0
   --spool-size SIZE        how much data may wait for its upload (1gb)
   --accept-new-source      continue an archive that has the data of an unrelated server
 
@@ -150,11 +151,10 @@ Status set_keep(Options& options, Bytes value) {
     return set_duration(options.retention.keep_ms, value);
 }
 
-// The limit keeps a retention record within the size of a header.
-Status set_period_count(std::int64_t& field, Bytes value) {
-    field = parse_integer(value).value_or(-1);
-    if (field < 0 || field > 750) return Error{fmt::format("{} is not an integer from 0 to 750", quoted(value))};
-    return {};
+Status set_period_count(std::optional<std::int64_t>& field, Bytes value) {
+    const std::int64_t count = field.emplace(parse_integer(value).value_or(-1));
+    if (count >= 0 && count <= RetentionPolicy::kMaxCount) return {};
+    return Error{fmt::format("{} is not an integer from 0 to {}", quoted(value), RetentionPolicy::kMaxCount)};
 }
 
 Status set_spool_size(Options& options, Bytes value) {

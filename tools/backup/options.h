@@ -41,7 +41,7 @@ struct Options {
     bool accept_new_source = false;
 
     // run and prune
-    RetentionPolicy retention;
+    RetentionOptions retention;
     std::string keep_text;  // as it was given
     bool dry_run = false;   // also for restore
 

@@ -24,8 +24,32 @@ Result<Catalog> Catalog::load(const Archive& archive) {
     return catalog;
 }
 
+// A listing is not atomic, and during retention it can show holes that never existed. Only a loss appears twice.
 Status Catalog::reload() {
+    constexpr int kMaxListings = 10;
+    std::set<ObjectName> earlier;
+    for (int listings = 0; listings < kMaxListings; ++listings) {
+        KEEL_TRY(read_listing());
+        std::set<ObjectName> missing = missing_objects();
+        if (std::ranges::includes(earlier, missing)) break;
+        earlier = std::move(missing);
+    }
+    return {};
+}
+
+std::set<ObjectName> Catalog::missing_objects() const {
+    std::set<ObjectName> names;
+    for (const auto& [number, timeline] : timelines_) {
+        for (const auto& [name, defect] : timeline.defects) {
+            if (defect.kind == Defect::Kind::missing) names.insert(name);
+        }
+    }
+    return names;
+}
+
+Status Catalog::read_listing() {
     timelines_.clear();
+    policy_names_.clear();
     expired_.clear();
     headers_.clear();
     std::set<std::int64_t> marked;
@@ -35,6 +59,7 @@ Status Catalog::reload() {
             add_name(*name).stored_bytes += entry.size;
             return;
         }
+        if (entry.name.starts_with(kPolicyPrefix)) policy_names_.insert(entry.name);
         const std::int64_t timeline = std::strtoll(entry.name.c_str(), nullptr, 10);
         const std::int64_t number = std::strtoll(entry.name.c_str() + (entry.name.rfind('-') + 1), nullptr, 10);
         if (entry.name == expiry_marker_name(timeline)) marked.insert(timeline);

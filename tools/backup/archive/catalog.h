@@ -83,6 +83,10 @@ class Catalog {
     // Timelines whose deletion has begun. Only their names are known.
     [[nodiscard]] const std::vector<Timeline>& expired() const { return expired_; }
 
+    [[nodiscard]] const std::set<std::string>& policy_names() const { return policy_names_; }
+    // Those that are known so far. Another process's retention may have deleted them after the listing.
+    [[nodiscard]] std::set<ObjectName> missing_objects() const;
+
     // Null if the object has a defect, which is then recorded.
     [[nodiscard]] Result<const Header*> header(const ObjectName& name);
     // Records a defect if the base that this log reports as complete has lost its closing object.
@@ -97,6 +101,7 @@ class Catalog {
     explicit Catalog(const Archive& archive) : archive_(archive) {}
 
     Status reload();
+    Status read_listing();
     Result<std::optional<Header>> read_own_record(const Timeline& timeline, const std::string& name);
     Status read_expiry(Timeline& timeline);
     Status read_marker(std::int64_t number);
@@ -110,6 +115,7 @@ class Catalog {
     const Archive& archive_;
     std::map<std::int64_t, Timeline> timelines_;
     std::vector<Timeline> expired_;
+    std::set<std::string> policy_names_;
     std::map<ObjectName, Header> headers_;
 };
 

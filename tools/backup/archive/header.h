@@ -46,6 +46,9 @@ struct ObjectName {
 // Says which holes in a timeline are the work of retention. The record with the highest number applies.
 [[nodiscard]] std::string retention_record_name(std::int64_t timeline, std::int64_t number);
 
+// Begins the name of the object with the counts of daily, weekly and monthly retention.
+inline constexpr Bytes kPolicyPrefix = "keep-";
+
 // A base that daily, weekly or monthly retention keeps, with some of its logs.
 struct RetainedBase {
     std::int64_t base = 0;

@@ -7,10 +7,13 @@
 #include "tools/backup/commands.h"
 #include "tools/backup/interrupt.h"
 #include "tools/backup/run/retention_plan.h"
+#include "tools/backup/run/stored_policy.h"
 
 namespace keel::backup {
 
 namespace {
+
+constexpr ErrorText kOvertaken{"another keel-backup keeps deleting objects"};
 
 Status remove_objects(ObjectStore& store, const Deletion& deletion) {
     return deletion.for_each_object(
@@ -55,8 +58,7 @@ Status thin_timeline(const Archive& archive, const Deletion& deletion) {
     header.first_log = expiry.before_log;
     header.retained = expiry.retained;
     const Result<bool> written = archive.write_record(name, header);
-    if (written && !*written)
-        return Error{fmt::format("another keel-backup is deleting objects of timeline {}", timeline.number)};
+    if (written && !*written) return kOvertaken;
     KEEL_TRY(remove_objects(archive.store(), deletion));
     if (!written) {
         KEEL_TRY(archive.write_record(name, header));
@@ -90,12 +92,39 @@ void print_snapshots(const Deletion& deletion) {
     }
 }
 
-}  // namespace
+using RetentionStep = std::function<Status(const Catalog& catalog, const RetentionPolicy& policy,
+                                           const Result<std::vector<Deletion>>& planned)>;
 
-Status apply_retention(const Archive& archive, Timelines& timelines, const RetentionPolicy& policy) {
+// `suspects` has the objects that earlier attempts have missed. One that is missed again is lost.
+Status attempt_retention(const Archive& archive, const Options& options, std::set<ObjectName>& suspects,
+                         const RetentionStep& execute) {
+    KEEL_TRY(Catalog catalog, Catalog::load(archive));
+    if (options.action == Action::prune && catalog.timelines().empty())
+        return Error{fmt::format("{} contains no backup", options.store.location)};
+    KEEL_TRY(const RetentionPolicy policy, resolve_policy(catalog, options.retention));
+    const auto store_counts = [&] { return options.dry_run ? Status{} : store_policy(catalog, policy); };
+    const bool is_stored = store_counts().has_value();
+    suspects.merge(catalog.missing_objects());
+    const std::size_t known = suspects.size();
+    const auto planned = plan_retention(catalog, policy);
+    suspects.merge(catalog.missing_objects());
+    if (suspects.size() > known) return kOvertaken;
+    Status executed = execute(catalog, policy, planned);
+    Status stored = is_stored ? Status{} : store_counts();  // the disk may have been full
+    return executed ? stored : executed;
+}
+
+Status retain_with(const Archive& archive, const Options& options, const RetentionStep& execute) {
+    constexpr int kMaxAttempts = 10;
     const Archive frugal = archive.with_memory_fallback();
-    KEEL_TRY(Catalog catalog, Catalog::load(frugal));
-    auto planned = plan_retention(catalog, policy);
+    std::set<ObjectName> suspects;
+    for (int attempt = 1;; ++attempt) {
+        Status done = attempt_retention(frugal, options, suspects, execute);
+        if (done || !done.error().is(kOvertaken) || attempt == kMaxAttempts) return done;
+    }
+}
+
+Status delete_and_log(const Catalog& catalog, Timelines& timelines, const Result<std::vector<Deletion>>& planned) {
     for (const auto& [number, timeline] : catalog.timelines()) {
         timelines.note_number(number);
         if (timeline.has_unverified_marker)
@@ -104,43 +133,58 @@ Status apply_retention(const Archive& archive, Timelines& timelines, const Reten
         log_warning("The archive has unusable objects: {}. Run 'keel-backup verify'", describe_defects(timeline));
         if (timeline.current_span() == nullptr) timelines.report_broken(number);
     }
-    KEEL_TRY(const std::vector<Deletion> deletions, std::move(planned));
+    if (!planned) return planned.error();
     for (const Timeline& interrupted : catalog.expired()) {
-        KEEL_TRY(remove_timeline(frugal, interrupted, true));
+        KEEL_TRY(remove_timeline(catalog.archive(), interrupted, true));
         log_notice("Retention: deleted timeline {}", interrupted.number);
     }
-    for (const Deletion& deletion : deletions) {
+    for (const Deletion& deletion : *planned) {
         if (deletion.is_whole && !timelines.retire(deletion.timeline->number, deletion.timeline->logs.last())) continue;
-        KEEL_TRY(execute_deletion(frugal, deletion));
+        KEEL_TRY(execute_deletion(catalog.archive(), deletion));
         if (deletion.object_count() > 0) log_notice("Retention: deleted {}", describe_deletion(deletion));
     }
     return {};
 }
 
-Status prune_archive(const Options& options, const Archive& archive) {
-    const Archive frugal = archive.with_memory_fallback();
-    KEEL_TRY(Catalog catalog, Catalog::load(frugal));
-    if (catalog.timelines().empty()) return Error{fmt::format("{} contains no backup", options.store.location)};
-    KEEL_TRY(const std::vector<Deletion> deletions, plan_retention(catalog, options.retention));
-    const Status intact = check_for_defects(catalog);
+Status delete_and_print(const Catalog& catalog, const std::vector<Deletion>& deletions, bool is_dry_run) {
     std::int64_t objects = 0;
     const auto announce = [&](const Deletion& deletion) {
         if (deletion.object_count() == 0) return;
         objects += deletion.object_count();
-        fmt::print("{} {}\n", options.dry_run ? "Would delete" : "Deleting", describe_deletion(deletion));
+        fmt::print("{} {}\n", is_dry_run ? "Would delete" : "Deleting", describe_deletion(deletion));
         print_snapshots(deletion);
     };
     for (const Timeline& interrupted : catalog.expired()) {
         announce(Deletion::whole(interrupted));
-        KEEL_TRY(options.dry_run ? Status{} : remove_timeline(frugal, interrupted, true));
+        KEEL_TRY(is_dry_run ? Status{} : remove_timeline(catalog.archive(), interrupted, true));
     }
     for (const Deletion& deletion : deletions) {
         announce(deletion);
-        KEEL_TRY(options.dry_run ? Status{} : execute_deletion(frugal, deletion));
+        KEEL_TRY(is_dry_run ? Status{} : execute_deletion(catalog.archive(), deletion));
     }
-    fmt::print("Objects {}: {}\n", options.dry_run ? "to delete" : "deleted", objects);
+    fmt::print("Objects {}: {}\n", is_dry_run ? "to delete" : "deleted", objects);
+    const Status intact = check_for_defects(catalog);
     if (intact) return {};
     return Error{fmt::format("the archive has unusable objects: {}. Run 'keel-backup verify'", intact.error().text())};
+}
+
+}  // namespace
+
+Status apply_retention(const Archive& archive, Timelines& timelines, const Options& options) {
+    const auto execute = [&timelines](const Catalog& catalog, const RetentionPolicy& /*policy*/, const auto& planned) {
+        return delete_and_log(catalog, timelines, planned);
+    };
+    return retain_with(archive, options, execute);
+}
+
+Status prune_archive(const Options& options, const Archive& archive) {
+    const auto execute = [&options](const Catalog& catalog, const RetentionPolicy& policy,
+                                    const auto& planned) -> Status {
+        if (!planned) return planned.error();
+        if (policy.calendar_span_ms() > 0) fmt::print(stderr, "{}\n", describe_counts(policy));
+        return delete_and_print(catalog, *planned, options.dry_run);
+    };
+    return retain_with(archive, options, execute);
 }
 
 }  // namespace keel::backup

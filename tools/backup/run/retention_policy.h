@@ -4,14 +4,25 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "protocol/base/clock.h"
 
 namespace keel::backup {
 
-struct RetentionPolicy {
+// As the user gave them. An omitted count comes from the archive (stored_policy.h).
+struct RetentionOptions {
     std::int64_t keep_ms = 7 * 86'400'000;
+    std::optional<std::int64_t> days;
+    std::optional<std::int64_t> weeks;
+    std::optional<std::int64_t> months;
+};
+
+struct RetentionPolicy {
+    static constexpr std::int64_t kMaxCount = 750;  // keeps a retention record within the size of a header
+
+    std::int64_t keep_ms = 0;
     std::int64_t days = 0;
     std::int64_t weeks = 0;
     std::int64_t months = 0;

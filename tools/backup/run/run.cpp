@@ -13,6 +13,7 @@
 #include "tools/backup/run/follower.h"
 #include "tools/backup/run/retention.h"
 #include "tools/backup/run/source_identity.h"
+#include "tools/backup/run/stored_policy.h"
 
 namespace keel::backup {
 
@@ -52,7 +53,7 @@ Status check_last_timelines(const Catalog& catalog) {
 }
 
 void try_retention(const Archive& archive, RunContext& context, const std::atomic<bool>& aborted) {
-    const Status applied = apply_retention(archive, context.timelines, context.options.retention);
+    const Status applied = apply_retention(archive, context.timelines, context.options);
     if (!applied && !aborted && !g_interrupted)
         log_warning("Cannot delete expired objects: {}", single_line(applied.error().text()));
 }
@@ -113,13 +114,11 @@ std::jthread abort_on_interrupt(std::atomic<bool>& aborted) {
     }};
 }
 
-void log_settings(const Options& options) {
-    const RetentionPolicy& policy = options.retention;
+void log_settings(const Options& options, const Result<RetentionPolicy>& policy) {
     log_notice("Backing up to {}, {}, and keeping {:.3g} days", single_line(options.store.location),
                options.key_file.empty() ? "not encrypted" : "encrypted",
-               static_cast<double>(policy.keep_ms) / 86'400'000);
-    if (policy.calendar_span_ms() > 0)
-        log_notice("Keeping {} daily, {} weekly and {} monthly snapshots", policy.days, policy.weeks, policy.months);
+               static_cast<double>(options.retention.keep_ms) / 86'400'000);
+    if (policy && policy->calendar_span_ms() > 0) log_notice("{}", describe_counts(*policy));
 }
 
 // A former primary's follower ends first, so that the successor can continue its timeline.
@@ -183,6 +182,7 @@ Status run_backup(const Options& options) {
     const Result<std::int64_t> source_epoch = ArchivedSource{*catalog}.admit(options, *discovery, sample_connector);
     if (!source_epoch) return g_interrupted ? Status{} : source_epoch.error();
     Timelines timelines{*catalog};
+    const Result<RetentionPolicy> policy = resolve_policy(*catalog, options.retention);  // retention reports an error
     catalog.reset();
 
     Uploader logs{archive, aborted};
@@ -190,7 +190,7 @@ Status run_backup(const Options& options) {
     RunContext context{options, connector, sample_connector, timelines, logs, bases, *source_epoch};
     KEEL_TRY(check_storage(archive, context, aborted));
     startup = {};
-    log_settings(options);
+    log_settings(options, policy);
     auto watch = std::async(std::launch::async, [&] { return watch_for_writers(archive, context, aborted); });
     const std::jthread retention{[&] { retain_periodically(archive, context, aborted); }};
     follow_primaries(context, *discovery, aborted);

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <mutex>
 
@@ -46,17 +45,6 @@ Result<std::vector<std::string>> directory_entries(const std::string& path) {
     }
     if (errno != 0 && errno != ENOENT) return posix::last_error("list", path);
     return names;
-}
-
-// False: `to` exists.
-Result<bool> rename_exclusively(const std::string& from, const std::string& to) {
-    if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0) return true;
-    if ((errno == EINVAL || errno == ENOSYS) && ::link(from.c_str(), to.c_str()) == 0) {  // NFS lacks the flag
-        ::unlink(from.c_str());
-        return true;
-    }
-    if (errno == EEXIST) return false;
-    return posix::last_error("create", to);
 }
 
 // Objects have mode 0600, so the service could not read one that root has added, as with `sudo keel-backup prune`.
@@ -115,7 +103,9 @@ class DirectoryStore final : public ObjectStore {
         if (::unlink(path.c_str()) != 0) return errno == ENOENT ? check_root() : posix::last_error("remove", path);
         std::string directory = parent_of(name);
         while (directory != "." && ::rmdir(path_of(directory).c_str()) == 0) directory = parent_of(directory);
-        return posix::sync_directory(path_of(directory));
+        Status synced = posix::sync_directory(path_of(directory));
+        const bool is_gone = !synced && ::access(path_of(directory).c_str(), F_OK) != 0 && errno == ENOENT;
+        return is_gone ? posix::sync_directory(root_) : synced;  // another process has emptied and removed it
     }
 
     // Distinguishes a missing object from a missing archive, such as one on an unmounted volume.
@@ -189,7 +179,7 @@ class DirectoryStore final : public ObjectStore {
         const std::string path = path_of(name);
         KEEL_TRY(check_root());
         KEEL_TRY(make_directories(parent_of(path)));
-        KEEL_TRY(const bool created, rename_exclusively(partial, path));
+        KEEL_TRY(const bool created, posix::rename_exclusively(partial, path));
         // Also if the name exists: an earlier attempt may have failed at this step.
         KEEL_TRY(posix::sync_directory(parent_of(path)));
         return created;

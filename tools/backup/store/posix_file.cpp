@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <system_error>
 
 namespace keel::backup::posix {
@@ -50,6 +51,16 @@ Status sync_directory(const std::string& path) {
     // EINVAL: some network file systems have no fsync for directories.
     if (!directory || (::fsync(directory.get()) != 0 && errno != EINVAL)) return last_error("sync", path);
     return {};
+}
+
+Result<bool> rename_exclusively(const std::string& from, const std::string& to) {
+    if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0) return true;
+    if ((errno == EINVAL || errno == ENOSYS) && ::link(from.c_str(), to.c_str()) == 0) {  // NFS lacks the flag
+        ::unlink(from.c_str());
+        return true;
+    }
+    if (errno == EEXIST) return false;
+    return last_error("create", to);
 }
 
 Result<std::vector<std::string>> read_indented_lines(const std::string& path) {

@@ -36,6 +36,8 @@ Error last_error(Bytes action, Bytes path);
 // Returns fewer than `size` bytes only at the end of the file.
 [[nodiscard]] Result<std::string> read_next(const Descriptor& file, std::size_t size, Bytes path);
 [[nodiscard]] Status sync_directory(const std::string& path);
+// False: `to` exists.
+[[nodiscard]] Result<bool> rename_exclusively(const std::string& from, const std::string& to);
 
 // The lines of a small text file or pipe, without a byte order mark and line feeds.
 [[nodiscard]] Result<std::vector<std::string>> read_indented_lines(const std::string& path);
