@@ -134,10 +134,12 @@ def test_a_time_inside_a_slot_migration_is_refused_but_keys_can_be_restored_into
     archive.command("restore", "--at", time_text(inside), "--timeline", 1, "--dir", archive.new_path())
 
 
-@pytest.mark.parametrize("kind", ["keel", "redis"])
-def test_a_slot_that_is_left_importing_does_not_block_restores(start, archive, kind):
+@pytest.mark.parametrize("kind, is_migrating", [("keel", False), ("keel", True), ("redis", False), ("redis", True)])
+def test_an_empty_slot_that_is_left_open_does_not_block_restores(start, archive, kind, is_migrating):
     nodes = source, target = clusters.cluster(start, 2, kinds=[kind], config=CONFIG)
     order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    if is_migrating:
+        order(source, "SETSLOT", SLOT, "MIGRATING", id_of(target))
     archive.run("--cluster", address(source))
     data = clusters.fill(nodes, 50)
     moment = restorable_time(archive)
@@ -150,22 +152,62 @@ def test_a_slot_that_is_left_importing_does_not_block_restores(start, archive, k
     assert not clusters.missing(nodes, data)
 
 
-def test_an_importing_slot_with_keys_counts_as_a_migration(start, archive):
-    """Restored with --dir, a Redis or Valkey node would claim that slot, and its owner would lose its keys."""
-    nodes = source, target = clusters.cluster(start, 2, config=CONFIG)
+def write_to_importing_slot(node, key, database=0):
+    with node.client() as c:
+        assert c.pipeline([["SELECT", database], ["ASKING"], ["SET", key, 1]]) == ["OK"] * 3
+
+
+def assert_now_is_inside_a_migration(archive):
+    restore = ["restore", "--dry-run", "--dir", archive.new_path(), "--at", time_text(backups.now())]
+    keel.wait_for(lambda: "slots were migrating" in archive.command(*restore, status=1).stderr, 60)
+
+
+@pytest.mark.parametrize("database", [0, 1])
+def test_an_importing_slot_with_keys_counts_as_a_migration(start, archive, database):
+    nodes = source, target = clusters.cluster(start, 2, config=dict(CONFIG, **{"cluster-databases": 2}))
     data = clusters.fill(nodes, 10, TAG)
-    archive.run("--cluster", address(source))
     order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
-    with target.client() as c:
-        assert c.pipeline([["ASKING"], ["SET", TAG + "invisible", 1]]) == ["OK", "OK"]
-    inside = backups.now()
-    keel.wait_for(lambda: "slots were migrating" in archive.command(
-        "restore", "--dry-run", "--dir", archive.new_path(), "--at", time_text(inside), status=1).stderr, 60)
+    archive.run("--cluster", address(source))
+    write_to_importing_slot(target, TAG + "invisible", database)
+    assert_now_is_inside_a_migration(archive)
     order(target, "SETSLOT", SLOT, "STABLE")
     destination = start()
     done = archive.command("restore", "--at", restorable_time(archive), "--into", address(destination))
-    assert "skipped 1 keys of database 0 in slots that their shard did not own" in done.stderr
+    assert "skipped 1 keys of database %d in slots that their shard did not own" % database in done.stderr
     assert run(destination, "DBSIZE") == len(data)
+
+
+def test_an_emptied_slot_counts_as_a_migration_if_its_target_has_no_slots(start, archive):
+    nodes = source, target = [*clusters.cluster(start, 1, config=CONFIG), clusters.start_node(start, config=CONFIG)]
+    clusters.join(nodes)
+    archive.run("--cluster", address(source))
+    order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    order(source, "SETSLOT", SLOT, "MIGRATING", id_of(target))
+    write_to_importing_slot(target, TAG + "visible")
+    assert_now_is_inside_a_migration(archive)
+    assert_now_is_inside_a_migration(archive)  # also after the SETSLOT in the stream
+
+
+@pytest.mark.parametrize("kind", clusters.KINDS)
+def test_keys_in_the_slot_of_another_shard_do_not_displace_its_keys(start, archive, kind):
+    nodes = source, target = clusters.cluster(start, 2, kinds=[kind], config=CONFIG)
+    data = clusters.fill(nodes, 10, TAG)
+
+    def leave_key(name):
+        order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+        write_to_importing_slot(target, TAG + name)
+        order(target, "SETSLOT", SLOT, "STABLE")
+
+    leave_key("in the snapshot")
+    writer = archive.run("--cluster", address(source))
+    leave_key("in the stream")
+    moment = restorable_time(archive)
+    writer.stop()
+    restored = restore_cluster(start, archive, "--at", moment, kind=kind)
+    assert slot_map(restored) == slot_map(nodes)
+    assert not clusters.missing(restored, data) and key_count(restored) == len(data)
+    warning = archive.command("restore", "--at", moment, "--dir", archive.new_path(), "--dry-run").stderr
+    assert "skipped up to 2 keys in slots that shard-2 did not own" in warning and "shard-1" not in warning
 
 
 def test_the_files_of_a_shard_are_removed_before_the_next_is_loaded(start, archive, tmp_path):

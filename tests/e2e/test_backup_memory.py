@@ -15,7 +15,8 @@ from backups import SERVER_CONFIG, address, history
 from slot_migrations import run
 from tiers import MB
 
-pytestmark = pytest.mark.skipif(keel.SANITIZED or bool(keel.TIER), reason="it measures memory, and has its own tier")
+pytestmark = [pytest.mark.skipif(keel.SANITIZED, reason="a sanitizer distorts the memory"),
+              pytest.mark.skipif(bool(keel.TIER), reason="it has its own tier")]
 
 # Keys of six types, with 8,000 bytes each.
 VALUE_BYTES = 8000

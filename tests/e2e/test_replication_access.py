@@ -14,7 +14,7 @@ from resp import Error
 
 pytestmark = keel_only
 # As in the guides.
-BACKUP = "+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations +cluster|countkeysinslot"
+BACKUP = "+psync +replconf +info +time +select +cluster|nodes +cluster|info +cluster|getslotmigrations +cluster|countkeysinslot"
 REPLICATION = "+psync +replconf +ping"
 PERMISSION = "+replconf|keel-voter"
 USERS = {"user": ["backup on >secret " + BACKUP, "own on >secret " + REPLICATION], "masteruser": "own", "masterauth": "secret"}

@@ -43,6 +43,8 @@ Result<NodeLine> parse_node_line(const std::vector<Bytes>& words) {
         const bool is_open = words[i].starts_with('[');  // [5->-ID] or [5-<-ID]
         KEEL_TRY(is_open ? parse_ranges(words[i].substr(1, words[i].find('-') - 1), node.open_slots)
                          : parse_ranges(words[i], node.slots));
+        if (const std::size_t arrow = words[i].find("->-"); arrow != Bytes::npos)
+            node.migration_targets.emplace_back(words[i].substr(arrow + 3, words[i].find(']') - arrow - 3));
     }
     return node;
 }

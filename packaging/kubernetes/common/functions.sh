@@ -6,7 +6,7 @@
 
 PORT=6379
 HANDOVER_SECONDS=40  # part of terminationGracePeriodSeconds
-BACKUP_RULES='+psync +replconf +info +time +cluster|nodes +cluster|info +cluster|getslotmigrations +cluster|countkeysinslot'
+BACKUP_RULES='+psync +replconf +info +time +select +cluster|nodes +cluster|info +cluster|getslotmigrations +cluster|countkeysinslot'
 # The pod's stable DNS name, STATEFULSET-ORDINAL.SERVICE.NAMESPACE.svc.DOMAIN. The kubelet writes it to /etc/hosts.
 SELF=$(hostname -f)
 POD=${SELF%%.*}

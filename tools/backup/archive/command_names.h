@@ -35,6 +35,12 @@ class CommandNames {
         }
         return name;
     }
+    [[nodiscard]] Bytes renamed(Bytes name) const {
+        for (const Rename& rename : renames_) {
+            if (equal_nocase(name, rename.original)) return rename.new_name;
+        }
+        return name;
+    }
 
   private:
     static constexpr ErrorText kInvalid{"expected a list such as FLUSHALL=wipe,DEL=erase"};

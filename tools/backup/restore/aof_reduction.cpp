@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/backup/restore/aof_reduction.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "persistence/posix_file_system.h"
 #include "protocol/resp/request_writer.h"
-#include "tools/backup/archive/stream_scanner.h"
-#include "tools/backup/progress.h"
 #include "tools/backup/restore/needed_keys.h"
 #include "tools/backup/restore/snapshot_walk.h"
 
@@ -44,28 +44,6 @@ class FileRewrite {
     std::unique_ptr<AppendFile> file_;
     std::string buffer_;
 };
-
-using CommandVisitor = std::function<Status(std::uint64_t number, const KeyedCommand& command)>;
-
-Status walk_commands(const std::string& path, const CommandNames& names, const CommandVisitor& visit) {
-    KEEL_TRY(const auto file, system_files().open_read(path));
-    KEEL_TRY(const std::uint64_t file_bytes, file->size());
-    Progress progress{"Searching the writes"};
-    StreamScanner scanner{names, StreamScanner::Keep::arguments};
-    CommandKeys keys;
-    std::string block(kReductionBlockBytes, '\0');
-    std::uint64_t number = 0;
-    for (std::int64_t done = 0;;) {
-        KEEL_TRY(const std::size_t size, file->read(block));
-        if (size == 0) return {};
-        for (Bytes input{block.data(), size}; !input.empty();) {
-            KEEL_TRY(const StreamItem item, scanner.scan(input));
-            if (item.stream_bytes == 0) continue;
-            KEEL_TRY(visit(++number, keys.analyze(scanner.arguments())));
-        }
-        KEEL_TRY(progress.update(done += static_cast<std::int64_t>(size), static_cast<std::int64_t>(file_bytes)));
-    }
-}
 
 // If it returns a doubt, as NeededKeys does, the snapshot is unchanged.
 Result<std::optional<std::string>> reduce_snapshot(const std::string& path, const NeededKeys& needed) {

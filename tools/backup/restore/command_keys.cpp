@@ -5,6 +5,10 @@
 
 #include "datatypes/all_types.h"
 #include "persistence/dump_commands.h"
+#include "persistence/posix_file_system.h"
+#include "tools/backup/archive/stream_scanner.h"
+#include "tools/backup/progress.h"
+#include "tools/backup/store/posix_file.h"
 
 namespace keel::backup {
 
@@ -39,6 +43,26 @@ KeyedCommand CommandKeys::analyze(std::span<const Bytes> arguments) {
     const bool is_separable = is_listed(command->name(), kSeparableCommands) &&
                               (arguments.size() - 1) % static_cast<std::size_t>(command->key_step()) == 0;
     return {is_separable ? Kind::separable : Kind::coupled, arguments, command, keys_.all()};
+}
+
+Status walk_commands(const std::string& path, const CommandNames& names, const CommandVisitor& visit) {
+    KEEL_TRY(const auto file, system_files().open_read(path));
+    KEEL_TRY(const std::uint64_t file_bytes, file->size());
+    Progress progress{"Searching the writes"};
+    StreamScanner scanner{names, StreamScanner::Keep::arguments};
+    CommandKeys keys;
+    std::string block(posix::kCopyBytes, '\0');
+    std::uint64_t number = 0;
+    for (std::int64_t done = 0;;) {
+        KEEL_TRY(const std::size_t size, file->read(block));
+        if (size == 0) return {};
+        for (Bytes input{block.data(), size}; !input.empty();) {
+            KEEL_TRY(const StreamItem item, scanner.scan(input));
+            if (item.stream_bytes == 0) continue;
+            KEEL_TRY(visit(++number, keys.analyze(scanner.arguments())));
+        }
+        KEEL_TRY(progress.update(done += static_cast<std::int64_t>(size), static_cast<std::int64_t>(file_bytes)));
+    }
 }
 
 }  // namespace keel::backup

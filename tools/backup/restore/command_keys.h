@@ -3,10 +3,12 @@
 // Which keys a command of the replication stream reads and writes, according to the server's command definitions.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <vector>
 
 #include "datatypes/command/registry.h"
+#include "tools/backup/archive/command_names.h"
 
 namespace keel::backup {
 
@@ -43,5 +45,10 @@ class CommandKeys {
     Registry registry_;
     KeyList keys_;
 };
+
+using CommandVisitor = std::function<Status(std::uint64_t number, const KeyedCommand& command)>;
+
+// Reads an incremental AOF. Commands are numbered from 1, and have their original names.
+[[nodiscard]] Status walk_commands(const std::string& path, const CommandNames& names, const CommandVisitor& visit);
 
 }  // namespace keel::backup

@@ -7,6 +7,7 @@
 // If an object turns out to be unusable, it plans again, so an older base can stand in for a corrupt one.
 #pragma once
 
+#include "persistence/file_system.h"
 #include "tools/backup/restore/plan.h"
 #include "tools/backup/restore/work_directory.h"
 

@@ -38,8 +38,8 @@ Status LoadedShard::scan(std::int64_t database, std::int64_t key_count, const Pa
     } while (cursor != "0");
     if (foreign > 0)
         fmt::print(stderr,
-                   "Warning: skipped {0} keys of database {1} in slots that their shard did not own, so that no client "
-                   "could see them. --timeline {2} restores them\n",
+                   "Warning: skipped {0} keys of database {1} in slots that their shard did not own. "
+                   "--timeline {2} restores them\n",
                    foreign, database, plan_.base.name.timeline);
     return {};
 }

@@ -3,10 +3,13 @@
 // keel-backup restore --rdb: the temporary server deletes what is not selected, and saves the rest.
 #include <fmt/core.h>
 
+#include <filesystem>
+
 #include "persistence/posix_file_system.h"
 #include "tools/backup/requests.h"
 #include "tools/backup/restore/loaded_shard.h"
 #include "tools/backup/restore/restore.h"
+#include "tools/backup/store/posix_file.h"
 
 namespace keel::backup {
 
@@ -79,6 +82,9 @@ Status restore_to_rdb_file(const Options& options, Catalog& catalog) {
              extract(catalog, options.target, options.spool_directory, Extraction::Purpose::read));
     const Plan& plan = extraction.plan;
     warn_about_archive(catalog, options.target, plan);
+    for (std::size_t index = 0; index < plan.shards.size(); ++index) {
+        KEEL_TRY(refuse_existing_file(rdb_path(options, plan, index)));
+    }
     std::string summary;
     for (std::size_t index = 0; index < plan.shards.size(); ++index) {
         LoadedShard shard{options, program, extraction, index};
@@ -89,14 +95,13 @@ Status restore_to_rdb_file(const Options& options, Catalog& catalog) {
         if (plan.is_cluster) summary += ", slots " + client::short_ranges_text(owned_slots(plan.shards[index].slots));
         summary += '\n';
     }
-    for (std::size_t index = 0; index < plan.shards.size(); ++index) {
-        KEEL_TRY(refuse_existing_file(rdb_path(options, plan, index)));
-    }
     if (options.dry_run) {
         announce_dry_run(plan);
     } else {
         for (std::size_t index = 0; index < plan.shards.size(); ++index) {
-            KEEL_TRY(system_files().rename(staged_path(index), rdb_path(options, plan, index)));
+            const std::string path = rdb_path(options, plan, index);
+            KEEL_TRY(const bool is_new, posix::rename_exclusively(staged_path(index), path));
+            if (!is_new) return Error{path + " exists already"};
         }
         KEEL_TRY(system_files().sync_folder(directory));
         fmt::print("Restored {}\n", plan.description);

@@ -7,9 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
+
 #include "persistence/posix_file_system.h"
 #include "tools/backup/commands.h"
 #include "tools/backup/restore/extraction.h"
+#include "tools/backup/restore/foreign_keys.h"
 #include "tools/backup/time_text.h"
 
 namespace keel::backup {
@@ -48,6 +51,7 @@ Status rehearse_directory(const Options& options, Catalog& catalog) {
     KEEL_TRY(const Extraction extraction,
              extract(catalog, options.target, options.spool_directory, Extraction::Purpose::read));
     warn_about_archive(catalog, options.target, extraction.plan);
+    KEEL_TRY(delete_foreign_keys(options, extraction));
     std::uint64_t bytes = 0;
     for (std::size_t index = 0; index < extraction.plan.shards.size(); ++index) {
         const AofPaths aof = extraction.aof_paths(index);
@@ -63,10 +67,12 @@ Status rehearse_directory(const Options& options, Catalog& catalog) {
 Status extract_to_directory(const Options& options, Catalog& catalog) {
     FileSystem& files = system_files();
     const std::string& directory = options.directory;
+    WorkDirectory::remove_abandoned(directory);
     KEEL_TRY(check_empty_directory(directory));
     KEEL_TRY(const Extraction extraction, extract(catalog, options.target, directory, Extraction::Purpose::keep));
     const Plan& plan = extraction.plan;
     warn_about_archive(catalog, options.target, plan);
+    KEEL_TRY(delete_foreign_keys(options, extraction));
     for (std::size_t index = 0; index < plan.shards.size(); ++index) {
         const std::string name = plan.is_cluster ? Extraction::shard_name(index) : "appendonlydir";
         const std::string parent = plan.is_cluster ? extraction.directory.path() : extraction.shard_path(index);

@@ -34,16 +34,42 @@ Result<bool> has_atomic_migration(client::Connection& connection) {
     return info.number("cluster_slot_migration_active_tasks") > 0;
 }
 
-// Clients reach an IMPORTING slot only while its owner has it MIGRATING, and the owner's timeline excludes that time. But
-// with a key in that slot, a restored Redis or Valkey node claims it, and the owner then deletes its own keys.
-Result<bool> has_open_migration(client::Connection& connection, const client::NodeLine& self) {
-    constexpr std::size_t kMaxCountedSlots = 64;
-    if ((self.open_slots & self.slots).any() || self.open_slots.count() > kMaxCountedSlots) return true;
-    for (const unsigned slot : client::slots_in(self.open_slots)) {
+// In the selected database. An error counts as a key, because the user may lack the permission.
+Result<bool> has_keys_in(client::Connection& connection, const client::Slots& slots) {
+    for (const unsigned slot : client::slots_in(slots)) {
         KEEL_TRY(const ReplyValue keys, connection.send({"CLUSTER", "COUNTKEYSINSLOT", std::to_string(slot)}));
-        if (keys.is_error() || keys.integer != 0) return true;  // the user may lack the permission
+        if (keys.is_error() || keys.integer != 0) return true;
     }
     return false;
+}
+
+// Database 0 is selected before and after.
+Result<bool> has_keys_in_any_database(client::Connection& connection, const client::Slots& slots) {
+    KEEL_TRY(bool has_keys, has_keys_in(connection, slots));
+    KEEL_TRY(const client::InfoFields keyspace, read_info(connection, "keyspace"));
+    for (const auto& [name, counts] : keyspace.values) {
+        if (has_keys || !name.starts_with("db") || name == "db0") continue;
+        KEEL_TRY(const ReplyValue selected, connection.send({"SELECT", std::string{name.substr(2)}}));
+        if (selected.is_error()) return true;
+        KEEL_TRY(has_keys, has_keys_in(connection, slots));
+        KEEL_TRY(request(connection, {"SELECT", "0"}));
+    }
+    return has_keys;
+}
+
+// An open slot is harmless while neither node has a key in it, and each node's timeline excludes the other times. But a
+// restore ignores the timeline of a node without slots, so the source must exclude all times of a migration to that.
+Result<bool> has_open_migration(client::Connection& connection, const client::View& view) {
+    constexpr std::size_t kMaxCountedSlots = 64;
+    const client::NodeLine& self = view.self();
+    if (self.open_slots.none()) return false;
+    const auto has_no_slots = [&view](const std::string& id) {
+        const client::NodeLine* const node = view.find(id);
+        return node == nullptr || node->slots.none();
+    };
+    if (self.open_slots.count() > kMaxCountedSlots || std::ranges::any_of(self.migration_targets, has_no_slots))
+        return true;
+    return has_keys_in_any_database(connection, self.open_slots);
 }
 
 Status sample_slots(client::Connection& connection, Sample& sample) {
@@ -51,7 +77,7 @@ Status sample_slots(client::Connection& connection, Sample& sample) {
     KEEL_TRY(const client::View view, read_cluster_view(connection, {}));
     sample.slots.owned = client::ranges_text(view.self().slots);
     sample.slots.assigned = static_cast<std::int64_t>(view.assigned_slots().count());
-    KEEL_TRY(const bool is_open, has_open_migration(connection, view.self()));
+    KEEL_TRY(const bool is_open, has_open_migration(connection, view));
     sample.is_migrating = is_atomic || is_open;
     return {};
 }
