@@ -6,6 +6,8 @@
 #include "datatypes/bloom/hashing.h"
 #include "datatypes/bloom/type.h"
 #include "datatypes/extension/filter_commands.h"
+#include "protocol/base/size_class.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel::bloom {
 
@@ -89,7 +91,8 @@ Result<bool> Filter::add(const Context& cx, Bytes item) {
 }
 
 std::size_t Filter::memory() const {
-    return sizeof(Filter) + sub_filters_.capacity() * sizeof(SubFilter) + bitmap_memory_ + scheme_.seed.size();
+    return allocation_size(sizeof(Filter)) + vector_allocation_size(sub_filters_) + bitmap_memory_ +
+           allocation_size(scheme_.seed);
 }
 
 Steps Filter::hash_content(HashChain& chain) const {

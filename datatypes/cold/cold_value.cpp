@@ -9,6 +9,7 @@
 #include "datatypes/keyspace/entry.h"
 #include "protocol/base/check.h"
 #include "protocol/base/memory_use.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::cold {
 
@@ -36,7 +37,7 @@ Usage::Total& total_of(View view) {
 
 std::size_t memory(const ValueRef& value, std::size_t /*samples*/) {
     const View view{value.payload};
-    return view.is_on_disk() ? 0 : occupied_bytes(view);
+    return view.is_on_disk() ? 0 : allocation_size(view.stored_bytes());
 }
 
 std::uint64_t defragment(Entry& entry, std::uint64_t /*cursor*/) {

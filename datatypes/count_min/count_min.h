@@ -7,6 +7,7 @@
 #pragma once
 
 #include "datatypes/extension/sketch_grid.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::count_min {
 
@@ -34,7 +35,7 @@ class CountMin {
     [[nodiscard]] std::uint64_t total() const { return total_; }
 
     // See datatypes/extension/extension.h.
-    [[nodiscard]] std::size_t memory() const { return sizeof(*this) + counters_.memory(); }
+    [[nodiscard]] std::size_t memory() const { return allocation_size(sizeof(*this)) + counters_.memory(); }
     [[nodiscard]] static std::size_t allocations() { return 2; }
     [[nodiscard]] std::size_t count() const { return counters_.width() * counters_.depth(); }
     Steps hash_content(HashChain& chain) const;

@@ -17,6 +17,7 @@
 #include "datatypes/cuckoo/sub_filter.h"
 #include "datatypes/digest/value_digest.h"
 #include "datatypes/extension/module_format.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::cuckoo {
 
@@ -55,7 +56,7 @@ class Filter {
 
     // See extension.h and filter_commands.h.
     [[nodiscard]] std::size_t memory() const {
-        return sizeof(Filter) + sub_filters_.capacity() * sizeof(SubFilter) + slot_memory_;
+        return allocation_size(sizeof(Filter)) + vector_allocation_size(sub_filters_) + slot_memory_;
     }
     [[nodiscard]] std::size_t allocations() const { return sub_filters_.size() + 2; }
     [[nodiscard]] std::size_t count() const { return items_; }

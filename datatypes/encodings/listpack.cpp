@@ -389,11 +389,10 @@ Listpack& Listpack::operator=(Listpack&& other) noexcept {
 
 void Listpack::deallocate() noexcept { small_heap().free(allocation(), room_); }
 
-void* Listpack::release(std::uint16_t& front) noexcept {
+Listpack::Released Listpack::release(std::uint16_t& front) noexcept {
     if (const std::size_t room = SmallHeap::packed_room(size_bytes()); room != room_) move_to(room);
     front = static_cast<std::uint16_t>(std::exchange(front_, 0));
-    room_ = 0;
-    return const_cast<char*>(std::exchange(raw_, nullptr));
+    return {const_cast<char*>(std::exchange(raw_, nullptr)), std::exchange(room_, 0)};
 }
 
 void Listpack::free(void* raw) noexcept { small_heap().free(raw, allocated_bytes(raw)); }

@@ -169,7 +169,11 @@ class Listpack : public ListpackView {
         return const_cast<char*>(std::exchange(raw_, nullptr));
     }
     // The same for an owner who keeps track of the free bytes in front of the list.
-    [[nodiscard]] void* release(std::uint16_t& front) noexcept;
+    struct Released {
+        void* raw;
+        std::size_t allocated_bytes;
+    };
+    [[nodiscard]] Released release(std::uint16_t& front) noexcept;
     static void free(void* raw) noexcept;  // frees what release() gave
     // Bytes of a released list's allocation: the steps of SmallHeap while it is small, then four steps a doubling.
     [[nodiscard]] static std::size_t allocated_bytes(const void* raw) noexcept {

@@ -21,7 +21,7 @@ class FieldTableBuilder {
     }
 
     void add(Bytes name, Bytes value, UnixMs deadline) {
-        Field* const field = Field::make(name, value, deadline);
+        Field* const field = Field::make(name, value, deadline, table_->field_bytes_);
         if (field->has_deadline()) table_->enlist(field);
         fields_.add(field, hash_bytes(name));
     }
@@ -35,7 +35,7 @@ class FieldTableBuilder {
     void discard(Field* field) {
         has_duplicates_ = true;
         if (field->has_deadline()) table_->strike(field);
-        Field::release(field);
+        Field::release(field, table_->field_bytes_);
     }
 
     std::unique_ptr<FieldTable> table_ = std::make_unique<FieldTable>();

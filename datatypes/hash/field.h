@@ -16,6 +16,7 @@
 //   3. Name and value together are at most kTogetherMax bytes, or the value is in a Block: a change of a large value,
 //      or beside a large name, moves no name.
 //   4. `deadlines` holds exactly the fields that have one; it is null when none has.
+//   5. `field_bytes_` is the sum of the fields' memory_bytes().
 //
 // Not here: when a hash becomes this large (hash.h).
 #pragma once
@@ -33,9 +34,10 @@ class Field {
   public:
     static constexpr std::size_t kTogetherMax = 1024;
 
-    [[nodiscard]] static Field* make(Bytes name, Bytes value, UnixMs deadline);
+    // Functions that allocate or free apply the change of memory_bytes() to `total_bytes`.
+    [[nodiscard]] static Field* make(Bytes name, Bytes value, UnixMs deadline, std::size_t& total_bytes);
     // Frees it with its value.
-    static void release(Field* field) noexcept;
+    static void release(Field* field, std::size_t& total_bytes) noexcept;
 
     [[nodiscard]] Bytes name() const noexcept {
         const std::uint8_t head = byte(0);
@@ -52,9 +54,9 @@ class Field {
     }
 
     // Puts `value` in the place of the present one if that fits this allocation, and says whether it did.
-    bool overwrite(Bytes value);
+    bool overwrite(Bytes value, std::size_t& total_bytes);
     // The same field with another deadline, or none. `field` itself may be gone.
-    [[nodiscard]] static Field* with_deadline(Field* field, UnixMs deadline);
+    [[nodiscard]] static Field* with_deadline(Field* field, UnixMs deadline, std::size_t& total_bytes);
 
     // The same field, it and its value moved into fuller memory (SmallHeap::copy_if_sparse) if that helps; the caller
     // ends the old one, if there are two, with release_moved().
@@ -74,7 +76,8 @@ class Field {
     static constexpr std::uint8_t kBlock = 255;
 
     // Everything but the value, for which `value_bytes` are left.
-    static Field* frame(Bytes name, std::uint8_t value_code, std::size_t value_bytes, UnixMs deadline);
+    static Field* frame(Bytes name, std::uint8_t value_code, std::size_t value_bytes, UnixMs deadline,
+                        std::size_t& total_bytes);
     static std::uint8_t code_of(std::size_t name_bytes, std::size_t value_bytes) noexcept;
     [[nodiscard]] const char* raw() const noexcept { return reinterpret_cast<const char*>(this); }
     [[nodiscard]] char* raw() noexcept { return reinterpret_cast<char*>(this); }
@@ -103,7 +106,7 @@ struct FieldTraits {
 class FieldTable {
   public:
     FieldTable() = default;
-    ~FieldTable() { fields_.drain(Field::release); }
+    ~FieldTable();
     FieldTable(const FieldTable&) = delete;
     FieldTable& operator=(const FieldTable&) = delete;
 
@@ -125,11 +128,8 @@ class FieldTable {
     // The field that is due first; null if no field has a deadline.
     [[nodiscard]] Field* next_due() const { return deadlines_ == nullptr ? nullptr : deadlines_->front(); }
 
-    // Table and index, the fields not included.
-    [[nodiscard]] std::size_t overhead_bytes() const {
-        return sizeof(*this) + fields_.memory_bytes() +
-               (deadlines_ == nullptr ? 0 : sizeof(*deadlines_) + deadlines_->memory_bytes());
-    }
+    // O(1). Includes the fields.
+    [[nodiscard]] std::size_t memory_bytes() const;
 
   private:
     friend class FieldTableBuilder;
@@ -138,6 +138,7 @@ class FieldTable {
 
     Table<FieldTraits> fields_;
     std::unique_ptr<DeadlineIndex<FieldTraits>> deadlines_;
+    std::size_t field_bytes_ = 0;
 };
 
 }  // namespace keel::hash

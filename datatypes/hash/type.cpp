@@ -39,24 +39,9 @@ void destroy(const ValueRef& value) noexcept {
         Listpack::free(value.payload);
 }
 
-// The first `samples` fields stand for all.
-std::size_t memory(const ValueRef& value, std::size_t samples) {
+std::size_t memory(const ValueRef& value, std::size_t) {
     const HashView hash{value};
-    if (hash.form() != Form::table) return Listpack::allocated_bytes(value.payload);
-    const FieldTable& table = hash.table();
-    std::size_t seen = 0;
-    std::size_t bytes = 0;
-    std::uint64_t cursor = 0;
-    do {
-        cursor = table.fields().scan(cursor, [&](const Field* field) {
-            ++seen;
-            bytes += field->memory_bytes();
-        });
-    } while (cursor != 0 && (samples == 0 || seen < samples));
-    if (seen != 0)
-        bytes = static_cast<std::size_t>(static_cast<double>(bytes) / static_cast<double>(seen) *
-                                         static_cast<double>(table.size()));
-    return table.overhead_bytes() + bytes;
+    return hash.form() == Form::table ? hash.table().memory_bytes() : Listpack::allocated_bytes(value.payload);
 }
 
 std::size_t free_effort(const ValueRef& value) {

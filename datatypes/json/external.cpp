@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/external.h"
 
-#include <algorithm>
-#include <bit>
-
 #include "datatypes/json/paged_container.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::json {
 
@@ -26,14 +24,6 @@ void* clone_external(Node node) {
 
 }  // namespace
 
-std::size_t allocation_size(std::size_t bytes) {
-    constexpr std::size_t kMinStep = 16;
-    constexpr std::size_t kClassesPerDoubling = 4;
-    if (bytes == 0) return 0;
-    const std::size_t step = std::max(kMinStep, std::bit_floor(bytes - 1) / kClassesPerDoubling);
-    return ((bytes - 1) | (step - 1)) + 1;
-}
-
 std::string* long_string_of(Node node) {
     if (encoding::tag_of(node.address()) != encoding::kLongString) return nullptr;
     return static_cast<std::string*>(encoding::field_of<void*>(node.address()));
@@ -42,7 +32,7 @@ std::string* long_string_of(Node node) {
 void append_to_long_string(std::string& text, Bytes suffix) {
     if (const std::size_t size = text.size() + suffix.size(); size > text.capacity()) {
         std::string larger;
-        larger.reserve(allocation_size(size + 1) - 1);  // std::string adds a terminator
+        larger.reserve(round_to_size_class(size + 1) - 1);  // std::string adds a terminator
         text.swap(larger.append(text));
     }
     text.append(suffix);

@@ -20,9 +20,6 @@ struct Entries {
     }
 };
 
-// The size class of the allocator for a request of `bytes`.
-[[nodiscard]] std::size_t allocation_size(std::size_t bytes);
-
 // Null unless the node is an external string.
 [[nodiscard]] std::string* long_string_of(Node node);
 // Grows by size classes, not by doubling, so that at most a fifth of the capacity is unused.

@@ -9,6 +9,7 @@
 
 #include <absl/container/btree_set.h>
 
+#include "datatypes/encodings/counting_allocator.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/json/external.h"
 
@@ -43,27 +44,6 @@ class MemberIndex {
 
   private:
     static constexpr unsigned kLabelBits = 32;
-
-    template <typename T>
-    struct CountingAllocator {
-        using value_type = T;
-
-        explicit CountingAllocator(std::size_t* counter) noexcept : bytes(counter) {}
-        template <typename Other>
-        CountingAllocator(const CountingAllocator<Other>& other) noexcept : bytes(other.bytes) {}
-
-        T* allocate(std::size_t count) {
-            *bytes += allocation_size(count * sizeof(T));
-            return std::allocator<T>{}.allocate(count);
-        }
-        void deallocate(T* items, std::size_t count) {
-            *bytes -= allocation_size(count * sizeof(T));
-            std::allocator<T>{}.deallocate(items, count);
-        }
-        bool operator==(const CountingAllocator&) const = default;
-
-        std::size_t* bytes;
-    };
 
     std::size_t node_bytes_ = 0;
     absl::btree_multiset<Record, std::less<Record>, CountingAllocator<Record>> records_{

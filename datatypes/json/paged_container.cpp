@@ -6,6 +6,7 @@
 
 #include "datatypes/json/member_index.h"
 #include "protocol/base/check.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::json {
 
@@ -95,8 +96,8 @@ PagedContainer::~PagedContainer() {
 
 std::size_t PagedContainer::memory() const {
     const std::size_t stacks =
-        allocation_size(front_.capacity() * sizeof(Page)) + allocation_size(back_.capacity() * sizeof(Page));
-    return allocation_size(sizeof *this) + stacks + page_memory_ + child_memory_ + (index_ ? index_->memory() : 0);
+        round_to_size_class(front_.capacity() * sizeof(Page)) + round_to_size_class(back_.capacity() * sizeof(Page));
+    return round_to_size_class(sizeof *this) + stacks + page_memory_ + child_memory_ + (index_ ? index_->memory() : 0);
 }
 
 bool PagedContainer::should_be_packed() const { return child_memory_ == 0 && fits_half_page(page_memory_, size_); }
@@ -172,13 +173,13 @@ void PagedContainer::push_page(Entries entries, std::uint32_t first, std::uint32
                       .count = static_cast<std::uint8_t>(entries.count),
                       .has_externals = child_memory_ > 0 && external_memory(bytes) > 0});
     bytes.copy(front_.back().data.get(), bytes.size());
-    page_memory_ += allocation_size(bytes.size());
+    page_memory_ += round_to_size_class(bytes.size());
 }
 
 PagedContainer::Page PagedContainer::pop_page() {
     Page popped = std::move(front_.back());
     front_.pop_back();
-    page_memory_ -= allocation_size(popped.size);
+    page_memory_ -= round_to_size_class(popped.size);
     return popped;
 }
 

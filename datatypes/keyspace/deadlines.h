@@ -47,37 +47,12 @@
 #include <utility>
 #include <vector>
 
+#include "datatypes/encodings/counting_allocator.h"
 #include "datatypes/encodings/prefetch.h"
 #include "protocol/base/check.h"
 #include "protocol/base/clock.h"
 
 namespace keel {
-
-// std::allocator that adds up what is allocated through it and its copies.
-template <typename T>
-class CountingAllocator {
-  public:
-    using value_type = T;
-    explicit CountingAllocator(std::size_t* bytes) noexcept : bytes_(bytes) {}
-    template <typename U>
-    CountingAllocator(const CountingAllocator<U>& other) noexcept : bytes_(other.bytes()) {}
-    [[nodiscard]] T* allocate(std::size_t count) {
-        *bytes_ += count * sizeof(T);
-        return std::allocator<T>{}.allocate(count);
-    }
-    void deallocate(T* at, std::size_t count) noexcept {
-        *bytes_ -= count * sizeof(T);
-        std::allocator<T>{}.deallocate(at, count);
-    }
-    [[nodiscard]] std::size_t* bytes() const noexcept { return bytes_; }
-    template <typename U>
-    bool operator==(const CountingAllocator<U>& other) const noexcept {
-        return bytes_ == other.bytes();
-    }
-
-  private:
-    std::size_t* bytes_;
-};
 
 // Traits: `using Item = ...; static UnixMs deadline(const Item*)`. The index owns no item.
 template <typename Traits>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The memory of one key, as MEMORY USAGE reports it.
+// The memory of one key. Both functions are O(1).
 #pragma once
 
 #include <algorithm>
@@ -10,17 +10,16 @@
 
 namespace keel {
 
-// The default of MEMORY USAGE's SAMPLES option.
-inline constexpr std::size_t kDefaultMemorySamples = 5;
-
-// The entry, its share of the hash table and of the expiry index, and its value. `samples`: see TypeOps::memory.
-[[nodiscard]] inline std::size_t key_memory_bytes(const Database& db, const Entry& entry,
-                                                  std::size_t samples = kDefaultMemorySamples) {
+// The allocations of the entry and its value. Neither a read nor defragmentation changes the result.
+[[nodiscard]] inline std::size_t memory_of(const Entry& entry) {
     const ValueRef value = entry.value();
-    std::size_t bytes = entry.allocated_bytes();
-    bytes += db.table().memory_bytes() / std::max<std::size_t>(db.size(), 1);
-    if (entry.has_deadline()) bytes += db.deadline_bytes_each();
-    return bytes + type_ops(value.type).memory(value, samples);
+    return entry.allocated_bytes() + (value.payload == nullptr ? 0 : type_ops(value.type).memory(value, 0));
+}
+
+// For MEMORY USAGE: adds the key's share of the hash table and of the expiry index, which depends on other keys.
+[[nodiscard]] inline std::size_t key_memory_bytes(const Database& db, const Entry& entry) {
+    const std::size_t table_bytes = db.table().memory_bytes() / std::max<std::size_t>(db.size(), 1);
+    return memory_of(entry) + table_bytes + (entry.has_deadline() ? db.deadline_bytes_each() : 0);
 }
 
 }  // namespace keel

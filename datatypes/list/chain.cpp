@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/encodings/small_heap.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::list {
 
@@ -19,13 +20,35 @@ Chain::~Chain() {
 Chain* Chain::clone() const {
     auto* out = new Chain;
     out->resize(std::max(size_, kLeastSlots));
-    for (std::size_t i = 0; i < size_; ++i) out->ring_[i] = list::clone((*this)[i]);
+    for (std::size_t i = 0; i < size_; ++i) {
+        out->ring_[i] = list::clone((*this)[i]);
+        out->node_bytes += list::memory_bytes(out->ring_[i]);
+    }
     out->size_ = size_;
     out->elements = elements;
     return out;
 }
 
-std::size_t Chain::ring_bytes() const { return ring_ == nullptr ? 0 : SmallHeap::usable(slots_ * sizeof(Node)); }
+std::size_t Chain::memory_bytes() const {
+    const std::size_t ring_bytes = ring_ == nullptr ? 0 : SmallHeap::usable(slots_ * sizeof(Node));
+    return allocation_size(sizeof(Chain)) + ring_bytes + node_bytes;
+}
+
+void Chain::squeeze(std::size_t at) {
+    Node& node = (*this)[at];
+    if (node.squeezed()) return;
+    node_bytes -= list::memory_bytes(node);
+    list::squeeze(node);
+    node_bytes += list::memory_bytes(node);
+}
+
+void Chain::unsqueeze(std::size_t at) {
+    Node& node = (*this)[at];
+    if (!node.squeezed()) return;
+    node_bytes -= list::memory_bytes(node);
+    list::unsqueeze(node);
+    node_bytes += list::memory_bytes(node);
+}
 
 // The nodes lie in order from slot 0 afterwards.
 void Chain::resize(std::size_t slots) {

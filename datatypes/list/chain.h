@@ -9,6 +9,8 @@
 //   1. `elements` is the sum of the nodes' counts (the List that changes them sees to it).
 //   2. A middle insert or erase moves the nodes of the shorter side.
 //   3. Nodes are the chain's: the destructor frees them; erase() leaves them to the caller.
+//   4. `node_bytes` is the sum of the nodes' memory_bytes(). Like `elements`, it is updated by the caller of insert()
+//      and erase().
 #pragma once
 
 #include <cstddef>
@@ -32,8 +34,14 @@ class Chain {
     void insert(std::size_t at, const Node& node);
     void erase(std::size_t at, std::size_t count);
 
-    [[nodiscard]] std::size_t ring_bytes() const;
+    // Compress and decompress a node: see node.h.
+    void squeeze(std::size_t at);
+    void unsqueeze(std::size_t at);
 
+    // O(1). Includes the nodes.
+    [[nodiscard]] std::size_t memory_bytes() const;
+
+    std::size_t node_bytes = 0;
     std::size_t elements = 0;
 
   private:

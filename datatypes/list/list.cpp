@@ -57,7 +57,7 @@ List::Position List::locate(std::size_t index) const {
 // The node at `at`, not squeezed: to be changed.
 Node& List::open(std::size_t at) {
     Node& opened = node(at);
-    if (opened.squeezed()) unsqueeze(opened);
+    if (opened.squeezed()) chain_->unsqueeze(at);
     return opened;
 }
 
@@ -65,7 +65,7 @@ Node& List::open(std::size_t at) {
 void List::settle(std::size_t at) {
     const std::size_t depth = limits_.depth();
     if (chain_ == nullptr || depth == 0) return;
-    if (at >= depth && at + depth < chain_->size()) squeeze((*chain_)[at]);
+    if (at >= depth && at + depth < chain_->size()) chain_->squeeze(at);
 }
 
 // Nodes came or went: puts those around the borders of the plain ends right.
@@ -74,12 +74,12 @@ void List::settle_ends() {
     if (chain_ == nullptr || depth == 0) return;
     const std::size_t size = chain_->size();
     for (std::size_t i = 0; i < std::min(depth, size); ++i) {
-        unsqueeze((*chain_)[i]);
-        unsqueeze((*chain_)[size - 1 - i]);
+        chain_->unsqueeze(i);
+        chain_->unsqueeze(size - 1 - i);
     }
     if (size <= depth * 2) return;
-    squeeze((*chain_)[depth]);
-    squeeze((*chain_)[size - 1 - depth]);
+    chain_->squeeze(depth);
+    chain_->squeeze(size - 1 - depth);
 }
 
 void List::become_chain() {
@@ -90,6 +90,7 @@ void List::become_chain() {
     else
         free_node(single_);
     chain->elements = single_.count;
+    chain->node_bytes = single_.count == 0 ? 0 : memory_bytes(single_);
     chain_ = chain;
 }
 
@@ -97,6 +98,7 @@ void List::insert_node(std::size_t at, const Node& node) {
     become_chain();
     chain_->insert(at, node);
     chain_->elements += node.count;
+    chain_->node_bytes += memory_bytes(node);
     settle_ends();
 }
 
@@ -104,6 +106,7 @@ void List::drop_nodes(std::size_t at, std::size_t count) {
     if (count == 0) return;
     for (std::size_t i = at; i < at + count; ++i) {
         chain_->elements -= (*chain_)[i].count;
+        chain_->node_bytes -= memory_bytes((*chain_)[i]);
         free_node((*chain_)[i]);
     }
     chain_->erase(at, count);
@@ -157,7 +160,7 @@ void List::push(End end, std::span<const Bytes> values) {
 std::size_t List::push_packed(Node& node, End end, std::span<const Bytes> values) {
     std::size_t done = 0;
     {
-        PackEdit pack{node};
+        PackEdit pack{node, node_bytes()};
         if (chain_ != nullptr && end == End::head) pack->slide();
         do {
             if (end == End::head)
@@ -180,11 +183,11 @@ void List::split(std::size_t at, std::size_t offset) {
     Node right{.data = Listpack::copy_of(left.pack().bytes()).release(),
                .count = left.count - static_cast<std::uint32_t>(offset)};
     {
-        PackEdit pack{right};
+        PackEdit pack{right, nullptr};  // insert_node() counts it
         pack->erase(pack->first(), offset);
     }
     {
-        PackEdit pack{left};
+        PackEdit pack{left, node_bytes()};
         pack->erase(pack->at(static_cast<std::int64_t>(offset)), right.count);
     }
     count(left, -static_cast<std::ptrdiff_t>(right.count));
@@ -200,7 +203,7 @@ void List::insert(std::size_t index, Bytes value) {
     const bool large = limits_.is_large(value.size());
     if (!large && takes(at, value)) {
         Node& node = open(at);
-        PackEdit pack{node};
+        PackEdit pack{node, node_bytes()};
         pack->insert(pack->at(static_cast<std::int64_t>(offset)), value);
         count(node, 1);
     } else {
@@ -208,19 +211,19 @@ void List::insert(std::size_t index, Bytes value) {
         // Now it belongs between two nodes: into the one before, the one behind, or a new one.
         if (!large && at > 0 && takes(at - 1, value)) {
             Node& node = open(--at);
-            PackEdit pack{node};
+            PackEdit pack{node, node_bytes()};
             pack->append(value);
             count(node, 1);
         } else if (!large && takes(at, value)) {
             Node& node = open(at);
-            PackEdit pack{node};
+            PackEdit pack{node, node_bytes()};
             pack->prepend(value);
             count(node, 1);
         } else {
             insert_node(at, large ? plain_node(value) : empty_pack());
             if (!large) {
                 Node& node = open(at);
-                PackEdit pack{node};
+                PackEdit pack{node, node_bytes()};
                 pack->append(value);
                 count(node, 1);
             }
@@ -243,7 +246,7 @@ void List::set(std::size_t index, Bytes value) {
         const std::size_t left = node.pack().size_bytes() - ListpackView::entry_bytes(place);
         if (chain_ == nullptr || limits_.fits(left, node.count - 1, value.size())) {
             {
-                PackEdit pack{node};
+                PackEdit pack{node, node_bytes()};
                 pack->replace(place, value);
             }
             return settle(at);
@@ -268,7 +271,7 @@ void List::erase(std::size_t index, std::size_t count) {
         Node& node = open(at);
         const std::size_t here = std::min<std::size_t>(node.count - offset, count);
         {
-            PackEdit pack{node};
+            PackEdit pack{node, node_bytes()};
             if (chain_ != nullptr && offset == 0) pack->slide();
             pack->erase(pack->at(static_cast<std::int64_t>(offset)), here);
         }
@@ -312,7 +315,7 @@ std::size_t List::remove_in(std::size_t at, Bytes value, std::size_t most, End f
     Node& node = open(at);
     std::size_t removed = 0;
     {
-        PackEdit pack{node};
+        PackEdit pack{node, node_bytes()};
         auto place = from == End::head ? pack->find(pack->first(), value) : pack->last();
         while (place != nullptr && removed < most) {
             if (from == End::head) {
@@ -338,7 +341,7 @@ void List::shrink() {
     if (chain_ == nullptr || chain_->size() != 1) return;
     Node& node = (*chain_)[0];
     if (node.kind == NodeKind::plain || node.kind == NodeKind::plain_lzf) return;
-    unsqueeze(node);
+    chain_->unsqueeze(0);
     if (!limits_.is_small(node.pack().size_bytes(), node.count)) return;
     single_ = node;
     single_.data = Listpack::adopt(node.data, std::exchange(single_.front, 0)).release();

@@ -101,6 +101,7 @@ class List {
     [[nodiscard]] bool fits(const Node& node, std::size_t pack_bytes, std::size_t text_size) const {
         return chain_ == nullptr || limits_.fits(pack_bytes, node.count, text_size);
     }
+    [[nodiscard]] std::size_t* node_bytes() { return chain_ == nullptr ? nullptr : &chain_->node_bytes; }
     [[nodiscard]] Node& end_node(End end) { return node(end == End::head ? 0 : node_count() - 1); }
     [[nodiscard]] bool takes(std::size_t at, Bytes value);
     Node& open(std::size_t at);
@@ -204,7 +205,7 @@ void List::pop(End end, std::size_t count, F&& visit) {
         visit_end(end, count, visit);
         return erase(end == End::head ? 0 : this->count() - count, count);
     }
-    PackEdit pack{node};
+    PackEdit pack{node, node_bytes()};
     ListpackView::Place first = end == End::head ? pack->first() : pack->end();
     if (end == End::head) {
         ListpackView::Place place = first;

@@ -7,6 +7,7 @@
 #include "datatypes/encodings/lzf_encoder.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/check.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::list {
 
@@ -59,7 +60,7 @@ void free_node(const Node& node) noexcept {
 std::size_t memory_bytes(const Node& node) {
     switch (node.kind) {
         case NodeKind::packed: return Listpack::allocated_bytes(node.data);
-        case NodeKind::plain: return node.block().memory_bytes();
+        case NodeKind::plain: return allocation_size(node.block().memory_bytes());
         default: return SmallHeap::usable(kHeader + lzf_bytes(node.data));
     }
 }

@@ -51,19 +51,30 @@ void squeeze(Node& node);
 // Makes a squeezed node what it was.
 void unsqueeze(Node& node);
 
-// Takes the listpack of a packed node up for changes, and puts it back.
+// Takes the listpack of a packed node up for changes, and puts it back. Applies the change of its memory to
+// `total_bytes`, unless that is null.
 class PackEdit {
   public:
-    explicit PackEdit(Node& node) : node_(node), pack_(Listpack::adopt(node.data, node.front)) {}
-    ~PackEdit() { node_.data = pack_.release(node_.front); }
+    PackEdit(Node& node, std::size_t* total_bytes)
+        : bytes_before_(Listpack::allocated_bytes(node.data)),
+          pack_(Listpack::adopt(node.data, node.front)),
+          node_(node),
+          total_bytes_(total_bytes) {}
+    ~PackEdit() {
+        const Listpack::Released released = pack_.release(node_.front);
+        node_.data = released.raw;
+        if (total_bytes_ != nullptr) *total_bytes_ += released.allocated_bytes - bytes_before_;
+    }
     PackEdit(const PackEdit&) = delete;
     PackEdit& operator=(const PackEdit&) = delete;
     Listpack* operator->() { return &pack_; }
     Listpack& operator*() { return pack_; }
 
   private:
-    Node& node_;
+    std::size_t bytes_before_;
     Listpack pack_;
+    Node& node_;
+    std::size_t* total_bytes_;
 };
 
 // Looks into a node of any kind; a squeezed one is unfolded into memory of the reader.

@@ -59,7 +59,7 @@ class ListLoader {
             }
         }
         const std::size_t depth = limits_.depth();
-        for (std::size_t i = depth; depth != 0 && i + depth < chain_->size(); ++i) squeeze((*chain_)[i]);
+        for (std::size_t i = depth; depth != 0 && i + depth < chain_->size(); ++i) chain_->squeeze(i);
         return ValueRef{
             .type = Type::list, .form = static_cast<std::uint8_t>(Form::chain), .payload = chain_.release()};
     }
@@ -68,6 +68,7 @@ class ListLoader {
     void add_node(const Node& node) {
         chain_->insert(chain_->size(), node);
         chain_->elements += node.count;
+        chain_->node_bytes += memory_bytes(node);
     }
     // What add_element() gathered becomes a node.
     void close() {

@@ -37,13 +37,8 @@ void destroy(const ValueRef& value) noexcept {
         Listpack::free(value.payload);
 }
 
-std::size_t memory(const ValueRef& value, std::size_t samples) {
-    if (!is_chain(value)) return Listpack::allocated_bytes(value.payload);
-    const Chain& chain = chain_of(value);
-    const std::size_t looked_at = samples == 0 ? chain.size() : std::min(samples, chain.size());
-    std::size_t nodes = 0;
-    for (std::size_t i = 0; i < looked_at; ++i) nodes += memory_bytes(chain[i]);
-    return sizeof(Chain) + chain.ring_bytes() + (looked_at == 0 ? 0 : nodes * chain.size() / looked_at);
+std::size_t memory(const ValueRef& value, std::size_t) {
+    return is_chain(value) ? chain_of(value).memory_bytes() : Listpack::allocated_bytes(value.payload);
 }
 
 std::size_t free_effort(const ValueRef& value) { return is_chain(value) ? chain_of(value).size() : 1; }

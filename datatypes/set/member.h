@@ -19,6 +19,7 @@
 #include "datatypes/encodings/prefetch.h"
 #include "datatypes/encodings/table.h"
 #include "protocol/base/bytes.h"
+#include "protocol/base/size_class.h"
 #include "protocol/resp/reply.h"
 
 namespace keel::set {
@@ -152,7 +153,7 @@ class MemberTable {
 
     [[nodiscard]] const Table<MemberTraits>& table() const noexcept { return table_; }
     [[nodiscard]] std::size_t memory_bytes() const noexcept {
-        return sizeof(MemberTable) + table_.memory_bytes() + member_bytes_;
+        return allocation_size(sizeof(MemberTable)) + table_.memory_bytes() + member_bytes_;
     }
 
     [[nodiscard]] bool has(const Member& member) const { return table_.find(member.text(), member.hash()) != nullptr; }

@@ -42,7 +42,6 @@ void destroy(const ValueRef& value) noexcept {
     }
 }
 
-// Exact and O(1), whatever the samples.
 std::size_t memory(const ValueRef& value, std::size_t) {
     switch (static_cast<Form>(value.form)) {
         case Form::integers: return Intset::allocated_bytes(value.payload);

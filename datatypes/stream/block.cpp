@@ -69,6 +69,21 @@ void set_counter(Listpack& list, ListpackView::Place at, std::int64_t before, st
         list.replace(at, after);
 }
 
+// A block is not part of `total_bytes` while it is being changed.
+[[gnu::always_inline]] inline Listpack open_block(const BlockView& block, std::size_t& total_bytes) {
+    const std::size_t bytes = Listpack::allocated_bytes(block.list().data());
+    Listpack list = Listpack::adopt(const_cast<char*>(block.list().data()));
+    total_bytes -= bytes;
+    return list;
+}
+
+[[gnu::always_inline]] inline void* close_block(Listpack& list, std::size_t& total_bytes) {
+    const std::size_t bytes = Listpack::allocated_bytes(list.data());
+    void* const raw = list.release();
+    total_bytes += bytes;
+    return raw;
+}
+
 }  // namespace
 
 std::size_t bytes_of(FieldWords words) noexcept {
@@ -123,15 +138,16 @@ void* make_block(FieldWords words) {
     return list.release();
 }
 
-void* append_to_block(const BlockView& block, StreamId master, StreamId id, FieldWords words) {
+void* append_to_block(const BlockView& block, StreamId master, StreamId id, FieldWords words,
+                      std::size_t& total_bytes) {
     const bool same = has_names(block, words);
     const std::int64_t count = block.count();
-    Listpack list = Listpack::adopt(const_cast<char*>(block.list().data()));
+    Listpack list = open_block(block, total_bytes);
     set_counter(list, list.data() + ListpackView::kHeaderBytes, count, count + 1);
     ListpackBatch batch{list};
     append_entry(batch, static_cast<std::int64_t>(id.ms - master.ms), static_cast<std::int64_t>(id.seq - master.seq),
                  words, same);
-    return list.release();
+    return close_block(list, total_bytes);
 }
 
 void mark_deleted(BlockEntry& entry) noexcept {
@@ -141,7 +157,7 @@ void mark_deleted(BlockEntry& entry) noexcept {
     entry.deleted = true;
 }
 
-void* count_deleted(const BlockView& block, std::int64_t entries) {
+void* count_deleted(const BlockView& block, std::int64_t entries, std::size_t& total_bytes) {
     const std::int64_t count = block.count();
     const std::int64_t deleted = block.deleted();
     char* const raw = const_cast<char*>(block.list().data());
@@ -151,10 +167,10 @@ void* count_deleted(const BlockView& block, std::int64_t entries) {
         counters[2] = static_cast<char>(deleted + entries);
         return raw;
     }
-    Listpack list = Listpack::adopt(raw);
+    Listpack list = open_block(block, total_bytes);
     set_counter(list, list.first(), count, count - entries);
     set_counter(list, list.next(list.first()), deleted, deleted + entries);
-    return list.release();
+    return close_block(list, total_bytes);
 }
 
 }  // namespace keel::stream

@@ -93,12 +93,13 @@ using FieldWords = std::span<const Bytes>;
 // A new block with one entry.
 [[nodiscard]] void* make_block(FieldWords words);
 // Appends to a block, which may move: returns where it is; the view is of no use any more. The id is larger than all
-// ids in it.
-[[nodiscard]] void* append_to_block(const BlockView& block, StreamId master, StreamId id, FieldWords words);
+// ids in it. The change of its allocation is applied to `total_bytes`, here and in count_deleted().
+[[nodiscard]] void* append_to_block(const BlockView& block, StreamId master, StreamId id, FieldWords words,
+                                    std::size_t& total_bytes);
 // Marks the entry at this place as deleted; the counters stay.
 void mark_deleted(BlockEntry& entry) noexcept;
 // Moves so many entries from the live to the deleted ones: returns where the block is. Invalidates the view.
-[[nodiscard]] void* count_deleted(const BlockView& block, std::int64_t entries);
+[[nodiscard]] void* count_deleted(const BlockView& block, std::int64_t entries, std::size_t& total_bytes);
 
 // Bytes of names and values as they came.
 [[nodiscard]] std::size_t bytes_of(FieldWords words) noexcept;

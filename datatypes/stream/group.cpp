@@ -1,23 +1,51 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/stream/group.h"
 
+#include "protocol/base/string_memory.h"
+
 namespace keel::stream {
 
 namespace {
 
-// Trees of this kind are three quarters full, give or take.
-constexpr std::size_t tree_bytes(std::size_t items, std::size_t item) { return items * item * 4 / 3; }
+// The name is also the key in the group's map.
+std::size_t consumer_bytes(const Consumer& consumer) {
+    return allocation_size(sizeof(Consumer)) + 2 * allocation_size(consumer.name);
+}
 
 }  // namespace
 
-Group::Group(const Group& other) : last_id(other.last_id), read(other.read), pending_(other.pending_) {
+Group::Group(StreamId last, std::int64_t entries_read, MemoryCounter memory)
+    : last_id(last), read(entries_read), pending_(memory), consumers_(memory) {
+    *memory.bytes() += allocation_size(sizeof(Group));
+}
+
+Group::Group(const Group& other, MemoryCounter memory) : Group(other.last_id, other.read, memory) {
     for (const auto& [name, consumer] : other.consumers_) {
-        consumers_.emplace_hint(consumers_.end(), name, std::make_unique<Consumer>(*consumer));
+        Consumer& copy = add(name, consumer->seen_at);
+        copy.active_at = consumer->active_at;
+        copy.pending.insert(consumer->pending.begin(), consumer->pending.end());
     }
+    pending_.insert(other.pending_.begin(), other.pending_.end());
     for (auto& [id, nack] : pending_) {
         if (!nack.is_released()) nack.consumer = find(nack.consumer->name);
     }
-    if (other.released_) released_ = std::make_unique<Released>(*other.released_);
+    if (!other.released_) return;
+    create_released();
+    released_->order.insert(other.released_->order.begin(), other.released_->order.end());
+    released_->rank.insert(other.released_->rank.begin(), other.released_->rank.end());
+}
+
+Group::~Group() {
+    std::size_t& bytes = *memory().bytes();
+    bytes -= allocation_size(sizeof(Group));
+    if (by_time_) bytes -= allocation_size(sizeof(ByTime));
+    if (released_) bytes -= allocation_size(sizeof(Released));
+    for (const auto& [name, consumer] : consumers_) bytes -= consumer_bytes(*consumer);
+}
+
+void Group::create_released() {
+    released_ = std::make_unique<Released>(memory());
+    *memory().bytes() += allocation_size(sizeof(Released));
 }
 
 Consumer* Group::find(Bytes name) const {
@@ -26,8 +54,13 @@ Consumer* Group::find(Bytes name) const {
 }
 
 Consumer& Group::add(Bytes name, UnixMs now) {
-    auto consumer = std::make_unique<Consumer>(Consumer{.name = std::string{name}, .seen_at = now});
-    return *consumers_.emplace(std::string{name}, std::move(consumer)).first->second;
+    const auto [at, is_new] = consumers_.try_emplace(std::string{name});
+    if (is_new) {
+        at->second = std::make_unique<Consumer>(
+            Consumer{.name = std::string{name}, .seen_at = now, .pending = CountedSet<StreamId>(memory())});
+        *memory().bytes() += consumer_bytes(*at->second);
+    }
+    return *at->second;
 }
 
 void Group::remove(Consumer& consumer) {
@@ -36,6 +69,7 @@ void Group::remove(Consumer& consumer) {
         forget_time(id, found->second);
         pending_.erase(found);
     }
+    *memory().bytes() -= consumer_bytes(consumer);
     consumers_.erase(consumers_.find(consumer.name));
 }
 
@@ -66,7 +100,7 @@ Nack& Group::release(StreamId id) {
     }
     nack.consumer = nullptr;
     nack.given_at = 0;
-    if (!released_) released_ = std::make_unique<Released>();
+    if (!released_) create_released();
     ReleaseOrder& order = released_->order;
     const std::uint64_t rank = order.empty() ? 0 : order.rbegin()->first + 1;
     order.emplace_hint(order.end(), rank, id);
@@ -75,7 +109,8 @@ Nack& Group::release(StreamId id) {
 }
 
 const Group::ReleaseOrder& Group::released() const {
-    static const ReleaseOrder kNone;
+    static std::size_t no_bytes = 0;
+    static const ReleaseOrder kNone(MemoryCounter{&no_bytes});
     return released_ ? released_->order : kNone;
 }
 
@@ -87,7 +122,9 @@ void Group::detach(StreamId id, const Nack& nack) {
     const auto found = released_->rank.find(id);
     released_->order.erase(found->second);
     released_->rank.erase(found);
-    if (released_->order.empty()) released_.reset();
+    if (!released_->order.empty()) return;
+    released_.reset();
+    *memory().bytes() -= allocation_size(sizeof(Released));
 }
 
 void Group::date(StreamId id, Nack& nack, UnixMs given_at) {
@@ -98,7 +135,8 @@ void Group::date(StreamId id, Nack& nack, UnixMs given_at) {
 
 const Group::ByTime& Group::by_time() {
     if (!by_time_) {
-        by_time_ = std::make_unique<ByTime>();
+        by_time_ = std::make_unique<ByTime>(memory());
+        *memory().bytes() += allocation_size(sizeof(ByTime));
         for (const auto& [id, nack] : pending_) {
             if (!nack.is_released()) by_time_->emplace(nack.given_at, id);
         }
@@ -124,20 +162,6 @@ Group::Pending::const_iterator Group::acknowledge(Pending::const_iterator at) {
     detach(at->first, at->second);
     forget_time(at->first, at->second);
     return pending_.erase(at);
-}
-
-std::size_t Group::memory(std::size_t max_consumers) const {
-    std::size_t bytes = sizeof(Group) + tree_bytes(pending_.size(), sizeof(Pending::value_type));
-    if (released_) bytes += sizeof(Released) + 2 * tree_bytes(released_count(), sizeof(ReleaseOrder::value_type));
-    if (by_time_) bytes += sizeof(ByTime) + tree_bytes(by_time_->size(), sizeof(ByTime::value_type));
-    std::size_t sampled = 0;
-    std::size_t sampled_bytes = 0;
-    for (const auto& [name, consumer] : consumers_) {
-        sampled_bytes += tree_bytes(1, sizeof(Consumers::value_type)) + sizeof(Consumer) + 2 * name.size() +
-                         tree_bytes(consumer->pending.size(), sizeof(StreamId));
-        if (++sampled == max_consumers) return bytes + sampled_bytes * consumers_.size() / sampled;
-    }
-    return bytes + sampled_bytes;
 }
 
 }  // namespace keel::stream

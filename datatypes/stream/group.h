@@ -11,10 +11,8 @@
 //   3. The ids by time are kept only in groups that were asked for them once (XREADGROUP CLAIM).
 //   4. An id released by XNACK is the exception to 1: it has no consumer and delivery time 0. It is listed in the order
 //      of release instead of by time.
+//   5. The memory of a group and its consumers is in a counter that all groups of the stream share.
 #pragma once
-
-#include <absl/container/btree_map.h>
-#include <absl/container/btree_set.h>
 
 #include <functional>
 #include <limits>
@@ -22,6 +20,7 @@
 #include <string>
 
 #include "datatypes/core/newest_part.h"
+#include "datatypes/stream/counted.h"
 #include "datatypes/stream/stream_id.h"
 #include "protocol/base/clock.h"
 
@@ -31,7 +30,7 @@ struct Consumer {
     std::string name;
     UnixMs seen_at = 0;     // it last asked
     UnixMs active_at = -1;  // it last was given something; -1: never
-    absl::btree_set<StreamId> pending{};
+    CountedSet<StreamId> pending;
 };
 
 // An entry that was given to a consumer.
@@ -57,13 +56,15 @@ inline constexpr std::int64_t kReadUnknown = -1;
 
 class Group {
   public:
-    using Pending = absl::btree_map<StreamId, Nack>;
-    using ByTime = absl::btree_set<std::pair<UnixMs, StreamId>>;
-    using ReleaseOrder = absl::btree_map<std::uint64_t, StreamId>;
-    using Consumers = absl::btree_map<std::string, std::unique_ptr<Consumer>, std::less<>>;
+    using Pending = CountedMap<StreamId, Nack>;
+    using ByTime = CountedSet<std::pair<UnixMs, StreamId>>;
+    using ReleaseOrder = CountedMap<std::uint64_t, StreamId>;
+    using Consumers = CountedMap<std::string, std::unique_ptr<Consumer>, std::less<>>;
 
-    Group(StreamId last, std::int64_t entries_read) : last_id(last), read(entries_read) {}
-    Group(const Group& other);
+    Group(StreamId last, std::int64_t entries_read, MemoryCounter memory);
+    Group(const Group& other, MemoryCounter memory);
+    Group(const Group&) = delete;
+    ~Group();
     Group& operator=(const Group&) = delete;
 
     StreamId last_id;   // the last that was given to anyone
@@ -98,16 +99,17 @@ class Group {
     // Leaves an id out of it whose entry is gone: it stays pending, but need not be met again.
     ByTime::const_iterator skip_time(ByTime::const_iterator at) { return by_time_->erase(at); }
 
-    // Extrapolates from at most `max_consumers` consumers.
-    [[nodiscard]] std::size_t memory(std::size_t max_consumers) const;
-
   private:
     struct Released {
+        explicit Released(MemoryCounter memory) : order(memory), rank(memory) {}
+
         ReleaseOrder order;
-        absl::btree_map<StreamId, std::uint64_t> rank;  // the inverse of `order`
+        CountedMap<StreamId, std::uint64_t> rank;  // the inverse of `order`
         Redis88Part marker;
     };
 
+    [[nodiscard]] MemoryCounter memory() const { return pending_.get_allocator(); }
+    void create_released();
     // Removes the id from its consumer, or from the released ids.
     void detach(StreamId id, const Nack& nack);
     void forget_time(StreamId id, const Nack& nack) {
@@ -120,6 +122,6 @@ class Group {
     Consumers consumers_;
 };
 
-using Groups = absl::btree_map<std::string, std::unique_ptr<Group>, std::less<>>;
+using Groups = CountedMap<std::string, std::unique_ptr<Group>, std::less<>>;
 
 }  // namespace keel::stream

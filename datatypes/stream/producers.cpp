@@ -5,6 +5,8 @@
 
 #include <bit>
 
+#include "protocol/base/string_memory.h"
+
 namespace keel::stream {
 
 Producers::Producers(const Producers& other) : added(other.added), twice(other.twice), limits_(other.limits_) {
@@ -39,7 +41,7 @@ std::optional<StreamId> Producers::find(Bytes producer, Bytes message, UnixMs no
 bool Producers::put(Bytes producer, Bytes message, StreamId id) {
     auto by = by_name_.find(producer);
     const bool is_new = by == by_name_.end();
-    if (is_new) by = by_name_.emplace(producer, Producer{}).first;
+    if (is_new) by = by_name_.emplace(producer, Producer{MemoryCounter{&node_bytes_}}).first;
     const auto [at, added_now] = by->second.messages.emplace(message, id);
     if (!added_now) return false;
     ByAge& by_age = by->second.by_age;
@@ -47,7 +49,7 @@ bool Producers::put(Bytes producer, Bytes message, StreamId id) {
     by_age.emplace(id, at->first);
     by_oldest_.emplace(by_age.begin()->first, by->first);
     ++held_;
-    text_bytes_ += message.size() + (is_new ? producer.size() : 0);
+    text_bytes_ += allocation_size(at->first) + (is_new ? allocation_size(by->first) : 0);
     return true;
 }
 
@@ -57,13 +59,14 @@ void Producers::forget(ByName::iterator producer, ByAge::iterator record) {
     by_oldest_.erase({by_age.begin()->first, producer->first});
     by_age.erase(record);
     --held_;
-    text_bytes_ -= message.size();
-    messages.erase(messages.find(message));
+    const auto stored = messages.find(message);
+    text_bytes_ -= allocation_size(stored->first);
+    messages.erase(stored);
     if (!by_age.empty()) {
         by_oldest_.emplace(by_age.begin()->first, producer->first);
         return;
     }
-    text_bytes_ -= producer->first.size();
+    text_bytes_ -= allocation_size(producer->first);
     by_name_.erase(producer);
 }
 
@@ -93,12 +96,7 @@ Producers::Count Producers::count(UnixMs now) const {
     return out;
 }
 
-std::size_t Producers::memory() const {
-    constexpr std::size_t kTreeNode = 4 * sizeof(void*);
-    constexpr std::size_t kEach = sizeof(decltype(Producer::messages)::value_type) + sizeof(ByAge::value_type);
-    return sizeof(Producers) + text_bytes_ + held_ * (kTreeNode + kEach) +
-           by_name_.size() * (kTreeNode + sizeof(ByName::value_type) + sizeof(ByAge::value_type));
-}
+std::size_t Producers::memory() const { return allocation_size(sizeof(Producers)) + node_bytes_ + text_bytes_; }
 
 // As Redis makes them, so that a message is known again after a change of servers: of each pair a hash of its name,
 // the name's length and the value; sums and exclusive ors of them do not depend on an order.

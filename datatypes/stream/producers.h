@@ -14,14 +14,13 @@
 // Not here: whether an entry is still in the stream. A message is remembered beyond it.
 #pragma once
 
-#include <absl/container/btree_set.h>
-
 #include <map>
 #include <optional>
 #include <span>
 #include <string>
 
 #include "datatypes/core/newest_part.h"
+#include "datatypes/stream/counted.h"
 #include "datatypes/stream/stream_id.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
@@ -39,12 +38,17 @@ class Producers {
     using Limits = IdmpLimits;
     static constexpr Limits kLargest{.seconds = 86'400, .most = 10'000};
 
-    using ByAge = absl::btree_set<std::pair<StreamId, Bytes>>;
+    // A map whose names stay where they are.
+    template <typename Value>
+    using Named = std::map<std::string, Value, std::less<>, CountingAllocator<std::pair<const std::string, Value>>>;
+    using ByAge = CountedSet<std::pair<StreamId, Bytes>>;
     struct Producer {
-        std::map<std::string, StreamId, std::less<>> messages;  // a map whose names stay where they are
+        explicit Producer(MemoryCounter memory) : messages(memory), by_age(memory) {}
+
+        Named<StreamId> messages;
         ByAge by_age;
     };
-    using ByName = std::map<std::string, Producer, std::less<>>;
+    using ByName = Named<Producer>;
     struct Count {
         std::size_t producers = 0;
         std::size_t messages = 0;
@@ -79,8 +83,9 @@ class Producers {
     void forget_oldest(ByName::iterator producer) { forget(producer, producer->second.by_age.begin()); }
 
     Limits limits_;
-    ByName by_name_;
-    ByAge by_oldest_;  // of each producer the oldest message's id, and its name
+    std::size_t node_bytes_ = 0;
+    ByName by_name_{MemoryCounter{&node_bytes_}};
+    ByAge by_oldest_{MemoryCounter{&node_bytes_}};  // of each producer the oldest message's id, and its name
     std::size_t held_ = 0;
     std::size_t text_bytes_ = 0;
     Redis86Part newest_;

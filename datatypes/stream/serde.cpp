@@ -252,7 +252,9 @@ void save_consumer(const Consumer& consumer, std::size_t pending, RdbTag tag, Sa
 Steps save_consumers(const Group& group, RdbTag tag, Saver& out, StepMeter& meter) {
     const bool has_placeholder = tag < RdbTag::stream5 && group.released_count() != 0;
     const bool adds_placeholder = has_placeholder && group.find(kPlaceholderConsumer) == nullptr;
-    const Consumer added{.name = std::string{kPlaceholderConsumer}};
+    std::size_t no_bytes = 0;
+    const Consumer added{.name = std::string{kPlaceholderConsumer},
+                         .pending = CountedSet<StreamId>(MemoryCounter{&no_bytes})};
     out.length(group.consumers().size() + (adds_placeholder ? 1 : 0));
     auto next = group.consumers().begin();  // the placeholder's name sorts first
     for (bool is_first = true; next != group.consumers().end() || (is_first && adds_placeholder); is_first = false) {

@@ -2,12 +2,30 @@
 #include "datatypes/stream/stream.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "conf/settings/encodings.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/check.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel::stream {
+
+namespace {
+
+// The B-tree that finds the blocks: one node that doubles, then nodes that appending has filled.
+std::size_t block_tree_bytes(std::size_t blocks) {
+    constexpr std::size_t kNodeHeaderBytes = 16;
+    constexpr std::size_t kBlocksPerNode = 10;
+    constexpr std::size_t kInnerNodeBytes = 384;
+    constexpr std::size_t kBytesPerBlock = 27;
+    if (blocks == 0) return 0;
+    if (blocks > kBlocksPerNode) return kInnerNodeBytes + blocks * kBytesPerBlock;
+    const std::size_t slots = std::min(std::bit_ceil(blocks), kBlocksPerNode);
+    return allocation_size(kNodeHeaderBytes + slots * sizeof(Stream::Blocks::value_type));
+}
+
+}  // namespace
 
 Stream::Stream(const Encodings& settings)
     : initial_idmp_limits_{static_cast<std::uint32_t>(settings.stream_idmp_duration_s),
@@ -20,14 +38,14 @@ Stream::Stream(const Stream& other)
       length_(other.length_),
       first_id_(other.first_id_),
       initial_idmp_limits_(other.initial_idmp_limits_) {
-    for (const auto& [id, raw] : other.blocks_) {
-        blocks_.emplace_hint(blocks_.end(), id, Listpack::copy_of(ListpackView{raw}.bytes()).release());
-    }
+    for (const auto& [id, raw] : other.blocks_) add_block(id, Listpack::copy_of(ListpackView{raw}.bytes()).release());
     if (other.producers != nullptr) producers = std::make_unique<Producers>(*other.producers);
     if (other.groups_ == nullptr) return;
-    groups_ = std::make_unique<Groups>();
-    for (const auto& [name, group] : *other.groups_) {
-        groups_->emplace_hint(groups_->end(), name, std::make_unique<Group>(*group));
+    groups_ = std::make_unique<CountedGroups>();
+    for (const auto& [name, group] : other.groups()) {
+        const auto added =
+            groups_->by_name.emplace(name, std::make_unique<Group>(*group, MemoryCounter{&groups_->bytes}));
+        groups_->bytes += allocation_size(added.first->first);
     }
 }
 
@@ -57,8 +75,13 @@ bool Stream::is_full(const BlockView& block, std::size_t more, const BlockLimits
     return limits.entries != 0 && block.count() + block.deleted() >= limits.entries;
 }
 
-void Stream::adopt_block(StreamId master, void* raw) {
+void Stream::add_block(StreamId master, void* raw) {
     blocks_.emplace_hint(blocks_.end(), master, raw);
+    block_bytes_ += Listpack::allocated_bytes(raw);
+}
+
+void Stream::adopt_block(StreamId master, void* raw) {
+    add_block(master, raw);
     const std::uint64_t before = length_;
     length_ += static_cast<std::uint64_t>(BlockView{master, raw}.count());
     if (before == 0 && length_ != 0) find_first();
@@ -67,14 +90,14 @@ void Stream::adopt_block(StreamId master, void* raw) {
 void Stream::append(StreamId id, FieldWords words, const BlockLimits& limits) {
     KEEL_DCHECK(id > last_id);
     if (blocks_.empty()) {
-        blocks_.emplace(id, make_block(words));
+        add_block(id, make_block(words));
     } else {
         auto& [master, raw] = *std::prev(blocks_.end());
         const BlockView block{master, raw};
         if (is_full(block, bytes_of(words), limits))
-            blocks_.emplace_hint(blocks_.end(), id, make_block(words));
+            add_block(id, make_block(words));
         else
-            raw = append_to_block(block, master, id, words);
+            raw = append_to_block(block, master, id, words, block_bytes_);
     }
     if (length_++ == 0) first_id_ = id;
     ++entries_added;
@@ -85,6 +108,7 @@ void Stream::append(StreamId id, FieldWords words, const BlockLimits& limits) {
 
 Stream::Blocks::iterator Stream::drop_block(Blocks::iterator at) {
     if (at == blocks_.begin()) first_offset_ = 0;
+    block_bytes_ -= Listpack::allocated_bytes(at->second);
     Listpack::free(at->second);
     return blocks_.erase(at);
 }
@@ -104,7 +128,7 @@ bool Stream::erase(StreamId id) {
         drop_block(at);
     } else {
         mark_deleted(walk.entry_);
-        at->second = count_deleted(walk.block(), 1);
+        at->second = count_deleted(walk.block(), 1, block_bytes_);
     }
     --length_;
     max_deleted = std::max(max_deleted, id);
@@ -148,7 +172,7 @@ bool Stream::trim_first_block(const BlockView& block, const Trim& trim) {
         first_id_ = entry.id;
         first_offset_ = block.offset_of(entry);
     }
-    if (removed != 0) blocks_.begin()->second = count_deleted(block, removed);
+    if (removed != 0) blocks_.begin()->second = count_deleted(block, removed, block_bytes_);
     return is_live;
 }
 
@@ -180,7 +204,7 @@ std::uint64_t Stream::trim_within(Blocks::iterator at, std::size_t offset, const
         --length_;
         ++removed;
     }
-    if (removed != 0) at->second = count_deleted(block, removed);
+    if (removed != 0) at->second = count_deleted(block, removed, block_bytes_);
     return static_cast<std::uint64_t>(removed);
 }
 
@@ -199,54 +223,43 @@ StreamId Stream::trim_edge() const {
     return blocks_.begin()->first;
 }
 
-std::size_t Stream::memory(std::size_t samples) const {
-    constexpr std::size_t kTreeBytesEach = sizeof(Blocks::value_type) + 2;  // appended to: nodes are full
-    std::size_t bytes = sizeof(Stream) + blocks_.size() * kTreeBytesEach;
-    std::size_t looked = 0;
-    std::size_t held = 0;
-    for (auto at = blocks_.begin(); at != blocks_.end() && (samples == 0 || looked < samples); ++at, ++looked) {
-        held += Listpack::allocated_bytes(at->second);
-    }
-    if (looked != 0 && looked < blocks_.size()) {
-        // The last block is rarely full: it counts as itself.
-        const std::size_t last = Listpack::allocated_bytes(std::prev(blocks_.end())->second);
-        held = held / looked * (blocks_.size() - 1) + last;
-    }
-    bytes += held;
+std::size_t Stream::memory() const {
+    std::size_t bytes = allocation_size(sizeof(Stream)) + block_tree_bytes(blocks_.size()) + block_bytes_;
     if (producers != nullptr) bytes += producers->memory();
-    if (groups_ == nullptr) return bytes;
-    // Groups and consumers are sampled too, so that the time is bounded.
-    constexpr std::size_t kMinGroupSamples = 16;
-    const std::size_t max_samples = samples == 0 ? SIZE_MAX : std::max(samples, kMinGroupSamples);
-    std::size_t sampled = 0;
-    std::size_t sampled_bytes = 0;
-    for (const auto& [name, group] : *groups_) {
-        sampled_bytes += sizeof(Groups::value_type) + name.size() + group->memory(max_samples);
-        if (++sampled == max_samples) return bytes + sampled_bytes * groups_->size() / sampled;
-    }
-    return bytes + sampled_bytes;
+    if (groups_ != nullptr) bytes += allocation_size(sizeof(CountedGroups)) + groups_->bytes;
+    return bytes;
 }
 
 // ---- Groups ----
 
 const Groups& Stream::groups() const {
-    static const Groups kNone;
-    return groups_ != nullptr ? *groups_ : kNone;
+    static const CountedGroups kNone{};
+    return (groups_ != nullptr ? *groups_ : kNone).by_name;
 }
 
 const Group* Stream::group(Bytes name) const {
     if (groups_ == nullptr) return nullptr;
-    const auto found = groups_->find(name);
-    return found == groups_->end() ? nullptr : found->second.get();
+    const auto found = groups_->by_name.find(name);
+    return found == groups_->by_name.end() ? nullptr : found->second.get();
 }
 
 Group* Stream::add_group(Bytes name, StreamId last, std::int64_t entries_read) {
     if (group(name) != nullptr) return nullptr;
-    if (groups_ == nullptr) groups_ = std::make_unique<Groups>();
-    return groups_->emplace(std::string{name}, std::make_unique<Group>(last, entries_read)).first->second.get();
+    if (groups_ == nullptr) groups_ = std::make_unique<CountedGroups>();
+    auto fresh = std::make_unique<Group>(last, entries_read, MemoryCounter{&groups_->bytes});
+    const auto added = groups_->by_name.emplace(std::string{name}, std::move(fresh)).first;
+    groups_->bytes += allocation_size(added->first);
+    return added->second.get();
 }
 
-bool Stream::remove_group(Bytes name) { return groups_ != nullptr && groups_->erase(name) == 1; }
+bool Stream::remove_group(Bytes name) {
+    if (groups_ == nullptr) return false;
+    const auto found = groups_->by_name.find(name);
+    if (found == groups_->by_name.end()) return false;
+    groups_->bytes -= allocation_size(found->first);
+    groups_->by_name.erase(found);
+    return true;
+}
 
 bool Stream::has_gaps_from(StreamId from) const {
     return length_ != 0 && !max_deleted.is_zero() && from <= max_deleted;

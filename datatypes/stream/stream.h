@@ -11,6 +11,7 @@
 //   3. entries_added counts every entry ever added; max_deleted is the highest id that was taken out by name
 //      (XDEL, XDELEX, XACKDEL), or what XSETID said.
 //   4. Live entries are in the order of their ids. Deleted ones need not be: XSETID can move last_id below them.
+//   5. block_bytes_ is the sum of the blocks' allocations.
 //
 // Not here: who waits for entries (read_commands.cpp), words of commands.
 #pragma once
@@ -104,7 +105,8 @@ class Stream {
     // Entries that the group has yet to be given; none if that cannot be told.
     [[nodiscard]] std::optional<std::int64_t> lag(const Group& group) const;
 
-    [[nodiscard]] std::size_t memory(std::size_t samples) const;
+    // O(1). Includes groups and producers.
+    [[nodiscard]] std::size_t memory() const;
     // See TypeOps::compact; the cursor is the time of a block's id.
     std::uint64_t compact(std::uint64_t cursor);
 
@@ -140,17 +142,25 @@ class Stream {
     };
 
   private:
+    // The counter cannot be a member of the stream, which defragmentation moves.
+    struct CountedGroups {
+        std::size_t bytes = 0;
+        Groups by_name{MemoryCounter{&bytes}};
+    };
+
     [[nodiscard]] bool is_full(const BlockView& block, std::size_t more, const BlockLimits& limits) const;
+    void add_block(StreamId master, void* raw);
     Blocks::iterator drop_block(Blocks::iterator at);
     std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, TrimFilter may_remove);
     bool trim_first_block(const BlockView& block, const Trim& trim);
     void find_first();
 
     Blocks blocks_;
+    std::size_t block_bytes_ = 0;
     std::uint64_t length_ = 0;
     StreamId first_id_;
     std::size_t first_offset_ = 0;    // in the first block: all entries before it are deleted
-    std::unique_ptr<Groups> groups_;  // most streams have none
+    std::unique_ptr<CountedGroups> groups_;  // most streams have none
     IdmpLimits initial_idmp_limits_;  // apply while `producers` is null
 };
 

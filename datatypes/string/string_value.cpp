@@ -6,6 +6,7 @@
 
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/core/serde.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::string {
 
@@ -26,7 +27,7 @@ ValueRef clone(const ValueRef& value) {
 void destroy(const ValueRef& value) noexcept { Block::release(static_cast<Block*>(value.payload)); }
 
 std::size_t memory(const ValueRef& value, std::size_t) {
-    return value.payload == nullptr ? 0 : static_cast<const Block*>(value.payload)->memory_bytes();
+    return value.payload == nullptr ? 0 : allocation_size(static_cast<const Block*>(value.payload)->memory_bytes());
 }
 
 std::size_t free_effort(const ValueRef&) { return 1; }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "datatypes/core/type.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::tdigest {
 
@@ -60,7 +61,9 @@ class TDigest {
     [[nodiscard]] bool is_exact() const;
 
     // See datatypes/extension/extension.h.
-    [[nodiscard]] std::size_t memory() const { return sizeof(*this) + centroids_.capacity() * sizeof(Centroid); }
+    [[nodiscard]] std::size_t memory() const {
+        return allocation_size(sizeof(*this)) + vector_allocation_size(centroids_);
+    }
     [[nodiscard]] static std::size_t allocations() { return 2; }
     [[nodiscard]] std::size_t count() const { return centroids_.size(); }
     Steps hash_content(HashChain& chain) const;

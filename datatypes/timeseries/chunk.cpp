@@ -5,6 +5,8 @@
 #include <bit>
 #include <climits>
 
+#include "protocol/base/size_class.h"
+
 namespace keel::timeseries {
 
 namespace {
@@ -16,6 +18,11 @@ constexpr std::size_t kMaxChunkSamples = 1024;
 
 Chunk::Chunk(Sample first, bool is_compressed)
     : first_time_(first.time), last_(first), times_(first.time), is_compressed_(is_compressed) {}
+
+std::size_t Chunk::buffer_memory(std::size_t buffer_bytes) {
+    constexpr std::size_t kControlBlockBytes = 40;  // of std::make_shared for an array
+    return buffer_bytes == 0 ? 0 : allocation_size(buffer_bytes + kControlBlockBytes);
+}
 
 bool Chunk::is_full(std::size_t max_bytes) const {
     return size_ >= kMaxChunkSamples || (time_bits_ + value_bits_) / CHAR_BIT + sizeof(Sample) >= max_bytes;

@@ -34,6 +34,8 @@ class Chunk {
     [[nodiscard]] const Sample& last() const { return last_; }
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] std::size_t buffer_bytes() const { return capacity_ * sizeof(std::uint64_t); }
+    // The memory of a buffer of that size, with its reference counts.
+    [[nodiscard]] static std::size_t buffer_memory(std::size_t buffer_bytes);
     [[nodiscard]] bool is_full(std::size_t max_bytes) const;
     // Appends the samples from `from` to `to`, inclusive, to `out`.
     void decode(Timestamp from, Timestamp to, std::vector<Sample>& out) const;

@@ -24,6 +24,7 @@
 #include "datatypes/timeseries/aggregation/bucketing.h"
 #include "datatypes/timeseries/aggregation/summary.h"
 #include "datatypes/timeseries/samples.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::timeseries {
 
@@ -49,7 +50,7 @@ struct RuleCache {
     Timestamp needed_from = 0;
 
     [[nodiscard]] std::size_t memory() const {
-        return parts.size() * sizeof(Part) + prefixes.capacity() * sizeof(Prefix);
+        return parts.size() * map_node_size<decltype(parts)>() + vector_allocation_size(prefixes);
     }
 
     // The inputs in this range have changed.

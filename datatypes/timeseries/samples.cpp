@@ -3,14 +3,9 @@
 
 #include <algorithm>
 
+#include "protocol/base/size_class.h"
+
 namespace keel::timeseries {
-
-namespace {
-
-// The links of a map node, and the reference counts of a buffer.
-constexpr std::size_t kChunkOverhead = 64;
-
-}  // namespace
 
 bool Samples::Cursor::refill() {
     const Chunks& chunks = samples_->chunks_;
@@ -66,9 +61,7 @@ std::size_t Samples::count_from(Timestamp from) const {
     return count + rest.size();
 }
 
-std::size_t Samples::memory() const {
-    return buffer_bytes_ + chunks_.size() * (sizeof(Chunks::value_type) + kChunkOverhead);
-}
+std::size_t Samples::memory() const { return buffer_memory_ + chunks_.size() * map_node_size<Chunks>(); }
 
 void Samples::put(Sample sample, ChunkFormat format) {
     if (sample.time < trimmed_before_) purge_trimmed(format);
@@ -76,7 +69,7 @@ void Samples::put(Sample sample, ChunkFormat format) {
     Chunk& tail = chunks_.rbegin()->second;
     if (sample.time < tail.last().time) return put_late(sample, format);
     if (sample.time == tail.last().time) return tail.set_last_value(sample.value);
-    buffer_bytes_ -= tail.buffer_bytes();
+    const std::size_t before = tail.buffer_bytes();
     if (tail.is_full(format.max_bytes)) {
         tail.shrink_to_fit();
         add_chunk({&sample, 1}, format);
@@ -84,7 +77,8 @@ void Samples::put(Sample sample, ChunkFormat format) {
         tail.append(sample);
         ++stored_count_;
     }
-    buffer_bytes_ += tail.buffer_bytes();
+    if (const std::size_t after = tail.buffer_bytes(); after != before)
+        buffer_memory_ += Chunk::buffer_memory(after) - Chunk::buffer_memory(before);
 }
 
 void Samples::put_late(Sample sample, ChunkFormat format) {
@@ -139,13 +133,13 @@ void Samples::add_chunk(std::span<const Sample> samples, ChunkFormat format) {
     for (const Sample& sample : samples.subspan(1)) chunk.append(sample);
     chunk.shrink_to_fit();
     stored_count_ += chunk.size();
-    buffer_bytes_ += chunk.buffer_bytes();
+    buffer_memory_ += Chunk::buffer_memory(chunk.buffer_bytes());
     chunks_.emplace_hint(chunks_.end(), samples.front().time, std::move(chunk));
 }
 
 Samples::Chunks::const_iterator Samples::remove_chunk(Chunks::const_iterator chunk) {
     stored_count_ -= chunk->second.size();
-    buffer_bytes_ -= chunk->second.buffer_bytes();
+    buffer_memory_ -= Chunk::buffer_memory(chunk->second.buffer_bytes());
     return chunks_.erase(chunk);
 }
 

@@ -75,7 +75,7 @@ class Samples {
     Chunks chunks_;
     Timestamp trimmed_before_ = 0;
     std::size_t stored_count_ = 0;
-    std::size_t buffer_bytes_ = 0;
+    std::size_t buffer_memory_ = 0;
 };
 
 }  // namespace keel::timeseries

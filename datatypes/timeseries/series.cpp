@@ -7,14 +7,12 @@
 #include "datatypes/digest/value_digest.h"
 #include "datatypes/timeseries/rules/links.h"
 #include "datatypes/timeseries/rules/packed_state.h"
+#include "protocol/base/size_class.h"
+#include "protocol/base/string_memory.h"
 
 namespace keel::timeseries {
 
 namespace {
-
-std::size_t heap_bytes_of(const std::string& text) {
-    return text.capacity() > std::string{}.capacity() ? text.capacity() + 1 : 0;
-}
 
 Steps hash_samples(const Samples& samples, HashChain& chain, Timestamp from = 0) {
     StepMeter meter;
@@ -42,9 +40,9 @@ Series::Series(const Series& other)
     : options(other.options),
       samples(other.samples),
       key_(other.key_),
-      labels_(other.labels_),
-      label_bytes_(other.label_bytes_),
-      links_(other.links() == nullptr ? nullptr : std::make_unique<Links>(*other.links())) {}
+      links_(other.links() == nullptr ? nullptr : std::make_unique<Links>(*other.links())) {
+    set_labels(other.labels_);
+}
 
 void Series::set_key(Bytes key) {
     if (key == key_) return;
@@ -58,8 +56,8 @@ void Series::follow_rename() { is_renamed_ = false; }
 void Series::set_labels(Labels labels) {
     labels_ = std::move(labels);
     labels_.shrink_to_fit();
-    label_bytes_ = labels_.size() * sizeof(Label);
-    for (const Label& label : labels_) label_bytes_ += heap_bytes_of(label.name) + heap_bytes_of(label.value);
+    label_bytes_ = vector_allocation_size(labels_);
+    for (const Label& label : labels_) label_bytes_ += allocation_size(label.name) + allocation_size(label.value);
 }
 
 Timestamp Series::retained_from() const {
@@ -84,12 +82,13 @@ Links& Series::edit_links() {
 }
 
 std::size_t Series::memory() const {
-    std::size_t bytes = sizeof(Series) + heap_bytes_of(key_) + label_bytes_ + samples.memory();
+    std::size_t bytes = allocation_size(sizeof(Series)) + allocation_size(key_) + label_bytes_ + samples.memory();
     if (links_ == nullptr) return bytes;
-    bytes += sizeof(Links) + source_key().value_or("").size() + links_->rules.capacity() * sizeof(Rule);
+    bytes += allocation_size(sizeof(Links)) + vector_allocation_size(links_->rules);
+    if (links_->source) bytes += allocation_size(*links_->source);
     for (const Rule& rule : links_->rules) {
-        bytes += heap_bytes_of(rule.destination) + rule.cache.memory();
-        for (const Samples& column : rule.inputs) bytes += sizeof(Samples) + column.memory();
+        bytes += allocation_size(rule.destination) + rule.cache.memory() + vector_allocation_size(rule.inputs);
+        for (const Samples& column : rule.inputs) bytes += column.memory();
     }
     return bytes;
 }

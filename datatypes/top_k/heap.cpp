@@ -3,6 +3,9 @@
 
 #include <algorithm>
 
+#include "protocol/base/size_class.h"
+#include "protocol/base/string_memory.h"
+
 namespace keel::top_k {
 
 Heap::Heap(const Heap& other) : slots_(other.slots_.size()) {
@@ -22,7 +25,7 @@ std::unique_ptr<Heap::Item> Heap::offer(Bytes text, std::uint32_t fingerprint, s
     std::unique_ptr<Item> expelled = std::move(slots_.front().item);
     if (expelled) {
         index_.erase(expelled->text);
-        text_bytes_ -= expelled->text.size();
+        text_bytes_ -= allocation_size(expelled->text);
     }
     fill(0, text, fingerprint, count);
     sift_down(0);
@@ -32,7 +35,7 @@ std::unique_ptr<Heap::Item> Heap::offer(Bytes text, std::uint32_t fingerprint, s
 void Heap::fill(std::uint32_t position, Bytes text, std::uint32_t fingerprint, std::uint32_t count) {
     auto item = std::make_unique<Item>(Item{std::string{text}, fingerprint, position});
     index_[item->text] = item.get();
-    text_bytes_ += text.size();
+    text_bytes_ += allocation_size(item->text);
     slots_[position] = {std::move(item), count};
 }
 
@@ -63,9 +66,11 @@ std::vector<const Heap::Slot*> Heap::ranking() const {
 }
 
 std::size_t Heap::memory() const {
-    constexpr std::size_t kNodeBytes = sizeof(Index::value_type) + 2 * sizeof(void*);
-    return slots_.size() * sizeof(Slot) + index_.bucket_count() * sizeof(void*) +
-           item_count() * (sizeof(Item) + kNodeBytes) + text_bytes_;
+    constexpr std::size_t kNodeBytes = sizeof(Index::value_type) + 2 * sizeof(void*);  // with a link and the hash
+    constexpr std::size_t kItemBytes = allocation_size(sizeof(Item)) + allocation_size(kNodeBytes);
+    const std::size_t buckets = index_.bucket_count() == 1 ? 0 : index_.bucket_count();  // a single one is inline
+    return vector_allocation_size(slots_) + allocation_size(buckets * sizeof(void*)) + item_count() * kItemBytes +
+           text_bytes_;
 }
 
 }  // namespace keel::top_k

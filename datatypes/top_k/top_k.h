@@ -9,6 +9,7 @@
 
 #include "datatypes/extension/sketch_grid.h"
 #include "datatypes/top_k/heap.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::top_k {
 
@@ -36,7 +37,9 @@ class TopK {
     [[nodiscard]] double decay() const { return decay_; }
 
     // See datatypes/extension/extension.h.
-    [[nodiscard]] std::size_t memory() const { return sizeof(*this) + cells_.memory() + heap_.memory(); }
+    [[nodiscard]] std::size_t memory() const {
+        return allocation_size(sizeof(*this)) + cells_.memory() + heap_.memory();
+    }
     [[nodiscard]] std::size_t allocations() const { return 4 + 2 * count(); }
     [[nodiscard]] std::size_t count() const { return heap_.item_count(); }
     Steps hash_content(HashChain& chain) const;

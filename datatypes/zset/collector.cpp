@@ -59,6 +59,7 @@ ZSet Collector::finish(Limits limits) && {
     else
         big->table = std::move(table_);
     big->order.build(sorted());
+    big->member_bytes = member_bytes_;
     members_.clear();
     return ZSet{{.type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big.release()},
                 limits};

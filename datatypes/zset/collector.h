@@ -23,6 +23,7 @@ class Collector {
 
     // Adds a member that is not present.
     void add(Bytes text, double score) {
+        member_bytes_ += Member::allocated_bytes_for(text);
         members_.push_back(Member::make(text, score));
         longest_ = std::max(longest_, text.size());
     }
@@ -42,6 +43,7 @@ class Collector {
     std::vector<Member*> members_;
     Table<MemberTraits> table_;
     std::size_t longest_ = 0;
+    std::size_t member_bytes_ = 0;
 };
 
 }  // namespace keel::zset

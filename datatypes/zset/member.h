@@ -41,6 +41,9 @@ class Member {
 
     [[nodiscard]] std::size_t size() const noexcept { return head() + kScoreBytes + length(); }
     [[nodiscard]] std::size_t allocated_bytes() const noexcept { return SmallHeap::usable(size()); }
+    [[nodiscard]] static std::size_t allocated_bytes_for(Bytes text) noexcept {
+        return SmallHeap::usable(head_bytes(text.size()) + kScoreBytes + text.size());
+    }
 
     Member(const Member&) = delete;
     Member& operator=(const Member&) = delete;

@@ -46,6 +46,7 @@ class BigLoader {
     void expect(std::size_t members) { members_.reserve(members); }
     Status add(Bytes text, double score) {
         if (std::isnan(score)) return kNotScore;
+        big_->member_bytes += Member::allocated_bytes_for(text);
         Member* member = Member::make(text, score);
         longest_ = std::max(longest_, text.size());
         if (!members_.empty()) {

@@ -109,13 +109,13 @@ void SkipList::drop_leaf(Leaf* leaf) noexcept {
 SkipList::Index* SkipList::new_index(unsigned wanted) {
     const unsigned room = *std::lower_bound(std::begin(kIndexRooms), std::end(kIndexRooms) - 1, wanted);
     const std::size_t bytes = sizeof(Index) + room * sizeof(Child);
-    index_bytes_ += bytes;
+    index_bytes_ += SmallHeap::usable(bytes);
     return new (small_heap().allocate(bytes)) Index{0, room};
 }
 
 void SkipList::drop_index(Index* index) noexcept {
     const std::size_t bytes = sizeof(Index) + index->room * sizeof(Child);
-    index_bytes_ -= bytes;
+    index_bytes_ -= SmallHeap::usable(bytes);
     small_heap().free(index, bytes);
 }
 

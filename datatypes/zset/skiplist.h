@@ -149,7 +149,7 @@ class SkipList {
 
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
     [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
-    // Bytes of all nodes, as asked for.
+    // Bytes of all nodes.
     [[nodiscard]] std::size_t memory_bytes() const noexcept { return leaves_ * sizeof(Leaf) + index_bytes_; }
 
     // ---- Changes ----

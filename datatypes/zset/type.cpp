@@ -9,6 +9,7 @@
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::zset {
 
@@ -40,21 +41,11 @@ void destroy(const ValueRef& value) noexcept {
         delete static_cast<Big*>(value.payload);
 }
 
-std::size_t memory(const ValueRef& value, std::size_t samples) {
+std::size_t memory(const ValueRef& value, std::size_t) {
     const ZSetView set{value};
     if (!set.is_big()) return Listpack::allocated_bytes(value.payload);
-    const std::size_t size = set.size();
-    const std::size_t looked_at = samples == 0 ? size : std::min(samples, size);
-    std::size_t members = 0;
-    set.big().order.each(set.big().order.first(), looked_at, false, [&members](const Member& member, double) {
-        members += member.allocated_bytes();
-        return true;
-    });
-    if (looked_at != 0 && looked_at < size) {
-        members = static_cast<std::size_t>(static_cast<double>(members) / static_cast<double>(looked_at) *
-                                           static_cast<double>(size));
-    }
-    return sizeof(Big) + set.big().table.memory_bytes() + set.big().order.memory_bytes() + members;
+    const Big& big = set.big();
+    return allocation_size(sizeof(Big)) + big.table.memory_bytes() + big.order.memory_bytes() + big.member_bytes;
 }
 
 std::size_t free_effort(const ValueRef& value) {

@@ -113,12 +113,19 @@ void Big::erase(Ranks ranks) {
         }
         for (std::size_t i = 0; i < members.size(); ++i) {
             table.erase_item(members[i], hashes[i]);
-            Member::release(members[i]);
+            release(members[i]);
         }
     });
 }
 
+void Big::release(Member* member) noexcept {
+    const std::size_t bytes = member->allocated_bytes();
+    Member::release(member);
+    member_bytes -= bytes;
+}
+
 void Big::add(Bytes text, double score, std::uint64_t hash) {
+    member_bytes += Member::allocated_bytes_for(text);
     Member* member = Member::make(text, score);
     order.insert(score, member);
     table.insert(member, hash);
@@ -239,6 +246,7 @@ void ZSet::grow_big() {
     std::vector<Member*> members;
     members.reserve(size());
     each([&](Bytes text, double score) {
+        grown->member_bytes += Member::allocated_bytes_for(text);
         members.push_back(Member::make(text, score));
         return true;
     });
@@ -288,7 +296,7 @@ bool ZSet::erase(Bytes member) {
         Member* found = own().table.erase(member, hash_bytes(member));
         if (found == nullptr) return false;
         own().order.erase(found);
-        Member::release(found);
+        own().release(found);
         return true;
     }
     const packed::Place at = packed::find(pack(), member);

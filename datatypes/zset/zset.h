@@ -46,6 +46,7 @@ enum class Form : std::uint8_t { packed = 0, skiplist = 1 };
 struct Big {
     Table<MemberTraits> table;
     SkipList order;
+    std::size_t member_bytes = 0;  // the sum of their allocated_bytes()
 
     Big() = default;
     Big(const Big&) = delete;
@@ -55,6 +56,8 @@ struct Big {
     // Inserts members, which it takes over, into the table only.
     void index(std::span<Member* const> members);
     void erase(Ranks ranks);
+    // Frees a member that has left the table and the order.
+    void release(Member* member) noexcept;
     // See TypeOps::compact.
     std::uint64_t compact(std::uint64_t cursor);
 };

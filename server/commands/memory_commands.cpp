@@ -124,10 +124,9 @@ void write_prefix_estimate(const PrefixEstimate& estimate, Reply& reply) {
 // MEMORY USAGE key [SAMPLES count]
 Status MemoryCommands::usage(Context& cx) {
     const Key key = cx.next_key();
-    std::int64_t samples = kDefaultMemorySamples;
     while (cx.args.more()) {
         if (!cx.args.accept_with_value("SAMPLES")) return errors::kSyntax;
-        samples = cx.args.next<std::int64_t>();
+        const auto samples = cx.args.next<std::int64_t>();  // ignored: the result is always exact
         KEEL_TRY(cx.args.checked());
         if (samples < 0) return errors::kSyntax;
     }
@@ -136,7 +135,7 @@ Status MemoryCommands::usage(Context& cx) {
         cx.reply().null();
         return {};
     }
-    cx.reply().integer(static_cast<std::int64_t>(key_memory_bytes(cx.db(), *entry, static_cast<std::size_t>(samples))));
+    cx.reply().integer(static_cast<std::int64_t>(key_memory_bytes(cx.db(), *entry)));
     return {};
 }
 
@@ -222,7 +221,7 @@ std::span<const CommandSpec> MemoryCommands::rows() {
          .group = Group::server,
          .since = "4.0.0",
          .complexity = "O(N) where N is the number of samples.",
-         .summary = "Estimates the memory usage of a key in bytes.",
+         .summary = "Returns the memory usage of a key in bytes.",
          .syntax = "key [SAMPLES count:integer]"},
         {.name = "prefixes",
          .run = method<&C::prefixes>,

@@ -57,9 +57,7 @@ bool Cooler::cool(Database& db, Entry& entry) {
     const ValueRef value = entry.value();
     const TypeOps& ops = type_ops(value.type);
     const TierSettings& settings = shared_.settings.tier;
-    std::size_t bytes = entry.is_string() ? value.text.size() : estimated_bytes(value);
-    // The exact size visits every element.
-    if (!entry.is_string() && bytes <= cold::kMaxSmallValueBytes) bytes = ops.memory(value, 0);
+    const std::size_t bytes = entry.is_string() ? value.text.size() : estimated_bytes(value);
     if (!settings.allows_value(bytes)) return false;
     const bool is_large = bytes > cold::kMaxSmallValueBytes;
     const std::size_t size = entry.is_string() ? string::length(entry) : ops.count(value);

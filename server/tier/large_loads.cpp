@@ -18,10 +18,7 @@ bool is_shared_string(const ValueRef& value) {
 }
 }  // namespace
 
-LargeLoads::Built::~Built() {
-    if (unsampled_bytes > owner.unsampled_memory_.bytes()) owner.unsampled_memory_ = UncountedBytes{unsampled_bytes};
-    owner.lazy_free_.retire(value);
-}
+LargeLoads::Built::~Built() { owner.lazy_free_.retire(value); }
 
 LargeLoads::~LargeLoads() {
     thread_.reset();
@@ -83,8 +80,6 @@ void LargeLoads::drop_unused() {
 }
 
 bool LargeLoads::work() {
-    if (unsampled_memory_.bytes() != 0 && lazy_free_.pending_bytes() == 0 && shared_.keyspace.views.retained_bytes == 0)
-        unsampled_memory_ = {};
     if (loads_.empty()) return false;
     bool has_changed = thread_ && thread_->run_completions() != 0;
     drop_unused();
@@ -159,9 +154,7 @@ Status LargeLoads::build(const Load& load, const Encodings& encodings, Built& bu
     built.memory = UncountedBytes{bytes_to_load(image->bytes())};
     KEEL_TRY(cold::LoadedValue value, load_image(image->bytes(), encodings));
     built.value = value.release();
-    const std::size_t bytes = type_ops(built.value.type).memory(built.value, 0);
-    built.memory = UncountedBytes{bytes};
-    built.unsampled_bytes = saturating_minus(bytes, estimated_bytes(built.value));
+    built.memory = UncountedBytes{estimated_bytes(built.value)};
     return {};
 }
 

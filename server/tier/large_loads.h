@@ -48,7 +48,6 @@ class LargeLoads {
 
         LargeLoads& owner;
         UncountedBytes memory;
-        std::size_t unsampled_bytes = 0;  // the part of the value that estimated_bytes() misses
     };
     struct Load : KeyLoad {
         cold::Ref stored;
@@ -70,8 +69,6 @@ class LargeLoads {
 
     Shared& shared_;
     LazyFree& lazy_free_;
-    // Lazy freeing and sliced replies account for a value that was lent only by estimated_bytes(). This is the rest.
-    UncountedBytes unsampled_memory_;
     Loads loads_;  // in the order of their requests
     std::shared_ptr<Load> running_;
     std::unique_ptr<Built> building_;

@@ -12,13 +12,6 @@ constexpr std::size_t kScoresPerThreshold = 128;
 constexpr unsigned kTieBits = 16;
 // After that many passes that cooled nothing, the next one takes whatever it can.
 constexpr unsigned kPatientPasses = 3;
-
-// An estimate can miss the one element that takes most of a collection's memory.
-std::size_t exact_coolable_bytes(const Entry& entry, std::size_t estimate, const TierSettings& settings) {
-    if (entry.is_cold() || entry.is_string() || estimate > cold::kMaxSmallValueBytes) return estimate;
-    const std::size_t bytes = type_ops(entry.type()).memory(entry.value(), 0);
-    return settings.allows_value(bytes) ? bytes : 0;
-}
 }  // namespace
 
 void VictimWalk::step(double share, absl::FunctionRef<bool()> wants_more) {
@@ -26,14 +19,11 @@ void VictimWalk::step(double share, absl::FunctionRef<bool()> wants_more) {
     for (const auto [entry, bytes] : candidates_) {
         const std::uint64_t score = score_of(*entry);
         const bool is_victim = score >= threshold_ || share >= 1 || fruitless_passes_ >= kPatientPasses;
-        const bool cools = is_victim && !is_exhausted_ && wants_more();  // before measuring can use up the time
-        const std::size_t found =
-            has_found_enough() ? bytes : exact_coolable_bytes(*entry, bytes, shared_.settings.tier);
-        if (cools) {
+        if (is_victim && !is_exhausted_ && wants_more()) {
             if (!cooler_.cool(shared_.keyspace.db(db_), *entry)) continue;
             fruitless_passes_ = 0;
         }
-        found_bytes_ += found;
+        found_bytes_ += bytes;
         scores_.push_back(score);
         if (scores_.size() == kScoresPerThreshold) update_threshold(share);
     }

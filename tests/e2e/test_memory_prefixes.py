@@ -82,11 +82,3 @@ def test_a_large_database_is_sampled(start, mode):
             row = found["prefixes"].get(b"{cart}:")
             return row and abs(row["keys"] - 10_000) <= float(row["keys-margin"]) * row["keys"]
         assert sum(bool(is_covered()) for _ in range(100)) >= 70  # 95 are expected
-
-
-def test_a_stream_with_many_consumers_is_sampled(c):
-    c("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
-    c("EVAL", "for i = 1, 1000 do redis.call('XGROUP', 'CREATECONSUMER', 's', 'g', string.format('%04d', i)) end", 0)
-    assert c("MEMORY", "USAGE", "s") == pytest.approx(c("MEMORY", "USAGE", "s", "SAMPLES", 0), rel=0.01)
-    c("XGROUP", "CREATECONSUMER", "s", "g", "z" * 100_000)
-    assert c("MEMORY", "USAGE", "s") < 200_000 < c("MEMORY", "USAGE", "s", "SAMPLES", 0)

@@ -167,7 +167,7 @@ def test_reading_a_collection_larger_than_maxmemory_evicts_nothing(start, read):
     with server.client() as c, server.client() as reader:
         if read == "JSON.ARRLEN":
             assert c("JSON.SET", "large", "$", json.dumps(["v" * 1000] * 10_000)) == "OK"
-        else:  # a sample of its fields misses the large one
+        else:  # one field takes most of its memory
             assert c("HSET", "large", "blob", noise(0, 0, 10 * MB), *(n // 2 for n in range(40_000))) == 20_001
         write(c, range(100))
         cool_all(c)

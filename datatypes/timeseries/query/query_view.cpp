@@ -15,7 +15,7 @@ namespace {
 std::size_t unshared_bytes(const Series& copy) {
     std::size_t bytes = copy.memory();
     for (const auto& [first_time, chunk] : copy.samples.chunks()) {
-        if (&chunk.last() != copy.samples.last()) bytes -= chunk.buffer_bytes();
+        if (&chunk.last() != copy.samples.last()) bytes -= Chunk::buffer_memory(chunk.buffer_bytes());
     }
     return bytes;
 }

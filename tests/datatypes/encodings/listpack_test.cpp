@@ -300,7 +300,7 @@ TEST_CASE("listpack: changes at the head of a list that slides leave the rest wh
     CHECK(Listpack::allocated_bytes(lp.data()) == allocated);
 
     std::uint16_t front = 0;
-    void* raw = lp.release(front);
+    void* raw = lp.release(front).raw;
     CHECK(front > 0);
     lp = Listpack::adopt(raw, front);
     raw = lp.release();  // an owner who knows nothing of the free bytes gets none
@@ -392,7 +392,7 @@ TEST_CASE("listpack: as a vector of texts, whatever is done") {
         }
         if (random.below(4) == 0) {
             std::uint16_t front = 0;
-            void* const raw = slides ? lp.release(front) : lp.release();
+            void* const raw = slides ? lp.release(front).raw : lp.release();
             lp = Listpack::adopt(raw, front);
             if (slides && random.below(3) != 0) lp.slide();
         }

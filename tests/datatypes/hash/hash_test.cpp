@@ -180,44 +180,48 @@ TEST_CASE("hash: agrees with a map, on the way from packed to table") {
 }
 
 TEST_CASE("field: what it holds comes back, at every boundary of its layout") {
+    std::size_t bytes = 0;
     for (const std::size_t name_length : {0U, 1U, 126U, 127U, 128U, 1023U, 1024U, 1025U, 70'000U}) {
         for (const std::size_t value_length : {0U, 1U, 253U, 254U, 255U, 256U, 1023U, 1024U, 1025U, 70'000U}) {
             for (const UnixMs deadline : {kNoDeadline, UnixMs{1}, UnixMs{1} << 45}) {
                 const std::string name(name_length, 'n');
                 const std::string value(value_length, 'v');
-                Field* field = Field::make(name, value, deadline);
+                Field* field = Field::make(name, value, deadline, bytes);
                 REQUIRE(field->name() == name);
                 REQUIRE(field->value() == value);
                 REQUIRE(field->deadline() == deadline);
-                field = Field::with_deadline(field, 7);
-                field = Field::with_deadline(field, 9);
+                field = Field::with_deadline(field, 7, bytes);
+                field = Field::with_deadline(field, 9, bytes);
                 REQUIRE(field->deadline() == 9);
                 REQUIRE(field->value() == value);
-                field = Field::with_deadline(field, kNoDeadline);
+                field = Field::with_deadline(field, kNoDeadline, bytes);
                 REQUIRE(field->name() == name);
                 REQUIRE(field->value() == value);
-                if (field->overwrite(std::string(value_length / 2, 'w')))
+                if (field->overwrite(std::string(value_length / 2, 'w'), bytes))
                     REQUIRE(field->value() == std::string(value_length / 2, 'w'));
-                Field::release(field);
+                REQUIRE(bytes == field->memory_bytes());
+                Field::release(field, bytes);
             }
         }
     }
 }
 
 TEST_CASE("field: a value that keeps its length, or lies in a block, is written in place") {
-    Field* field = Field::make("a field's name", "value", kNoDeadline);
-    CHECK(field->overwrite("other"));
+    std::size_t bytes = 0;
+    Field* field = Field::make("a field's name", "value", kNoDeadline, bytes);
+    CHECK(field->overwrite("other", bytes));
     CHECK(field->value() == "other");
-    CHECK_FALSE(field->overwrite(std::string(100, 'x')));
-    Field::release(field);
-    field = Field::make(std::string(2000, 'n'), "short", kNoDeadline);
-    CHECK(field->overwrite(std::string(5000, 'x')));
+    CHECK_FALSE(field->overwrite(std::string(100, 'x'), bytes));
+    Field::release(field, bytes);
+    field = Field::make(std::string(2000, 'n'), "short", kNoDeadline, bytes);
+    CHECK(field->overwrite(std::string(5000, 'x'), bytes));
     CHECK(field->value() == std::string(5000, 'x'));
-    Field::release(field);
+    Field::release(field, bytes);
 }
 
 TEST_CASE("field: a name of 13 bytes with a value of 11 takes 32 bytes") {
-    Field* field = Field::make("field:0000001", "value:00001", kNoDeadline);
+    std::size_t bytes = 0;
+    Field* field = Field::make("field:0000001", "value:00001", kNoDeadline, bytes);
     CHECK(field->memory_bytes() == SmallHeap::usable(26));
-    Field::release(field);
+    Field::release(field, bytes);
 }

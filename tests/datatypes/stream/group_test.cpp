@@ -32,7 +32,8 @@ TEST_CASE("stream group: delivering, releasing, claiming and acknowledging match
     constexpr unsigned kSeed = 88;
     CAPTURE(kSeed);
     std::mt19937 random{kSeed};
-    Group group{{}, 0};
+    std::size_t bytes = 0;
+    Group group{{}, 0, MemoryCounter{&bytes}};
     group.add("a", 0);
     group.add("b", 0);
     GroupModel model;
@@ -55,8 +56,12 @@ TEST_CASE("stream group: delivering, releasing, claiming and acknowledging match
             model.owned[id] = consumer.name;
         }
         model.check(group);
-        Group copy{group};
-        model.check(copy);
+        std::size_t copy_bytes = 0;
+        {
+            Group copy{group, MemoryCounter{&copy_bytes}};
+            model.check(copy);
+        }
+        REQUIRE(copy_bytes == 0);
     }
 }
 

@@ -254,6 +254,6 @@ TEST_CASE("stream: entries take at most 14 bytes beyond what they hold", "[strea
     const std::vector<Bytes> words{"f1", value, "f2", value};
     constexpr std::uint64_t kEntries = 100'000;
     for (std::uint64_t i = 0; i < kEntries; ++i) stream.append({1'700'000'000'000 + i / 50, i % 50}, words, {});
-    const double each = static_cast<double>(stream.memory(0)) / kEntries - 28;
+    const double each = static_cast<double>(stream.memory()) / kEntries - 28;
     CHECK(each <= 14);
 }
