@@ -325,13 +325,56 @@ def test_keep_in_minutes_is_not_taken_for_months(archive):
     assert "write 186d for 6 months" in writer.log() and writer.wait_exit() == 2
 
 
-@pytest.mark.parametrize("kind", ["plain", "encrypted"])
-def test_an_archive_of_f4801fab_opens_at_each_step_of_its_retention(start, archive, kind):
-    """Retention has deleted the beginning of timeline 2, and has marked timeline 1 with an empty file. Do not regenerate these."""
+def copy_archive_of_f4801fab(archive, kind):
+    """That commit's keel-server and keel-backup wrote these. Do not regenerate them.
+
+    Retention has deleted the beginning of timeline 2, and has marked timeline 1 with an empty file. In timeline 2, the keys of
+    MODULE_VALUES are in the snapshot, and the stream has written each once more."""
     shutil.copytree(os.path.join(keel.ROOT, "tests/e2e/backup_f4801fab", kind), archive.location)
     if kind == "encrypted":
         archive.encrypt()
         archive.key_file.write_text("01" * 32)
+
+
+MODULE_VALUES = {
+    "JSON.GET json": b'{"a":[1,2.5,"x"],"n":3}',
+    "TS.RANGE series - +": [[1, "1.5"], [2, "2.5"], [11, "4"]],
+    "TS.RANGE sums - +": [[0, "4"]],
+    "BF.MEXISTS bloom a b c": [1, 1, 0],
+    "CF.MEXISTS cuckoo a b c": [1, 1, 0],
+    "CMS.QUERY sketch a b": [3, 4],
+    "TOPK.LIST top": [b"b", b"a"],
+    "TDIGEST.QUANTILE digest 0 1": [b"1", b"9"],
+}
+
+
+@pytest.mark.parametrize("kind", ["plain", "encrypted"])
+def test_an_archive_of_f4801fab_with_module_types_is_read_and_continued(start, archive, kind):
+    copy_archive_of_f4801fab(archive, kind)
+    originals = {name: (archive.location / name).read_bytes() for name in archive.objects()}
+    server = start(SERVER_CONFIG)
+    assert "FLUSHALL at" in archive.command("list").stdout
+    events = backups.history(archive, "json")
+    assert [event.kind for event in events][-3:] == ["present", "changed", "deleted"]
+    archive.command("restore", *events[-1].restore, "--match", "json", "--into", address(server))
+    assert "Existing keys kept: 1" in archive.command("restore", "--before-flush", "--into", address(server)).stdout
+    directory = archive.new_path()
+    archive.command("restore", "--before-flush", "--dir", directory)
+    for restored in (server, start({"dir": directory, "appendonly": "yes"})):
+        with restored.client() as client:
+            assert {query: client(*query.split()) for query in MODULE_VALUES} == MODULE_VALUES
+    writer = archive.run(server, "--keep", "100000d", "--accept-new-source", wait=False)  # the server has another port
+    writer.wait_for_bases()
+    moment = write(server, ["FLUSHALL"], ["SET", "new", 1])
+    writer.stop()
+    archive.check(moment, "--timeline", 3)
+    archive.command("verify")
+    assert originals == {name: (archive.location / name).read_bytes() for name in originals}
+
+
+@pytest.mark.parametrize("kind", ["plain", "encrypted"])
+def test_an_archive_of_f4801fab_opens_at_each_step_of_its_retention(start, archive, kind):
+    copy_archive_of_f4801fab(archive, kind)
     originals = {name: (archive.location / name).read_bytes() for name in archive.objects("000002/*")}
     assert "000002/log-0000000001" not in originals and (archive.location / "000001/expired").read_bytes() == b""
     assert [key for _, key in archive.try_restore("--timeline", 1)[0]] == [b"old"]
@@ -339,8 +382,8 @@ def test_an_archive_of_f4801fab_opens_at_each_step_of_its_retention(start, archi
         (archive.location / name).unlink()
         archive.command("verify")
         archive.command("list")
-    for target, keys in (([], b"last"), (["--before-flush"], b"first second")):
-        assert sorted(key for _, key in archive.try_restore(*target)[0]) == keys.split()
+    assert [key for _, key in archive.try_restore()[0]] == [b"last"]
+    assert "10 keys" in archive.command("restore", "--before-flush", "--rdb", archive.new_path()).stdout
     assert archive.command("prune", "--keep", "100000d").stdout == "Objects deleted: 0\n"
     assert originals == {name: (archive.location / name).read_bytes() for name in archive.objects("000002/*")}
     Days(start, archive).move_to("01-01")
