@@ -230,14 +230,15 @@ void Node::restore_divergence(Bytes text) {
 
 // ---- Replicas of this server
 
-std::string Node::greeting(const Replica& replica) {
+std::string Node::greeting(Replica& replica) {
     voters_.note_address(replica.voter, {replica.host, replica.port});
     std::string out;
     if (began_empty_ && !is_replica_ && history_.previous() == nullptr)
         out = fmt::format("began-empty:{} ", history_.id());
     if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
-    out += author_word(link_.author());
+    if (!replica.greeted_author) replica.greeted_author = author_word(link_.author());
+    out += *replica.greeted_author;
     return out + voters_.greeting() + consistency_.greeting() + chain_text(*this, identity_.node);
 }
 
@@ -267,6 +268,8 @@ std::optional<std::string> Node::sync(Replica& replica, const Position& position
     if (is_replica_ && !serves && (ring || fetches_ || !link_.up()))
         return fmt::format("-NOMASTERLINK Can't SYNC while not connected with my master {}\r\n",
                            chain_text(*this, identity_.node));
+    if (replica.greeted_author && *replica.greeted_author != author_word(link_.author()))
+        return "-NOMASTERLINK this server has connected to another kind of primary during the handshake\r\n";
     if (serves && has_own_writes_ && !(history_.contains(position) && backlog_.can_read(position.offset)))
         return "-NOMASTERLINK this voter's data was modified locally, and its backlog lacks the missing writes\r\n";
     if (!backlog_.active()) {

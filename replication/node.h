@@ -117,7 +117,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void note_empty_start() { began_empty_ = true; }
     [[nodiscard]] bool began_empty() const { return began_empty_; }
     // What a keel replica receives: the replication chain, that, and where to go (redirect_replicas()).
-    [[nodiscard]] std::string greeting(const Replica& replica);
+    [[nodiscard]] std::string greeting(Replica& replica);
     // FAILOVER: keel replicas are sent to the new primary when they reconnect, while this server replicates from it.
     void redirect_replicas(const Address& primary);
     // The reply to PSYNC if it is refused; nothing: it is under way.

@@ -100,6 +100,7 @@ struct Replica {
     bool knows_levels = false;         // capa keel-levels: fsyncs on request
     bool supports_verify = false;      // capa keel-verify1
     SnapshotFilter filter = SnapshotFilter::none;
+    std::optional<Bytes> greeted_author;  // the author_word() of the first greeting that it was sent
 
     std::uint64_t offset = 0;   // up to here it was given the stream
     std::uint64_t acked = 0;    // up to here it has applied or queued it

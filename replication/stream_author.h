@@ -4,6 +4,7 @@
 //
 // A replica forwards the stream unchanged, so it names the author in its greeting. It continues to do so after a
 // promotion, because its backlog still holds that author's commands. Earlier releases ignore the word.
+// If the author changes between the greeting and PSYNC, the replica is refused, and repeats its handshake.
 #pragma once
 
 #include "datatypes/command/applier.h"

@@ -128,6 +128,11 @@ void MigrationChannels::start_import(ChannelId id, const cluster::SlotSet& slots
     session->reply_mode = ReplyMode::off;
     session->db_index = 0;
     session->is_obeyed = session->no_evict = session->is_eventual = true;
+    // Only keel and Valkey have this protocol.
+    const auto is_from_valkey = [id](const auto& job) {
+        return job->channel() == id && job->summary().kind == cluster::PeerKind::other;
+    };
+    session->replays_peer = session->replays_valkey = std::ranges::any_of(migrations_.jobs(), is_from_valkey);
 }
 
 bool MigrationChannels::check_import(ChannelId id, Inbound& channel, Session& session) {

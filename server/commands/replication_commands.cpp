@@ -171,7 +171,7 @@ Status ReplicationCommands::replconf(Context& cx) {
         }
     }
     // A keel server gets to know whom it would follow, so that it sees a ring.
-    const repl::Replica* const replica = server_.replicator.node().replicas().find(session.id);
+    repl::Replica* const replica = server_.replicator.node().replicas().find(session.id);
     if (replica != nullptr && !replica->node.empty())
         cx.reply().simple("OK " + server_.replicator.node().greeting(*replica));
     else
