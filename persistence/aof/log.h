@@ -81,7 +81,7 @@ class Log final : public Durability {
 
     // Goes on with a log that was replayed: `chain` is where that ended. An empty manifest begins a log without base:
     // for a server without data.
-    // `is_foreign_file`: another server wrote the last file, so the first write begins with LogReader::kAdoptedLine.
+    // `is_foreign_file`: another server wrote the last command, so the first write begins with LogReader::kAdoptedLine.
     [[nodiscard]] Status open(Manifest manifest, const Chain& chain, std::int64_t now_ms, bool is_foreign_file = false);
     // What is on the disk of a log that stays off, for a rewrite.
     void set_manifest(Manifest manifest) { manifest_ = std::move(manifest); }

@@ -33,12 +33,18 @@ Result<bool> commands_follow(FileSystem& files, const std::string& path, std::ui
     }
 }
 
-// Whether a release up to f4801fab has appended to the file of another server. It had loaded all of the file by its own
-// rules, and the start of its commands is not marked. `chain` is that of the files before.
-Result<bool> was_continued_by_release(FileSystem& files, const std::string& path, const Chain& chain) {
+// The first keel that wrote to a log after another server.
+enum class Successor : std::uint8_t {
+    none,
+    marked,    // with LogReader::kAdoptedLine
+    unmarked,  // a release up to f4801fab, which had loaded all commands by its own rules
+};
+
+Result<Successor> successor_in(FileSystem& files, const std::string& path) {
     using Found = LogReader::Found;
     KEEL_TRY(auto file, files.open_read(path));
-    LogReader reader{std::move(file), chain, LogReader::Kind::next_incremental, 0};
+    LogReader reader{std::move(file), Chain{}, LogReader::Kind::next_incremental, 0};
+    reader.renew_seals(nullptr);  // the replay checks them
     ArgumentList words;
     Found found = Found::command;
     while ((found == Found::command || found == Found::drained) && reader.seals() == 0 && !reader.is_adopted()) {
@@ -47,7 +53,8 @@ Result<bool> was_continued_by_release(FileSystem& files, const std::string& path
         found = reader.next(words);
     }
     if (found == Found::failed) return Error{reader.reason()};
-    return reader.seals() > 0 && !reader.is_adopted();
+    if (reader.is_adopted()) return Successor::marked;
+    return reader.seals() > 0 || reader.author() != Author::unknown ? Successor::unmarked : Successor::none;
 }
 
 }  // namespace
@@ -153,9 +160,14 @@ Result<bool> Replay::read(std::uint64_t until) {
 
 Status Replay::change_author() {
     KEEL_TRY(apply_batch());
-    if (reader_->author() == Author::unknown && !is_base()) {
-        KEEL_TRY(const bool continued, was_continued_by_release(folder_.files(), folder_.path_of(file()), chain_));
-        if (continued) reader_->assume_peer_line();
+    if (reader_->author() == Author::unknown) {
+        Successor successor = Successor::none;
+        // No server appends to a base file.
+        for (std::size_t i = is_base() ? 1 : index_; i < files_.size() && successor == Successor::none; ++i) {
+            KEEL_TRY(successor, successor_in(folder_.files(), folder_.path_of(files_[i].name)));
+        }
+        if (successor == Successor::unmarked) reader_->assume_peer_line();
+        ends_in_foreign_file_ = successor == Successor::none;
     }
     author_ = reader_->author();
     return {};
@@ -271,7 +283,6 @@ void Replay::next_file() {
                static_cast<double>(clock_.steady_us() - opened_us_) / 1e6);
     before_ += reader_->size();
     places_ = reader_->places();
-    ends_in_foreign_file_ = !is_base() && author_ == Author::unknown;
     reader_.reset();
     ++index_;
 }

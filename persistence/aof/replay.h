@@ -60,7 +60,7 @@ class Replay {
     // When all is loaded: where the log goes on, and whether its end was cut.
     [[nodiscard]] const Chain& chain() const { return chain_; }
     [[nodiscard]] bool truncated() const { return truncated_; }
-    // ... whether the last command is in an incremental file of another server,
+    // ... whether the last command is in a file of another server,
     [[nodiscard]] bool ends_in_foreign_file() const { return ends_in_foreign_file_; }
     // ... and where that is in the replication stream, if the log says so.
     [[nodiscard]] std::optional<StreamPlace> place() const { return places_.at(chain_.offset()); }
