@@ -39,6 +39,7 @@ Series::~Series() = default;
 Series::Series(const Series& other)
     : options(other.options),
       samples(other.samples),
+      is_trim_deferred(other.is_trim_deferred),
       key_(other.key_),
       links_(other.links() == nullptr ? nullptr : std::make_unique<Links>(*other.links())) {
     set_labels(other.labels_);

@@ -66,10 +66,9 @@ class Series {
     // Null if the series is empty.
     [[nodiscard]] const Sample* last() const { return samples.last(); }
 
-    // Null if the series has had no source or rule under its name since its samples last changed.
+    // Null if the series has had no source or rule under its name.
     [[nodiscard]] const Links* links() const { return is_renamed_ ? nullptr : links_.get(); }
     Links& edit_links();
-    void forget_links() { links_.reset(); }
     [[nodiscard]] std::optional<Bytes> source_key() const;
     // Whether it has neither a source nor rules, valid or not.
     [[nodiscard]] bool is_standalone() const;
@@ -84,13 +83,15 @@ class Series {
 
     SeriesOptions options;
     Samples samples;
+    // A write to the standalone series has kept expired samples, which releases up to f4801fab deleted. It is not saved.
+    bool is_trim_deferred = false;
 
   private:
+    bool is_renamed_ = false;
     std::string key_;
     Labels labels_;
     std::size_t label_bytes_ = 0;
     std::unique_ptr<Links> links_;
-    bool is_renamed_ = false;
 };
 
 }  // namespace keel::timeseries

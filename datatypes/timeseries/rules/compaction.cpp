@@ -41,7 +41,7 @@ void trim_after_grace(Series& series) {
 }
 
 std::size_t delete_standalone_samples(Context& cx, Series& series, Timestamp from, Timestamp to) {
-    series.forget_links();
+    series.is_trim_deferred = true;
     const Timestamp retained_from = series.retained_from();
     // A keel primary sends the samples that become visible again (replication.h).
     if (retained_from > 0 && to >= series.last()->time && replays_keel(cx)) trim_series(series);
@@ -196,13 +196,11 @@ class Level {
 }  // namespace
 
 void store_sample(Context& cx, Series& series, Sample sample) {
-    if (series.links() != nullptr) {
-        if (!series.is_standalone()) {
-            Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
-            return;
-        }
-        series.forget_links();
+    if (series.links() != nullptr && !series.is_standalone()) {
+        Level{cx, series}.apply({{sample.time, sample.time, sample.value}});
+        return;
     }
+    series.is_trim_deferred = true;
     const std::size_t count = series.samples.stored_count();
     series.samples.put(sample, series.options.format);
     if (series.samples.stored_count() != count) trim_after_grace(series);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <utility>
 
 #include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/chained_rule.h"
@@ -84,9 +85,11 @@ std::optional<OpenRollup> open_rollup(const Series& destination, SeriesLookup lo
 
 // Rules read expired samples, which must then be the same on all servers.
 void drop_expired_before_link(Context& cx, Series& series) {
+    const bool was_trim_deferred = std::exchange(series.is_trim_deferred, false);
     if (!series.is_standalone() || series.retained_from() == 0) return;
-    // In the first release, a new rule saw the samples that a deleted rule had kept, unless a write came in between.
-    if (series.links() != nullptr && replays_keel(cx)) return;
+    // In the first release, a new rule saw the samples that were loaded, copied or kept by a deleted rule, unless a write
+    // came in between.
+    if (!was_trim_deferred && replays_keel(cx)) return;
     series.samples.trim_before(series.retained_from());
     cx.effects.before(cx.db().index(), {"TS.DEL", series.key(), "0", integer_text(series.retained_from() - 1)});
 }

@@ -5,7 +5,6 @@
 
 #include "datatypes/core/active_times.h"
 #include "datatypes/keyspace/lazy_free.h"
-#include "datatypes/timeseries/rule.h"
 #include "datatypes/timeseries/series.h"
 #include "persistence/posix_file_system.h"
 #include "persistence/rdb/snapshot_file.h"
