@@ -2,9 +2,13 @@
 #include "persistence/dump_commands.h"
 
 #include "conf/settings/snapshot.h"
+#include "datatypes/command/peer_rules.h"
 #include "datatypes/command/value_replication.h"
+#include "datatypes/extension/module_format.h"
+#include "datatypes/json/type.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "persistence/rdb/dump.h"
+#include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_stream.h"
 #include "persistence/rdb/writer.h"
 #include "protocol/base/log.h"
@@ -89,6 +93,25 @@ void replicate_moment(Context& cx, UnixMs deadline, std::span<const Bytes> words
     cx.effects.replicate_as(cx.db().index(), std::move(told));
 }
 
+struct Restored {
+    ValueRef value;
+    bool is_portable = true;  // every replica loads the payload, and to this value
+};
+
+// Valkey and Redis before 8.8 cannot load a JSON document in CBOR, and earlier keel releases read other digits from its
+// FP32 arrays. Only those releases have propagated such a payload.
+Result<Restored> load_payload(const Context& cx, Bytes payload, std::string& scratch) {
+    KEEL_TRY(const ValueRef value, rdb::restore_value(payload, cx.settings, scratch));
+    if (value.type != Type::json) return Restored{value};
+    rdb::Reader in{payload.substr(sizeof(RdbTag))};
+    ModuleLoader document{in, in.length().value_or(0)};
+    if (!json::is_cbor(document)) return Restored{value};
+    if (!replays_keel(cx)) return Restored{value, false};
+    LazyFree::free_now(value);
+    KEEL_TRY(const ValueRef exact, json::load_with_exact_floats(document));
+    return Restored{exact, false};
+}
+
 // Collects a payload in a block that the reply can share.
 class BlockSink final : public rdb::ByteSink {
   public:
@@ -163,30 +186,31 @@ Status DumpCommands::restore(Context& cx) {
     const bool no_checksum = cx.args.logged() && payload.ends_with(std::string(sizeof(std::uint64_t), '\0'));
     KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_ && !no_checksum));
     std::string scratch;
-    const Result<ValueRef> value = rdb::restore_value(payload, cx.settings, scratch);
-    if (!value) {
-        log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), value.error().text());
+    const Result<Restored> restored = load_payload(cx, payload, scratch);
+    if (!restored) {
+        log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), restored.error().text());
         return kBadFormat;
     }
+    const ValueRef& value = restored->value;
 
     const bool past = deadline != kNoDeadline && deadline <= cx.now();
     if (past && cx.keyspace.due_keys == DueKeys::remove) {
-        drop_restored(cx, key, existing, *value);
+        drop_restored(cx, key, existing, value);
     } else {
-        const Type old_type = existing != nullptr ? existing->logical_type() : value->type;
-        Entry* entry = cx.db().put(key, existing, *value, deadline);
+        const Type old_type = existing != nullptr ? existing->logical_type() : value.type;
+        Entry* entry = cx.db().put(key, existing, value, deadline);
         set_age(cx, *entry, options);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, events::kRestore);
-        if (existing != nullptr) cx.overwrote(cx.db(), key.text, old_type, value->type);
-        if (deadline != kNoDeadline && !options.absolute) replicate_moment(cx, deadline, words);
+        if (existing != nullptr) cx.overwrote(cx.db(), key.text, old_type, value.type);
+        const bool is_replaced = !restored->is_portable && replicate_value(cx, cx.db(), *entry);
+        if (!is_replaced && deadline != kNoDeadline && !options.absolute) replicate_moment(cx, deadline, words);
     }
     cx.reply().ok();
     return {};
 }
 
 std::span<const CommandSpec> DumpCommands::rows() {
-    set_value_encoder(rdb::dump_value);
     static constexpr CommandSpec kRows[] = {
         {.name = "dump",
          .run = method<&DumpCommands::dump>,

@@ -13,6 +13,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "datatypes/encodings/used_memory.h"
+#include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -348,6 +349,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().blocker = &blocking;
     dispatcher.context().slicer = &sliced_replies;
     dispatcher.context().authorizer = &undeclared_keys;
+    dispatcher.context().encode_value = rdb::dump_value;
     apply_settings();
     apply_store_settings();
     register_compared_settings(settings_comparison, config, users);

@@ -48,6 +48,8 @@ struct Context {
     std::size_t first_word = 0;
 
     KeyAuthorizer* authorizer = nullptr;  // for the life of the dispatcher; null: there are no ACLs
+    // The payload of DUMP, whose format belongs to a higher layer. For the life of the dispatcher; null in unit tests.
+    Result<std::string> (*encode_value)(const ValueRef&, const SettingsView&) = nullptr;
 
     [[nodiscard]] Reply& reply() const { return *out; }
     [[nodiscard]] Database& db() const { return *database; }

@@ -2,7 +2,7 @@
 //
 // Whose rules a command follows, where Redis, Valkey and keel give it different meanings.
 //
-//     if (replays_peer(cx)) ...        the command comes from the replication stream or the AOF of Redis or Valkey
+//     if (replays_peer(cx)) ...        the command comes from the stream, AOF or slot migration of Redis or Valkey
 //
 // Invariants:
 //   1. The answer is the same on a replica, on the replicas of that replica, and when its AOF is loaded.
@@ -20,5 +20,8 @@ namespace keel {
     cx.caller->used_peer_order = true;
     return true;
 }
+
+// Whether keel has propagated the command, possibly an earlier release. The same advice applies.
+[[nodiscard]] inline bool replays_keel(const Context& cx) { return cx.caller->is_obeyed && !replays_peer(cx); }
 
 }  // namespace keel

@@ -1,29 +1,57 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/command/value_replication.h"
 
+#include <algorithm>
+
+#include "conf/settings/clients.h"
 #include "protocol/base/number.h"
 
 namespace keel {
 
 namespace {
 
-ValueEncoder value_encoder = nullptr;
+// KEYS: the source and the destination. ARGV: the destination's database and expiry time.
+constexpr Bytes kCopyScript =
+    "if type(redis.pcall('COPY', KEYS[1], KEYS[2], 'DB', ARGV[1], 'REPLACE')) == 'number' then return end "
+    "local payload = redis.call('DUMP', KEYS[1]) "
+    "redis.call('SELECT', ARGV[1]) "
+    "redis.call('RESTORE', KEYS[2], ARGV[2], payload, 'REPLACE', 'ABSTTL')";
+
+std::string absolute_ttl_text(const Entry& entry) {
+    return integer_text(entry.deadline() == kNoDeadline ? 0 : entry.deadline());
+}
+
+// A command above the output buffer limit would disconnect all replicas.
+bool fits_replica_buffers(const Context& cx, const ValueRef& value) {
+    constexpr std::uint64_t kDefaultLimitBytes = std::uint64_t{256} << 20;
+    const std::uint64_t limit_bytes = cx.settings.clients.replica_output.hard_bytes;
+    const std::uint64_t bytes = type_ops(value.type).memory(value, 0);
+    return bytes <= (limit_bytes != 0 ? std::min(limit_bytes, kDefaultLimitBytes) : kDefaultLimitBytes) / 4;
+}
 
 }  // namespace
 
-void set_value_encoder(ValueEncoder encoder) { value_encoder = encoder; }
-
 bool replicate_value(Context& cx, const Database& db, const Entry& entry) {
     if (!cx.effects.heard()) return true;
-    if (value_encoder == nullptr) return false;
-    Result<std::string> payload = value_encoder(entry.value(), cx.settings);
+    if (cx.encode_value == nullptr) return false;
+    Result<std::string> payload = cx.encode_value(entry.value(), cx.settings);
     if (!payload) return false;
-    const UnixMs expires_at = entry.deadline() == kNoDeadline ? 0 : entry.deadline();
-    std::vector<std::string> command{"RESTORE", std::string{entry.key()}, integer_text(expires_at)};
+    std::vector<std::string> command{"RESTORE", std::string{entry.key()}, absolute_ttl_text(entry)};
     command.push_back(*std::move(payload));
     command.insert(command.end(), {"REPLACE", "ABSTTL"});
     cx.effects.replicate_as(db.index(), std::move(command));
     return true;
+}
+
+// RESTORE is preferred: keel-backup cannot tell which keys a script uses.
+void replicate_copy(Context& cx, Bytes source_key, const Database& target, const Entry& copy) {
+    if (!cx.effects.heard()) return;
+    if (fits_replica_buffers(cx, copy.value())) {
+        replicate_value(cx, target, copy);
+        return;
+    }
+    cx.effects.replicate_as(cx.db().index(), {"EVAL", kCopyScript, "2", source_key, copy.key(),
+                                              integer_text(target.index()), absolute_ttl_text(copy)});
 }
 
 }  // namespace keel

@@ -134,7 +134,7 @@ Status copy(Context& cx) {
     const Type old_type = replaces ? in_the_way->logical_type() : value.type;
     if (replaces) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
     const Entry* const copied = target.put(to, nullptr, second, entry->deadline());
-    if (!can_peers_copy(second.type)) replicate_value(cx, target, *copied);
+    if (!can_peers_copy(second.type)) replicate_copy(cx, from.text, target, *copied);
     cx.appeared(target, to.text);
     cx.effects.changed(target.index(), to.text, events::kCopyTo);
     if (replaces) cx.overwrote(target, to.text, old_type, value.type);

@@ -30,7 +30,7 @@ constexpr TypedArray kTypedArrays[] = {
 
 class CborReader {
   public:
-    explicit CborReader(Bytes input) : rest_(input) {}
+    CborReader(Bytes input, Widening widening) : rest_(input), array_widening_(widening) {}
 
     Result<Value> read_document() {
         KEEL_TRY(read_value(0));
@@ -151,7 +151,7 @@ class CborReader {
     }
 
     Status add_typed_element(const TypedArray& type, std::uint64_t bits) {
-        if (type.format != nullptr) return add_float(*type.format, bits, Widening::shortest);
+        if (type.format != nullptr) return add_float(*type.format, bits, array_widening_);
         if (type.is_signed) {
             const std::size_t padding_bits = 64 - 8 * type.width;
             builder_.integer(static_cast<std::int64_t>(bits << padding_bits) >> padding_bits);
@@ -162,14 +162,15 @@ class CborReader {
     }
 
     Bytes rest_;
+    Widening array_widening_;
     Builder builder_;
 };
 
 }  // namespace
 
-Result<Value> parse_cbor(Bytes input) {
+Result<Value> parse_cbor(Bytes input, Widening widening) {
     if (input.size() > kStorageLimits.memory_bytes) return kCborOverLimit;
-    return CborReader{input}.read_document();
+    return CborReader{input, widening}.read_document();
 }
 
 }  // namespace keel::json

@@ -4,11 +4,13 @@
 // little-endian typed arrays (RFC 8746).
 #pragma once
 
+#include "datatypes/json/float_format.h"
 #include "datatypes/json/value.h"
 #include "protocol/base/result.h"
 
 namespace keel::json {
 
-Result<Value> parse_cbor(Bytes input);
+// `widening` applies to typed arrays.
+Result<Value> parse_cbor(Bytes input, Widening widening = Widening::shortest);
 
 }  // namespace keel::json

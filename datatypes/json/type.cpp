@@ -88,6 +88,14 @@ std::uint64_t compact_document(Entry& entry, std::uint64_t) {
 
 }  // namespace
 
+bool is_cbor(const ModuleLoader& in) { return in.version() == kCborVersion; }
+
+Result<ValueRef> load_with_exact_floats(ModuleLoader& in) {
+    KEEL_TRY(const Bytes input, in.string());
+    KEEL_TRY(Value root, parse_cbor(input, Widening::exact));
+    return stored_value(std::move(root));
+}
+
 constinit const TypeOps kOps = {
     .type = Type::json,
     .name = kModuleNames[0],

@@ -21,9 +21,6 @@ inline constexpr Bytes kKeepExpiredOption = "KEEPEXPIRED";
 inline constexpr Bytes kRecomputeOption = "RECOMPUTE";
 inline constexpr Bytes kZoneRulesOption = "ZONERULES";
 
-// As with replays_peer(), call it only where the answer matters.
-[[nodiscard]] inline bool replays_keel(const Context& cx) { return cx.caller->is_obeyed && !replays_peer(cx); }
-
 // Whether Redis accepts this spelling of a valid number. It refuses ".5", "+5", "5." and "007".
 [[nodiscard]] bool is_portable_number(Bytes text);
 // `text` if it is portable, otherwise another spelling of its value, which is valid until the command ends.
