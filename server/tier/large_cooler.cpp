@@ -61,7 +61,37 @@ void LargeCooler::on_compressed(const Image& image) {
     const bool is_current = entry != nullptr && !entry->is_cold() && job->has_value(entry->value());
     value.blob = std::move(job->image->blob);
     remove(*job);
-    if (is_current && shared_.keyspace.may_cool(*value.db, *entry)) on_blob_(*entry, std::move(value));
+    if (!is_current || !shared_.keyspace.may_cool(*value.db, *entry)) return;
+    if (should_stay_hot(*entry, value.blob)) return remember_incompressible(*entry, value.blob.stored_bytes());
+    on_blob_(*entry, std::move(value));
+}
+
+// Smaller values fit into the default hot share. A collection of short elements shrinks by being serialized.
+bool LargeCooler::should_stay_hot(const Entry& entry, const cold::Ref& blob) const {
+    const TierSettings& settings = shared_.settings.tier;
+    if (settings.mode != TierMode::compress || settings.always || blob.codec() != cold::kUncompressedCodec)
+        return false;
+    return blob.stored_bytes() > shared_.settings.memory.max_bytes / 16 &&
+           blob.stored_bytes() > estimated_bytes(entry.value()) / 4 * 3;
+}
+
+// The interval grows with the size, so that further attempts take a small share of the time.
+void LargeCooler::remember_incompressible(const Entry& entry, std::size_t image_bytes) {
+    constexpr std::int64_t kMinRetryUs = 10'000'000;
+    constexpr std::size_t kBytesPerRetryUs = 10;
+    const std::int64_t now_us = shared_.clock.steady_us();
+    std::erase_if(incompressible_, [&](const Incompressible& one) { return one.expires_us <= now_us; });
+    const std::int64_t expires_us = now_us + kMinRetryUs + static_cast<std::int64_t>(image_bytes / kBytesPerRetryUs);
+    const ValueRef value = entry.value();
+    incompressible_.push_back({value.payload, std::string{entry.key()}, estimated_bytes(value), expires_us});
+}
+
+bool LargeCooler::is_incompressible(const Entry& entry, std::size_t bytes) const {
+    if (shared_.settings.tier.mode != TierMode::compress || shared_.settings.tier.always) return false;
+    return std::ranges::any_of(incompressible_, [&](const Incompressible& one) {
+        return one.payload == entry.value().payload && one.key == entry.key() && bytes <= one.bytes + one.bytes / 4 &&
+               shared_.clock.steady_us() < one.expires_us;
+    });
 }
 
 // The thread frees the pieces.

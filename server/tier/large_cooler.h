@@ -6,12 +6,16 @@
 //
 // The value stays hot and readable until then. A write to it cancels the job, unless memory is above maxmemory: then the
 // writer waits, or a steady stream of writes such as LPOP could keep all other writers waiting.
+//
+// With `tier-mode compress`, a value that takes much of maxmemory stays hot if it does not shrink. As a blob it could
+// be too large to become hot again, and every read would load all of it.
 #pragma once
 
 #include <functional>
 #include <list>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "persistence/tier/value_image.h"
 #include "protocol/base/background.h"
@@ -33,6 +37,8 @@ class LargeCooler {
 
     // Does nothing if the value already has a job.
     void start(Database& db, const Entry& entry, unsigned traits);
+    // Whether a recent job has left this value hot. `bytes` is its estimated size.
+    [[nodiscard]] bool is_incompressible(const Entry& entry, std::size_t bytes) const;
     [[nodiscard]] bool has_steps() const;
     // Requires has_steps().
     void step();
@@ -61,6 +67,15 @@ class LargeCooler {
         Steps steps;
         bool is_recorded = false;
     };
+    // Writes to the value are not tracked, and its address can be reused. So the record expires.
+    struct Incompressible {
+        const void* payload;
+        std::string key;
+        std::size_t bytes;
+        std::int64_t expires_us;
+    };
+    [[nodiscard]] bool should_stay_hot(const Entry& entry, const cold::Ref& blob) const;
+    void remember_incompressible(const Entry& entry, std::size_t image_bytes);
     void compress(const std::shared_ptr<Image>& image, unsigned traits);
     void on_compressed(const Image& image);
     void remove(const Job& job);
@@ -71,6 +86,7 @@ class LargeCooler {
     OnBlob on_blob_;
     std::function<bool()> is_over_limit_;
     std::list<Job> jobs_;
+    std::vector<Incompressible> incompressible_;
     std::uint64_t pending_bytes_ = 0;
 };
 

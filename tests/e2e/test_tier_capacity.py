@@ -7,11 +7,11 @@ import pytest
 
 import aof
 import group
-from keel import keel_only, plain_only, wait_for
+from keel import info_of, keel_only, plain_only, wait_for
 from slicing import READS, WRITES, fill, on_key, stat, wait_for_blocked
 from test_verify import check as verify, verdicts, wait_online
-from tiers import (ALL_CALLS, MB, ROOMY, allocated_bytes, check, configure, cool_all, corrupt, fault, held_reads, is_ioerr, key, noise,
-                   start_limited, tier_of, wait_until_settled, write)
+from tiers import (ALL_CALLS, MB, ROOMY, allocated_bytes, check, configure, cool_all, corrupt, document, fault, held_reads, is_ioerr, key,
+                   noise, start_limited, tier_of, wait_until_settled, write)
 
 pytestmark = keel_only
 
@@ -193,6 +193,32 @@ def test_writing_to_a_collection_larger_than_maxmemory_evicts_nothing(start, siz
             assert c("SET", "other", n) == "OK"
             wait_for(lambda: c("OBJECT", "TIER", "large") in (b"disk", None))
         assert (c("DBSIZE"), stat(c, "evicted_keys")) == (102, 0)
+
+
+@pytest.mark.parametrize("write_large", [["SET", "large", noise(0, 0, 5 * MB)],
+                                         ["HSET", "large", *(word for n in range(500) for word in (n, noise(n, 0, 10_000)))]],
+                         ids=["string", "hash"])
+def test_an_incompressible_value_that_takes_half_of_the_memory_stays_hot(start, write_large):
+    server = start({**ROOMY, "tier-mode": "compress"})
+    with server.client() as c:
+        assert c(*write_large) in ("OK", 500)
+        write(c, range(1000), document)
+    with server.client() as c:
+        wait_for(lambda: stat(c, "connected_clients") == 1)
+        configure(c, "tier-hot-percent", 0, "maxmemory", stat(c, "used_memory") - 3 * MB)
+        wait_for(lambda: info_of(c, "tier")["tier_limited_by"] in ("keys", "large-values") and stat(c, "tier_pending_bytes") == 0)
+        assert c("SET", "other", 1).code == "OOM"
+        assert stat(c, "tier_uncompressed_keys") == 0
+        configure(c, "tier-mode", "disk")
+        wait_for(lambda: tier_of(c, "large") == "disk")
+
+
+def test_tier_min_value_applies_to_the_whole_of_a_skewed_collection(start):
+    with start({**ROOMY, "tier-min-value": "200kb"}).client() as c:
+        for n in range(20):
+            assert c("HSET", n, "blob", noise(n, 0, 500_000), *(i // 2 for i in range(1200))) == 601
+        configure(c, "maxmemory", stat(c, "used_memory") - 8 * MB)
+        wait_for(lambda: stat(c, "tier_disk_keys") >= 15)
 
 
 @pytest.mark.parametrize("requests", [[["BITOP", "OR", "result", *"abc"]],
