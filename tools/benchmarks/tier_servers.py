@@ -11,7 +11,7 @@ import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Callable, Iterable, Sequence
+from typing import Any, Callable, Iterable, Mapping, Optional, Sequence
 
 import redis  # type: ignore[import]
 
@@ -83,11 +83,12 @@ class Server(launcher.Server):
 
     retried_errors = (ConnectionError, redis.ConnectionError)  # starting or loading
 
-    def __init__(self, stack: ExitStack, options: Options, binary: str, limit: int, pinned: bool = False) -> None:
+    def __init__(self, stack: ExitStack, options: Options, binary: str, limit: int, pinned: bool = False,
+                 environment: Optional[Mapping[str, str]] = None) -> None:
         self.cgroup = MemoryCgroup(stack, limit) if limit else None
         self.generator = [*(on_core(LOAD_CORE) if pinned else []), options.generator]
         prefix = (self.cgroup.command_prefix() if self.cgroup else []) + (on_core(SERVER_CORE) if pinned else [])
-        super().__init__(stack, binary, prefix=prefix)
+        super().__init__(stack, binary, prefix=prefix, environment=environment)
 
     def check_running(self) -> None:
         if self.cgroup and self.cgroup.oom_kills():
@@ -125,8 +126,8 @@ class Server(launcher.Server):
 
 class Keel(Server):
     def __init__(self, stack: ExitStack, options: Options, mode: str, maxmemory: int, *, disk: int = 0, limit: int = 0,
-                 pinned: bool = False) -> None:
-        super().__init__(stack, options, os.path.abspath(options.server), limit, pinned)
+                 pinned: bool = False, environment: Optional[Mapping[str, str]] = None) -> None:
+        super().__init__(stack, options, os.path.abspath(options.server), limit, pinned, environment)
         self.client = redis.Redis("127.0.0.1", self.port, socket_timeout=TIMEOUT_S)
         self.start("--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", 0, "--maxmemory", maxmemory,
                    "--tier-mode", mode, *(["--tier-max-size", disk or 30 * maxmemory] if mode == "disk" else []))

@@ -11,6 +11,8 @@ memcached  Uniformly random GETs of 50 clients, alternating with memcached and e
            cgroup of 1.3 times maxmemory, which includes its page cache.
 slow-disk  Latency of 2,000 hot GETs per second, timed from their scheduled start, while 50 clients read cold keys. The slow disk
            is simulated: DEBUG TIER-FAULT delays each call by 100 ms, which also selects the read threads instead of io_uring.
+large      The longest slice (slice_timer.py) while a string of 100 MB, or a hash of a million fields, is moved to disk by a lower
+           maxmemory; and while it is read back with GET or HGET. The longest of all rounds counts.
 
 Keys have 20 bytes. Unless stated otherwise, values are 1,024 incompressible bytes, and every reply is compared in full.
 The eviction policy is noeviction. Results are medians of the rounds.
@@ -20,10 +22,11 @@ import random
 import re
 import statistics
 import subprocess
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from typing import Callable, Sequence, TypeVar
+from typing import Any, Callable, Sequence, TypeVar
 
 import redis  # type: ignore[import]
 
@@ -31,6 +34,7 @@ from .checks import RowFailed, require
 from .machine import output_of
 from .options import positive
 from .results import Metrics
+from .slice_timer import SliceTimer, compile_library
 from .tier_servers import CGROUP_FACTOR, MB, VALUE_BYTES, Keel, Memcached, Options, Server, make_parser, report, run_rows
 
 HOT = {"first": 10**12, "keys": 10_000, "size": 256}
@@ -179,8 +183,49 @@ def measure_slow_disk(stack: ExitStack, options: Options) -> None:
         report("  %(readers)2d cold readers (%(others)3.0f GETs/s): p50 %(p50_us).0f us, p99 %(p99_us).0f us, max %(max_us).0f us" % result)
 
 
+def write_large_string(client: Any) -> Callable[[], bool]:
+    """This function and the next return a check that reads the key."""
+    value = random.Random(1).randbytes(100 * MB)
+    client.set("large", value)
+    return lambda: bool(client.get("large") == value)
+
+
+def write_large_hash(client: Any) -> Callable[[], bool]:
+    script = "for i = ARGV[1], ARGV[1] + 9999 do redis.call('HSET', KEYS[1], 'field:' .. i, redis.sha1hex(i)) end"
+    for first in range(0, 1_000_000, 10_000):
+        client.eval(script, 1, "large", first)
+    value = client.hget("large", "field:999999")
+    return lambda: bool(client.hget("large", "field:999999") == value and client.hlen("large") == 1_000_000)
+
+
+def measure_large(stack: ExitStack, options: Options) -> None:
+    report("large: the longest slice")
+    timer = SliceTimer(stack, compile_library(stack.enter_context(tempfile.TemporaryDirectory())))
+    server = Keel(stack, options, "disk", 1024 * MB, disk=2048 * MB, environment=timer.environment)
+    client = server.client
+
+    def is_on_disk() -> bool:
+        return bool(client.object("TIER", "large") == b"disk" and server.info()["used_memory"] < 16 * MB)
+
+    for label, write in (("string of 100 MB", write_large_string), ("hash of a million fields", write_large_hash)):
+        cooling_us, loading_us = 0, 0
+        for _ in range(options.rounds):
+            client.flushall()
+            is_intact = write(client)
+            with timer.record() as slices_us:
+                client.config_set("maxmemory", 32 * MB)
+                server.wait_until("the value to be on disk", is_on_disk)
+            cooling_us = max(cooling_us, *slices_us)
+            client.config_set("maxmemory", 1024 * MB)
+            with timer.record() as slices_us:
+                require(is_intact(), "the value differs")
+                client.ping()  # ends the last slice
+            loading_us = max(loading_us, *slices_us)
+        report("  %s: %.1f ms to disk, %.1f ms back" % (label, cooling_us / 1000, loading_us / 1000))
+
+
 ROWS = {"hot": measure_hot, "compress": measure_compress, "disk": measure_disk, "memcached": measure_memcached,
-        "slow-disk": measure_slow_disk}
+        "slow-disk": measure_slow_disk, "large": measure_large}
 
 
 def main(arguments: list[str]) -> int:
