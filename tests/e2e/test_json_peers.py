@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """JSON writes between keel, Redis and Valkey, beyond the records of test_types_replies.py."""
 import json
+import pathlib
 import random
 import re
 
@@ -8,9 +9,12 @@ import pytest
 
 import aof
 import group
+from clusters import cluster, id_of
 from keel import keel_only, plain_only, wait_for
 from played_peer import REPLID, PlayedPrimary, empty_snapshot, load_aof, propagated, replicate
 from resp import Error, encode
+from slot_migrations import SLOT, TAG, wait_state
+from test_types_replies import RECORDS
 
 pytestmark = [keel_only, plain_only]
 
@@ -58,6 +62,10 @@ def test_the_geo_annotation_of_an_earlier_release_does_not_change_other_commands
 # Release f4801fab loaded DIVERGING from an AOF of Redis, and appended these bytes.
 APPENDED_BY_RELEASE = [encode("SELECT", 0), encode("JSON.SET", "f", "$", "[0.1]", "FPHA", "FP32"), b"#KEEL:133:133:a6fad30d423dd67f\r\n"]
 
+# The incremental file that it began after a base file with DIVERGING.
+WRITTEN_BY_RELEASE = b"".join([b"#KEEL-LOG:1:dd:6ef9570418373c23\r\n", encode("SELECT", 0), encode("SET", "other", 1),
+                               b"#KEEL:57:113:4ed22d41832c434d\r\n"])
+
 
 def test_an_aof_of_redis_that_an_earlier_release_continued_keeps_its_values(start):
     server = load_aof(start, empty_snapshot("Redis"), DIVERGING)
@@ -77,6 +85,39 @@ def test_an_aof_of_a_peer_keeps_its_rules_after_keel_has_continued_it(start, pee
     for _ in range(2):
         assert group.call(server, "SET", "other", 1) == "OK"
         assert document(server.restart()) == RESULTS[peer]
+
+
+def load_single_file_aof(start):
+    """Redis 6 keeps its snapshot and the later commands in one file, which becomes the base file."""
+    return load_aof(start, empty_snapshot("Redis") + b"".join(encode(*command) for command in DIVERGING), [])
+
+
+def test_a_base_file_of_redis_follows_the_rules_of_the_release_that_continued_it(start):
+    server = load_single_file_aof(start)
+    assert group.call(server, "SET", "other", 1) == "OK"
+    assert document(server.restart()) == RESULTS["Redis"]
+    server.kill()
+    server.wait_exit()
+    pathlib.Path(aof.incremental(server)).write_bytes(WRITTEN_BY_RELEASE)
+    assert document(aof.again(server)) == RESULTS["keel"]
+    assert group.call(server, "SET", "more", 1) == "OK"
+    assert document(server.restart()) == RESULTS["keel"]
+
+
+FP32_PAYLOAD = next(bytes.fromhex(record["dumps"]["a"]) for record in RECORDS if record.get("name") == "json_fp32_text")
+
+
+def test_a_restored_fp32_array_keeps_the_digits_that_its_release_gave_it(start):
+    server = aof.log_of(start)
+    assert group.call(server, "RESTORE", "new", 100_000, FP32_PAYLOAD) == "OK"
+    assert FP32_PAYLOAD not in propagated(server)[0]  # Valkey and Redis before 8.8 cannot load it
+    server.kill()
+    server.wait_exit()
+    with open(aof.incremental(server), "ab") as file:
+        file.writelines([encode("RESTORE", "old", 0, FP32_PAYLOAD), b"#REDIS\r\n", encode("RESTORE", "peer", 0, FP32_PAYLOAD)])
+    aof.again(server)
+    assert [group.call(server, "JSON.GET", key, "[0]") for key in ("new", "old", "peer")] == [b"0.1", b"0.10000000149011612", b"0.1"]
+    assert group.call(server, "TTL", "new") > 0
 
 
 @PEERS
@@ -116,6 +157,20 @@ def test_a_peer_that_takes_over_without_a_full_sync_is_recognized(start, peer):
         primary.send(DIVERGING, server, second)
     assert group.syncs(server)[0] == 1
     assert document(second) == document(server.restart()) == RESULTS[peer]
+
+
+def test_a_replica_repeats_a_handshake_that_began_before_the_peer_was_known(start):
+    greeting = ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + "c" * 40]
+    with PlayedPrimary("Valkey") as primary:
+        replica = group.replica_of(start, primary)
+        with replica.client() as second:
+            assert "author:" not in second(*greeting)
+            primary.accept()
+            group.linked(replica)
+            assert second("PSYNC", REPLID, 1).startswith("NOMASTERLINK")
+        with replica.client() as second:
+            assert "author:valkey" in second(*greeting)
+            assert second("PSYNC", REPLID, 1).startswith("CONTINUE")
 
 
 @PEERS
@@ -230,6 +285,30 @@ def test_random_writes_give_the_same_data_under_the_rules_of_each_server(start):
     assert aof.digest(server.restart()) == expected
     for peer in ("Redis", "Valkey"):
         assert aof.digest(load_aof(start, empty_snapshot(peer), stream)) == expected, peer
+
+
+@pytest.mark.parametrize("author", ["keel", "Valkey"])
+def test_a_slot_import_follows_the_rules_of_its_source(start, author):
+    """The test plays the source. The target hides the keys, so its stream shows what it has stored."""
+    source, target = cluster(start, 2, config={"appendonly": "yes"})
+    reference = aof.log_of(start)
+    commands = [[TAG if argument == "k" else argument for argument in command] for command in DIVERGING]
+    for number in range(300):
+        commands += [["JSON.SET", TAG + str(number), "$", json.dumps(random_value(3))], *(random_write(TAG + str(number)) for _ in range(4))]
+    with reference.client() as c:
+        c.pipeline(commands)
+    commands = propagated(reference) + commands[:len(DIVERGING)]  # these succeed under all rules
+    with target.client() as c:
+        kind = ["KEEL", "keel"] if author == "keel" else []
+        assert c("CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", id_of(source), "NAME", "d" * 40, "SLOTSRANGE", SLOT, SLOT, *kind)[:2] == "OK"
+        for command in [*commands, ["CLUSTER", "SYNCSLOTS", "SNAPSHOT-EOF"]]:
+            c.send(*command)
+        wait_state(target, "waiting-for-paused")
+        stream = [command for command in propagated(target) if command[0].upper() not in (b"PING", b"CLUSTER")]
+    expected = aof.digest(load_aof(start, snapshot_of(start()) if author == "keel" else empty_snapshot(author), commands))
+    for base in (snapshot_of(start()), empty_snapshot("Redis")):
+        loaded = load_aof(start, base, stream)
+        assert (document(loaded, TAG), aof.digest(loaded)) == (RESULTS[author], expected)
 
 
 # ---- Replies

@@ -72,18 +72,22 @@ def test_a_series_is_saved_as_redistimeseries_1_10_saves_it(c, dialect):
     assert type_version(c("DUMP", "a")) == 8
 
 
-def test_the_files_of_an_earlier_release_give_the_same_values(start, tmp_path):
-    """It has run `commands` by the rules of f4801fab, and replied to `reads`. This host lacks the alias Asia/Calcutta."""
-    recorded = json.loads(pathlib.Path(__file__).with_name("timeseries_aof_a6beb253.json").read_text())
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_the_files_of_an_earlier_release_give_the_same_values(start, tmp_path, appendonly):
+    """Release f4801fab has run `commands`, written the files, and replied to `reads`. This host lacks the alias Asia/Calcutta."""
+    recorded = json.loads(pathlib.Path(__file__).with_name("types_files_f4801fab.json").read_text())
     (tmp_path / "Asia").mkdir()
     shutil.copy("/usr/share/zoneinfo/Asia/Kolkata", tmp_path / "Asia")
-    server = aof.log_of(start, environment={"TZDIR": str(tmp_path)})
+    server = start({"appendonly": appendonly}, environment={"TZDIR": str(tmp_path)})
     server.kill()
     server.wait_exit()
-    shutil.rmtree(server.file(aof.FOLDER))
-    os.mkdir(server.file(aof.FOLDER))
-    for name, content in recorded["files"].items():
-        pathlib.Path(server.file(aof.FOLDER), name).write_bytes(bytes.fromhex(content))
+    if appendonly == "yes":
+        shutil.rmtree(server.file(aof.FOLDER))
+        os.mkdir(server.file(aof.FOLDER))
+        for name, content in recorded["files"].items():
+            pathlib.Path(server.file(aof.FOLDER), name).write_bytes(bytes.fromhex(content))
+    else:
+        pathlib.Path(server.file("dump.rdb")).write_bytes(bytes.fromhex(recorded["snapshot"]))
     with aof.again(server).client() as c:
         assert {read: as_recorded(c(*read.split())) for read in recorded["reads"]} == recorded["reads"]
 
@@ -139,6 +143,23 @@ def test_a_copy_of_a_filter_or_sketch_is_sent_as_restore(start):
     assert b"COPY" not in names and names.count(b"RESTORE") == 3 * len(kinds)
     digest = aof.digest(server)
     assert aof.digest(server.restart()) == digest
+
+
+@pytest.mark.parametrize("db", [0, 1])
+def test_a_copy_of_a_large_filter_does_not_overflow_the_replicas_buffer(replicated, db):
+    server, check = replicated
+    with server.client() as c:
+        execute(c, "CONFIG SET rdbcompression no repl-backlog-size 100kb;BF.RESERVE k 0.001 2000000;BF.ADD k x;EXPIRE k 1000")
+        assert c("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0") == "OK"
+        assert c("COPY", "k", "copy", "DB", db) == 1
+    command = played_peer.propagated(server)[-1]
+    assert sum(map(len, command)) < 1000
+    digest = aof.digest(server)
+    with server.client() as c:  # like Redis, this user cannot copy the filter
+        execute(c, f"SELECT {db};DEL copy;SELECT 0;ACL SETUSER peer on nopass ~* +@all -copy;AUTH peer any")
+        assert c(*command) is None
+    assert aof.digest(server) == digest
+    check()
 
 
 # ---- Retention
@@ -213,6 +234,16 @@ def test_a_replaced_rule_of_an_earlier_release_gives_the_same_sum(start, between
     [log] = pathlib.Path(server.file(aof.FOLDER)).glob("*.incr.aof")
     log.write_bytes(log.read_bytes() + b"".join(encode(*command.split()) for command in replaced_rule(between).split(";")))
     assert samples(aof.again(server), "new") == [[0, total]]
+
+
+@pytest.mark.parametrize("between", ["snapshot", "copy"])
+def test_a_replaced_rule_of_an_earlier_release_sees_loaded_and_copied_samples(start, between):
+    before, after = replaced_rule("|COPY k copy;RENAME copy k;" if between == "copy" else "|").split("|")
+    server = start()
+    with server.client() as c:
+        execute(c, before + "SAVE")
+    base = pathlib.Path(server.file("dump.rdb")).read_bytes()
+    assert samples(played_peer.load_aof(start, base, requests(after, "k")), "new") == [[0, "15"]]
 
 
 def test_a_replaced_rule_sees_no_expired_samples(replicated):
