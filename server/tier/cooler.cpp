@@ -40,10 +40,8 @@ std::size_t Cooler::coolable_bytes(const Entry& entry) const {
     }
     const ValueRef value = entry.value();
     if (!has_image(value) || entry.key().size() > kMaxColdKeyBytes) return 0;
-    std::size_t bytes = entry.is_string() ? value.text.size() : estimated_bytes(value);
+    const std::size_t bytes = entry.is_string() ? value.text.size() : estimated_bytes(value);
     if (large_.is_incompressible(entry, bytes)) return 0;
-    // An estimate can miss the one element that takes most of a collection's memory.
-    if (!entry.is_string() && bytes < settings.min_value_bytes) bytes = type_ops(value.type).memory(value, 0);
     if (!settings.allows_value(bytes) || (value.payload != nullptr && value.payload == shared_.spared_value)) return 0;
     if (settings.always) return bytes + 1;
     return bytes >= settings.min_value_bytes ? bytes : 0;

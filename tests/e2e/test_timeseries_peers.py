@@ -154,12 +154,12 @@ def test_a_copy_of_a_large_filter_does_not_overflow_the_replicas_buffer(replicat
         assert c("COPY", "k", "copy", "DB", db) == 1
     command = played_peer.propagated(server)[-1]
     assert sum(map(len, command)) < 1000
+    check()
     digest = aof.digest(server)
     with server.client() as c:  # like Redis, this user cannot copy the filter
-        execute(c, f"SELECT {db};DEL copy;SELECT 0;ACL SETUSER peer on nopass ~* +@all -copy;AUTH peer any")
+        execute(c, f"SELECT {db};DEL copy;SELECT 0;ACL SETUSER peer on nopass ~* allcommands -copy;AUTH peer any")
         assert c(*command) is None
     assert aof.digest(server) == digest
-    check()
 
 
 # ---- Retention
