@@ -294,13 +294,15 @@ def test_a_slot_import_follows_the_rules_of_its_source(start, author):
     reference = aof.log_of(start)
     commands = [[TAG if argument == "k" else argument for argument in command] for command in DIVERGING]
     for number in range(300):
-        commands += [["JSON.SET", TAG + str(number), "$", json.dumps(random_value(3))], *(random_write(TAG + str(number)) for _ in range(4))]
+        key = TAG + str(number)
+        commands += [["JSON.SET", key, "$", json.dumps(random_value(3))], *(random_write(key) for _ in range(4))]
     with reference.client() as c:
         c.pipeline(commands)
     commands = propagated(reference) + commands[:len(DIVERGING)]  # these succeed under all rules
     with target.client() as c:
         kind = ["KEEL", "keel"] if author == "keel" else []
-        assert c("CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", id_of(source), "NAME", "d" * 40, "SLOTSRANGE", SLOT, SLOT, *kind)[:2] == "OK"
+        options = ["SOURCE", id_of(source), "NAME", "d" * 40, "SLOTSRANGE", SLOT, SLOT, *kind]
+        assert c("CLUSTER", "SYNCSLOTS", "ESTABLISH", *options).startswith("OK")
         for command in [*commands, ["CLUSTER", "SYNCSLOTS", "SNAPSHOT-EOF"]]:
             c.send(*command)
         wait_state(target, "waiting-for-paused")
