@@ -14,6 +14,7 @@ const std::vector<Parameter>& parameters() {
         add_data_rows(rows);
         add_tier_rows(rows);
         add_store_rows(rows);
+        add_namespace_rows(rows);
         add_persistence_rows(rows);
         add_replication_rows(rows);
         add_cluster_rows(rows);

@@ -39,6 +39,7 @@ void add_filter_rows(Rows& rows);
 void add_timeseries_rows(Rows& rows);
 void add_tier_rows(Rows& rows);
 void add_store_rows(Rows& rows);
+void add_namespace_rows(Rows& rows);
 void add_foreign_rows(Rows& rows);
 
 }  // namespace keel

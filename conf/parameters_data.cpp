@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Rows: memory, eviction, encodings.
+#include <algorithm>
+
+#include "conf/eviction_policies.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
+#include "protocol/base/words.h"
 
 namespace keel {
 namespace {
@@ -97,6 +101,17 @@ void add_encodings(Rows& rows) {
 }
 
 }  // namespace
+
+Bytes eviction_policy_name(EvictionPolicy policy) {
+    return std::ranges::find(kPolicies, policy, &Named<EvictionPolicy>::value)->word;
+}
+
+std::optional<EvictionPolicy> parse_eviction_policy(Bytes name) {
+    for (const Named<EvictionPolicy>& policy : kPolicies) {
+        if (equal_nocase(name, policy.word)) return policy.value;
+    }
+    return std::nullopt;
+}
 
 void add_data_rows(Rows& rows) {
     add_memory(rows);

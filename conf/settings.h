@@ -25,6 +25,7 @@
 #include "conf/settings/filters.h"
 #include "conf/settings/foreign.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/namespaces.h"
 #include "conf/settings/network.h"
 #include "conf/settings/notifications.h"
 #include "conf/settings/observation.h"
@@ -51,6 +52,7 @@ struct Settings {
     TimeSeriesSettings timeseries;
     TierSettings tier;
     BackingStoreSettings stores;
+    NamespaceList namespaces;
     Snapshot snapshot;
     Aof aof;
     Replication replication;

@@ -18,6 +18,7 @@ SettingsView::SettingsView(const Settings& settings)
       timeseries(settings.timeseries),
       tier(settings.tier),
       stores(settings.stores),
+      namespaces(settings.namespaces),
       snapshot(settings.snapshot),
       aof(settings.aof),
       replication(settings.replication),

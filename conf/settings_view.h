@@ -24,6 +24,7 @@ struct TimeSeriesSettings;
 struct Snapshot;
 struct Aof;
 struct BackingStoreSettings;
+struct NamespaceList;
 struct Replication;
 struct Cluster;
 struct Scripting;
@@ -50,6 +51,7 @@ struct SettingsView {
     const TimeSeriesSettings& timeseries;
     const TierSettings& tier;
     const BackingStoreSettings& stores;
+    const NamespaceList& namespaces;
     const Snapshot& snapshot;
     const Aof& aof;
     const Replication& replication;

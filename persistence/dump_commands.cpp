@@ -66,7 +66,7 @@ Result<UnixMs> deadline_of(std::int64_t ttl, const RestoreOptions& options, Unix
 }
 
 void set_age(Context& cx, Entry& entry, const RestoreOptions& options) {
-    const Ages& ages = cx.keyspace.ages;
+    const Ages& ages = cx.keyspace.ages_of(cx.db().index(), entry.key());
     if (ages.lfu() && options.frequency != kNotSaid)
         entry.set_age(ages.from_frequency(static_cast<std::uint8_t>(options.frequency)));
     else if (!ages.lfu() && options.idle_s != kNotSaid)

@@ -5,9 +5,12 @@
 
 #include <fmt/core.h>
 
+#include <set>
+
 #include "conf/config.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/namespaces.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
 #include "conf/settings/stores.h"
@@ -26,11 +29,13 @@ std::optional<profile::Setting> compared_fsync_policy(const Aof& aof) {
 }
 
 // Only which keys can be evicted, not in which order.
-profile::Setting compared_eviction_scope(const Config& config) {
-    if (config.settings().memory.policy == EvictionPolicy::noeviction) return {.value = {"noeviction", 2}};
-    constexpr Bytes kName[] = {"maxmemory-policy"};
-    if (config.get(kName).front().second.starts_with("volatile")) return {.value = {"volatile", 1}};
-    return {.value = {"allkeys", 0}};
+profile::Value compared_eviction_scope(EvictionPolicy policy) {
+    switch (evictable_keys(policy)) {
+        case EvictableKeys::none: return {"noeviction", 2};
+        case EvictableKeys::with_ttl: return {"volatile", 1};
+        case EvictableKeys::all: break;
+    }
+    return {"allkeys", 0};
 }
 
 // EVENTUAL is the same as no line.
@@ -56,6 +61,25 @@ profile::Setting compared_stores(const BackingStoreSettings& settings) {
     return profile::with_members(profile::Kind::essential, std::move(members));
 }
 
+// Limits may differ, and so may the order of eviction.
+profile::Setting compared_namespaces(const SettingsView& settings) {
+    profile::Members members;
+    for (const NamespaceSettings& space : settings.namespaces.all) {
+        // A difference in maxmemory-policy is reported by itself.
+        const bool has_own_policy = space.policy || space.is_durable();
+        const std::string scope =
+            has_own_policy ? compared_eviction_scope(space.policy_under(settings.memory)).text : "default";
+        std::string& text = members[space.name].text;
+        text = fmt::format("{}/db{}/{}/{}", profile::escape(space.prefix), space.db, scope, level_name(space.level));
+        if (space.is_ordered) text += "/ordered";
+        if (space.has_feed())
+            text += fmt::format("/feed:{}:{}", profile::escape(space.feed_key), space.feed_value_bytes);
+        for (const std::string& group : std::set(space.feed_groups.begin(), space.feed_groups.end()))
+            text += ":" + profile::escape(group);
+    }
+    return profile::with_members(profile::Kind::essential, std::move(members));
+}
+
 }  // namespace
 
 void register_compared_settings(SettingsComparison& comparison, const Config& config, const acl::Users& users) {
@@ -65,13 +89,15 @@ void register_compared_settings(SettingsComparison& comparison, const Config& co
     comparison.add("save", [&settings] {
         return settings.aof.enabled ? std::nullopt : std::optional{profile::yes_or_no(!settings.snapshot.save.empty())};
     });
-    comparison.add("maxmemory-policy", [&config] { return compared_eviction_scope(config); });
+    comparison.add("maxmemory-policy",
+                   [&settings] { return profile::Setting{.value = compared_eviction_scope(settings.memory.policy)}; });
     comparison.add("consistency-voters", [&settings] {
         return profile::count_of(static_cast<std::uint64_t>(settings.replication.consistency_voters));
     });
     comparison.add("consistency-user",
                    [&settings, &users] { return compared_user_levels(settings.replication, users); });
     comparison.add("backing-store", [&settings] { return compared_stores(settings.stores); });
+    comparison.add("namespace", [&settings] { return compared_namespaces(settings); });
 }
 
 }  // namespace keel

@@ -13,6 +13,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
@@ -24,6 +25,7 @@
 #include "server/compared_settings.h"
 #include "server/debug/key_digests.h"
 #include "server/http/metrics_port.h"
+#include "server/namespaces/namespace_limits.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
 #include "server/sentinel/sentinel_node.h"
@@ -150,7 +152,6 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                  .stats = stats,
                  .latency = latency,
                  .keyspace = keyspace,
-                 .evictor = evictor,
                  .memory_limit = memory_limit,
                  .compaction = compaction,
                  .clients = clients,
@@ -352,6 +353,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().encode_value = rdb::dump_value;
     apply_settings();
     apply_store_settings();
+    apply_namespace_settings();
     register_compared_settings(settings_comparison, config, users);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
@@ -367,11 +369,7 @@ const char* server_mode(const Server& server) {
 
 void Server::apply_settings() {
     const Memory& memory = settings.memory;
-    const bool lfu = memory.policy == EvictionPolicy::allkeys_lfu || memory.policy == EvictionPolicy::volatile_lfu;
-    ReuseScope reuse = ReuseScope::off;
-    if (memory.policy == EvictionPolicy::allkeys_reuse) reuse = ReuseScope::all_keys;
-    if (memory.policy == EvictionPolicy::volatile_reuse) reuse = ReuseScope::volatile_keys;
-    keyspace.ages.set_policy(lfu, memory.lfu_log_factor, memory.lfu_decay_minutes, reuse);
+    keyspace.ages.set_policy(memory.policy, memory);
     const std::uint32_t events = settings.notifications.keyspace_events;
     effects.set_tells_members((events & kNotifySubkeys) != 0 && (events & kNotifyHash) != 0);
     keyspace.lazy_expire = memory.lazy_expire;
@@ -407,6 +405,16 @@ void Server::apply_store_settings() {
     loads_keys = tier || !settings.stores.all.empty();
 }
 
+void Server::apply_namespace_settings() {
+    if (sentinel || (!namespace_limits && settings.namespaces.all.empty())) return;
+    namespace_limits.reset();
+    keyspace.configure_namespaces(settings);
+    namespace_levels.update();
+    clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
+    if (Namespaces* const namespaces = keyspace.namespaces())
+        namespace_limits = std::make_unique<NamespaceLimits>(*namespaces, evictor, reclaimer, settings, clock);
+}
+
 Status Server::rename_commands() {
     for (const auto& [from, to] : facts.renames) {
         // Redis has no such command, so an existing configuration may use the name.
@@ -426,6 +434,7 @@ Status Server::rename_commands() {
 void Server::reset_statistics() {
     stats.reset();
     keyspace.counters = {};
+    if (Namespaces* const namespaces = keyspace.namespaces()) namespaces->reset_counters();
     if (tier) tier->reset_counters();
     if (stores) stores->reset_counters();
     keyspace.views.forced_reads = 0;

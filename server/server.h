@@ -48,6 +48,7 @@
 #include "server/metrics/hot_keys.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
+#include "server/namespaces/namespace_levels.h"
 #include "server/net/dialer.h"
 #include "server/net/poller.h"
 #include "server/net/tls_context.h"
@@ -106,6 +107,7 @@ class ClusterNode;
 class CommandFamilies;
 class KeyDigests;
 class MetricsPort;
+class NamespaceLimits;
 class SentinelNode;
 class Tier;
 namespace script {
@@ -157,6 +159,8 @@ struct Server {
     bool loads_keys = false;                // there is a tier or a backing store
     Loading loading;
     Reclaimer reclaimer;
+    std::unique_ptr<NamespaceLimits> namespace_limits;  // null without namespaces
+    NamespaceLevels namespace_levels{keyspace};
     Blocking blocking;
     Watches watches;
     Monitors monitors;
@@ -208,6 +212,8 @@ struct Server {
     Status apply_tier_settings();
     // The same for the backing stores. It cannot be undone, so it is no hook: it follows a successful CONFIG SET.
     void apply_store_settings();
+    // Likewise for the namespaces, and after the stores.
+    void apply_namespace_settings();
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

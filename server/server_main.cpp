@@ -20,6 +20,7 @@
 #include "conf/settings/aof.h"
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/base/log.h"
@@ -29,6 +30,7 @@
 #include "server/http/metrics_port.h"
 #include "server/info/crash_state.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
 #include "server/process/build_facts.h"
 #include "server/process/crash_report.h"
@@ -113,12 +115,17 @@ Status configure_access(Server& server) {
     return {};
 }
 
+Status check_feature_settings(const SettingsView& settings) {
+    KEEL_TRY(BackingStores::check_settings(settings));
+    return check_namespace_settings(settings, !settings.replication.primary_host.empty());
+}
+
 // --check-config. Opens no port and writes no file, so it can run while a server uses the same configuration.
 Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(log_open({}));  // standard output
     KEEL_TRY(refuse_unsafe(config.settings()));
     KEEL_TRY(Tier::check_settings(config.settings()));
-    KEEL_TRY(BackingStores::check_settings(config.settings()));
+    KEEL_TRY(check_feature_settings(config.settings()));
     KEEL_TRY(check_log_file(config.settings().logging.file));
     KEEL_TRY(apply_locale(config.settings().process));
     const SystemClock clock;
@@ -137,7 +144,7 @@ int serve(Config& config, ProcessFacts facts) {
     const SystemClock clock;
     if (const Status opened = open_log(settings.logging); !opened) return fail(opened.error().text());
     if (const Status safe = refuse_unsafe(settings); !safe) return fail_logged(safe.error().text());
-    if (const Status valid = BackingStores::check_settings(settings); !valid) return fail_logged(valid.error().text());
+    if (const Status valid = check_feature_settings(settings); !valid) return fail_logged(valid.error().text());
     if (facts.sentinel) log_role('X');
     const bool supervised = greet_supervisor(settings.process);
     if (settings.process.daemonize && !supervised) daemonize();

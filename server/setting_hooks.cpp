@@ -6,6 +6,7 @@
 #include "conf/settings/aof.h"
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/namespaces.h"
 #include "conf/settings/network.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
@@ -17,6 +18,7 @@
 #include "protocol/base/words.h"
 #include "server/cluster/cluster_node.h"
 #include "server/http/metrics_port.h"
+#include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
 #include "server/process/machine_check.h"
 #include "server/process/process.h"
@@ -106,9 +108,7 @@ void follow_metrics_port(Server& server) {
 }
 
 void apply_eviction_settings(Server& server) {
-    const EvictionPolicy policy = server.settings.memory.policy;
-    server.keyspace.set_touch_on_write_only(policy == EvictionPolicy::allkeys_lrm ||
-                                            policy == EvictionPolicy::volatile_lrm);
+    server.keyspace.set_touch_on_write_only(ignores_reads(server.settings.memory.policy));
     server.evictor.set_importing(server.settings.process.import_mode);
 }
 
@@ -141,7 +141,9 @@ void follow_memory(Server& server) {
             limit, used);
         apply_eviction_settings(server);  // the same CONFIG SET may have turned import-mode on
         // A first step, unless that would remove keys in the middle of a transaction. Each iteration does the rest.
-        if (!server.dispatcher.is_nested()) server.reclaimer.make_room();
+        // Namespaces follow the same CONFIG SET only after its hooks.
+        if (!server.dispatcher.is_nested() && server.settings.namespaces.all.empty() && !server.namespace_limits)
+            server.reclaimer.make_room();
         return {};
     });
     server.config.on_change({"maxmemory-clients"}, [&server]() -> Status {
@@ -207,8 +209,14 @@ void follow_settings(Server& server) {
         if (server.dispatcher.is_nested()) return Error{"backing stores cannot change inside a transaction"};
         return check_store_settings(server);
     });
+    server.config.on_change({"namespace"}, [&server]() -> Status {
+        // The other commands of the transaction were admitted for the old namespaces.
+        if (server.dispatcher.is_nested()) return Error{"namespaces cannot change inside a transaction"};
+        return check_namespace_settings(server.settings, server.role.is_replica);
+    });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
+        KEEL_TRY(check_namespace_settings(server.settings, server.role.is_replica));
         KEEL_TRY(check_store_settings(server));
         server.append_log.stop();
         return {};
@@ -233,7 +241,10 @@ void follow_settings(Server& server) {
         return {};
     });
     server.config.on_change({"consistency-voters", "consistency-election-timeout", "consistency-group-name"},
-                            [&server]() -> Status { return server.replicator.look_at_voters(); });
+                            [&server]() -> Status {
+                                KEEL_TRY(check_namespace_settings(server.settings, server.role.is_replica));
+                                return server.replicator.look_at_voters();
+                            });
     apply_now_and_on_change(server, {"consistency-user", "consistency-lease-reads", "consistency-election-timeout", "consistency-group-name"},
                             apply_consistency_settings);
     apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);

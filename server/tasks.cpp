@@ -9,6 +9,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "server/cluster/cluster_node.h"
 #include "server/http/metrics_port.h"
+#include "server/namespaces/namespace_limits.h"
 #include "server/process/crash_report.h"
 #include "server/replication/stranded_clients.h"
 #include "server/sentinel/sentinel_node.h"
@@ -22,11 +23,8 @@ namespace {
 
 // The admission checks then refuse the requests that were waiting for memory.
 void wake_refused_writers(Server& server) {
-    if (!server.memory_limit.anyone_waits() || !server.tier->refuses_writers()) return;
-    server.memory_limit.wake_all([&server](std::uint64_t id) {
-        Session* const session = server.clients.find(id);
-        if (session != nullptr && session->parked == Parked::room) server.clients.wake(*session);
-    });
+    if (server.memory_limit.anyone_waits() && server.tier->refuses_writers())
+        server.reclaimer.wake_all(server.memory_limit);
 }
 
 // Backing stores can be added at any time. They share the tasks of other features, which costs least without them.
@@ -109,26 +107,28 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    // One task with the tier and the backing stores, so that they cost nothing if unused. Cooling comes before eviction.
+    // One task with the tier, backing stores and namespaces, which then cost nothing if unused. Cooling precedes eviction.
     scheduler.add_background(
         [&server] {
-            const bool has_changed = server.stores && server.stores->work();
+            bool has_changed = server.stores && server.stores->work();
+            if (server.namespace_limits && server.namespace_limits->work()) has_changed = true;
             if (server.tier) {
                 server.tier->work();
                 server.key_gate.work();
                 wake_refused_writers(server);
             }
-            return server.reclaimer.evict() || has_changed;
+            return server.reclaimer.evict(server.memory_limit) || has_changed;
         },
         [&server](std::int64_t now_us) {
-            std::int64_t next_us = server.reclaimer.next_eviction_us(now_us);
+            std::int64_t next_us = server.memory_limit.next_work_us(now_us);
+            if (server.namespace_limits) next_us = std::min(next_us, server.namespace_limits->next_work_us(now_us));
             if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
             if (!server.tier) return next_us;
             return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
         });
     scheduler.add_background(
         [&server] {
-            server.compaction.work(server.reclaimer.is_evicting());
+            server.compaction.work(server.memory_limit.is_evicting());
             return false;
         },
         [&compaction = server.compaction](std::int64_t now_us) {

@@ -22,6 +22,25 @@ enum class EvictionPolicy : std::uint8_t {
     allkeys_reuse
 };
 
+enum class EvictableKeys : std::uint8_t { none, with_ttl, all };
+
+[[nodiscard]] constexpr EvictableKeys evictable_keys(EvictionPolicy policy) {
+    switch (policy) {
+        case EvictionPolicy::noeviction: return EvictableKeys::none;
+        case EvictionPolicy::allkeys_lru:
+        case EvictionPolicy::allkeys_lfu:
+        case EvictionPolicy::allkeys_random:
+        case EvictionPolicy::allkeys_lrm:
+        case EvictionPolicy::allkeys_reuse: return EvictableKeys::all;
+        default: return EvictableKeys::with_ttl;
+    }
+}
+
+// The LRM policies: only write commands refresh the age of a key.
+[[nodiscard]] constexpr bool ignores_reads(EvictionPolicy policy) {
+    return policy == EvictionPolicy::allkeys_lrm || policy == EvictionPolicy::volatile_lrm;
+}
+
 struct Memory {
     std::uint64_t max_bytes = 0;  // 0: no limit
     EvictionPolicy policy = EvictionPolicy::noeviction;

@@ -9,6 +9,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/command/context.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/namespaces.h"
 
 namespace keel {
 
@@ -21,13 +22,29 @@ constexpr ErrorText kBufferOverMaxmemory{"OOM the requested size does not fit in
 // Like any other write, a small buffer may take the server past maxmemory.
 constexpr std::uint64_t kUncheckedBufferBytes = std::uint64_t{64} * 1024;
 
+std::uint64_t unevictable_bytes(const Keyspace& keyspace, const Memory& limits) {
+    const bool default_evicts = limits.policy != EvictionPolicy::noeviction;
+    std::uint64_t bytes = default_evicts ? 0 : used_memory();
+    if (keyspace.namespaces() == nullptr) return bytes;
+    for (const auto& space : keyspace.namespaces()->named()) {
+        const bool evicts = space->policy() != EvictionPolicy::noeviction;
+        if (default_evicts && !evicts) bytes += space->bytes();
+        if (!default_evicts && evicts) bytes -= std::min(bytes, space->bytes());
+    }
+    return bytes;
+}
+
 }  // namespace
 
 Status ZeroedBuffer::check_size(const Context& cx, std::uint64_t bytes) {
     if (bytes > kMaxBytes) return kBufferTooLarge;
     if (bytes <= kUncheckedBufferBytes || cx.caller->is_obeyed) return {};
     const Memory& limits = cx.settings.memory;
-    std::uint64_t unevictable = limits.policy == EvictionPolicy::noeviction ? used_memory() : 0;
+    const Namespace* const space = cx.keyspace.named_namespace(cx.database->index(), cx.args.words()[1]);
+    if (const std::uint64_t limit = space == nullptr ? 0 : space->settings().max_bytes;
+        limit != 0 && bytes + (space->policy() == EvictionPolicy::noeviction ? space->bytes() : 0) > limit)
+        return kBufferOverMaxmemory;
+    std::uint64_t unevictable = unevictable_bytes(cx.keyspace, limits);
     if (const cold::Store* const tier = cx.keyspace.cold_store)
         unevictable -= std::min(unevictable, tier->coolable_bytes());
     if (limits.max_bytes != 0 && unevictable + bytes > limits.max_bytes) return kBufferOverMaxmemory;

@@ -5,6 +5,7 @@
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
 #include "datatypes/generic/families.h"
+#include "datatypes/keyspace/database_namespaces.h"
 
 namespace keel::generic {
 
@@ -48,6 +49,10 @@ Status flushall(Context& cx) {
     return {};
 }
 
+constexpr ErrorText kSwapdbWithNamespaces{"ERR SWAPDB is not allowed for a database with namespaces"};
+
+bool has_namespaces(const Database& db) { return db.namespaces() != nullptr && !db.namespaces()->named().empty(); }
+
 // SWAPDB index1 index2
 Status swapdb(Context& cx) {
     if (cx.settings.cluster_enabled) return errors::kSwapdbInCluster;
@@ -56,6 +61,9 @@ Status swapdb(Context& cx) {
     const auto second = parse_database_index(cx.args.next<Bytes>());
     if (!second) return errors::kInvalidSecondDbIndex;
     if (!has_database(cx.keyspace, *first) || !has_database(cx.keyspace, *second)) return errors::kDbIndexOutOfRange;
+    // The primary and the AOF may have had other namespaces.
+    if (!cx.caller->is_obeyed && (has_namespaces(cx.keyspace.db(*first)) || has_namespaces(cx.keyspace.db(*second))))
+        return kSwapdbWithNamespaces;
 
     cx.keyspace.swap(*first, *second);
     cx.effects.swapped(*first, *second);

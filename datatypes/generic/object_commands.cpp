@@ -69,8 +69,9 @@ Status idletime(Context& cx) {
         cx.reply().null();
         return {};
     }
-    if (cx.keyspace.ages.lfu()) return kNoIdleTime;
-    cx.reply().integer(cx.keyspace.ages.idle_seconds(*entry));
+    const Ages& ages = cx.keyspace.ages_of(cx.db().index(), entry->key());
+    if (ages.lfu()) return kNoIdleTime;
+    cx.reply().integer(ages.idle_seconds(*entry));
     return {};
 }
 
@@ -81,8 +82,9 @@ Status freq(Context& cx) {
         cx.reply().null();
         return {};
     }
-    if (!cx.keyspace.ages.lfu()) return kNoFrequency;
-    cx.reply().integer(cx.keyspace.ages.frequency(*entry));
+    const Ages& ages = cx.keyspace.ages_of(cx.db().index(), entry->key());
+    if (!ages.lfu()) return kNoFrequency;
+    cx.reply().integer(ages.frequency(*entry));
     return {};
 }
 

@@ -17,6 +17,14 @@ void Ages::set_policy(bool lfu, int log_factor, int decay_minutes, ReuseScope sc
     decay_minutes_ = decay_minutes;
 }
 
+void Ages::set_policy(EvictionPolicy policy, const Memory& settings) noexcept {
+    const bool lfu = policy == EvictionPolicy::allkeys_lfu || policy == EvictionPolicy::volatile_lfu;
+    ReuseScope scope = ReuseScope::off;
+    if (policy == EvictionPolicy::allkeys_reuse) scope = ReuseScope::all_keys;
+    if (policy == EvictionPolicy::volatile_reuse) scope = ReuseScope::volatile_keys;
+    set_policy(lfu, settings.lfu_log_factor, settings.lfu_decay_minutes, scope);
+}
+
 std::uint32_t Ages::from_frequency(std::uint8_t frequency) const noexcept {
     if (tracks_reuse()) return kReuse | reuse.stamp(reuses_for(frequency));
     return kLfu | (minutes_ % kMinutesPerWrap) << 8 | frequency;

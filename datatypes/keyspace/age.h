@@ -18,6 +18,7 @@
 
 #include <cstdint>
 
+#include "conf/settings/memory.h"
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/keyspace/reuse.h"
 #include "protocol/base/random.h"
@@ -35,6 +36,7 @@ class Ages {
         minutes_ = static_cast<std::uint32_t>(now_ms / 60'000);
     }
     void set_policy(bool lfu, int log_factor, int decay_minutes, ReuseScope scope = ReuseScope::off) noexcept;
+    void set_policy(EvictionPolicy policy, const Memory& settings) noexcept;
     [[nodiscard]] ReuseScope reuse_scope() const noexcept { return reuse_scope_; }
     [[nodiscard]] bool tracks_reuse() const noexcept { return reuse_scope_ != ReuseScope::off; }
     [[nodiscard]] bool lfu() const noexcept { return lfu_; }

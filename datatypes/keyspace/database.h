@@ -102,6 +102,9 @@ class Database {
     // Unlike the index, it does not change with SWAPDB.
     const std::uint32_t id;
 
+    // Null while the server has no namespaces.
+    [[nodiscard]] DatabaseNamespaces* namespaces() const { return hooks_.namespaces(); }
+
     // Null if the database has had no key of an indexed type since the last flush.
     [[nodiscard]] const std::shared_ptr<KeyIndex>& key_index() const { return key_index_; }
 
@@ -205,7 +208,9 @@ class Database {
 
   private:
     friend class Keyspace;
+    friend class Namespaces;
     __extension__ using Sum = __int128;
+    Entry* find_and_count(const Key& key);
     void enlist(Entry* entry);        // into the deadline index
     void strike(const Entry* entry);  // out of it
     // Of the members.

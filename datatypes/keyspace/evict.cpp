@@ -6,29 +6,59 @@
 #include <limits>
 #include <utility>
 
+#include "datatypes/keyspace/namespaces.h"
+
 namespace keel {
 
+Evictor::Evictor(const Evictor& of_server, Namespace& space)
+    : keyspace_(of_server.keyspace_),
+      listener_(of_server.listener_),
+      settings_(of_server.settings_),
+      clock_(of_server.clock_),
+      random_(of_server.random_),
+      used_([&space] { return space.bytes(); }),
+      max_bytes_(space.settings().max_bytes),
+      policy_(space.policy()),
+      ages_(space.ages()),
+      space_(&space),
+      rows_(space.has_candidate_index() ? of_server.rows_ : nullptr) {}
+
+void Evictor::set_namespace_evictors(std::vector<Evictor*> evictors) {
+    rivals_ = std::move(evictors);
+    if (!rivals_.empty()) rivals_.push_back(this);
+    evictions_until_ranking_ = 0;
+}
+
+bool Evictor::awaits_candidates() const {
+    if (space_ != nullptr) return space_->is_pending(Namespace::kCandidates);
+    return keyspace_.namespaces() != nullptr && keyspace_.namespaces()->is_scanning();
+}
+
+// Null if the database has none.
+const KeyTable* Evictor::candidates_in(const Database& db) const {
+    const KeyTable* table = &db.table();
+    if (space_ != nullptr)
+        table = db.index() == space_->settings().db ? &space_->candidates() : nullptr;
+    else if (db.namespaces() != nullptr && !db.namespaces()->named().empty())
+        table = &db.namespaces()->default_part().candidates();
+    return table == nullptr || table->empty() || (volatile_only() && db.deadline_count() == 0) ? nullptr : table;
+}
+
+std::uint64_t Evictor::own_bytes() const {
+    const Namespaces* const namespaces = keyspace_.namespaces();
+    return space_ != nullptr || namespaces == nullptr ? used_() : namespaces->default_totals().bytes;
+}
+
 bool Evictor::is_limited_by_rows() const {
-    return rows_ != nullptr && (settings_.policy == EvictionPolicy::noeviction || follows(CachedRows::Rule::needed));
+    return rows_ != nullptr && (policy_ == EvictionPolicy::noeviction || follows(CachedRows::Rule::needed));
 }
 
 // Requires is_limited_by_rows().
 bool Evictor::rows_allow(int db, const Entry& entry) const {
-    return rows_->is_row(db, entry.key()) == (settings_.policy == EvictionPolicy::noeviction);
+    return rows_->is_row(db, entry.key()) == (policy_ == EvictionPolicy::noeviction);
 }
 
-bool Evictor::volatile_only() const {
-    switch (settings_.policy) {
-        case EvictionPolicy::noeviction:
-        case EvictionPolicy::volatile_lru:
-        case EvictionPolicy::volatile_lrm:
-        case EvictionPolicy::volatile_reuse:
-        case EvictionPolicy::volatile_lfu:
-        case EvictionPolicy::volatile_random:
-        case EvictionPolicy::volatile_ttl: return true;
-        default: return false;
-    }
-}
+bool Evictor::volatile_only() const { return evictable_keys(policy_) != EvictableKeys::all; }
 
 std::int64_t Evictor::slice_us() const {
     const int tenacity = settings_.eviction_tenacity;
@@ -42,7 +72,7 @@ std::int64_t Evictor::slice_us() const {
 Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     if (!over_limit()) return Room::enough;
     // The size of what is being freed is an estimate, so no write is refused before that has ended.
-    if (!may_evict()) return waits_for_tier() || keyspace_.bytes_being_freed() != 0 ? Room::coming : Room::none;
+    if (!may_evict()) return waits_for_tier() || bytes_being_freed() != 0 ? Room::coming : Room::none;
     constexpr int kBetweenClockReadings = 16;
     const std::int64_t start = clock_.steady_us();
     const std::uint64_t used_before = used_();
@@ -50,8 +80,8 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     for (int evicted = 1;; ++evicted) {
         // Large values are freed by the background thread: no further key goes for memory that is coming back.
         if (waits_for_background()) break;
-        if (!evict_one() && !evict_from_disk()) {
-            if (keyspace_.bytes_being_freed() == 0) room = Room::none;
+        if (!(rivals_.empty() ? evict_own(*this) : evict_from_largest())) {
+            if (bytes_being_freed() == 0 && !awaits_candidates()) room = Room::none;
             break;
         }
         if (!over_limit()) {
@@ -64,10 +94,43 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
         if (long_since && clock_.steady_us() - start > budget_us) break;
     }
     keep_names();
+    for (Evictor* const rival : rivals_) rival->keep_names();
     // After maxmemory was lowered, the ghosts of the old size could fill most of it.
-    if (room != Room::enough) keyspace_.resize_reuse_tracker();
+    if (room != Room::enough && space_ == nullptr) keyspace_.resize_reuse_tracker();
+    if (room != Room::enough) {
+        resize_own_tracker();
+        for (Evictor* const rival : rivals_) rival->resize_own_tracker();
+    }
     freed_bytes_ += used_before - std::min(used_before, used_());
     return room;
+}
+
+void Evictor::resize_own_tracker() {
+    if (space_ != nullptr && ages_.tracks_reuse()) ages_.reuse.resize(space_->evictable_keys());
+}
+
+bool Evictor::evict_from_largest() {
+    constexpr int kEvictionsPerRanking = 16;
+    if (--evictions_until_ranking_ <= 0) {
+        const std::uint64_t of_default = own_bytes();
+        const auto bytes_of = [&](const Evictor* one) { return one == this ? of_default : one->used_(); };
+        std::ranges::sort(rivals_, std::greater{}, bytes_of);
+        evictions_until_ranking_ = kEvictionsPerRanking;
+    }
+    for (std::size_t left = rivals_.size(); left > 0; --left) {
+        Evictor& largest = *rivals_.front();
+        const bool has_evicted = largest.may_evict_own() && largest.evict_own(*this);
+        walked_ = std::exchange(largest.walked_, false) || walked_;
+        if (has_evicted) return true;
+        std::rotate(rivals_.begin(), rivals_.begin() + 1, rivals_.end());
+    }
+    evictions_until_ranking_ = 0;
+    return false;
+}
+
+bool Evictor::evict_own(const Evictor& limit) {
+    limit_ = &limit;
+    return evict_one() || evict_from_disk();
 }
 
 bool Evictor::spares_disk() const {
@@ -86,7 +149,8 @@ bool Evictor::evict_from_disk() {
 
 bool Evictor::evict_one() {
     const bool is_limited = is_limited_by_rows();
-    if (settings_.policy == EvictionPolicy::volatile_ttl) {
+    const bool has_namespaces = keyspace_.namespaces() != nullptr;
+    if (policy_ == EvictionPolicy::volatile_ttl && !has_namespaces) {
         if (evict_next_due()) return true;
         if (!is_limited) return false;
     }
@@ -99,6 +163,8 @@ bool Evictor::evict_one() {
             Database& db = keyspace_.db(best.db);
             const Entry* const entry = best.entry != nullptr ? best.entry : db.peek(Key{best.name});
             if (entry == nullptr || (volatile_only() && !entry->has_deadline()) || !keyspace_.may_evict(db, *entry))
+                continue;
+            if (has_namespaces && best.entry == nullptr && keyspace_.named_namespace(best.db, best.name) != space_)
                 continue;
             if (is_limited && !rows_allow(best.db, *entry)) continue;
             if (best.entry == nullptr && score(*entry) < best.score >> kChanceBits) continue;
@@ -118,11 +184,12 @@ bool Evictor::search_among_pinned() {
     constexpr std::size_t kMaxRounds = 128;
     constexpr std::int64_t kPauseUs = 100'000;
     if (clock_.steady_us() < next_search_us_) return false;
-    for (std::size_t rounds = std::min(keyspace_.keys() / kKeysPerRound, kMaxRounds); rounds > 0; --rounds) {
+    const std::size_t keys = space_ != nullptr ? space_->candidates().size() : keyspace_.keys();
+    for (std::size_t rounds = std::min(keys / kKeysPerRound, kMaxRounds); rounds > 0; --rounds) {
         if (find_candidates()) return true;
     }
     // The last look has covered a small keyspace, and is cheap to repeat.
-    if (keyspace_.keys() >= kKeysPerRound) next_search_us_ = clock_.steady_us() + kPauseUs;
+    if (keys >= kKeysPerRound) next_search_us_ = clock_.steady_us() + kPauseUs;
     return false;
 }
 
@@ -130,6 +197,8 @@ bool Evictor::evict_next_due() {
     Database* chosen = nullptr;
     const Entry* first = nullptr;
     for (int i = 0; i < keyspace_.count(); ++i) {
+        // The expiry index of a database with namespaces has the keys of all of them.
+        if (candidates_in(keyspace_.db(i)) != &keyspace_.db(i).table()) continue;
         const Entry* entry = keyspace_.db(i).next_due();
         if (entry == nullptr || (first != nullptr && first->deadline() <= entry->deadline())) continue;
         if (is_limited_by_rows() && !rows_allow(i, *entry)) continue;
@@ -143,14 +212,18 @@ bool Evictor::evict_next_due() {
 }
 
 std::uint64_t Evictor::score(const Entry& entry) const {
-    switch (settings_.policy) {
+    switch (policy_) {
         case EvictionPolicy::allkeys_lfu:
-        case EvictionPolicy::volatile_lfu: return 255U - keyspace_.ages.frequency(entry);
+        case EvictionPolicy::volatile_lfu: return 255U - ages_.frequency(entry);
         case EvictionPolicy::allkeys_reuse:
-        case EvictionPolicy::volatile_reuse: return keyspace_.ages.reuse.score(keyspace_.ages.reuse_stamp(entry));
+        case EvictionPolicy::volatile_reuse: return ages_.reuse.score(ages_.reuse_stamp(entry));
         case EvictionPolicy::allkeys_random:
         case EvictionPolicy::volatile_random: return 0;
-        default: return keyspace_.ages.idle_seconds(entry);
+        case EvictionPolicy::volatile_ttl: {
+            constexpr UnixMs kLatest = (UnixMs{1} << (64 - kChanceBits)) - 1;
+            return static_cast<std::uint64_t>(kLatest - std::clamp<UnixMs>(entry.deadline(), 0, kLatest));
+        }
+        default: return ages_.idle_seconds(entry);
     }
 }
 
@@ -159,8 +232,10 @@ std::uint64_t Evictor::score(const Entry& entry) const {
 // Of the keys that are looked at, how many go.
 double Evictor::share() const {
     constexpr double kSpare = 1.1;  // values differ in size: rather a few candidates too many
-    const double used = static_cast<double>(used_());
-    const double excess = (used - static_cast<double>(settings_.max_bytes)) / used;
+    const std::uint64_t used = limit_->used_();
+    const std::uint64_t own = keyspace_.namespaces() == nullptr ? used : std::max<std::uint64_t>(own_bytes(), 1);
+    const double excess =
+        (static_cast<double>(used) - static_cast<double>(limit_->max_bytes_)) / static_cast<double>(own);
     return std::clamp(excess * kSpare, 1.0 / (4.0 * settings_.samples), 1.0);
 }
 
@@ -185,10 +260,11 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
     const bool skips_disk = spares_disk();
     while (samples.size() < kEnough && in_vain < kMostInVain && passed <= databases) {
         const Database& db = keyspace_.db(db_);
-        segment_ = db.table().segment_from(segment_);
+        const KeyTable* const table = candidates_in(db);
+        segment_ = table == nullptr ? KeyTable::kNoSegment : table->segment_from(segment_);
         // Once around: a candidate that stands here twice would be freed twice.
         if (passed == databases && db_ == first_db && segment_ >= first_segment) break;
-        if (segment_ == KeyTable::kNoSegment || db.size() == 0 || (volatile_only() && db.deadline_count() == 0)) {
+        if (segment_ == KeyTable::kNoSegment) {
             db_ = (db_ + 1) % databases;
             segment_ = 0;
             ++passed;
@@ -201,7 +277,7 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
         const bool pins_keys = !keyspace_.pinned.empty();
         const bool is_limited = is_limited_by_rows();
         const bool has_exceptions = pins_keys || is_limited;
-        db.table().each_of(segment_++, [&](Entry* entry) {
+        table->each_of(segment_++, [&](Entry* entry) {
             if (hides_keys && db.is_hidden(entry->key())) return;
             empty = false;
             if ((needs_deadline && !entry->has_deadline()) || (skips_disk && cold::is_on_disk(entry))) return;
@@ -244,7 +320,7 @@ void Evictor::evict(Database& db, const Entry* entry) {
     }
     listener_.on_evicted(db, *entry);
     const Key key{entry->key()};
-    if (Ages& ages = keyspace_.ages; ages.tracks_reuse()) ages.reuse.on_evict(key.hash, ages.reuse_stamp(*entry));
+    if (ages_.tracks_reuse()) ages_.reuse.on_evict(key.hash, ages_.reuse_stamp(*entry));
     keyspace_.remove(db, key, entry, ChangeCause::eviction, settings_.lazy_eviction);
     listener_.on_removed();
 }

@@ -19,6 +19,10 @@
 // The further memory is above the limit, the larger the share that is taken: a cache that is to shrink to a fifth loses
 // four fifths of each segment, and is walked through about once.
 //
+// With namespaces, each has an Evictor for its own limit and policy, which walks the namespace's table of candidates.
+// The server's Evictor walks those of `default`. At the server's limit, the largest namespace that has a victim evicts.
+// volatile-ttl then samples too.
+//
 // Always true:
 //   1. A key taken for a volatile policy has a deadline.
 //   2. Between calls candidates are names, not pointers. They are looked up again, and spared if they were used since.
@@ -68,31 +72,44 @@ class Evictor {
     // `used` tells the bytes that count against maxmemory.
     Evictor(Keyspace& keyspace, KeyspaceListener& listener, const Memory& settings, const Clock& clock, Random& random,
             std::function<std::uint64_t()> used)
-        : keyspace_(keyspace), listener_(listener), settings_(settings), clock_(clock), random_(random),
-          used_(std::move(used)) {}
+        : keyspace_(keyspace),
+          listener_(listener),
+          settings_(settings),
+          clock_(clock),
+          random_(random),
+          used_(std::move(used)),
+          max_bytes_(settings.max_bytes),
+          policy_(settings.policy),
+          ages_(keyspace.ages) {}
+    // For one namespace.
+    Evictor(const Evictor& of_server, Namespace& space);
+    Evictor(const Evictor&) = delete;
+    Evictor& operator=(const Evictor&) = delete;
 
-    [[nodiscard]] bool over_limit() const { return settings_.max_bytes != 0 && used_() > settings_.max_bytes; }
+    [[nodiscard]] bool over_limit() const { return max_bytes_ != 0 && used_() > max_bytes_; }
     [[nodiscard]] std::uint64_t used_bytes() const { return used_(); }
     // Bytes up to maxmemory, which must be set.
-    [[nodiscard]] std::uint64_t free_bytes() const { return settings_.max_bytes - std::min(settings_.max_bytes, used_()); }
+    [[nodiscard]] std::uint64_t free_bytes() const { return max_bytes_ - std::min(max_bytes_, used_()); }
     // Bytes above maxmemory, which must be set.
-    [[nodiscard]] std::uint64_t excess_bytes() const { return std::max(used_(), settings_.max_bytes) - settings_.max_bytes; }
+    [[nodiscard]] std::uint64_t excess_bytes() const { return std::max(used_(), max_bytes_) - max_bytes_; }
     // Evicts until used memory is within the limit, for about `budget_us` at most. The first `untimed` keys are evicted
     // whatever the time.
     Room make_room(std::int64_t budget_us, int untimed = 0);
     // Memory is above the limit, but will be within it once the background thread has freed what it was given.
     [[nodiscard]] bool waits_for_background() const {
-        const std::uint64_t coming = keyspace_.bytes_being_freed();
-        return (coming != 0 && used_() <= settings_.max_bytes + coming) || waits_for_tier();
+        const std::uint64_t coming = bytes_being_freed();
+        return (coming != 0 && used_() <= max_bytes_ + coming) || waits_for_tier();
     }
     // Values are being cooled in place of eviction.
     [[nodiscard]] bool waits_for_tier() const {
-        return keyspace_.cold_store != nullptr && keyspace_.cold_store->is_making_room();
+        return keyspace_.cold_store != nullptr && space_ == nullptr && keyspace_.cold_store->is_making_room();
     }
     // Whether keys may go at all.
     [[nodiscard]] bool may_evict() const {
-        return !importing_ && (settings_.policy != EvictionPolicy::noeviction || follows(CachedRows::Rule::droppable));
+        return !importing_ && (may_evict_own() || std::ranges::any_of(rivals_, &Evictor::may_evict_own));
     }
+    // For the server's Evictor: those of the namespaces that have candidates.
+    void set_namespace_evictors(std::vector<Evictor*> evictors);
     void set_cached_rows(const CachedRows* rows) { rows_ = rows; }
     // With import-mode, writes above the limit are refused and no key is evicted.
     void set_importing(bool on) { importing_ = on; }
@@ -119,10 +136,22 @@ class Evictor {
     [[nodiscard]] bool follows(CachedRows::Rule rule) const {
         return rows_ != nullptr && rows_->eviction_rule() == rule;
     }
+    [[nodiscard]] bool may_evict_own() const {
+        return policy_ != EvictionPolicy::noeviction || follows(CachedRows::Rule::droppable);
+    }
+    // A namespace's charge ends at once, even if the value is freed later.
+    [[nodiscard]] std::uint64_t bytes_being_freed() const {
+        return space_ == nullptr ? keyspace_.bytes_being_freed() : 0;
+    }
+    [[nodiscard]] bool awaits_candidates() const;
+    [[nodiscard]] const KeyTable* candidates_in(const Database& db) const;
+    [[nodiscard]] std::uint64_t own_bytes() const;
     [[nodiscard]] bool is_limited_by_rows() const;
     [[nodiscard]] bool rows_allow(int db, const Entry& entry) const;
     [[nodiscard]] bool volatile_only() const;
     [[nodiscard]] bool spares_disk() const;
+    bool evict_from_largest();
+    bool evict_own(const Evictor& limit);
     bool evict_one();
     bool evict_from_disk();
     bool evict_next_due();
@@ -131,6 +160,7 @@ class Evictor {
     std::vector<Sample> look_at_segments();
     void keep_worst(std::vector<Sample>& samples);
     void keep_names();
+    void resize_own_tracker();
     [[nodiscard]] double share() const;
     [[nodiscard]] std::uint64_t score(const Entry& entry) const;
     void evict(Database& db, const Entry* entry);
@@ -141,6 +171,13 @@ class Evictor {
     const Clock& clock_;
     Random& random_;
     std::function<std::uint64_t()> used_;
+    const std::uint64_t& max_bytes_;
+    const EvictionPolicy& policy_;
+    Ages& ages_;
+    Namespace* space_ = nullptr;    // null: the server's
+    std::vector<Evictor*> rivals_;  // the namespaces' and this one, the largest first; or none
+    int evictions_until_ranking_ = 0;
+    const Evictor* limit_ = this;        // whose limit the eviction is for
     std::vector<Candidate> candidates_;  // by score, the best last
     int db_ = 0;                         // where the walk is
     std::uint64_t segment_ = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "datatypes/keyspace/database.h"
+#include "datatypes/keyspace/open_charges.h"
 #include "protocol/base/check.h"
 
 namespace keel {
@@ -29,10 +30,17 @@ bool covers_type(const KeyFilter& filter, std::optional<Type> type) {
 void KeyChanges::add(KeyObserver& observer, KeyFilter filter) {
     KEEL_CHECK(records_.empty());
     observers_.push_back({&observer, std::move(filter)});
+    is_observed_ = true;
 }
 
 void KeyChanges::remove(const KeyObserver& observer) {
     std::erase_if(observers_, [&observer](const Registration& one) { return one.observer == &observer; });
+    set_charges(charges_);
+}
+
+void KeyChanges::set_charges(OpenCharges* charges) {
+    charges_ = charges;
+    is_observed_ = charges != nullptr || !observers_.empty();
 }
 
 bool KeyChanges::is_observed(const Database& db) const {
@@ -69,6 +77,7 @@ KeyChanges::Record* KeyChanges::append(const Database& db, const Key& key) {
     if (records_.size() >= kUnindexedRecords) index_.emplace(key.hash, records_.size());
     records_.push_back({&db, key.hash, names_.size(), key.text.size(), std::nullopt, std::nullopt});
     names_ += key.text;
+    needs_report_ = true;
     return &records_.back();
 }
 
@@ -95,7 +104,10 @@ void KeyChanges::record_change(const Database& db, const Entry& entry, std::uint
 // ---- Reporting
 
 void KeyChanges::report(ChangeCause cause) {
+    needs_report_ = false;
+    if (charges_ != nullptr) charges_->settle();
     const std::size_t count = records_.size();
+    if (count == 0) return;
     for (const Record& record : records_) {
         if (record.db != nullptr) report_record(record, record.cause.value_or(cause));
     }

@@ -18,10 +18,12 @@
 
 namespace keel {
 
+class OpenCharges;
+
 class KeyChanges {
   public:
-    [[nodiscard]] bool has_observers() const { return !observers_.empty(); }
-    [[nodiscard]] bool has_records() const { return !records_.empty(); }
+    [[nodiscard]] bool has_observers() const { return is_observed_; }
+    [[nodiscard]] bool has_records() const { return needs_report_; }
     // Call it when a command or a slice ends. `cause` applies to the keys that have neither expired nor been evicted.
     void report(ChangeCause cause);
     // Of the records. It does not count against maxmemory, or evicting a key would cause the eviction of others.
@@ -32,6 +34,10 @@ class KeyChanges {
     void add(KeyObserver& observer, KeyFilter filter);
     void remove(const KeyObserver& observer);
     [[nodiscard]] bool is_observed(const Database& db) const;
+
+    // The namespaces count as an observer, whose charges report() settles. Null: there are none.
+    void set_charges(OpenCharges* charges);
+    void request_report() { needs_report_ = true; }
 
     void record_insertion(const Database& db, const Key& key);
     // `cause` is given for expiry and eviction. It is ignored if a command has already changed the key.
@@ -61,6 +67,9 @@ class KeyChanges {
     Record* append(const Database& db, const Key& key);
     void report_record(const Record& record, ChangeCause cause) const;
 
+    bool is_observed_ = false;
+    bool needs_report_ = false;
+    OpenCharges* charges_ = nullptr;
     std::vector<Registration> observers_;
     std::vector<Record> records_;
     std::string names_;

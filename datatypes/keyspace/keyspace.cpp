@@ -8,6 +8,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/keyspace/key_index.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 
 namespace keel {
@@ -48,19 +49,28 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 
 UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
 
-[[gnu::noinline]] std::uint32_t first_counted_age(Keyspace& keyspace, std::uint64_t hash, UnixMs deadline) {
-    const bool is_evictable = deadline != kNoDeadline || keyspace.ages.reuse_scope() == ReuseScope::all_keys;
-    if (!keyspace.ages.tracks_reuse() || !is_evictable) return keyspace.ages.fresh();
+// `space`: null for `default`.
+[[gnu::noinline]] std::uint32_t first_age(Keyspace& keyspace, Namespace* space, std::uint64_t hash, UnixMs deadline) {
+    Ages& ages = space != nullptr ? space->ages() : keyspace.ages;
+    const bool is_evictable = deadline != kNoDeadline || ages.reuse_scope() == ReuseScope::all_keys;
+    if (!ages.tracks_reuse() || !is_evictable) return ages.fresh();
     // Counting the keys visits every database.
-    const ReuseTracker& reuse = keyspace.ages.reuse;
-    if (reuse.insertions_since_resize() >= static_cast<std::size_t>(keyspace.count())) keyspace.resize_reuse_tracker();
-    return keyspace.ages.on_insert(hash);
+    if (ages.reuse.insertions_since_resize() >= static_cast<std::size_t>(keyspace.count())) {
+        if (space != nullptr)
+            ages.reuse.resize(space->evictable_keys());
+        else
+            keyspace.resize_reuse_tracker();
+    }
+    return ages.on_insert(hash);
 }
 
 // Under volatile-reuse, a key enters the cache when it gets a TTL. It keeps the reuses that it has.
-[[gnu::noinline]] void count_new_ttl(Keyspace& keyspace, Entry& entry, std::uint64_t hash) {
-    const std::uint32_t age = first_counted_age(keyspace, hash, entry.deadline());
-    if (ReuseTracker::reuses(age) > ReuseTracker::reuses(keyspace.ages.reuse_stamp(entry))) entry.set_age(age);
+[[gnu::noinline]] void count_new_ttl(Keyspace& keyspace, int db, Entry& entry, std::uint64_t hash) {
+    Namespace* const space = keyspace.named_namespace(db, entry.key());
+    const Ages& ages = space != nullptr ? space->ages() : keyspace.ages;
+    if (ages.reuse_scope() != ReuseScope::volatile_keys) return;
+    const std::uint32_t age = first_age(keyspace, space, hash, entry.deadline());
+    if (ReuseTracker::reuses(age) > ReuseTracker::reuses(ages.reuse_stamp(entry))) entry.set_age(age);
 }
 
 [[gnu::noinline]] void add_to_index(std::shared_ptr<KeyIndex>& index, Entry& entry) {
@@ -191,7 +201,10 @@ void Database::adopt(Entry* entry, std::uint64_t hash) {
 Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, UnixMs deadline) {
     if (existing == nullptr) {
         Entry* entry = Entry::make(key.text, deadline, value);
-        entry->set_age(home_.ages.lfu() ? first_counted_age(home_, key.hash, deadline) : home_.ages.fresh());
+        if (home_.ages.lfu() || namespaces() != nullptr)
+            entry->set_age(first_age(home_, home_.named_namespace(index_, key.text), key.hash, deadline));
+        else
+            entry->set_age(home_.ages.fresh());
         adopt(entry, key.hash);
         return entry;
     }
@@ -209,8 +222,11 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     }
     Entry* entry = Entry::make(key.text, deadline, value);
     entry->set_age(existing->age());
-    if (home_.ages.reuse_scope() == ReuseScope::volatile_keys && !same_shape && deadline != kNoDeadline) [[unlikely]]
-        count_new_ttl(home_, *entry, key.hash);
+    const bool counts_ttls = home_.ages.reuse_scope() == ReuseScope::volatile_keys || namespaces() != nullptr;
+    if (counts_ttls && !same_shape && deadline != kNoDeadline) [[unlikely]]
+        count_new_ttl(home_, index_, *entry, key.hash);
+    if (namespaces() != nullptr) [[unlikely]]
+        namespaces()->replace(*existing, *entry, key.hash);
     table_.replace(existing, entry, key.hash);
     expected.invalidate();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {
@@ -230,6 +246,7 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
 
 Entry* Database::change_form(const Key& key, Entry& entry, const ValueRef& value) {
     const Entry* const from = &entry;
+    if (namespaces() != nullptr) namespaces()->open(entry, key.hash);
     Entry* const to = put(key, &entry, value, entry.deadline());
     if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, from, *to);
     return to;
@@ -293,6 +310,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 }
 
 void Database::clear(bool lazily) {
+    if (namespaces() != nullptr) namespaces()->clear();
     if (table_.size() == 0 && hooks_.views() == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
     if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
@@ -384,6 +402,11 @@ Entry* Database::compacted(Entry* entry) {
     Entry* const fresh = entry->copy_if_sparse();
     if (fresh == nullptr) return entry;
     expected.invalidate();
+    if (namespaces() != nullptr) {
+        const std::uint64_t hash = EntryTraits::hash(entry);
+        namespaces()->open(*entry, hash);
+        namespaces()->replace(*entry, *fresh, hash);
+    }
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
     if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, entry, *fresh);
@@ -392,6 +415,8 @@ Entry* Database::compacted(Entry* entry) {
 }
 
 void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished) {
+    // Their scan would read the table while the segment is half moved.
+    if (namespaces() != nullptr && namespaces()->is_scanning()) return;
     table_.compact(segment, [&](Entry* entry) {
         entry = compacted(entry);
         if (entry->is_string() && entry->value().payload == nullptr) return entry;
@@ -403,6 +428,7 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
 
 std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
     if (hooks_.views() != nullptr && hooks_.views()->is_pinned(entry.value().payload)) return 0;
+    if (namespaces() != nullptr) namespaces()->open(entry, EntryTraits::hash(&entry));
     return type_ops(entry.type()).compact(const_cast<Entry&>(entry), cursor);  // the content stays the same
 }
 
@@ -423,6 +449,7 @@ std::size_t Database::remove_due_members(Entry* entry, UnixMs now, std::size_t m
     const UnixMs before = member_deadline(*entry);
     if (hooks_.changes() != nullptr)
         hooks_.changes()->record_change(*this, *entry, hash_key(entry->key()), ChangeCause::expiry);
+    if (namespaces() != nullptr) namespaces()->open(*entry, EntryTraits::hash(entry));
     std::vector<std::string> names;
     const std::size_t removed = ops.remove_due(*entry, now, most, [&](Bytes name, UnixMs deadline) {
         names.emplace_back(name);
@@ -468,6 +495,8 @@ Keyspace::Keyspace(int databases, LazyFree& lazy_free, KeyspaceListener& listene
     for (int i = 0; i < databases; ++i) databases_.push_back(std::make_unique<Database>(*this, i));
 }
 
+Keyspace::~Keyspace() { namespaces_.reset(); }
+
 std::size_t Keyspace::keys() const {
     std::size_t total = 0;
     for (const auto& db : databases_) total += db->size();
@@ -483,7 +512,43 @@ std::size_t Keyspace::visible_size(const Database& db) const {
 
 void Keyspace::remove(Database& db, const Key& key, const Entry* entry, ChangeCause cause, bool lazily) {
     if (db.hooks_.changes() != nullptr) changes.record_change(db, *entry, key.hash, cause);
+    if (db.namespaces() != nullptr) [[unlikely]] {
+        NamespaceCounters& own = db.namespaces()->of(key.text).counters;
+        ++(cause == ChangeCause::expiry ? own.expired : own.evicted);
+    }
     db.erase(key, entry, lazily);
+}
+
+void Keyspace::configure_namespaces(const SettingsView& settings) {
+    if (namespaces_ == nullptr && settings.namespaces.all.empty()) return;
+    if (namespaces_ == nullptr) namespaces_ = std::make_unique<Namespaces>(*this, lazy_free_);
+    namespaces_->configure(settings);  // also without any, since it frees large indexes in the background
+    if (settings.namespaces.all.empty()) namespaces_.reset();
+}
+
+Namespace* Keyspace::named_namespace(int db, Bytes key) const {
+    if (namespaces_ == nullptr) return nullptr;
+    Namespace& space = namespaces_->in(db).of(key);
+    return space.is_default() ? nullptr : &space;
+}
+
+const Ages& Keyspace::ages_of(int db, Bytes key) const {
+    return namespaces_ == nullptr ? ages : namespaces_->in(db).of(key).ages();
+}
+
+void Keyspace::set_now_of_namespaces() { namespaces_->set_now(now_ms_); }
+
+[[gnu::noinline]] const Entry* Keyspace::look_in_namespace(Database& db, const Key& key, bool touches) {
+    Namespace& space = db.namespaces()->of(key.text);
+    Entry* const entry = db.find_and_count(key);
+    ++(entry == nullptr ? space.counters.misses : space.counters.hits);
+    if (entry != nullptr && touches && touching_ && !beside_child_ && !ignores_reads(space.policy()))
+        space.ages().touch(*entry);
+    return entry;
+}
+
+[[gnu::noinline]] void Keyspace::touch_for_write(Database& db, Entry& entry) {
+    if (touching_) (db.namespaces() == nullptr ? ages : db.namespaces()->of(entry.key()).ages()).touch(entry);
 }
 
 void Keyspace::add_observer(KeyObserver& observer, KeyFilter filter) {
@@ -540,6 +605,7 @@ void Keyspace::swap(int a, int b) {
     db(b).index_ = b;
     expiry_tree_.invalidate(a);
     expiry_tree_.invalidate(b);
+    if (namespaces_ != nullptr) namespaces_->on_swap(a, b);
     changes.report_renumbering(db(a));
     changes.report_renumbering(db(b));
 }
@@ -560,7 +626,10 @@ void Keyspace::hide_slots(const SlotFilter& slots) {
 }
 
 void Keyspace::pause_resize(bool on) {
-    for (const auto& db : databases_) db->pause_resize(on);
+    for (const auto& db : databases_) {
+        db->pause_resize(on);
+        if (db->namespaces() != nullptr) db->namespaces()->pause_resize(on);
+    }
 }
 
 void Keyspace::set_beside_child(bool on) {
@@ -573,8 +642,12 @@ void Keyspace::set_beside_child(bool on) {
 void Keyspace::resize_reuse_tracker() {
     if (!ages.tracks_reuse()) return;
     std::size_t evictable = 0;
-    for (const auto& one : databases_)
-        evictable += ages.reuse_scope() == ReuseScope::all_keys ? one->size() : one->deadline_count();
+    for (const auto& one : databases_) {
+        if (one->namespaces() != nullptr && !one->namespaces()->named().empty())
+            evictable += one->namespaces()->default_part().evictable_keys();
+        else
+            evictable += ages.reuse_scope() == ReuseScope::all_keys ? one->size() : one->deadline_count();
+    }
     ages.reuse.resize(evictable);
 }
 

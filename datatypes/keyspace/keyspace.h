@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "conf/settings_view.h"
 #include "datatypes/keyspace/age.h"
 #include "datatypes/keyspace/database.h"
 #include "datatypes/keyspace/expiry_tree.h"
@@ -28,6 +29,9 @@ namespace keel {
 namespace cold {
 class Store;
 }
+
+class Namespace;
+class Namespaces;
 
 // Who is told of keys that go by themselves. The entry is still in place during the call.
 class KeyspaceListener {
@@ -71,13 +75,18 @@ struct KeyspaceCounters {
 class Keyspace {
   public:
     Keyspace(int databases, LazyFree& lazy_free, KeyspaceListener& listener, UnixMs now_ms);
+    ~Keyspace();
 
     [[nodiscard]] int count() const { return static_cast<int>(databases_.size()); }
     [[nodiscard]] Database& db(int index) { return *databases_[static_cast<std::size_t>(index)]; }
     [[nodiscard]] const Database& db(int index) const { return *databases_[static_cast<std::size_t>(index)]; }
 
     // The moment in which the present command runs.
-    void set_now(UnixMs now_ms) { now_ms_ = now_ms, ages.set_now(now_ms); }
+    void set_now(UnixMs now_ms) {
+        now_ms_ = now_ms, ages.set_now(now_ms);
+        if (namespaces_ != nullptr) [[unlikely]]
+            set_now_of_namespaces();
+    }
     [[nodiscard]] UnixMs now() const { return now_ms_; }
 
     [[nodiscard]] std::size_t keys() const;
@@ -108,6 +117,15 @@ class Keyspace {
     }
     // Removes a key because of its expiry time or for lack of memory, without announcing it to the KeyspaceListener.
     void remove(Database& db, const Key& key, const Entry* entry, ChangeCause cause, bool lazily);
+
+    // Not in the middle of a write. Ends the life of the namespaces that the settings no longer have.
+    void configure_namespaces(const SettingsView& settings);
+    // Null while none is configured.
+    [[nodiscard]] Namespaces* namespaces() const { return namespaces_.get(); }
+    // Null for a key of `default`.
+    [[nodiscard]] Namespace* named_namespace(int db, Bytes key) const;
+    // Each namespace has its own.
+    [[nodiscard]] const Ages& ages_of(int db, Bytes key) const;
 
     // Only between commands. An observer must be removed before it is destroyed.
     void add_observer(KeyObserver& observer, KeyFilter filter = {});
@@ -147,6 +165,10 @@ class Keyspace {
     ExpiryTree::Earliest find_earliest_expiry();
     void update_read_touching();
     void update_hooks();
+    void set_now_of_namespaces();
+    // The lookups of a Database that has namespaces.
+    const Entry* look_in_namespace(Database& db, const Key& key, bool touches);
+    void touch_for_write(Database& db, Entry& entry);
 
     bool touching_ = true;
     bool touching_reads_ = true;
@@ -164,6 +186,7 @@ class Keyspace {
     UnixMs now_ms_;
     ExpiryTree expiry_tree_;  // outlives the databases, whose destructors use it
     std::vector<std::unique_ptr<Database>> databases_;
+    std::unique_ptr<Namespaces> namespaces_;
 };
 
 // ---- The look-ups of Database, which every command goes through ----
@@ -185,7 +208,7 @@ inline const Entry* Database::peek(const Key& key) const {
     return entry;
 }
 
-inline const Entry* Database::look(const Key& key) {
+inline Entry* Database::find_and_count(const Key& key) {
     Entry* entry = expected.find(table_, key.text, key.hash);
     if (entry != nullptr && due(*entry)) [[unlikely]] {
         if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry, home_.now());
@@ -195,9 +218,17 @@ inline const Entry* Database::look(const Key& key) {
     return entry;
 }
 
+inline const Entry* Database::look(const Key& key) {
+    if (hooks_.namespaces() != nullptr) [[unlikely]]
+        return home_.look_in_namespace(*this, key, false);
+    return find_and_count(key);
+}
+
 inline const Entry* Database::read(const Key& key) {
-    const Entry* entry = look(key);
-    if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*const_cast<Entry*>(entry));
+    if (hooks_.namespaces() != nullptr) [[unlikely]]
+        return home_.look_in_namespace(*this, key, true);
+    Entry* const entry = find_and_count(key);
+    if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*entry);
     return entry;
 }
 
@@ -211,9 +242,12 @@ inline Entry* Database::write(const Key& key) {
             erase(key, entry, home_.lazy_expire);
         return nullptr;
     }
-    if (hooks_.any()) [[unlikely]]
+    if (hooks_.any()) [[unlikely]] {
         hooks_.before_modify(*this, *entry, key.hash);
-    if (home_.touching_) home_.ages.touch(*entry);
+        home_.touch_for_write(*this, *entry);
+    } else if (home_.touching_) {
+        home_.ages.touch(*entry);
+    }
     return entry;
 }
 

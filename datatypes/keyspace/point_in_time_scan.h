@@ -47,6 +47,8 @@ class PointInTimeScan {
 
     // Visits about 100 keys. Returns false if all have been visited.
     bool step();
+    // Visits the key with this hash now, unless it has been visited.
+    void visit_early(std::uint64_t hash);
 
     [[nodiscard]] const std::shared_ptr<ReadViews>& views() const { return views_; }
     // The keys of the database; after a flush, those that it had before.
@@ -69,7 +71,6 @@ class PointInTimeScan {
         [[nodiscard]] bool has_visited(const EntryTable& table, std::uint64_t hash) const;
     };
 
-    void visit_early(std::uint64_t hash);
     [[nodiscard]] bool needs_buffer_for(std::uint64_t hash) const;
     // Null if the slot is so small that it could lose its table, or its partition.
     [[nodiscard]] const EntryTable* large_table(std::uint16_t slot) const;

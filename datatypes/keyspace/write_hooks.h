@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The before-write hook of one database: the readers of an earlier moment (read_views.h), then the record of changed keys
-// (key_changes.h). A database with neither pays for one test of any().
+// (key_changes.h), then the namespaces (database_namespaces.h). A database with none of them pays for one test of any().
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 namespace keel {
 
 class Database;
+class DatabaseNamespaces;
 class Entry;
 class KeyChanges;
 class ReadViews;
@@ -23,10 +24,16 @@ class WriteHooks {
     void set(ReadViews* views, KeyChanges* changes) {
         views_ = views;
         changes_ = changes;
-        any_ = views != nullptr || changes != nullptr;
+        any_ = views != nullptr || changes != nullptr || namespaces_ != nullptr;
+    }
+    // Null while the server has no namespaces.
+    [[nodiscard]] DatabaseNamespaces* namespaces() const { return namespaces_; }
+    void set_namespaces(DatabaseNamespaces* namespaces) {
+        namespaces_ = namespaces;
+        set(views_, changes_);
     }
 
-    void before_insert(const Database& db, const Entry& entry, std::uint64_t hash) const;
+    void before_insert(const Database& db, Entry& entry, std::uint64_t hash) const;
     void before_modify(const Database& db, const Entry& entry, std::uint64_t hash) const;
     void before_remove(const Database& db, const Entry& entry, std::uint64_t hash) const;
 
@@ -34,6 +41,7 @@ class WriteHooks {
     bool any_ = false;
     ReadViews* views_ = nullptr;
     KeyChanges* changes_ = nullptr;
+    DatabaseNamespaces* namespaces_ = nullptr;
 };
 
 }  // namespace keel

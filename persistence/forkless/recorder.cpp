@@ -102,7 +102,7 @@ void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) 
     TapeWriter& out = current_.empty() ? tape_ : side_tape_;
     const std::uint64_t enough_bytes = out.recorded_bytes() + kLargeValueBytes;
     for (const Entry* const entry : entries) {
-        Result<rdb::SavedKey> key = rdb::describe_key(stream_.plan(), keyspace_.ages, from.index, *entry);
+        Result<rdb::SavedKey> key = rdb::describe_key(stream_.plan(), keyspace_, from.index, *entry);
         if (!key) return stream_.abort(key.error());
         if (entry->is_cold()) {
             out.add_cold_key(*key, cold::View{entry->payload()}, *keyspace_.cold_store);

@@ -306,8 +306,8 @@ void SnapshotLoader::drop(const ValueRef& value) {
     if (value.payload != nullptr) LazyFree::free_now(value);
 }
 
-std::uint32_t SnapshotLoader::age() const {
-    const Ages& ages = keyspace_.ages;
+std::uint32_t SnapshotLoader::age(Bytes key) const {
+    const Ages& ages = keyspace_.ages_of(db_->index(), key);
     if (ages.lfu() && frequency_ >= 0) return ages.from_frequency(static_cast<std::uint8_t>(frequency_));
     if (!ages.lfu() && idle_s_ >= 0) return ages.from_idle(static_cast<std::uint64_t>(idle_s_));
     return ages.fresh();
@@ -317,7 +317,7 @@ std::uint32_t SnapshotLoader::age() const {
 void SnapshotLoader::take(Bytes key, const ValueRef& value) {
     Waiting& one = waiting_[waiting_count_++];
     one.entry = Entry::make(key, deadline_, value);
-    one.entry->set_age(age());
+    one.entry->set_age(age(key));
     one.hash = hash_key(key);
     db_->table().prefetch_directory(one.hash);
 }

@@ -129,7 +129,7 @@ class SnapshotLoader {
     void take(Bytes key, const ValueRef& value);
     Status settle();
     void drop(const ValueRef& value);
-    [[nodiscard]] std::uint32_t age() const;
+    [[nodiscard]] std::uint32_t age(Bytes key) const;
     Status show(RdbTag tag, std::uint8_t first, const ValueRef* value, std::uint64_t offset);
     [[nodiscard]] Error explained(const Error& error, std::uint64_t offset);
     void forget_prefixes();

@@ -10,6 +10,7 @@
 #include "conf/settings/memory.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
+#include "datatypes/keyspace/namespace.h"
 #include "persistence/rdb/cold_keys.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -113,15 +114,24 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
     return plan;
 }
 
-Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db, const Entry& entry) {
+Result<SavedKey> describe_key(const SnapshotPlan& plan, const Keyspace& keyspace, int db, const Entry& entry) {
     const ValueRef value = entry.value();
     const RdbDialect dialect = plan.dialect ? *plan.dialect : dialect_for(plan.form, value);
     const Result<RdbTag> tag = entry.is_cold() ? RdbTag::string : type_ops(value.type).tag(value, dialect);
     if (!tag) return Error{fmt::format("key {}: {}", user_data(quoted(entry.key())), tag.error().text())};
-    SavedKey key{.header = {.deadline = entry.deadline(), .age = 0, .db = db, .version = dialect.version, .tag = *tag},
+    const Namespace* const space =
+        keyspace.namespaces() == nullptr ? nullptr : keyspace.named_namespace(db, entry.key());
+    const Ages& ages = space != nullptr ? space->ages() : keyspace.ages;
+    const SnapshotPlan::Age age_kind = space != nullptr ? age_for(space->policy()) : plan.age;
+    SavedKey key{.header = {.deadline = entry.deadline(),
+                            .age = 0,
+                            .db = db,
+                            .version = dialect.version,
+                            .tag = *tag,
+                            .age_kind = age_kind},
                  .name = entry.key()};
-    if (plan.age == SnapshotPlan::Age::idle) key.header.age = ages.idle_seconds(entry);
-    if (plan.age == SnapshotPlan::Age::frequency) key.header.age = ages.frequency(entry);
+    if (age_kind == SnapshotPlan::Age::idle) key.header.age = ages.idle_seconds(entry);
+    if (age_kind == SnapshotPlan::Age::frequency) key.header.age = ages.frequency(entry);
     if (*tag == RdbTag::stream2) key.active_times = stream::encode_active_times(value);
     return key;
 }
@@ -142,7 +152,7 @@ Status KeyspaceStream::each_key(KeyVisitor visit) {
         each_entry(keyspace_.db(database.db), plan().slots, [&](const Entry& entry) {
             cold_keys += entry.is_cold() ? 1 : 0;
             if (!status || entry.is_cold()) return;
-            const Result<SavedKey> key = describe_key(plan(), keyspace_.ages, database.db, entry);
+            const Result<SavedKey> key = describe_key(plan(), keyspace_, database.db, entry);
             const auto save = [&](Saver& out) {
                 type_ops(entry.type()).save(entry.value(), key->header.tag, out).finish();
             };
@@ -165,7 +175,7 @@ Status KeyspaceStream::each_cold_key_of(int db, std::size_t count, KeyVisitor vi
     const std::size_t passes = std::min(count / kKeysPerPass + 1, kMaxPasses);
     std::vector<const Entry*> entries;
     std::vector<cold::View> values;
-    const auto key_at = [&](std::size_t index) { return *describe_key(plan(), keyspace_.ages, db, *entries[index]); };
+    const auto key_at = [&](std::size_t index) { return *describe_key(plan(), keyspace_, db, *entries[index]); };
     for (std::size_t pass = 0; pass < passes; ++pass) {
         std::size_t blobs = 0;
         each_entry(keyspace_.db(db), plan().slots, [&](const Entry& entry) {

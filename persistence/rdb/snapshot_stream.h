@@ -70,10 +70,11 @@ struct SnapshotPlan {
 struct SavedKey {
     struct Header {
         UnixMs deadline;
-        std::uint64_t age;  // as SnapshotPlan::age says
+        std::uint64_t age;  // as `age_kind` says
         int db;
         std::uint16_t version;  // of the dialect that `tag` belongs to
         RdbTag tag;
+        SnapshotPlan::Age age_kind;
     };
     Header header;
     Bytes name;
@@ -81,7 +82,8 @@ struct SavedKey {
 };
 
 // The error names the key. The tag of a cold value is known only when it is read.
-[[nodiscard]] Result<SavedKey> describe_key(const SnapshotPlan& plan, const Ages& ages, int db, const Entry& entry);
+[[nodiscard]] Result<SavedKey> describe_key(const SnapshotPlan& plan, const Keyspace& keyspace, int db,
+                                            const Entry& entry);
 
 class SnapshotStream {
   public:

@@ -66,10 +66,10 @@ class SnapshotWriter {
             put(Opcode::deadline_ms);
             out_.u64(static_cast<std::uint64_t>(header.deadline));
         }
-        if (plan_.age == SnapshotPlan::Age::idle) {
+        if (header.age_kind == SnapshotPlan::Age::idle) {
             put(Opcode::idle);
             out_.length(header.age);
-        } else if (plan_.age == SnapshotPlan::Age::frequency) {
+        } else if (header.age_kind == SnapshotPlan::Age::frequency) {
             put(Opcode::frequency);
             out_.byte(static_cast<std::uint8_t>(header.age));
         }

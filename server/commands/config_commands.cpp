@@ -39,6 +39,7 @@ Status ConfigCommands::set(Context& cx) {
                                 .loading = server_.loading.active()};
     KEEL_TRY(server_.config.set(pairs, caller));
     server_.apply_store_settings();
+    server_.apply_namespace_settings();
     for (const auto& [name, value] : pairs) {
         const std::string argument{value};
         for (const std::string& warning : find_parameter(name)->warnings({&argument, 1})) log_warning("{}", warning);

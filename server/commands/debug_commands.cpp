@@ -9,6 +9,7 @@
 
 #include "conf/settings/encodings.h"
 #include "datatypes/cold/store.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "datatypes/list/families.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -54,6 +55,8 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"HASHTABLE-CAN-ABORT-SHRINK", 1, 1, &C::no_op_switch, "<0|1>", "Accepted: tables shrink in small steps here."},
         {"HTSTATS", 1, 2, &C::table_stats, "<database> [full]", "Figures of a database's tables."},
         {"HTSTATS-KEY", 1, 2, &C::table_stats_of_key, "<key> [full]", "Figures of a value's table."},
+        {"NAMESPACES", 0, 0, &C::check_namespaces, "",
+         "Compares the counts and indexes of the namespaces with their keys."},
         {"KEY-DIGESTS", 0, 0, &C::key_digests, "", "Compares the digests of debug-key-digests with the keyspace."},
         {"LEAK", 1, 1, &C::leak, "<text>", "Forgets to free a copy of the text."},
         {"LOADAOF", 0, 0, &C::load_log, "",
@@ -99,6 +102,13 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"HELP", 0, 0, &C::help, "", "Prints this help."},
     };
     return kTable;
+}
+
+Status DebugCommands::check_namespaces(Context& cx) {
+    if (cx.keyspace.namespaces() == nullptr) return Error{"ERR The server has no namespaces"};
+    KEEL_TRY(cx.keyspace.namespaces()->check());
+    cx.reply().ok();
+    return {};
 }
 
 Status DebugCommands::key_digests(Context& cx) {
@@ -179,9 +189,10 @@ Status DebugCommands::object(Context& cx) {
     const ValueRef& value = loaded.get();
     const TypeOps& ops = type_ops(value.type);
     const std::size_t length = value.type == Type::string ? serialized_length(value) : ops.memory(value, 0);
-    std::string text = fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
-                                   static_cast<const void*>(entry), ops.encoding_name(value), length,
-                                   entry->age() & 0xFFFFFF, cx.keyspace.ages.idle_seconds(*entry));
+    std::string text =
+        fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
+                    static_cast<const void*>(entry), ops.encoding_name(value), length, entry->age() & 0xFFFFFF,
+                    cx.keyspace.ages_of(cx.db().index(), entry->key()).idle_seconds(*entry));
     if (const auto chain = list::chain_figures(value)) {
         const Encodings& limits = cx.settings.encodings;
         text +=

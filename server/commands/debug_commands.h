@@ -39,6 +39,7 @@ class DebugCommands {
     Status digest(Context& cx);
     Status digest_value(Context& cx);
     Status key_digests(Context& cx);
+    Status check_namespaces(Context& cx);
     Status table_stats(Context& cx);
     Status table_stats_of_key(Context& cx);
     Status reload(Context& cx);

@@ -20,6 +20,7 @@
 #include "server/commands/memory_commands.h"
 #include "server/commands/migrate_commands.h"
 #include "server/commands/module_commands.h"
+#include "server/commands/namespace_commands.h"
 #include "server/commands/observation_commands.h"
 #include "server/commands/process_commands.h"
 #include "server/commands/pubsub_commands.h"
@@ -75,6 +76,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<MigrateCommands>(server);
     add<ReplicationCommands>(server);
     add<VerifyCommands>(server);
+    add<NamespaceCommands>(server);
     add<StoreCommands>(server, server.stores);
     add<ClusterCommands>(server, server.cluster_deps);
     add<ClusterScan>(server, server.cluster_deps);

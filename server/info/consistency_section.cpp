@@ -37,6 +37,7 @@ void write_level_stats(const Server& server, MetricSink& out) {
     out.field("consistency_stale_reads", stats.stale_reads);
     out.field("consistency_stale_reads_refused", stats.stale_reads_refused);
     out.field("consistency_lease_reads", stats.lease_reads);
+    out.field("consistency_evictable_writes", stats.evictable_writes);
 }
 
 }  // namespace

@@ -31,6 +31,7 @@ constexpr Section kSections[] = {
     {"memory", "Memory", Shown::usually, info::memory},
     {"tier", "Tier", Shown::if_all, info::tiers},
     {"stores", "Stores", Shown::if_all, info::backing_stores},
+    {"namespaces", "Namespaces", Shown::if_all, info::namespaces},
     {"persistence", "Persistence", Shown::usually, info::persistence},
     {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},

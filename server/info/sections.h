@@ -17,6 +17,7 @@ void clients(const Server& server, MetricSink& out);
 void memory(const Server& server, MetricSink& out);
 void tiers(const Server& server, MetricSink& out);
 void backing_stores(const Server& server, MetricSink& out);
+void namespaces(const Server& server, MetricSink& out);
 void persistence(const Server& server, MetricSink& out);
 void threads(const Server& server, MetricSink& out);
 void stats(const Server& server, MetricSink& out);

@@ -42,11 +42,8 @@ std::uint64_t Compaction::lasting_holes() const {
     const std::uint64_t limit = settings_.max_bytes;
     const std::uint64_t borne = std::max(limit / 24, 4 * kOneMegabyte);
     // Without a key to evict commands would be refused below maxmemory; under the other policies there may be none.
-    const bool evicts_any =
-        settings_.policy == EvictionPolicy::allkeys_lru || settings_.policy == EvictionPolicy::allkeys_lfu ||
-        settings_.policy == EvictionPolicy::allkeys_lrm || settings_.policy == EvictionPolicy::allkeys_random ||
-        settings_.policy == EvictionPolicy::allkeys_reuse;
-    if (left_holes_ <= borne || !evicts_any || !compactor_.has_keys()) return 0;
+    const bool evicts_any = evictable_keys(settings_.policy) == EvictableKeys::all;
+    if (left_holes_ <= borne || !evicts_any || !compactor_.has_keys() || keyspace_.namespaces() != nullptr) return 0;
     return std::min(left_holes_ - borne, limit / 8);
 }
 

@@ -32,7 +32,11 @@ namespace keel {
 class Compaction {
   public:
     Compaction(Keyspace& keyspace, const Memory& settings, const Clock& clock, Background& background)
-        : compactor_(keyspace, clock), settings_(settings), clock_(clock), background_(background) {}
+        : keyspace_(keyspace),
+          compactor_(keyspace, clock),
+          settings_(settings),
+          clock_(clock),
+          background_(background) {}
 
     // To be called now and then.
     void look();
@@ -62,6 +66,7 @@ class Compaction {
     void begin();
     void give_back_pages();
 
+    const Keyspace& keyspace_;
     Compactor compactor_;
     const Memory& settings_;
     const Clock& clock_;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "server/core/scheduler.h"
+
 namespace keel {
 
 namespace {
@@ -39,9 +41,14 @@ bool MemoryLimit::work() {
     spent_us_ = 0;
     room_ = evictor_.make_room(evictor_.slice_us() / 4);
     note(room_);
-    const bool more = room_ == Room::coming && evictor_.may_evict() && !evictor_.waits_for_background();
+    is_evicting_ = room_ == Room::coming && evictor_.may_evict() && !evictor_.waits_for_background();
     if (room_ == Room::enough && closing_holes_()) room_ = Room::coming;
-    return more;
+    return is_evicting_;
+}
+
+std::int64_t MemoryLimit::next_work_us(std::int64_t now_us) const {
+    if (is_evicting_) return now_us;
+    return anyone_waits() ? now_us + 1000 : kNeverUs;  // the background thread is freeing
 }
 
 void MemoryLimit::wake(absl::FunctionRef<void(std::uint64_t session_id)> go_on) {

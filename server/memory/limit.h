@@ -46,6 +46,11 @@ class MemoryLimit {
 
     // The end of a turn: evicts for a slice if memory is above the limit. True: there is more to do at once.
     bool work();
+    // When work() must run again, even without a request.
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+    [[nodiscard]] bool is_evicting() const { return is_evicting_; }
+    void stop_evicting() { is_evicting_ = false; }
+    [[nodiscard]] Evictor& evictor() const { return evictor_; }
     // Names sessions that may go on; to be called after work().
     void wake(absl::FunctionRef<void(std::uint64_t session_id)> go_on);
     // Names all waiting sessions, although there may be no room.
@@ -69,6 +74,7 @@ class MemoryLimit {
     std::deque<std::uint64_t> waiting_;
     std::int64_t spent_us_ = 0;  // by commands of this turn
     Room room_ = Room::enough;   // as it was last seen
+    bool is_evicting_ = false;   // the result of the last work()
     std::optional<std::int64_t> exceeded_since_us_;
     std::int64_t exceeded_us_ = 0;  // of stretches that have ended
 };

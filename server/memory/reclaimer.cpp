@@ -16,47 +16,46 @@ bool Reclaimer::may_evict() const {
     return !deps_.role.is_replica || !deps_.settings.replication.ignore_maxmemory;
 }
 
-Room Reclaimer::make_room(const Call* call) {
+Room Reclaimer::make_room(MemoryLimit& limit, bool is_oversized) {
     if (!may_evict()) return Room::enough;
-    if (call != nullptr && call->is_oversized) return Room::none;
+    if (is_oversized) return Room::none;
     // Eviction is paused. WriteGate holds back the writes, and nothing else has to wait for the snapshot.
-    if (deps_.keyspace.views.is_buffer_full && deps_.evictor.may_evict()) return Room::enough;
+    if (deps_.keyspace.views.is_buffer_full && limit.evictor().may_evict()) return Room::enough;
     const std::uint64_t started = CycleClock::ticks();
-    const Room room = deps_.memory_limit.ask();
-    finish_eviction(started);
+    const Room room = limit.ask();
+    finish_eviction(limit.evictor(), started);
     return room;
 }
 
-bool Reclaimer::evict() {
-    MemoryLimit& limit = deps_.memory_limit;
-    is_evicting_ = false;
-    const auto wake = [this](std::uint64_t id) {
-        Session* const session = deps_.clients.find(id);
-        if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
-    };
+void Reclaimer::wake(std::uint64_t session_id) {
+    Session* const session = deps_.clients.find(session_id);
+    if (session != nullptr && session->parked == Parked::room) deps_.clients.wake(*session);
+}
+
+void Reclaimer::wake_all(MemoryLimit& limit) {
+    limit.wake_all([this](std::uint64_t id) { wake(id); });
+}
+
+bool Reclaimer::evict(MemoryLimit& limit) {
+    limit.stop_evicting();
     // Evicted keys would only move into a full buffer. Without eviction, as after a demotion, no client waits for it.
     if (deps_.keyspace.views.is_buffer_full || !may_evict()) {
         if (!limit.anyone_waits()) return false;
-        limit.wake_all(wake);
+        wake_all(limit);
         return true;
     }
-    if (!(limit.anyone_waits() || deps_.evictor.over_limit() || limit.exceeded())) return false;
+    if (!(limit.anyone_waits() || limit.evictor().over_limit() || limit.exceeded())) return false;
     const std::uint64_t started = CycleClock::ticks();
-    is_evicting_ = limit.work();
-    finish_eviction(started);
-    limit.wake(wake);
+    limit.work();
+    finish_eviction(limit.evictor(), started);
+    limit.wake([this](std::uint64_t id) { wake(id); });
     return true;
 }
 
-void Reclaimer::finish_eviction(std::uint64_t started) {
-    deps_.compaction.owe(deps_.evictor.take_freed_bytes());
+void Reclaimer::finish_eviction(Evictor& evictor, std::uint64_t started) {
+    deps_.compaction.owe(evictor.take_freed_bytes());
     deps_.executor.drain_effects();
     deps_.latency.note("eviction-cycle", started, deps_.settings.latency.monitor_threshold_ms, deps_.clock);
-}
-
-std::int64_t Reclaimer::next_eviction_us(std::int64_t now_us) const {
-    if (is_evicting_) return now_us;
-    return deps_.memory_limit.anyone_waits() ? now_us + 1000 : kNeverUs;  // the background thread is freeing
 }
 
 bool Reclaimer::may_expire() const {

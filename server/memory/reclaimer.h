@@ -33,7 +33,6 @@ class Reclaimer {
         Stats& stats;
         LatencyMonitor& latency;
         Keyspace& keyspace;
-        Evictor& evictor;
         MemoryLimit& memory_limit;
         Compaction& compaction;
         Sessions& clients;
@@ -45,24 +44,27 @@ class Reclaimer {
     explicit Reclaimer(const Dependencies& deps) : deps_(deps) {}
 
     // Evicts for a command that needs memory.
-    Room make_room(const Call* call = nullptr);
+    Room make_room(const Call* call = nullptr) {
+        return make_room(deps_.memory_limit, call != nullptr && call->is_oversized);
+    }
+    // `limit` is the server's or a namespace's.
+    Room make_room(MemoryLimit& limit, bool is_oversized);
+    // Lets the clients that wait for the limit pass the admission checks again.
+    void wake_all(MemoryLimit& limit);
+    // Whether the server's state allows eviction.
+    [[nodiscard]] bool may_evict() const;
 
     // Background tasks (server/core/scheduler.h): each runs one slice, and returns false if it had nothing to do.
-    bool evict();
-    [[nodiscard]] std::int64_t next_eviction_us(std::int64_t now_us) const;
+    bool evict(MemoryLimit& limit);
     bool expire();
     [[nodiscard]] std::int64_t next_expiry_us(std::int64_t now_us) const;
 
-    // The last slice did not bring the used memory below maxmemory.
-    [[nodiscard]] bool is_evicting() const { return is_evicting_; }
-
   private:
-    [[nodiscard]] bool may_evict() const;
     [[nodiscard]] bool may_expire() const;
-    void finish_eviction(std::uint64_t started);
+    void wake(std::uint64_t session_id);
+    void finish_eviction(Evictor& evictor, std::uint64_t started);
 
     const Dependencies deps_;
-    bool is_evicting_ = false;
 };
 
 }  // namespace keel

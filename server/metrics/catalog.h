@@ -10,6 +10,7 @@
 
 #include "server/metrics/catalog/cluster.h"
 #include "server/metrics/catalog/memory.h"
+#include "server/metrics/catalog/namespaces.h"
 #include "server/metrics/catalog/persistence.h"
 #include "server/metrics/catalog/process.h"
 #include "server/metrics/catalog/prometheus.h"
@@ -27,6 +28,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## memory", "", catalog::kMemory},
     {"## tier", "See [More data than memory](../guides/tiering.md).", catalog::kTier},
     {"## stores", "See [Backing stores](../guides/backing-stores.md).", catalog::kStores},
+    {"## namespaces", "See [Namespaces](../guides/namespaces.md).", catalog::kNamespaces},
     {"## persistence", "", catalog::kPersistence},
     {"## threads", "", catalog::kThreads},
     {"## stats", "", catalog::kStats},

@@ -65,6 +65,7 @@ struct ConsistencyStats {
     std::uint64_t stale_reads = 0;
     std::uint64_t stale_reads_refused = 0;
     std::uint64_t sessions_lost = 0;
+    std::uint64_t evictable_writes = 0;
 };
 
 struct Stats {

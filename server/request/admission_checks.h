@@ -15,6 +15,8 @@
 // Invariant: a request that is refused or waits has changed no data.
 #pragma once
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -29,6 +31,8 @@
 #include "server/core/cold_keys.h"
 #include "server/core/waiters.h"
 #include "server/memory/reclaimer.h"
+#include "server/namespaces/namespace_levels.h"
+#include "server/namespaces/namespace_limits.h"
 #include "server/request/admission_request.h"
 #include "server/session/pause.h"
 #include "server/tier/tier.h"
@@ -208,6 +212,34 @@ struct KeysBeingRead {
     }
 };
 
+// For a client, it only finds the level, which the row ConsistencyLevels then provides.
+struct NamespaceLevel {
+    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static bool is_active(const auto& server, const Session& /*session*/) { return server.namespace_levels.any(); }
+    static bool passes_simple(auto& server, const Session& session, const Call& call) {
+        return server.namespace_levels.is_eventual(session.db_index, call);
+    }
+    template <Origin kOrigin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        // A resumed request no longer has its prefix.
+        const auto keys =
+            kOrigin == Origin::resumed ? NamespaceLevels::Keys::written : NamespaceLevels::keys_for(session);
+        const ConsistencyLevel level = server.namespace_levels.required(request.footprint, keys);
+        if (kOrigin == Origin::client) {
+            session.consistency.min_level = level;
+            if (level != ConsistencyLevel::eventual || has(request.footprint.flags(), Flag::runs_script))
+                session.is_eventual = false;
+            return Verdict::pass;
+        }
+        Status raised = server.consistency.raise(session, request.call(), level);
+        if (raised || kOrigin == Origin::resumed) return request.verdict_of(std::move(raised));
+        // The error becomes that of the script, which may have written. NOREPLICAS and the like say that nothing was done.
+        return request.refuse(Error{
+            fmt::format("ERR the key's namespace has consistency {}: {}", level_name(level), raised.error().text())});
+    }
+};
+
 struct ClusterSlot {
     static constexpr Origin kOrigins = Origin::client | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.cluster != nullptr; }
@@ -335,6 +367,28 @@ struct MaxMemory {
         if (server.tier && server.tier->refuses_writers()) return kTierWriteTimeout;
         if (server.settings.memory.max_bytes == 0) return {};
         return server.reclaimer.make_room(server.dispatcher.running()) == Room::none ? Status{errors::kOom} : Status{};
+    }
+};
+
+struct NamespaceMemory {
+    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static bool is_active(const auto& server, const Session& /*session*/) { return server.namespace_limits != nullptr; }
+    static bool passes_simple(auto& server, const Session& session, const Call& call) {
+        return server.namespace_limits->admits_at_once(session.db_index, call);
+    }
+    template <Origin kOrigin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        if (!has(request.footprint.flags(), Flag::write | Flag::may_replicate)) return Verdict::pass;
+        if (session.is_obeyed || must_finish_script<kOrigin>(request) || belongs_on_other_voter(server))
+            return Verdict::pass;
+        if (kOrigin == Origin::script) {
+            if (request.script->allows_oom) return Verdict::pass;
+            return request.verdict_of(server.namespace_limits->admit_from_script(request.footprint));
+        }
+        // A resumed request does not wait: other clients would take its element meanwhile.
+        Result<Ran> admitted = server.namespace_limits->admit(session, request.footprint, kOrigin == Origin::client);
+        server.dispatcher.begin_laps();  // eviction does not count as time of this command
+        return request.verdict_of(std::move(admitted));
     }
 };
 
@@ -493,7 +547,7 @@ struct ConsistencyLevels {
     static bool is_active(const auto& /*server*/, const Session& session) { return !session.is_eventual; }
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
-        return request.verdict_of(server.consistency.admit(session, request.call()));
+        return request.verdict_of(server.consistency.admit(session, request.footprint));
     }
 };
 

@@ -115,8 +115,12 @@ class Table {
 using Checks = Table<Authentication,  // first, so that an unauthenticated client cannot learn which commands exist
                      Syntax, ProtectedCommand, OpenTransaction, StaleReplicaInScript, Permissions, ReadOnlyScript,
                      LockedKeys,  // before the slot: a request for a locked key must not be redirected either
-                     KeysBeingRead, ClusterSlot, MaxMemory, FailedPersistence, Subscription, LoadingData,
-                     ReplicationRole, StaleReplica, ScriptSlot, ClientPause, BusyScript, FailedAuditLog,
+                     KeysBeingRead,
+                     NamespaceLevel,  // before the slot, because ASK is a read at that level
+                     ClusterSlot,
+                     NamespaceMemory,  // before the server's limit, so that a namespace first evicts its own excess
+                     MaxMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole, StaleReplica, ScriptSlot,
+                     ClientPause, BusyScript, FailedAuditLog,
                      KeyLoading,          // after the refusals, so that a refused request reads nothing
                      ConsistencyLevels>;  // last, as it prepares the request to run
 

@@ -38,6 +38,9 @@ repl::Watermarks& watermarks_of(Server& server) { return server.replicator.node(
 
 }  // namespace
 
+ConsistencyGate::ConsistencyGate(Server& server)
+    : server_(server), reads_(server), evictable_writes_(server.keyspace, server.settings.memory, server.clock) {}
+
 // ---- What a request asks for
 
 ConsistencyLevel ConsistencyGate::default_level(const Session& session) const {
@@ -79,6 +82,7 @@ ConsistencyDemand ConsistencyGate::demand_of(const Session& session, const Call&
         demand.timeout_ms = prefix->timeout_ms;
         demand.max_age_ms = prefix->max_age_ms;
     }
+    demand.level = std::max(demand.level, session.consistency.min_level);
     if (is_exec) demand.merge(transaction->consistency);
     return demand;
 }
@@ -131,10 +135,13 @@ Result<Ran> ConsistencyGate::check_demand(Session& session, const Call& call, Co
     return demand.is_session_read() ? reads_.admit(session, call, demand, timeout_ms) : Result<Ran>{Ran::done};
 }
 
-Result<Ran> ConsistencyGate::admit(Session& session, const Call& call) {
+Result<Ran> ConsistencyGate::admit(Session& session, Footprint& footprint) {
+    const Call& call = footprint.call();
     ConsistencyState& state = session.consistency;
     session.holds_reply = false;
-    if (state.prefix == nullptr && !session.in_transaction() && default_level(session) == ConsistencyLevel::eventual) {
+    resume(session);  // for raise()
+    if (state.prefix == nullptr && !session.in_transaction() &&
+        std::max(default_level(session), state.min_level) == ConsistencyLevel::eventual) {
         session.is_eventual = true;
         return Ran::done;
     }
@@ -151,8 +158,25 @@ Result<Ran> ConsistencyGate::admit(Session& session, const Call& call) {
     } else if (demand.level != ConsistencyLevel::eventual) {
         ++server_.stats.consistency.levels[static_cast<std::size_t>(demand.level)].requests;
         begin_request(session, demand);
+        evictable_writes_.note(session, footprint);
     }
     return Ran::done;
+}
+
+Status ConsistencyGate::raise(Session& session, const Call& call, ConsistencyLevel level) {
+    ConsistencyState& state = session.consistency;
+    const ConsistencyLevel present = session.holds_reply ? state.request_level : ConsistencyLevel::eventual;
+    if (level <= present) return {};
+    KEEL_TRY(check_level(session, call, level));
+    if (!session.holds_reply) {
+        ++server_.stats.consistency.levels[static_cast<std::size_t>(level)].requests;
+        ConsistencyDemand demand;
+        if (state.prefix != nullptr) demand.timeout_ms = state.prefix->timeout_ms;
+        state.request_timeout_ms = timeout_of(session, demand);
+    }
+    session.holds_reply = true;
+    state.request_level = level;
+    return {};
 }
 
 void ConsistencyGate::begin_request(Session& session, const ConsistencyDemand& demand) {
@@ -201,6 +225,7 @@ void ConsistencyGate::hold(Session& session, const Call* call) {
     repl::Watermark needed;
     if (server_.stream.position() != state.stream_position) {
         needed = watermarks.need_for_write(level, end);
+        if (evictable_writes_.check(session)) ++server_.stats.consistency.evictable_writes;
     } else {
         const bool has_leases = server_.settings.replication.lease_reads;
         const bool needs_keys = has_leases || level == ConsistencyLevel::strong;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Gives each request its consistency level (docs/guides/consistency.md): from its prefix, else its connection, else its user.
+// The namespaces of its keys can raise it.
 //
 //     admit() ─ the level cannot be provided ─> refused
 //        `─> the command runs at once ─> hold(): its reply waits for a watermark ─ settle() ─> is sent, or becomes UNCERTAIN
@@ -17,6 +18,7 @@
 #include <memory>
 
 #include "protocol/base/result.h"
+#include "server/namespaces/evictable_writes.h"
 #include "server/request/recent_writes.h"
 #include "server/request/session_reads.h"
 
@@ -26,7 +28,7 @@ struct Server;
 
 class ConsistencyGate {
   public:
-    explicit ConsistencyGate(Server& server) : server_(server), reads_(server) {}
+    explicit ConsistencyGate(Server& server);
 
     // The level of the session's requests without a prefix.
     [[nodiscard]] ConsistencyLevel default_level(const Session& session) const;
@@ -36,7 +38,9 @@ class ConsistencyGate {
     [[nodiscard]] static Status check_prefix(const ConsistencyPrefix& prefix, const Call& call);
 
     // The last admission check. Ran::done: the request may run. Sets Session::holds_reply.
-    [[nodiscard]] Result<Ran> admit(Session& session, const Call& call);
+    [[nodiscard]] Result<Ran> admit(Session& session, Footprint& footprint);
+    // For a request that was admitted at a lower level than it now needs: a running script, or a blocked command.
+    [[nodiscard]] Status raise(Session& session, const Call& call, ConsistencyLevel level);
     // Before the reply to a refused request is written. May replace the error, and set Session::holds_reply.
     void note_refusal(Session& session, const Call& call, Error& error);
     // Before a blocked request with Session::holds_reply runs again or is answered.
@@ -65,6 +69,7 @@ class ConsistencyGate {
 
     Server& server_;
     SessionReads reads_;
+    EvictableWrites evictable_writes_;
     std::unique_ptr<RecentWrites> recent_writes_;  // from the first read that needs it
     bool has_held_ = false;                        // any reply, since the start
     std::uint64_t epoch_ = 0;                      // that HeldReplies knows

@@ -47,6 +47,7 @@ struct ConsistencyState {
 
     // Of the request that is running or blocked.
     const ConsistencyPrefix* prefix = nullptr;  // only while it is dispatched
+    ConsistencyLevel min_level = ConsistencyLevel::eventual;  // that its namespaces require
     ConsistencyLevel request_level = ConsistencyLevel::eventual;
     std::int32_t request_timeout_ms = 0;
     std::uint64_t reply_at = 0;         // Session::output_end() before its reply

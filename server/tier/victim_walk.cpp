@@ -67,7 +67,9 @@ bool VictimWalk::has_found_enough() const { return found_bytes_ > shared_.settin
 std::uint64_t VictimWalk::score_of(const Entry& entry) const {
     const Ages& ages = shared_.keyspace.ages;
     std::uint64_t score = 0;
-    if (ages.tracks_reuse())
+    if (shared_.keyspace.namespaces() != nullptr)  // the scores of their policies are not comparable
+        score = shared_.keyspace.ages_of(db_, entry.key()).idle_seconds(entry);
+    else if (ages.tracks_reuse())
         score = ages.reuse.score(ages.reuse_stamp(entry));
     else
         score = ages.lfu() ? 255U - ages.frequency(entry) : ages.idle_seconds(entry);

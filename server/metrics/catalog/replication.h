@@ -155,6 +155,8 @@ inline constexpr Metric kConsistency[] = {
     counter("consistency_stale_reads_refused", "keel_consistency_stale_reads_refused_total"),
     describe("Reads that a lease has spared the round trip to the voters"),
     counter("consistency_lease_reads", "keel_consistency_lease_reads_total"),
+    describe("QUORUM and STRONG writes to keys that the eviction policy can delete"),
+    counter("consistency_evictable_writes", "keel_consistency_evictable_writes_total"),
     describe("The replication offsets that a majority of the voters has in memory, and on disk. 0 on a replica"),
     gauge("consistency_quorum_offset", "keel_consistency_quorum_offset"),
     gauge("consistency_strong_offset", "keel_consistency_strong_offset"),

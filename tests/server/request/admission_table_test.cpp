@@ -50,7 +50,7 @@ struct FakeParts {
         return Error{"NOPERM"};
     }
     // ConsistencyGate, KeyGate, and the parts that are null
-    static Result<Ran> admit(Session& /*session*/, auto& /*request*/) { return Ran::done; }
+    static Result<Ran> admit(Session& /*session*/, auto&&... /*request*/) { return Ran::done; }
     [[nodiscard]] static bool has_cold_value(auto&&... /*request*/) { return false; }
     [[nodiscard]] static bool must_stream_wait(Footprint& /*footprint*/) { return false; }
     [[nodiscard]] static bool refuses_writers() { return false; }
@@ -59,6 +59,12 @@ struct FakeParts {
     static Status check(auto&&... /*request*/) { return {}; }
     static Status check_again(auto&&... /*request*/) { return {}; }
     static Status check_script(auto&&... /*request*/) { return {}; }
+    // NamespaceLevels, NamespaceLimits
+    [[nodiscard]] bool any() const { return is_on; }
+    [[nodiscard]] static bool is_eventual(auto&&... /*request*/) { return true; }
+    [[nodiscard]] static ConsistencyLevel required(auto&&... /*request*/) { return ConsistencyLevel::eventual; }
+    static Status raise(auto&&... /*request*/) { return {}; }
+    static Status admit_from_script(Footprint& /*footprint*/) { return {}; }
     FakeParts& gate() { return *this; }
     FakeParts& router() { return *this; }
 
@@ -76,7 +82,8 @@ struct FakeServer {
     Role role;
     bool loads_keys = false;
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
-    FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate;
+    FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels;
+    FakeParts* namespace_limits = nullptr;
     FakeParts* tier = nullptr;
     FakeParts* stores = nullptr;
     FakeParts* cluster = nullptr;

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// INFO namespaces
+#include "conf/eviction_policies.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "server/info/sections.h"
+#include "server/server.h"
+
+namespace keel::info {
+
+namespace {
+
+void write_namespace(const NamespaceSettings& settings, EvictionPolicy policy, const Namespaces::Totals& totals,
+                     MetricSink& out) {
+    const Labels labels{{"name", settings.name}};
+    std::string line;
+    const auto add = [&](Bytes name, MetricId id, std::uint64_t value) {
+        line += fmt::format("{}={},", name, value);
+        out.sample(id, labels, value);
+    };
+    add("keys", "keel_namespace_keys", totals.keys);
+    add("bytes", "keel_namespace_bytes", totals.bytes);
+    add("maxmemory", "keel_namespace_max_bytes", settings.max_bytes);
+    add("hits", "keel_namespace_hits_total", totals.counters.hits);
+    add("misses", "keel_namespace_misses_total", totals.counters.misses);
+    add("expired", "keel_namespace_expired_keys_total", totals.counters.expired);
+    add("evicted", "keel_namespace_evicted_keys_total", totals.counters.evicted);
+    add("refused", "keel_namespace_refused_requests_total", totals.counters.refused);
+    add("scanning", "keel_namespace_scanning", totals.is_pending ? 1 : 0);
+    const Bytes policy_name = keel::eviction_policy_name(policy);
+    const Bytes level = level_name(settings.level);
+    out.sample("keel_namespace_info", {{"name", settings.name}, {"policy", policy_name}, {"consistency", level}}, 1);
+    out.line(fmt::format("namespace_{}", settings.name), "{}policy={},consistency={}", line, policy_name, level);
+}
+
+}  // namespace
+
+void namespaces(const Server& server, MetricSink& out) {
+    const Namespaces* const all = server.keyspace.namespaces();
+    if (all == nullptr) return;
+    for (const auto& space : all->named()) {
+        const Namespaces::Totals totals{space->keys(), space->bytes(), space->counters, space->is_pending()};
+        write_namespace(space->settings(), space->policy(), totals, out);
+    }
+    write_namespace({.name = std::string{kDefaultNamespace}}, server.settings.memory.policy, all->default_totals(),
+                    out);
+}
+
+}  // namespace keel::info

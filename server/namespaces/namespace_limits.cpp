@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/namespaces/namespace_limits.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "conf/settings/process.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "server/core/scheduler.h"
+#include "server/namespaces/namespace_levels.h"
+
+namespace keel {
+
+namespace {
+
+constexpr std::int64_t kNamespaceSliceUs = 250;
+
+Error refuse_in_namespace(Namespace& space, bool is_oversized) {
+    ++space.counters.refused;
+    const std::string& name = space.settings().name;
+    return Error{is_oversized ? fmt::format("OOM the request is larger than the maxmemory of namespace '{}'", name)
+                              : fmt::format("OOM namespace '{}' is over its maxmemory", name)};
+}
+
+// It would evict the whole namespace, and then its own key.
+bool exceeds_namespace(const Namespace& space, const Call& call) {
+    return call.request_bytes > space.settings().max_bytes;
+}
+
+}  // namespace
+
+NamespaceLimits::NamespaceLimits(Namespaces& namespaces, Evictor& server_evictor, Reclaimer& reclaimer,
+                                 const SettingsView& settings, const Clock& clock)
+    : namespaces_(namespaces),
+      server_evictor_(server_evictor),
+      reclaimer_(reclaimer),
+      settings_(settings),
+      clock_(clock) {
+    std::vector<Evictor*> evictors;
+    for (const auto& space : namespaces.named()) {
+        Limit& limit = *(all_[space.get()] = std::make_unique<Limit>(*space, server_evictor, clock));
+        if (space->has_candidate_index()) evictors.push_back(&limit.evictor);
+        if (space->settings().max_bytes != 0) limited_.push_back(&limit);
+    }
+    server_evictor.set_namespace_evictors(std::move(evictors));
+}
+
+NamespaceLimits::~NamespaceLimits() {
+    server_evictor_.set_namespace_evictors({});
+    for (Limit* const limit : limited_) reclaimer_.wake_all(limit->limit);
+}
+
+bool NamespaceLimits::is_enforced() const { return !limited_.empty() && !settings_.process.import_mode; }
+
+// ---- Admission
+
+bool NamespaceLimits::admits_at_once(int db, const Call& call) const {
+    if (!call.command->is(Flag::write) || limited_.empty()) return true;
+    if (!uses_only_first_key(call)) return false;
+    const Namespace& space = namespaces_.in(db).of(call.words[call.first_key_at]);
+    return space.settings().max_bytes == 0 || (!space.is_over_limit() && !exceeds_namespace(space, call));
+}
+
+void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(const Growth&)> visit) const {
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!has(step.flags, Flag::write | Flag::may_replicate) || !step.has_valid_keys || step.keys.empty()) continue;
+        const Call& call = *step.call;
+        const bool adds = has(step.flags, Flag::denyoom);
+        const bool is_script = has(step.flags, Flag::runs_script);
+        const Namespace& source = namespaces_.in(step.db).of(call.words[step.keys.front().index]);
+        const std::int64_t target_db = call.command->target_database(call.words, step.db);
+        for (const KeyPosition& key : step.keys) {
+            const bool is_written = has(key.use, Use::insert | Use::update);
+            if (!is_written && (!adds || has(key.use, Use::ro | Use::erase))) continue;
+            const bool is_target = &key == &step.keys.back() && target_db >= 0 && target_db < namespaces_.databases();
+            const Namespace& space =
+                namespaces_.in(is_target ? static_cast<int>(target_db) : step.db).of(call.words[key.index]);
+            // RENAME, MOVE and SMOVE add nothing to the server, but can add to another namespace.
+            if (space.settings().max_bytes == 0 || (!adds && !is_script && &space == &source)) continue;
+            const bool is_oversized = adds && !is_script && step.keys.size() == 1 && exceeds_namespace(space, call);
+            if (!is_oversized && !space.is_over_limit()) continue;
+            if (!visit({*all_.at(&space), adds || !is_script, is_oversized})) return;
+        }
+    }
+}
+
+Result<Ran> NamespaceLimits::admit(Session& session, Footprint& footprint, bool may_wait) {
+    if (!is_enforced() || !has(footprint.flags(), Flag::write | Flag::may_replicate)) return Ran::done;
+    if (!footprint.runs() && !footprint.is_queued()) return Ran::done;
+    Result<Ran> admitted = Ran::done;
+    each_growth(footprint, [&](const Growth& growth) {
+        const Room room = reclaimer_.make_room(growth.limit.limit, growth.is_oversized);
+        if (room == Room::none && growth.is_certain) {
+            admitted = refuse_in_namespace(growth.limit.space, growth.is_oversized);
+            return false;
+        }
+        if (room != Room::coming || !may_wait) return true;
+        growth.limit.limit.wait(session.id);
+        session.parked = Parked::room;
+        admitted = Ran::parked;
+        return false;
+    });
+    return admitted;
+}
+
+Status NamespaceLimits::admit_from_script(Footprint& footprint) {
+    Status admitted;
+    if (!is_enforced() || !reclaimer_.may_evict()) return admitted;
+    each_growth(footprint, [&admitted](const Growth& growth) {
+        Namespace& space = growth.limit.space;
+        const bool has_victims = !space.candidates().empty() || space.is_pending(Namespace::kCandidates);
+        if (growth.limit.evictor.may_evict() && has_victims) return true;
+        admitted = refuse_in_namespace(space, false);
+        return false;
+    });
+    return admitted;
+}
+
+// ---- Background
+
+bool NamespaceLimits::work() {
+    if (namespaces_.is_scanning()) namespaces_.scan(clock_, kNamespaceSliceUs);
+    is_behind_ = false;
+    if (!is_enforced()) return false;
+    std::optional<std::int64_t> end_us;
+    for (std::size_t left = limited_.size(); left > 0 && !is_behind_; --left) {
+        next_limited_ = (next_limited_ + 1) % limited_.size();
+        if (!reclaimer_.evict(limited_[next_limited_]->limit)) continue;
+        if (!end_us) end_us = clock_.steady_us() + kNamespaceSliceUs;
+        is_behind_ = left > 1 && clock_.steady_us() >= *end_us;
+    }
+    return end_us.has_value();
+}
+
+std::int64_t NamespaceLimits::next_work_us(std::int64_t now_us) const {
+    std::int64_t next_us = namespaces_.is_scanning() || is_behind_ ? now_us : kNeverUs;
+    for (const Limit* const limit : limited_) next_us = std::min(next_us, limit->limit.next_work_us(now_us));
+    return next_us;
+}
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Keeps each namespace within its own `maxmemory`, with an Evictor and a MemoryLimit of its own (server/memory/limit.h).
+// The server's Evictor uses the same Evictors at the server's limit.
+//
+// Invariants:
+//   1. A namespace's limit evicts only its keys, and delays or refuses only the requests that add data to it.
+//   2. It never stops loading, replication, a slot import, `import-mode`, or a script or transaction that has written.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "conf/settings_view.h"
+#include "datatypes/keyspace/evict.h"
+#include "server/core/footprint.h"
+#include "server/memory/limit.h"
+#include "server/memory/reclaimer.h"
+
+namespace keel {
+
+class NamespaceLimits {
+  public:
+    // For the namespaces as they are now: create another one after they change.
+    NamespaceLimits(Namespaces& namespaces, Evictor& server_evictor, Reclaimer& reclaimer, const SettingsView& settings,
+                    const Clock& clock);
+    ~NamespaceLimits();
+    NamespaceLimits(const NamespaceLimits&) = delete;
+    NamespaceLimits& operator=(const NamespaceLimits&) = delete;
+
+    // For a simple command. False means only: use admit().
+    [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
+    // Evicts for the request. Ran::parked: the session waits for memory, which requires `may_wait`.
+    [[nodiscard]] Result<Ran> admit(Session& session, Footprint& footprint, bool may_wait);
+    // For a command of a script, which must not evict. It is refused only if eviction cannot help.
+    [[nodiscard]] Status admit_from_script(Footprint& footprint);
+
+    // A background task (server/core/scheduler.h), which also runs the namespaces' scan.
+    bool work();
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+
+  private:
+    struct Limit {
+        Limit(Namespace& own, const Evictor& server_evictor, const Clock& clock)
+            : space(own), evictor(server_evictor, own), limit(evictor, clock, [] { return false; }) {}
+        Namespace& space;
+        Evictor evictor;
+        MemoryLimit limit;
+    };
+    struct Growth {
+        Limit& limit;
+        bool is_certain;  // false: a script, whose commands are checked one by one
+        bool is_oversized;
+    };
+
+    // Until `visit` returns false.
+    void each_growth(Footprint& footprint, absl::FunctionRef<bool(const Growth&)> visit) const;
+    [[nodiscard]] bool is_enforced() const;
+
+    Namespaces& namespaces_;
+    Evictor& server_evictor_;
+    Reclaimer& reclaimer_;
+    const SettingsView& settings_;
+    const Clock& clock_;
+    std::unordered_map<const Namespace*, std::unique_ptr<Limit>> all_;
+    std::vector<Limit*> limited_;  // those with a maxmemory
+    std::size_t next_limited_ = 0;
+    bool is_behind_ = false;  // work() ran out of time before it had seen them all
+};
+
+}  // namespace keel

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/namespaces/namespace_settings.h"
+
+#include <fmt/core.h>
+
+#include "conf/settings/aof.h"
+#include "conf/settings/cluster.h"
+#include "conf/settings/namespaces.h"
+#include "conf/settings/process.h"
+#include "conf/settings/replication.h"
+
+namespace keel {
+
+Status check_namespace_settings(const SettingsView& settings, bool is_replica) {
+    const int databases = settings.cluster_enabled ? settings.cluster.databases : settings.process.databases;
+    const bool is_voter = settings.replication.consistency_voters > 0;
+    for (const NamespaceSettings& space : settings.namespaces.all) {
+        if (space.db >= databases) {
+            return Error{fmt::format("Namespace '{}' names db {}, but `{}` is {}", space.name, space.db,
+                                     settings.cluster_enabled ? "cluster-databases" : "databases", databases)};
+        }
+        if (space.level == ConsistencyLevel::eventual || (is_replica && !is_voter)) continue;
+        if (!is_voter) {
+            return Error{
+                fmt::format("Namespace '{}' has consistency {}, which needs `consistency-voters`: 1 on a single "
+                            "server, 3 or more in a group",
+                            space.name, level_name(space.level))};
+        }
+        if (space.level == ConsistencyLevel::strong && !settings.aof.enabled)
+            return Error{
+                fmt::format("Namespace '{}' has consistency strong, which needs `appendonly yes`", space.name)};
+    }
+    return {};
+}
+
+}  // namespace keel

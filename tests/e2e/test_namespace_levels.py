@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The consistency level of a namespace, for clients that never ask for one."""
+import pytest
+
+from group import together
+from keel import info_of, keel_only, wait_for
+from levels import AOF, LONG_MS, call, code, single_voter, stats, voter_group, wait_until_ready
+from namespaces import MB
+from test_consistency_group import unconfirmed
+
+pytestmark = keel_only
+
+ORDERS = {**AOF, "namespace": "orders order: consistency strong"}
+SET_UNDECLARED = "return redis.call('SET', 'order:' .. ARGV[1], 1)"
+
+
+@pytest.fixture(scope="module")
+def shared_group(start_for_file):
+    return voter_group(start_for_file, ORDERS)
+
+
+@pytest.fixture
+def servers(shared_group):
+    wait_until_ready(shared_group)
+    assert call(shared_group[0], "CONFIG", "SET", "consistency-timeout", LONG_MS) == "OK"
+    assert call(shared_group[0], "FLUSHALL") == "OK"
+    return shared_group
+
+
+def test_replies_about_its_keys_wait_for_the_voters(servers):
+    primary = servers[0]
+    eventual = ["CONSISTENCY", "EVENTUAL"]
+    cases = [(["SET", "other", 1], "OK"), (["SET", "order:1", 1], "UNCERTAIN"), (["GET", "other"], b"1"),
+             (["GET", "order:1"], "UNCERTAIN"), (["MGET", "other", "order:1"], "UNCERTAIN"), (["MGET", "other"], [b"1"]),
+             ([*eventual, "GET", "order:1"], b"1"), ([*eventual, "INCR", "order:1"], "UNCERTAIN"),
+             (["RENAME", "other", "order:2"], "UNCERTAIN"), (["DEL", "order:2"], "UNCERTAIN"), (["DBSIZE"], 1),
+             (["EVAL", SET_UNDECLARED, 0, 3], "UNCERTAIN"), (["EVAL", "return redis.call('GET', 'order:3')", 0], "UNCERTAIN"),
+             ([*eventual, "EVAL", "return redis.call('GET', 'order:3')", 0], b"1"),
+             (["EVAL", "return redis.call('SET', 'other', 2)", 0], "OK"),
+             (["MULTI"], "OK"), (["SET", "other", 3], "QUEUED"), (["EVAL", SET_UNDECLARED, 0, 4], "QUEUED"), (["EXEC"], "UNCERTAIN"),
+             (["MULTI"], "OK"), (["GET", "order:4"], "QUEUED"), (["EXEC"], "UNCERTAIN"),
+             (["MULTI"], "OK"), (["GET", "other"], "QUEUED"), (["EXEC"], [b"3"]),
+             (["SELECT", 1], "OK"), (["SET", "order:5", 1], "OK"), (["MOVE", "order:5", 0], "UNCERTAIN"), (["FLUSHDB"], "OK"),
+             (["SELECT", 0], "OK"), (eventual, "OK"), (["GET", "order:5"], b"1"), (["FLUSHDB"], "UNCERTAIN")]
+    with primary.client() as c:
+        assert c("CONFIG", "SET", "consistency-timeout", 50) == "OK"
+        with unconfirmed(*servers):
+            requests, expected = zip(*cases, strict=True)
+            assert list(zip(requests, map(code, c.pipeline(requests)), strict=True)) == cases
+    assert int(stats(primary)["strong"]["uncertain"]) >= expected.count("UNCERTAIN")
+
+
+def test_a_replica_serves_its_keys_only_on_request(servers):
+    assert call(servers[0], "MSET", "order:1", 1, "other", 2) == "OK"
+    together(*servers)
+    read = ["EVAL", "return redis.call('GET', KEYS[1])", 1, "order:1"]
+    with servers[1].client() as c:
+        assert c("GET", "other") == b"2"
+        assert c("GET", "order:1").code == c(*read).code == "READONLY"
+        assert "namespace has consistency strong" in c("EVAL", "return redis.call('GET', 'order:1')", 0)
+        assert c("CONSISTENCY", "EVENTUAL", "GET", "order:1") == c("CONSISTENCY", "EVENTUAL", *read) == b"1"
+
+
+def test_a_blocked_write_gets_the_level_of_a_new_namespace(start):
+    server = single_voter(start, AOF)
+    with server.client() as c, server.client() as blocked:
+        blocked.send("BLMOVE", "list", "order:list", "LEFT", "LEFT", 0)
+        wait_for(lambda: info_of(c)["blocked_clients"] == "1")
+        wait_until_ready([server])
+        assert c("NAMESPACE", "ADD", "orders", "order:", "consistency", "strong") == "OK"
+        assert c("RPUSH", "list", "a") == 1 and blocked.read() == b"a"
+        assert stats(server)["strong"]["requests"] == "1"
+        assert c.pipeline([["LLEN", "order:list"], ["NAMESPACE", "REMOVE", "orders"], ["LLEN", "order:list"]]) == [1, "OK", 1]
+        assert stats(server)["strong"]["requests"] == "2"
+
+
+def test_settings_that_its_level_needs_cannot_be_turned_off(start):
+    with single_voter(start, ORDERS).client() as c:
+        assert c("SET", "order:1", 1) == "OK"
+        assert "needs `appendonly yes`" in c("CONFIG", "SET", "appendonly", "no")
+        assert "needs `consistency-voters`" in c("CONFIG", "SET", "consistency-voters", 0)
+        assert c("SET", "order:2", 1) == "OK"
+
+
+def test_durable_writes_to_evictable_keys_are_reported(start):
+    server = single_voter(start, {**AOF, "maxmemory": 1000 * MB, "maxmemory-policy": "volatile-lru"})
+    strong = ["CONSISTENCY", "STRONG"]
+    with server.client() as c:
+        assert c.pipeline([[*strong, "SET", "order:1", 1], ["SET", "cache:1", 1, "EX", 100], [*strong, "GET", "cache:1"]])[2] == b"1"
+        assert stats(server)["evictable_writes"] == 0
+        assert c.pipeline([[*strong, "SET", "lock:%d" % i, 1, "EX", 100] for i in range(2)]) == ["OK"] * 2
+        assert c("NAMESPACE", "ADD", "locks", "lock:", "consistency", "strong") == "OK"
+        assert c("SET", "lock:3", 1, "EX", 100) == "OK"
+    assert stats(server)["evictable_writes"] == 2
+    assert server.log().count("the eviction policy can delete that key") == 1
