@@ -10,7 +10,7 @@ import tiers
 import value_types
 from clusters import agreed, cluster
 from group import together
-from keel import BINARY, SEED, config_get, info_of, keel_only, wait_for
+from keel import BINARY, SANITIZED, SEED, config_get, info_of, keel_only, wait_for
 from levels import code
 from namespaces import MB, VALUE, check, existing, limit_server, start_with, usage, wait_until_scanned, write
 from slot_migrations import TAG, migrate, put_all_types, stored
@@ -93,8 +93,8 @@ def test_nodes_report_different_namespaces(start):
     primary.wait_log("namespace.*orders", 20)
     with primary.client() as c, replica.client() as r:
         wait_for(lambda: "namespace" in c("FAILOVER", "TO", "127.0.0.1", replica.port), 20)
-        assert r("NAMESPACE", "ADD", "orders", "order:", "maxmemory", "1gb") == "OK"
-        wait_for(lambda: "namespace" not in str(info_of(c, "settings")), 20)
+        assert r("NAMESPACE", "ADD", "orders", "order:", "policy", "noeviction", "maxmemory", "1gb") == "OK"
+        wait_for(lambda: info_of(c, "settings")["settings_mismatches"] == "0", 20)
 
 
 # ---- Counts
@@ -168,12 +168,14 @@ def test_a_namespace_is_added_while_its_keys_change(start, is_cluster, prefix):
         assert usage(c) == {} and c("DBSIZE") == 1
 
 
+@pytest.mark.skipif(SANITIZED, reason="measures memory, which sanitizers change")
 def test_compaction_moves_indexed_entries(start):
     server = start_with(start, "all key: maxmemory 1gb policy allkeys-lru ordered yes")
     with server.client() as c:
         c("DEBUG", "POPULATE", 60_000, "key", 200)
+        full = int(info_of(c)["used_memory_rss"])
         c("EVAL", "for i = 0, 59999 do if i % 10 ~= 0 then redis.call('DEL', 'key:' .. i) end end", 0)
-        wait_for(lambda: int(info_of(c)["active_defrag_hits"]) > 0, 30)
+        wait_for(lambda: int(info_of(c)["used_memory_rss"]) < full - 6 * MB, 30)
         check(c)
 
 
@@ -256,7 +258,7 @@ def test_volatile_ttl_evicts_the_earliest_keys(start):
 
 
 def test_a_full_namespace_refuses_only_what_adds_to_it(start):
-    with start_with(start, ORDERS, "second order: db 1 maxmemory 1").client() as c:
+    with start_with(start, ORDERS, "second order: db 1").client() as c:
         c.pipeline([["SADD", "set", "a"], ["SADD", "order:set", "b"], ["SELECT", 1], ["SET", "order:x", 1], ["SELECT", 0]])
         fill_orders(c)
         assert c("NAMESPACE", "SET", "orders", "maxmemory", "10kb") == "OK"
@@ -265,6 +267,7 @@ def test_a_full_namespace_refuses_only_what_adds_to_it(start):
                         ["COPY", "other", "order:b"], ["SMOVE", "set", "order:set", "a"],
                         ["EVAL", "#!lua\nreturn 1", 1, "order:1"], ["EVAL", "redis.call('SET', 'order:c', 1)", 0]):
             assert FULL in c(*refused), refused
+        assert c("NAMESPACE", "SET", "second", "maxmemory", 1) == "OK"
         assert "'second'" in c("MOVE", "order:1", 1)
         assert [code(reply) for reply in c.pipeline([["MULTI"], ["SET", "a", 1], ["SET", "order:a", 1], ["EXEC"]])] == [
             "OK", "QUEUED", "OOM", "EXECABORT"]
@@ -310,7 +313,7 @@ def test_a_lowered_limit_is_reached_and_replicated(start):
         assert c.pipeline([["NAMESPACE", "SET", "cache", "maxmemory", "1mb"], ["SET", "cache:new", 1]]) == ["OK", "OK"]
         wait_for(lambda: usage(c)["cache"]["bytes"] <= MB)
         together(primary, replica)
-        assert 800 < usage(r)["cache"]["keys"] < 1000
+        assert 800 < usage(r)["cache"]["keys"] < MB / len(VALUE)
 
 
 # ---- The server's limit
