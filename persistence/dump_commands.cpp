@@ -140,7 +140,7 @@ class BlockSink final : public rdb::ByteSink {
 Status reply_payload(Context& cx, const ValueRef& value) {
     constexpr std::size_t kLargeValueBytes = 256 * 1024;
     const TypeOps& ops = type_ops(value.type);
-    if (value.payload == nullptr || ops.memory(value, 5) < kLargeValueBytes) {
+    if (value.payload == nullptr || ops.memory(value) < kLargeValueBytes) {
         KEEL_TRY(const std::string payload, rdb::dump_value(value, cx.settings));
         cx.reply().bulk(payload);
         return {};

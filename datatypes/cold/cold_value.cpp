@@ -35,7 +35,7 @@ Usage::Total& total_of(View view) {
     return view.codec() == kUncompressedCodec ? usage.uncompressed : usage.compressed;
 }
 
-std::size_t memory(const ValueRef& value, std::size_t /*samples*/) {
+std::size_t memory(const ValueRef& value) {
     const View view{value.payload};
     return view.is_on_disk() ? 0 : allocation_size(view.stored_bytes());
 }

@@ -25,7 +25,7 @@ std::string absolute_ttl_text(const Entry& entry) {
 bool fits_replica_buffers(const Context& cx, const ValueRef& value) {
     constexpr std::uint64_t kDefaultLimitBytes = std::uint64_t{256} << 20;
     const std::uint64_t limit_bytes = cx.settings.clients.replica_output.hard_bytes;
-    const std::uint64_t bytes = type_ops(value.type).memory(value, 0);
+    const std::uint64_t bytes = type_ops(value.type).memory(value);
     return bytes <= (limit_bytes != 0 ? std::min(limit_bytes, kDefaultLimitBytes) : kDefaultLimitBytes) / 4;
 }
 

@@ -117,7 +117,7 @@ struct TypeOps {
     Bytes (*encoding_name)(const ValueRef&);                      // as OBJECT ENCODING replies
     ValueRef (*clone)(const ValueRef&);                           // deep; the payload is the caller's
     void (*destroy)(const ValueRef&) noexcept;                    // frees the payload, if there is one
-    std::size_t (*memory)(const ValueRef&, std::size_t samples);  // bytes of the payload; 0 samples: all of it
+    std::size_t (*memory)(const ValueRef&);  // bytes of the payload. O(1), and no read changes it
     std::size_t (*free_effort)(const ValueRef&);   // allocations to free: above a limit, in the background
     void (*digest)(const ValueRef&, DigestSink&);  // tells its content, the same whatever the encoding
     // Compaction: moves a part of the value into fuller memory (SmallHeap::copy_if_sparse) and returns the cursor to go

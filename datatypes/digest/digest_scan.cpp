@@ -18,7 +18,7 @@ bool fits_budget(const ValueRef& value, std::size_t& budget_bytes) {
     if (value.payload == nullptr) return true;
     const TypeOps& ops = type_ops(value.type);
     if (budget_bytes == 0 || ops.free_effort(value) > kMaxMeasuredAllocations) return false;
-    const std::size_t bytes = ops.memory(value, 0);
+    const std::size_t bytes = ops.memory(value);
     const bool fits = bytes <= budget_bytes;
     budget_bytes = fits ? budget_bytes - bytes : 0;
     return fits;

@@ -72,7 +72,7 @@ constexpr TypeOps default_ops(std::span<const Bytes> module_names) {
         .encoding_name = [](const ValueRef&) { return Bytes{"raw"}; },
         .clone = [](const ValueRef& value) { return value_of(T::kType, new T(payload_of<T>(value))); },
         .destroy = [](const ValueRef& value) noexcept { delete static_cast<T*>(value.payload); },
-        .memory = [](const ValueRef& value, std::size_t) { return payload_of<T>(value).memory(); },
+        .memory = [](const ValueRef& value) { return payload_of<T>(value).memory(); },
         .free_effort =
             [](const ValueRef& value) {
                 return payload_of<T>(value).allocations() + payload_of<T>(value).memory() / kBytesPerFreeEffort;

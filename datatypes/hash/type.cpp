@@ -39,7 +39,7 @@ void destroy(const ValueRef& value) noexcept {
         Listpack::free(value.payload);
 }
 
-std::size_t memory(const ValueRef& value, std::size_t) {
+std::size_t memory(const ValueRef& value) {
     const HashView hash{value};
     return hash.form() == Form::table ? hash.table().memory_bytes() : Listpack::allocated_bytes(value.payload);
 }

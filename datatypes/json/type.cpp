@@ -73,7 +73,7 @@ Steps hash_document(const ValueRef& value, HashChain& chain) {
     return for_each_text_block(root_of(value.payload), [&chain](Bytes block) { chain.add(block); });
 }
 
-std::size_t document_memory(const ValueRef& value, std::size_t) {
+std::size_t document_memory(const ValueRef& value) {
     const Bytes root = root_of(value.payload).encoded();
     return SmallHeap::usable(root.size()) + external_memory(root);
 }

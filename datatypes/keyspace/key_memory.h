@@ -13,7 +13,7 @@ namespace keel {
 // The allocations of the entry and its value. Neither a read nor defragmentation changes the result.
 [[nodiscard]] inline std::size_t memory_of(const Entry& entry) {
     const ValueRef value = entry.value();
-    return entry.allocated_bytes() + (value.payload == nullptr ? 0 : type_ops(value.type).memory(value, 0));
+    return entry.allocated_bytes() + (value.payload == nullptr ? 0 : type_ops(value.type).memory(value));
 }
 
 // For MEMORY USAGE: adds the key's share of the hash table and of the expiry index, which depends on other keys.

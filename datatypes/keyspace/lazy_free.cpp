@@ -15,8 +15,7 @@ void LazyFree::retire(const ValueRef& value) {
     const bool much = value.type == Type::string ? value.text.size() >= kBlockBytes
                                                  : type_ops(value.type).free_effort(value) > kEffort;
     if (!much || background_ == nullptr) return free_now(value);
-    constexpr std::size_t kSamples = 5;
-    const std::uint64_t bytes = type_ops(value.type).memory(value, kSamples);
+    const std::uint64_t bytes = type_ops(value.type).memory(value);
     submit(1, counted_as_unfreed(bytes, [value] { free_now(value); }), bytes);
 }
 

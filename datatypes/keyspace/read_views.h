@@ -120,10 +120,9 @@ class ValuePin {
     ValueRef value_;
 };
 
-// The size of a value, from a sample of its elements.
+// The memory of a value, without its entry.
 [[nodiscard]] inline std::size_t estimated_bytes(const ValueRef& value) {
-    constexpr std::size_t kSamples = 5;
-    return type_ops(value.type).memory(value, kSamples);
+    return type_ops(value.type).memory(value);
 }
 
 }  // namespace keel

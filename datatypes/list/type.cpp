@@ -37,7 +37,7 @@ void destroy(const ValueRef& value) noexcept {
         Listpack::free(value.payload);
 }
 
-std::size_t memory(const ValueRef& value, std::size_t) {
+std::size_t memory(const ValueRef& value) {
     return is_chain(value) ? chain_of(value).memory_bytes() : Listpack::allocated_bytes(value.payload);
 }
 

@@ -42,7 +42,7 @@ void destroy(const ValueRef& value) noexcept {
     }
 }
 
-std::size_t memory(const ValueRef& value, std::size_t) {
+std::size_t memory(const ValueRef& value) {
     switch (static_cast<Form>(value.form)) {
         case Form::integers: return Intset::allocated_bytes(value.payload);
         case Form::packed: return Listpack::allocated_bytes(value.payload);

@@ -20,7 +20,7 @@ ValueRef clone(const ValueRef& value) { return {.type = Type::stream, .payload =
 
 void destroy(const ValueRef& value) noexcept { delete static_cast<Stream*>(value.payload); }
 
-std::size_t memory(const ValueRef& value, std::size_t) { return of(value).memory(); }
+std::size_t memory(const ValueRef& value) { return of(value).memory(); }
 
 std::size_t free_effort(const ValueRef& value) {
     std::size_t effort = of(value).blocks().size();

@@ -26,7 +26,7 @@ ValueRef clone(const ValueRef& value) {
 
 void destroy(const ValueRef& value) noexcept { Block::release(static_cast<Block*>(value.payload)); }
 
-std::size_t memory(const ValueRef& value, std::size_t) {
+std::size_t memory(const ValueRef& value) {
     return value.payload == nullptr ? 0 : allocation_size(static_cast<const Block*>(value.payload)->memory_bytes());
 }
 

@@ -41,7 +41,7 @@ void destroy(const ValueRef& value) noexcept {
         delete static_cast<Big*>(value.payload);
 }
 
-std::size_t memory(const ValueRef& value, std::size_t) {
+std::size_t memory(const ValueRef& value) {
     const ZSetView set{value};
     if (!set.is_big()) return Listpack::allocated_bytes(value.payload);
     const Big& big = set.big();

@@ -25,7 +25,7 @@ bool is_large(const ValueRef& value) {
     const TypeOps& ops = type_ops(value.type);
     if (value.type == Type::string) return value.text.size() > kLargeStringBytes;
     // Not from a sample: a few elements may be far larger than the rest.
-    return ops.free_effort(value) > kLargeValueAllocations || ops.memory(value, 0) > kLargeValueBytes;
+    return ops.free_effort(value) > kLargeValueAllocations || ops.memory(value) > kLargeValueBytes;
 }
 
 }  // namespace

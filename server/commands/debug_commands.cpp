@@ -188,7 +188,7 @@ Status DebugCommands::object(Context& cx) {
     KEEL_TRY(const cold::LoadedValue loaded, cold::value_of(cx.keyspace, *entry));
     const ValueRef& value = loaded.get();
     const TypeOps& ops = type_ops(value.type);
-    const std::size_t length = value.type == Type::string ? serialized_length(value) : ops.memory(value, 0);
+    const std::size_t length = value.type == Type::string ? serialized_length(value) : ops.memory(value);
     std::string text =
         fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
                     static_cast<const void*>(entry), ops.encoding_name(value), length, entry->age() & 0xFFFFFF,

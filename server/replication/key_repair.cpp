@@ -29,7 +29,7 @@ constexpr std::size_t kMaxRepairedAllocations = 100'000;
 
 bool is_too_large_to_repair(const ValueRef& value) {
     const TypeOps& ops = type_ops(value.type);
-    return ops.free_effort(value) > kMaxRepairedAllocations || ops.memory(value, 0) > kMaxRepairedValueBytes;
+    return ops.free_effort(value) > kMaxRepairedAllocations || ops.memory(value) > kMaxRepairedValueBytes;
 }
 
 // As far as that is known without loading it.

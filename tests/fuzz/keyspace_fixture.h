@@ -59,7 +59,7 @@ class KeyspaceFixture final : private KeyspaceListener {
     void read_and_change() {
         const Entry* entry = keyspace.db(0).peek(Key{"k"});
         if (entry == nullptr) return;
-        static_cast<void>(type_ops(entry->type()).memory(entry->value(), 0));
+        static_cast<void>(type_ops(entry->type()).memory(entry->value()));
         for (const auto& words : commands_for(entry->type())) run(words);
     }
 

@@ -126,7 +126,7 @@ void check_count_by_walking(const ValueRef& value) {
 void check_count_by_freeing(const ValueRef& value, [[maybe_unused]] double tolerance) {
     if (value.payload == nullptr) return;
     const TypeOps& ops = type_ops(value.type);
-    [[maybe_unused]] const auto counted = static_cast<double>(ops.memory(value, 0));
+    [[maybe_unused]] const auto counted = static_cast<double>(ops.memory(value));
     [[maybe_unused]] const std::uint64_t before = used_memory();
     ops.destroy(value);
 #if defined(KEEL_JEMALLOC)

@@ -197,7 +197,7 @@ TEST_CASE("list: a list created with values equals one to which they were pushed
         pushed->push(end, values);
         REQUIRE(forwards(*created) == forwards(*pushed));
         REQUIRE(created->form() == pushed->form());
-        REQUIRE(kOps.memory(created->value(), 0) == kOps.memory(pushed->value(), 0));
+        REQUIRE(kOps.memory(created->value()) == kOps.memory(pushed->value()));
         check_nodes(*created, limits);
     }
 }
@@ -206,7 +206,7 @@ TEST_CASE("list: twelve bytes cost little more than fourteen") {
     Owned list{Limits{-2, 0}};
     constexpr std::size_t kCount = 100'000;
     for (std::size_t i = 0; i < kCount; ++i) list->push(End::tail, "abcdefghijkl");
-    const auto bytes = static_cast<double>(kOps.memory(list->value(), 0));
+    const auto bytes = static_cast<double>(kOps.memory(list->value()));
     CHECK((bytes - 12.0 * kCount) / kCount < 2.3);
 }
 
@@ -216,7 +216,7 @@ TEST_CASE("list: inner nodes are squeezed, the ends are not") {
     for (int i = 0; i < 80; ++i) list->push(End::tail, std::string(100, 'x'));
     REQUIRE(list->node_count() == 20);
     for (std::size_t i = 0; i < 20; ++i) CHECK(std::as_const(*list).node(i).squeezed() == (i >= 2 && i < 18));
-    CHECK(kOps.memory(list->value(), 0) < 80 * 100 / 2);
+    CHECK(kOps.memory(list->value()) < 80 * 100 / 2);
     list->erase(0, 40);
     for (std::size_t i = 0; i < 10; ++i) CHECK(std::as_const(*list).node(i).squeezed() == (i >= 2 && i < 8));
     list->set(20, "other");  // an inner one is squeezed again

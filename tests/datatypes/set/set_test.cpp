@@ -76,7 +76,7 @@ void check_same(Set& set, const Model& model) {
         const ValueRef copy = kOps.clone(value);
         CHECK(copy.form == value.form);
         CHECK(members_of(SetView{copy}) == model);
-        CHECK(kOps.memory(copy, 0) > 0);
+        CHECK(kOps.memory(copy) > 0);
         kOps.destroy(copy);
         TestSink sink;
         kOps.digest(value, sink);
@@ -192,7 +192,7 @@ TEST_CASE("set: the memory of a table counts each member's allocation") {
     Set set;
     for (int i = 0; i < 1000; ++i) set.add(Member{"member:" + std::to_string(i)}, limits_of(0, 0, 0));
     with_value(set, [](const ValueRef& value) {
-        const std::size_t full = kOps.memory(value, 0);
+        const std::size_t full = kOps.memory(value);
         CHECK(full > 1000 * 16);
         CHECK(full < 1000 * 48);
         CHECK(kOps.free_effort(value) == 1000);

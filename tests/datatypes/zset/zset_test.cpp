@@ -251,8 +251,7 @@ TEST_CASE("zset: clone is equal and independent; memory and effort are told") {
         const ValueRef copy = kOps.clone(value);
         CHECK(all_of(ZSetView{copy}) == before);
         CHECK(kOps.count(copy) == 300);
-        CHECK(kOps.memory(copy, 0) > 300 * 4);
-        CHECK(kOps.memory(copy, 5) > 300 * 4);
+        CHECK(kOps.memory(copy) > 300 * 4);
         CHECK(kOps.free_effort(copy) == (ZSetView{copy}.is_big() ? 300 : 1));
         kOps.destroy(value);
         double score = 0;
