@@ -213,6 +213,14 @@ def test_an_incompressible_value_that_takes_half_of_the_memory_stays_hot(start, 
         wait_for(lambda: tier_of(c, "large") == "disk")
 
 
+def test_tier_min_value_applies_to_the_whole_of_a_skewed_collection(start):
+    with start({**ROOMY, "tier-min-value": "200kb"}).client() as c:
+        for n in range(20):
+            assert c("HSET", n, "blob", noise(n, 0, 500_000), *(i // 2 for i in range(1200))) == 601
+        configure(c, "maxmemory", stat(c, "used_memory") - 8 * MB)
+        wait_for(lambda: stat(c, "tier_disk_keys") >= 15)
+
+
 @pytest.mark.parametrize("requests", [[["BITOP", "OR", "result", *"abc"]],
                                       [["MULTI"], *(["APPEND", name, "x"] for name in "abc"), ["SET", "result", 1], ["EXEC"]]],
                          ids=["command", "transaction"])
