@@ -123,20 +123,19 @@ Status NamespaceLimits::admit_from_script(Footprint& footprint) {
 
 bool NamespaceLimits::work() {
     if (namespaces_.is_scanning()) namespaces_.scan(clock_, kNamespaceSliceUs);
-    is_behind_ = false;
     if (!is_enforced()) return false;
     std::optional<std::int64_t> end_us;
-    for (std::size_t left = limited_.size(); left > 0 && !is_behind_; --left) {
+    for (std::size_t left = limited_.size(); left > 0; --left) {
         next_limited_ = (next_limited_ + 1) % limited_.size();
         if (!reclaimer_.evict(limited_[next_limited_]->limit)) continue;
         if (!end_us) end_us = clock_.steady_us() + kNamespaceSliceUs;
-        is_behind_ = left > 1 && clock_.steady_us() >= *end_us;
+        if (clock_.steady_us() >= *end_us) break;  // the next call continues here
     }
     return end_us.has_value();
 }
 
 std::int64_t NamespaceLimits::next_work_us(std::int64_t now_us) const {
-    std::int64_t next_us = namespaces_.is_scanning() || is_behind_ ? now_us : kNeverUs;
+    std::int64_t next_us = namespaces_.is_scanning() ? now_us : kNeverUs;
     for (const Limit* const limit : limited_) next_us = std::min(next_us, limit->limit.next_work_us(now_us));
     return next_us;
 }

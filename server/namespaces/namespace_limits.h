@@ -69,7 +69,6 @@ class NamespaceLimits {
     std::unordered_map<const Namespace*, std::unique_ptr<Limit>> all_;
     std::vector<Limit*> limited_;  // those with a maxmemory
     std::size_t next_limited_ = 0;
-    bool is_behind_ = false;  // work() ran out of time before it had seen them all
 };
 
 }  // namespace keel
