@@ -114,6 +114,7 @@ void add_data_commands(Registry& registry) {
     registry.add(generic::kMoveCommands);
     registry.add(generic::kExpireCommands);
     registry.add(generic::kScanCommands);
+    registry.add(generic::kKeyRangeCommands);
     registry.add(generic::kObjectCommands);
     registry.add(generic::kSortCommands);
     registry.add(generic::kDatabaseCommands);

@@ -4,6 +4,7 @@
 //
 // Always true:
 //   1. A key that is due is not shown. SCAN, which may take as long as it likes in all, also removes those it meets.
+//   2. A SCAN may change from an ordered index to the table, but never back. So it ends if a walk over the table does.
 #include <algorithm>
 #include <limits>
 #include <vector>
@@ -12,6 +13,8 @@
 #include "datatypes/command/scan_args.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/generic/families.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "datatypes/keyspace/point_in_time_range.h"
 #include "datatypes/keyspace/point_in_time_scan.h"
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
@@ -20,11 +23,37 @@ namespace keel::generic {
 
 namespace {
 
+// The part of an ordered namespace that has all matches of a pattern.
+struct PatternRange {
+    const OrderedKeys& index;
+    std::string prefix;
+
+    [[nodiscard]] OrderedWalk walk() const { return {index, KeyInterval::with_prefix(prefix)}; }
+};
+
+// What every match begins with: the pattern up to its first wildcard or class, without the escapes.
+std::string literal_start(Bytes pattern) {
+    std::string start;
+    for (std::size_t at = 0; at < pattern.size() && Bytes{"*?["}.find(pattern[at]) == Bytes::npos; ++at) {
+        if (pattern[at] == '\\' && at + 1 < pattern.size()) ++at;
+        start += pattern[at];
+    }
+    return start;
+}
+
+std::optional<PatternRange> find_pattern_range(const Database& db, Bytes pattern) {
+    if (db.namespaces() == nullptr) return std::nullopt;
+    std::string prefix = literal_start(pattern);
+    const OrderedKeys* const index = prefix.empty() ? nullptr : find_ordered_keys(db, prefix);
+    if (index == nullptr) return std::nullopt;
+    return PatternRange{*index, std::move(prefix)};
+}
+
 // ---- SCAN ----
 
 struct Page {
-    std::uint64_t next = 0;       // the cursor to go on with
-    std::vector<Entry*> entries;  // as the table showed them: nothing is filtered yet
+    std::uint64_t next = 0;             // the cursor to go on with
+    std::vector<const Entry*> entries;  // as the table showed them: nothing is filtered yet
 };
 
 // In cluster mode, the slot that all matching keys are in: the pattern has a hash tag, and nothing varies up to its end.
@@ -64,14 +93,37 @@ Page read_page(const Database& db, std::uint64_t cursor, const ScanOptions& opti
     return page;
 }
 
+// Returns nothing if no index serves the request, or its handle is unknown.
+std::optional<Page> read_ordered_page(Context& cx, std::uint64_t cursor, const ScanOptions& options) {
+    if (!options.pattern || (cursor != 0 && !ScanHandles::is_handle(cursor))) return std::nullopt;
+    const std::optional<PatternRange> range = find_pattern_range(cx.db(), *options.pattern);
+    if (!range) return std::nullopt;
+    ScanHandles& handles = cx.keyspace.namespaces()->scan_handles();
+    const ScanHandles::Request request{cx.db().index(), hash_key(*options.pattern)};
+    const OrderedWalk* const earlier = handles.find(request, cursor);
+    if (cursor != 0 && (earlier == nullptr || earlier->is_outrun())) return std::nullopt;
+
+    OrderedWalk walk = earlier != nullptr ? *earlier : range->walk();
+    Page page;
+    walk.collect(range->index, static_cast<std::size_t>(options.count), page.entries);
+    if (!walk.has_ended()) page.next = handles.add(request, std::move(walk), cx.random);
+    return page;
+}
+
+Page read_next_page(Context& cx, std::uint64_t cursor, const ScanOptions& options) {
+    if (std::optional<Page> page = read_ordered_page(cx, cursor, options)) return std::move(*page);
+    return read_page(cx.db(), ScanHandles::is_handle(cursor) ? 0 : cursor, options);
+}
+
 bool has_type(const Entry& entry, const std::optional<Bytes>& name) {
     return !name || equal_nocase(type_ops(entry.logical_type()).name, *name);
 }
 
 // Keeps what is asked for. Entries stay where they are when others are removed, so those that are due can go at once.
-void filter(Database& db, std::vector<Entry*>& entries, const ScanOptions& options) {
-    std::erase_if(entries, [&](Entry* entry) {
-        if (!options.matches(entry->key()) || !has_type(*entry, options.type) || db.is_hidden(entry->key())) return true;
+void filter(Database& db, std::vector<const Entry*>& entries, const ScanOptions& options) {
+    std::erase_if(entries, [&](const Entry* entry) {
+        if (!options.matches(entry->key()) || !has_type(*entry, options.type) || db.is_hidden(entry->key()))
+            return true;
         if (!db.due(*entry)) return false;
         db.expire(entry);
         return true;
@@ -83,7 +135,7 @@ Status scan(Context& cx) {
     KEEL_TRY(const std::uint64_t cursor, parse_cursor(cx.args.next<Bytes>()));
     KEEL_TRY(const ScanOptions options, read_scan_options(cx.args, {.type = true}));
 
-    Page page = read_page(cx.db(), cursor, options);
+    Page page = read_next_page(cx, cursor, options);
     filter(cx.db(), page.entries, options);
 
     cx.reply().array(2);
@@ -136,6 +188,36 @@ Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, const SlotFilte
     while (scan.step()) co_await kEndOfStep;
 }
 
+// Only the first step uses the arguments, except for `out`.
+Steps ordered_keys_in_steps(const Context& cx, Bytes pattern, const PatternRange& range, SlicedOutput& out) {
+    KeyMatcher matcher{pattern, kNoDeadline, out};
+    PointInTimeRange scan{cx.keyspace, cx.db(), range.prefix, range.walk(), matcher};
+    while (scan.step()) co_await kEndOfStep;
+}
+
+Status reply_with_ordered_keys(Context& cx, Bytes pattern, const PatternRange& range) {
+    OrderedWalk walk = range.walk();
+    std::vector<const Entry*> entries;
+    walk.collect(range.index, kLongReplyElements - 1, entries);
+    if (!walk.has_ended() && may_slice(cx)) {
+        return cx.slicer->reply(cx, ReplyKind::array, nullptr,
+                                [&](SlicedOutput& out) { return ordered_keys_in_steps(cx, pattern, range, out); });
+    }
+    std::size_t found = 0;
+    DeferredLength length = cx.reply().deferred_array();
+    while (!entries.empty()) {
+        for (const Entry* const entry : entries) {
+            if (!cx.db().is_in(KeyScope::visible, *entry) || !glob_match(pattern, entry->key())) continue;
+            cx.reply().bulk(entry->key());
+            ++found;
+        }
+        entries.clear();
+        walk.collect(range.index, kLongReplyElements, entries);
+    }
+    length.end(found);
+    return {};
+}
+
 // KEYS pattern
 Status keys(Context& cx) {
     const Bytes pattern = cx.args.next<Bytes>();
@@ -145,6 +227,7 @@ Status keys(Context& cx) {
         if (there) cx.reply().bulk(pattern);
         return {};
     }
+    if (const auto range = find_pattern_range(cx.db(), pattern)) return reply_with_ordered_keys(cx, pattern, *range);
     const auto slot = only_slot(pattern);
     if ((slot ? cx.db().slot_size(*slot) : cx.db().size()) >= kLongReplyElements && may_slice(cx)) {
         const UnixMs horizon = cx.keyspace.due_keys == DueKeys::show ? kNoDeadline : cx.now();
@@ -189,7 +272,9 @@ constexpr CommandSpec kScanRows[] = {
      .flags = Flag::readonly,
      .categories = Category::keyspace,
      .since = "2.8.0",
-     .complexity = "O(COUNT) for one call; O(N) for a full iteration over N keys",
+     .complexity =
+         "O(COUNT) for one call; O(N) for a full iteration over N keys. In an ordered namespace, only the keys "
+         "with the pattern's prefix count",
      .summary = "Iterates over the keys of the selected database with a cursor.",
      .syntax = "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
      .tips = kScanTips},
@@ -199,7 +284,9 @@ constexpr CommandSpec kScanRows[] = {
      .flags = Flag::readonly,
      .categories = Category::keyspace | Category::dangerous,
      .since = "1.0.0",
-     .complexity = "O(N) where N is the number of keys in the database; O(1) for a pattern that can match one key only",
+     .complexity =
+         "O(N) where N is the number of keys in the database; O(1) for a pattern that can match one key only. "
+         "In an ordered namespace, only the keys with the pattern's prefix count",
      .summary = "Returns all keys that match a pattern.",
      .syntax = "pattern:pattern",
      .tips = kKeysTips},

@@ -45,6 +45,7 @@ Namespaces::~Namespaces() {
 
 void Namespaces::configure(const SettingsView& settings) {
     charges_.settle();
+    scan_handles_.fit_into(settings.memory.max_bytes);
     std::vector<std::unique_ptr<Namespace>> earlier = std::exchange(named_, {});
     std::map<int, std::vector<Namespace*>> by_database;
     for (const NamespaceSettings& wanted : settings.namespaces.all) {

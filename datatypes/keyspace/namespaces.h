@@ -5,6 +5,7 @@
 //
 //     Namespaces ─┬─ Namespace, by name
 //                 ├─ DatabaseNamespaces, by database ── its part of `default`
+//                 ├─ ScanHandles
 //                 └─ OpenCharges
 //
 // Invariant: a namespace belongs to the number of a database, also after SWAPDB.
@@ -19,6 +20,7 @@
 
 #include "conf/settings_view.h"
 #include "datatypes/keyspace/database_namespaces.h"
+#include "datatypes/keyspace/scan_handles.h"
 #include "protocol/base/result.h"
 
 namespace keel {
@@ -40,6 +42,7 @@ class Namespaces {
     [[nodiscard]] Namespace* find(Bytes name) const;
     [[nodiscard]] DatabaseNamespaces& in(int db) const { return *databases_[static_cast<std::size_t>(db)]; }
     [[nodiscard]] int databases() const { return static_cast<int>(databases_.size()); }
+    [[nodiscard]] ScanHandles& scan_handles() { return scan_handles_; }
 
     // O(databases)
     struct Totals {
@@ -71,6 +74,7 @@ class Namespaces {
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
     OpenCharges charges_;
+    ScanHandles scan_handles_;
     std::vector<std::unique_ptr<Namespace>> named_;
     std::vector<std::unique_ptr<DatabaseNamespaces>> databases_;
     bool is_scanning_ = false;

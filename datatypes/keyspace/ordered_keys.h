@@ -15,15 +15,6 @@ namespace keel {
 
 class OrderedKeys {
   public:
-    [[nodiscard]] std::size_t size() const { return entries_.size(); }
-    [[nodiscard]] bool contains(const Entry& entry) const;
-
-    void insert(const Entry& entry);
-    void erase(const Entry& entry);
-    // Both have the same key.
-    void replace(const Entry& old, const Entry& fresh);
-
-  private:
     struct Slot {
         mutable const Entry* entry;
     };
@@ -34,6 +25,20 @@ class OrderedKeys {
         bool operator()(const auto& a, const auto& b) const { return key_of(a) < key_of(b); }
     };
 
+    // Any change of the index invalidates it.
+    using Iterator = absl::btree_set<Slot, ByKey>::const_iterator;
+
+    [[nodiscard]] std::size_t size() const { return entries_.size(); }
+    [[nodiscard]] bool contains(const Entry& entry) const;
+    [[nodiscard]] Iterator lower_bound(Bytes key) const { return entries_.lower_bound(key); }
+    [[nodiscard]] Iterator end() const { return entries_.end(); }
+
+    void insert(const Entry& entry);
+    void erase(const Entry& entry);
+    // Both have the same key.
+    void replace(const Entry& old, const Entry& fresh);
+
+  private:
     absl::btree_set<Slot, ByKey> entries_;
 };
 

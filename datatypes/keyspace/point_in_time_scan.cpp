@@ -93,9 +93,11 @@ void PointInTimeScan::visit_early(std::uint64_t hash) {
     show_collected();
 }
 
-bool PointInTimeScan::needs_buffer_for(std::uint64_t hash) const {
+bool PointInTimeScan::needs_buffer_for(std::uint64_t hash) const { return visitor_.uses_buffer() && will_visit(hash); }
+
+bool PointInTimeScan::will_visit(std::uint64_t hash) const {
     const std::uint16_t slot = scan_slot_of(hash);
-    if (!visitor_.uses_buffer() || !pending_[slot]) return false;
+    if (!pending_[slot]) return false;
     const auto found = buckets_.find(slot);
     return found == buckets_.end() || !found->second.has_visited(*views_->table_->sole_table(slot), hash);
 }

@@ -49,6 +49,8 @@ class PointInTimeScan {
     bool step();
     // Visits the key with this hash now, unless it has been visited.
     void visit_early(std::uint64_t hash);
+    // False if a key with this hash has been visited, was added since the moment, or is outside the slots.
+    [[nodiscard]] bool will_visit(std::uint64_t hash) const;
 
     [[nodiscard]] const std::shared_ptr<ReadViews>& views() const { return views_; }
     // The keys of the database; after a flush, those that it had before.

@@ -8,6 +8,18 @@
 
 namespace keel {
 
+namespace {
+
+// A read whose first argument is `namespace` in its definition reads the keys of that namespace.
+ConsistencyLevel level_of_named_namespace(const Namespaces& spaces, const Call& call) {
+    const Command& command = *call.command;
+    const bool names_one = command.is(Flag::readonly) && command.spec().syntax.starts_with("namespace ");
+    const Namespace* const space = names_one ? spaces.find(call.words[1]) : nullptr;
+    return space == nullptr ? ConsistencyLevel::eventual : space->settings().level;
+}
+
+}  // namespace
+
 // A time series may have linked keys.
 bool uses_only_first_key(const Call& call) {
     const Command& command = *call.command;
@@ -55,6 +67,7 @@ ConsistencyLevel NamespaceLevels::required(Footprint& footprint, Keys keys) cons
         if (has(step.flags, Flag::flushes)) level = std::max(level, of_flush(step));
         // The reads of a transaction got their level when they were queued.
         if (keys == Keys::written || step.call != &footprint.call()) continue;
+        if (step.keys.empty()) level = std::max(level, level_of_named_namespace(*keyspace_.namespaces(), *step.call));
         for (const KeyPosition& position : step.keys) {
             if (!has(position.use, Use::not_key))
                 level = std::max(level, of_key(step.db, step.call->words[position.index]));

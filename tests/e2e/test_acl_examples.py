@@ -22,7 +22,8 @@ def user(request, server, c):
 
 
 def test_shared_state_and_other_key_names_are_out_of_reach(user):
-    for command in ["KEYS *", "SCAN 0", "RANDOMKEY", "DBSIZE", "GET other", "CLUSTER GETKEYSINSLOT 0 1", "PUBSUB CHANNELS"]:
+    for command in ["KEYS *", "SCAN 0", "KEYRANGE any - +", "RANDOMKEY", "DBSIZE", "GET other",
+                    "CLUSTER GETKEYSINSLOT 0 1", "PUBSUB CHANNELS"]:
         assert user(*command.split()).code == "NOPERM", command
     assert user.pipeline([["SELECT", 1], ["SET", "app:1", 1], ["GET", "app:1"]]) == ["OK", "OK", b"1"]
     for command in ["FUNCTION FLUSH", "FUNCTION LOAD x", "FUNCTION DELETE x", "FUNCTION DUMP", "SCRIPT FLUSH", "SCRIPT KILL",

@@ -14,7 +14,7 @@ SECRET = "a secret"
 TYPES = ("string", "list", "set", "sorted-set", "hash", "stream", "geo")
 # Commands that need no keys to reach them all, those that would end the test or go to another server, and those whose keys
 # are channels.
-NOT_ASKED = {"migrate", "restore", "restore-asking", "flushall", "flushdb", "swapdb", "randomkey", "keys", "scan", "dbsize",
+NOT_ASKED = {"migrate", "restore", "restore-asking", "flushall", "flushdb", "swapdb", "randomkey", "keys", "scan", "keyrange", "dbsize",
              "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro", "pfdebug", "move", "watch",
              "spublish", "ssubscribe", "sunsubscribe"}
 
