@@ -115,6 +115,7 @@ enum class Flag : std::uint64_t {
     runs_script = 1ULL << 30,          // EVAL, FCALL and their variants
     claims_keys = 1ULL << 31,          // WATCH: it begins a write to its keys, which a redirect would break up
     script_allows_stale = 1ULL << 32,  // never in a definition: the script has declared `allow-stale`
+    reads_namespace = 1ULL << 33,      // its first argument is a namespace, whose keys it reads
 };
 constexpr Flag operator|(Flag a, Flag b) {
     return static_cast<Flag>(static_cast<std::uint64_t>(a) | static_cast<std::uint64_t>(b));

@@ -129,7 +129,7 @@ class Database {
     Entry* change_form(const Key& key, Entry& entry, const ValueRef& value);
     // Takes over an entry made elsewhere (Entry::make, with its age), whose key is not here: for loading many.
     void adopt(Entry* entry, std::uint64_t hash);
-    // The three below come in two forms: who knows the entry's key with its hash saves the hashing.
+    // The two below come in two forms: who knows the entry's key with its hash saves the hashing.
 
     // kNoDeadline removes it. Returns the entry, which may be a new one.
     Entry* set_deadline(const Key& key, Entry* entry, UnixMs deadline);
@@ -142,7 +142,6 @@ class Database {
     // Removes the entry from here and gives back its value, which is now the caller's. Text that lies in the entry
     // is lost: move_to keeps it. The entry must come from write().
     ValueRef take(const Key& key, Entry* entry);
-    ValueRef take(Entry* entry) { return take(Key{entry->key()}, entry); }
     // Moves the entry at `from` to the key `to` of `target` (which may be this database), where no entry is, with
     // its value, deadline and age. Returns the entry there.
     Entry* move_to(const Key& from, Entry* entry, Database& target, const Key& to);
@@ -210,7 +209,6 @@ class Database {
     friend class Keyspace;
     friend class Namespaces;
     __extension__ using Sum = __int128;
-    Entry* find_and_count(const Key& key);
     void enlist(Entry* entry);        // into the deadline index
     void strike(const Entry* entry);  // out of it
     // Of the members.

@@ -540,7 +540,7 @@ void Keyspace::set_now_of_namespaces() { namespaces_->set_now(now_ms_); }
 
 [[gnu::noinline]] const Entry* Keyspace::look_in_namespace(Database& db, const Key& key, bool touches) {
     Namespace& space = db.namespaces()->of(key.text);
-    Entry* const entry = db.find_and_count(key);
+    Entry* const entry = find_and_count(db, key);
     ++(entry == nullptr ? space.counters.misses : space.counters.hits);
     if (entry != nullptr && touches && touching_ && !beside_child_ && !ignores_reads(space.policy()))
         space.ages().touch(*entry);

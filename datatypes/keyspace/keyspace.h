@@ -166,6 +166,7 @@ class Keyspace {
     void update_read_touching();
     void update_hooks();
     void set_now_of_namespaces();
+    Entry* find_and_count(Database& db, const Key& key);
     // The lookups of a Database that has namespaces.
     const Entry* look_in_namespace(Database& db, const Key& key, bool touches);
     void touch_for_write(Database& db, Entry& entry);
@@ -208,26 +209,26 @@ inline const Entry* Database::peek(const Key& key) const {
     return entry;
 }
 
-inline Entry* Database::find_and_count(const Key& key) {
-    Entry* entry = expected.find(table_, key.text, key.hash);
-    if (entry != nullptr && due(*entry)) [[unlikely]] {
-        if (home_.due_keys == DueKeys::remove) remove_due_entry(key, entry, home_.now());
+inline Entry* Keyspace::find_and_count(Database& db, const Key& key) {
+    Entry* entry = db.expected.find(db.table_, key.text, key.hash);
+    if (entry != nullptr && db.due(*entry)) [[unlikely]] {
+        if (due_keys == DueKeys::remove) db.remove_due_entry(key, entry, now());
         entry = nullptr;
     }
-    ++(entry == nullptr ? home_.counters.misses : home_.counters.hits);
+    ++(entry == nullptr ? counters.misses : counters.hits);
     return entry;
 }
 
 inline const Entry* Database::look(const Key& key) {
     if (hooks_.namespaces() != nullptr) [[unlikely]]
         return home_.look_in_namespace(*this, key, false);
-    return find_and_count(key);
+    return home_.find_and_count(*this, key);
 }
 
 inline const Entry* Database::read(const Key& key) {
     if (hooks_.namespaces() != nullptr) [[unlikely]]
         return home_.look_in_namespace(*this, key, true);
-    Entry* const entry = find_and_count(key);
+    Entry* const entry = home_.find_and_count(*this, key);
     if (entry != nullptr && home_.touching_reads_) home_.ages.touch(*entry);
     return entry;
 }

@@ -10,11 +10,8 @@ namespace keel {
 
 namespace {
 
-// A read whose first argument is `namespace` in its definition reads the keys of that namespace.
 ConsistencyLevel level_of_named_namespace(const Namespaces& spaces, const Call& call) {
-    const Command& command = *call.command;
-    const bool names_one = command.is(Flag::readonly) && command.spec().syntax.starts_with("namespace ");
-    const Namespace* const space = names_one ? spaces.find(call.words[1]) : nullptr;
+    const Namespace* const space = spaces.find(call.words[1]);
     return space == nullptr ? ConsistencyLevel::eventual : space->settings().level;
 }
 
@@ -67,7 +64,8 @@ ConsistencyLevel NamespaceLevels::required(Footprint& footprint, Keys keys) cons
         if (has(step.flags, Flag::flushes)) level = std::max(level, of_flush(step));
         // The reads of a transaction got their level when they were queued.
         if (keys == Keys::written || step.call != &footprint.call()) continue;
-        if (step.keys.empty()) level = std::max(level, level_of_named_namespace(*keyspace_.namespaces(), *step.call));
+        if (has(step.flags, Flag::reads_namespace))
+            level = std::max(level, level_of_named_namespace(*keyspace_.namespaces(), *step.call));
         for (const KeyPosition& position : step.keys) {
             if (!has(position.use, Use::not_key))
                 level = std::max(level, of_key(step.db, step.call->words[position.index]));

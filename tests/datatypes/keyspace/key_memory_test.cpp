@@ -167,7 +167,7 @@ TEST_CASE("key memory: the count of each type follows random commands") {
                 check_count_by_walking(copy);
                 check_count_by_freeing(copy, workload.tolerance);
             }
-            check_count_by_freeing(db.take(entry), workload.tolerance);
+            check_count_by_freeing(db.take(Key{entry->key()}, entry), workload.tolerance);
         }
         CAPTURE(workload.name);
         CHECK(has_succeeded == std::vector<bool>(has_succeeded.size(), true));

@@ -203,7 +203,7 @@ class World {
         Entry* entry = db(i).write(Key{name});
         const Known* known = meet(i, name);
         if (entry == nullptr) return;
-        const ValueRef taken = db(i).take(entry);
+        const ValueRef taken = db(i).take(Key{entry->key()}, entry);
         if (taken.payload != nullptr)
             CHECK(taken.text == known->text);
         else if (known->integer)
