@@ -127,6 +127,14 @@ groups:
           summary: "{{ $labels.instance }} has used over 80% of max-pending of backing store {{ $labels.store }}."
           remedy: "Check keel-store, the database and STORE FAILED. At max-pending, writes get STOREFULL."
 
+      # namespace_near_limit misses a namespace that is full only briefly, and requests that exceed its whole limit.
+      - alert: KeelNamespaceRefusesWrites
+        expr: increase(keel_namespace_refused_requests_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Namespace {{ $labels.name }} of {{ $labels.instance }} has refused writes with OOM."
+          remedy: "Raise its maxmemory with NAMESPACE SET, or delete keys. If it has a feed, check the consumers."
+
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0
         for: 5m

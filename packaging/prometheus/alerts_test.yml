@@ -112,6 +112,21 @@ tests:
               summary: "a keeps serving full resyncs."
               remedy: "Raise repl-backlog-size, and the replica class of client-output-buffer-limit."
 
+  - name: a namespace refuses writes, and another did so long ago
+    interval: 1m
+    input_series:
+      - {series: 'keel_namespace_refused_requests_total{job="keel", instance="a", name="orders"}', values: "0 0 0 3 3"}
+      - {series: 'keel_namespace_refused_requests_total{job="keel", instance="b", name="orders"}', values: "7x4"}
+    alert_rule_test:
+      - {alertname: KeelNamespaceRefusesWrites, eval_time: 2m}
+      - alertname: KeelNamespaceRefusesWrites
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, name: orders, severity: critical}
+            exp_annotations:
+              summary: "Namespace orders of a has refused writes with OOM."
+              remedy: "Raise its maxmemory with NAMESPACE SET, or delete keys. If it has a feed, check the consumers."
+
   - name: UNCERTAIN replies continue, unlike in a failover
     interval: 1m
     input_series:

@@ -60,6 +60,15 @@ void write_totals(const Server& server, JsonWriter& json) {
     json.member("keys", keys);
 }
 
+// A number if INFO's value is one.
+void write_info_member(Bytes name, Bytes value, JsonWriter& json) {
+    std::uint64_t number = 0;
+    if (std::from_chars(value.data(), value.data() + value.size(), number).ec == std::errc{})
+        json.member(name, number);
+    else
+        json.member(name, value);
+}
+
 // Writes the fields of INFO tier as JSON members, without their prefix.
 class TierMembers final : public MetricSink {
   public:
@@ -67,12 +76,7 @@ class TierMembers final : public MetricSink {
 
   private:
     void add_line(Bytes name, Bytes value) override {
-        json_.key(name.substr(name.find('_') + 1));
-        std::uint64_t number = 0;
-        if (std::from_chars(value.data(), value.data() + value.size(), number).ec == std::errc{})
-            json_.value(number);
-        else
-            json_.value(value);
+        write_info_member(name.substr(name.find('_') + 1), value, json_);
     }
 
     JsonWriter& json_;
@@ -82,6 +86,32 @@ void write_tier(const Server& server, JsonWriter& json) {
     if (!server.tier) return json.null();
     TierMembers members{json};
     json.object([&] { info::tiers(server, members); });
+}
+
+// Writes each line of INFO namespaces, "namespace_NAME:field=value,...", as a JSON object.
+class NamespaceRows final : public MetricSink {
+  public:
+    explicit NamespaceRows(JsonWriter& json) : MetricSink(true), json_(json) {}
+
+  private:
+    void add_line(Bytes name, Bytes fields) override {
+        json_.object([&] {
+            json_.member("name", name.substr(name.find('_') + 1));
+            while (!fields.empty()) {
+                const Bytes field = fields.substr(0, fields.find(','));
+                const std::size_t equals = field.find('=');
+                write_info_member(field.substr(0, equals), field.substr(equals + 1), json_);
+                fields.remove_prefix(std::min(field.size() + 1, fields.size()));
+            }
+        });
+    }
+
+    JsonWriter& json_;
+};
+
+void write_namespace_rows(const Server& server, JsonWriter& json) {
+    NamespaceRows rows{json};
+    info::namespaces(server, rows);
 }
 
 void write_store_rows(const Server& server, JsonWriter& json) {
@@ -199,6 +229,7 @@ std::string dashboard_status(const Server& server, const acl::User& user) {
         json.member("user", user.name());
         json.key("server").object([&] { write_identity(server, json); });
         write_totals(server, json);
+        json.key("namespaces").array([&] { write_namespace_rows(server, json); });
         write_tier(server, json.key("tier"));
         json.key("stores").array([&] { write_store_rows(server, json); });
         write_latency(server, json.key("latency"));

@@ -8,9 +8,11 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
@@ -84,16 +86,74 @@ bool has_many_clean_rows(const Server& server) {
     return 10 * estimate > server.keyspace.keys();
 }
 
+// An estimate, from the average size of the namespace's keys.
+std::uint64_t bytes_of_some_keys(const Namespace& space, std::uint64_t keys) {
+    if (keys >= space.keys()) return space.bytes();
+    return space.bytes() / space.keys() * keys;
+}
+
+// Requires a limit, because a namespace has no candidates without one.
+std::uint64_t evictable_bytes_of(const Namespace& space) {
+    return space.has_candidate_index() ? bytes_of_some_keys(space, space.candidates().size()) : 0;
+}
+
+std::uint64_t evictable_bytes_of_default(const Database& db) {
+    const Namespace& part = db.namespaces()->default_part();
+    const EvictableKeys rule = evictable_keys(part.policy());
+    if (rule == EvictableKeys::none) return 0;
+    if (part.has_candidate_index()) return evictable_bytes_of(part);
+    return bytes_of_some_keys(part, rule == EvictableKeys::all ? db.size() : db.deadline_count());
+}
+
+// The part of `used` that no eviction policy can free. Without namespaces, a policy that evicts counts as freeing all.
+std::uint64_t unevictable_bytes(const Server& server, std::uint64_t used) {
+    const Namespaces* const namespaces = server.keyspace.namespaces();
+    if (namespaces == nullptr) return server.settings.memory.policy == EvictionPolicy::noeviction ? used : 0;
+    if (namespaces->is_scanning() && server.evictor.may_evict()) return 0;  // the counts are incomplete
+    std::uint64_t evictable = 0;
+    for (const auto& space : namespaces->named()) evictable += evictable_bytes_of(*space);
+    for (int db = 0; db < server.keyspace.count(); ++db)
+        evictable += evictable_bytes_of_default(server.keyspace.db(db));
+    return used - std::min(used, evictable);
+}
+
 void check_memory(const Server& server, Problems& out) {
-    const Memory& memory = server.settings.memory;
+    const std::uint64_t limit = server.settings.memory.max_bytes;
     const std::uint64_t used = used_memory();
-    if (server.role.is_replica || memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes))
-        return;
-    if (has_many_clean_rows(server)) return;
-    out.push_back({"memory_near_limit", used >= memory.max_bytes ? kCritical : kWarning,
-                   fmt::format("{} of maxmemory {} are in use. At the limit, writes fail with OOM.", human_bytes(used),
-                               human_bytes(memory.max_bytes)),
-                   "Raise maxmemory or delete keys. For a cache, set a maxmemory-policy that evicts."});
+    if (server.role.is_replica || !is_near_limit(used, limit)) return;
+    const std::uint64_t unevictable = unevictable_bytes(server, used);
+    if (!is_near_limit(unevictable, limit) || has_many_clean_rows(server)) return;
+    const bool has_namespaces = server.keyspace.namespaces() != nullptr;
+    out.push_back(
+        {"memory_near_limit", unevictable >= limit ? kCritical : kWarning,
+         fmt::format("{} of maxmemory {} are in use{}. At the limit, writes fail with OOM.", human_bytes(unevictable),
+                     human_bytes(limit), has_namespaces ? " and cannot be evicted" : ""),
+         has_namespaces ? "Raise maxmemory or delete keys. INFO namespaces has each one's size and policy."
+                        : "Raise maxmemory or delete keys. For a cache, set a maxmemory-policy that evicts."});
+}
+
+void check_namespace_limits(const Server& server, Problems& out) {
+    const Namespaces* const namespaces = server.keyspace.namespaces();
+    if (namespaces == nullptr || server.role.is_replica || server.settings.process.import_mode) return;
+    for (const auto& space : namespaces->named()) {
+        const NamespaceSettings& settings = space->settings();
+        const std::uint64_t unevictable = space->bytes() - evictable_bytes_of(*space);
+        if (space->is_pending(Namespace::kCandidates) || !is_near_limit(unevictable, settings.max_bytes)) continue;
+        out.push_back(
+            {"namespace_near_limit", unevictable > settings.max_bytes ? kCritical : kWarning,
+             fmt::format("Namespace '{}' cannot evict {} of its maxmemory {}. At the limit, its writes fail with OOM.",
+                         settings.name, human_bytes(unevictable), human_bytes(settings.max_bytes)),
+             settings.has_feed()
+                 ? "Check the consumers of its feed. Raise its limit with NAMESPACE SET, or delete keys."
+                 : "Raise its limit with NAMESPACE SET, or delete keys."});
+    }
+}
+
+void check_evictable_writes(const Server& server, Problems& out) {
+    if (const std::uint64_t writes = server.stats.consistency.evictable_writes; writes != 0)
+        out.push_back({"evictable_writes", kWarning,
+                       fmt::format("QUORUM or STRONG writes to keys that can be evicted: {}.", writes),
+                       "The log names a key. Put such keys in a noeviction namespace, then run CONFIG RESETSTAT."});
 }
 
 // Empty while the tier can take more data. Requires that memory is near maxmemory.
@@ -118,7 +178,7 @@ void check_tiered_memory(const Server& server, Problems& out) {
     const Memory& memory = server.settings.memory;
     const std::uint64_t used = server.evictor.used_bytes();
     const bool is_replica = server.role.is_replica;
-    if (memory.policy != EvictionPolicy::noeviction || !is_near_limit(used, memory.max_bytes)) return;
+    if (!is_near_limit(unevictable_bytes(server, used), memory.max_bytes)) return;
     const Bytes remedy = remedy_for_full_tier(server);
     if (remedy.empty() || has_many_clean_rows(server)) return;
     out.push_back(
@@ -322,6 +382,8 @@ std::vector<Problem> current_problems(const Server& server) {
             check_tiered_memory(server, problems);
         else
             check_memory(server, problems);
+        check_namespace_limits(server, problems);
+        check_evictable_writes(server, problems);
         if (server.tier) check_tier_disk(server.tier->figures(), problems);
         if (server.stores) check_stores(server.stores->all(), problems);
         check_persistence(server, problems);

@@ -249,6 +249,26 @@ def test_sentinel(page, start):
         check_page(page, "sentinel")
 
 
+def test_namespaces(page, start):
+    server = with_metrics(start)({"namespace": ["cache cache: maxmemory 100kb policy allkeys-lru", "orders order: maxmemory 1mb"]})
+    with server.client() as c:
+        c.pipeline([["SET", "order:1", "x" * 500_000], ["GET", "order:1"], ["MGET", "order:2", "order:3", "order:4"], ["SET", "other", 1]])
+        assert c.pipeline([["SET", "cache:%d" % i, "x" * 40_000] for i in range(5)]) == ["OK"] * 5
+        open_dashboard(page, server)
+        expected = [["cache\nallkeys-lru", "Eventual", "2", "–", "3", "0"], ["orders\nnoeviction", "Eventual", "1", "25%", "0", "0"],
+                    ["default\nnoeviction", "Eventual", "1", "–", "0", "0"]]
+        wait_rows(page, "namespace-list", lambda found: [row[:3] + row[5:] for row in found] == expected)
+        size, limit = rows(page, "namespace-list")[1][3:5]
+        assert re.fullmatch(r"[45]\d\d KiB", size) and re.fullmatch(r"[45][\d.]+%\sof 1 MiB", limit)
+        assert c("NAMESPACE", "SET", "orders", "maxmemory", "100kb") == "OK"
+        assert c("SET", "order:2", 1).code == "OOM"
+        wait_rows(page, "namespace-list", lambda found: found[1][-1] == "1")
+        page.wait_text("#problems", "Namespace 'orders' cannot evict")
+        check_page(page, "namespaces")
+        assert c.pipeline([["NAMESPACE", "REMOVE", name] for name in ("cache", "orders")]) == ["OK"] * 2
+        wait_for(lambda: page.texts("#namespaces") == [])
+
+
 def test_backing_stores(page, start):
     server = with_metrics(start)({"backing-store": [store_line("users"), store_line("idle")]})
     users = PlayedConnector(server, "users")

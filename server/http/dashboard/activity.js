@@ -63,7 +63,7 @@ const CHARTS = [
         series: [{label: "Evicted keys", field: "evicted", isFilled: true}, {label: "Expired keys", field: "expired"}],
         formatValue: format.rate,
         formatAxis: format.compact,
-        caption: ({memory}) => memory.policy,
+        caption: ({memory, namespaces}) => namespaces.length > 0 ? "all namespaces" : memory.policy,
     },
 ];
 

@@ -10,6 +10,7 @@
 import {Activity} from "./activity.js";
 import {showConnecting, showFailure, showLive, showPaused} from "./connection.js";
 import {setChildren} from "./dom.js";
+import {Namespaces} from "./namespaces.js";
 import {Poller} from "./poller.js";
 import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
@@ -23,6 +24,7 @@ const STATUS_INTERVAL_MS = 1000;
 const TABLES_INTERVAL_MS = 5000;
 
 const activity = new Activity();
+const namespaces = new Namespaces();
 const replication = new Replication();
 const slotMap = new SlotMap();
 const stores = new Stores();
@@ -54,6 +56,7 @@ function onStatus(status) {
     showLive();
     showSummary(status);
     activity.update(status);
+    namespaces.update(status);
     tiers.update(status);
     stores.update(status);
     replication.update(status);
