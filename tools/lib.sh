@@ -73,6 +73,7 @@ WISHED_NEEDS=(
     "valgrind (instructions a request) | has_program valgrind           | valgrind"
     "python3-seccomp (refused system calls) | has_python seccomp        | python3-seccomp"
     "python3-psycopg2 (keel-store) | has_python psycopg2                | python3-psycopg2"
+    "python3-django-redis (namespaces) | has_python django_redis        | python3-django-redis"
     "sqlite3 (keel-store)      | has_program sqlite3                    | sqlite3"
 )
 # The same for tools/check. Another clang-tidy is installed only where apt lacks version 22.
