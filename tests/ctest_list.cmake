@@ -284,6 +284,7 @@ list(APPEND e2e_without_tsan test_stalls)
 set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions test_store_connections
               test_store_columns test_store_shared_rows
+              test_namespace_applications
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
@@ -555,6 +556,8 @@ if(long)
   add_chaos(chaos.tier test_seeds.py::test_tier chaos ${core_slots} 7200)
   add_chaos(chaos.migrations test_seeds.py::test_migrations chaos ${core_slots} 7200)
   add_chaos(chaos.migrations.checks test_migration_checks.py chaos 1 1200)
+  add_chaos(chaos.namespaces test_seeds.py::test_namespaces chaos ${core_slots} 7200)
+  add_chaos(chaos.namespaces.checks test_namespace_checks.py chaos 1 1200)
   add_chaos(chaos.kubernetes.long test_kubernetes.py::test_long chaos ${core_slots} 7200)
   add_chaos(chaos.kubernetes.controls test_kubernetes.py::test_control chaos 1 1200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${core_slots} 3600)

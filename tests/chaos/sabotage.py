@@ -149,3 +149,34 @@ def stall_migration(step):
         migration.start()
         timer.restore_speed = lambda: None
         step.cluster.settle = expect_timeout
+
+
+def remove_namespaces(step, policy, *names):
+    for node in step.deployment.servers:
+        node.pipeline([("CONFIG", "SET", "maxmemory-policy", policy), *(("NAMESPACE", "REMOVE", name) for name in names)])
+
+
+@action(lossless=True, weight=0)
+def evict_without_namespaces(step):
+    """Put the cache and the locks under volatile-lru."""
+    remove_namespaces(step, "volatile-lru", "cache", "locks")
+    step.workload.await_progress(150)
+
+
+@action(lossless=True, weight=0)
+def refuse_without_namespaces(step):
+    """Put the cache under noeviction."""
+    remove_namespaces(step, "noeviction", "cache")
+    step.workload.await_progress(150)
+
+
+@action(lossless=True, weight=0)
+def lose_feed_entry(step):
+    """Delete an entry that the consumer has not read."""
+    primary = step.any_shard().primary
+    with step.workload.paused():
+        primary.call("SET", "order:unseen", 1)
+        [entry_id] = [entry_id for entry_id, fields in primary.call("XRANGE", "changes", "-", "+") if "order:unseen" in fields]
+        primary.call("XDEL", "changes", entry_id)
+    step.workload.await_progress()
+    violation.PATIENCE = 10

@@ -43,6 +43,10 @@ def test_migrations(passes):
     passes("--migrations", "--steps", MIGRATION_STEPS, "--seeds", ",".join(map(str, MIGRATION_SEEDS)), "--parallel", 2)
 
 
+def test_namespaces(passes):
+    passes("--namespaces", "--steps", 8, "--seeds", "1-8", "--parallel", 2)
+
+
 def test_upgrade(passes, older_server):
     """Each topology three times. KEEL_RELEASED_SERVER saves building the older server."""
     passes("--seeds", "1-15", "--upgrade-from", os.environ.get("KEEL_RELEASED_SERVER") or older_server("5ec477f"))

@@ -14,6 +14,7 @@
     migration              one atomic slot migration and its checks; migration_timing stops it at a chosen moment, and
                            migration_counts records the outcomes
     consistency/           the clients and checks of --consistency
+    namespaces/            the clients and checks of --namespaces
     kubernetes/            --kubernetes: the manifests and scripts of packaging/kubernetes under a simulated kubelet
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each

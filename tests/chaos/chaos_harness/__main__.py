@@ -22,12 +22,13 @@ from .kubernetes.run import KubernetesRun
 from .kubernetes.steps import STEPS
 from .launcher import Launcher
 from .migration_counts import describe_migrations
-from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, TOPOLOGIES
-from .plan import Plan, make_consistency_plan, make_migration_plan, make_plan
+from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, NAMESPACE_CHOICES, TOPOLOGIES
+from .plan import Plan, make_consistency_plan, make_migration_plan, make_namespace_plan, make_plan
 from .run import Run
 from .timing import TIMING_CHOICES, at_default
 
-SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **TIMING_CHOICES, **CONSISTENCY_CHOICES}
+SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **TIMING_CHOICES, **CONSISTENCY_CHOICES,
+                                        **NAMESPACE_CHOICES}
 
 
 def seed_list(text: str) -> list[int]:
@@ -70,6 +71,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--actions", type=lambda text: text.split(","), default=[], metavar="A,B", help="run these actions instead of the seed's")
     add("--consistency", action="store_true", help="use QUORUM, STRONG and session tokens, and check linearizability")
     add("--migrations", action="store_true", help="run one atomic slot migration in each step, with a cancel, a fault or a failover")
+    add("--namespaces", action="store_true", help="flood a cache namespace beside STRONG orders and locks, and consume a change feed")
     add("--kubernetes", type=existing_path, metavar="DIRECTORY", help="run the pods of packaging/kubernetes/voters or "
         "packaging/kubernetes/cluster as a kubelet would. --steps actions follow three fixed ones")
     add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
@@ -90,6 +92,7 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result += ["--actions", ",".join(arguments.actions)] if arguments.actions else []
     result += ["--consistency"] if arguments.consistency else []
     result += ["--migrations"] if arguments.migrations else []
+    result += ["--namespaces"] if arguments.namespaces else []
     result += ["--control", arguments.control] if arguments.control else []
     paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from,
              "--kubernetes": arguments.kubernetes}
@@ -98,6 +101,13 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
 
 def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
+    if arguments.namespaces:
+        modes = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.kubernetes
+        if not keel or any(modes) or fixed.keys() & CONSISTENCY_CHOICES.keys():
+            raise ValueError("--namespaces needs the current keel-server on every node, and takes no other mode or its options")
+        return [make_namespace_plan(seed, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
+    if fixed.keys() & NAMESPACE_CHOICES.keys():
+        raise ValueError(f"the option {', '.join(NAMESPACE_CHOICES)} needs --namespaces")
     if arguments.kubernetes:
         others = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.ioredis
         if not keel or any(others) or fixed.keys() - {"ip"}:
@@ -155,7 +165,7 @@ def main() -> int:
     logs = (arguments.logs or Path(tempfile.mkdtemp(prefix="keel-chaos-"))).absolute()
     launcher = Launcher(per_seed_arguments(arguments), logs, arguments.keep)
     failed = launcher.run(plans, arguments.parallel)
-    if arguments.migrations:
+    if arguments.migrations or arguments.namespaces:
         print(describe_migrations(launcher.migrations))
     print(f"{len(plans) - len(failed)} of {len(plans)} seeds passed" + (f"; failed: {','.join(map(str, failed))}" if failed else ""))
     if not arguments.logs and not any(logs.iterdir()):

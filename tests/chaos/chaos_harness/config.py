@@ -60,6 +60,14 @@ def _consistency(options: Options) -> list[str]:
     return lines
 
 
+def _namespaces(options: Options) -> list[str]:
+    """The backlog counts against maxmemory, and the AOF must fit on the volume."""
+    return ["maxmemory 16mb", "repl-backlog-size 1mb", "auto-aof-rewrite-min-size 4mb", f"user plain on >{PASSWORD} {USERS['app']}",
+            f"namespace cache cache: policy allkeys-lru maxmemory {'4mb' if options.cache_limit == 'own' else 0}",
+            "namespace orders order: consistency strong ordered yes feed changes feed-group billing feed-values 4kb",
+            "namespace locks lock: consistency strong"]
+
+
 def server_config(options: Options, host_name: str) -> list[str]:
     lines = _listener(options) + PERSISTENCE[options.persistence]
     lines += [f"io-threads {options.io_threads}", "enable-debug-command local"]
@@ -72,6 +80,8 @@ def server_config(options: Options, host_name: str) -> list[str]:
         lines += [f"consistency-voters {1 if options.single else 3}"]
     if options.consistency:
         lines += _consistency(options)
+    if options.namespaces:
+        lines += _namespaces(options)
     if options.elections:
         lines += [f"consistency-group-name {GROUP}"]
     if options.names:

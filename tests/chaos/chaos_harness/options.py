@@ -25,6 +25,9 @@ CONSISTENCY_CHOICES = {
     "level": ("strong", "strong", "mixed"),  # without an AOF it is always QUORUM
     "lease-reads": ("no", "yes"),
 }
+# With --namespaces. The cache evicts at the server's limit, or at its own.
+NAMESPACE_TOPOLOGIES = ("sentinel-voters", "cluster-voters", "voters", "cluster-voters")
+NAMESPACE_CHOICES = {"cache-limit": ("server", "server", "own")}
 # The options that each control needs.
 CONTROLS = {
     "replica-reads": {"topology": "voters", "consistency-election-timeout": "0"},
@@ -49,10 +52,15 @@ class Options:
     lease_reads: bool = False
     control: str | None = None
     migrations: bool = False  # the nodes are configured for atomic slot migrations
+    cache_limit: str | None = None  # with --namespaces
 
     @property
     def consistency(self) -> bool:
         return bool(self.levels or self.control)
+
+    @property
+    def namespaces(self) -> bool:
+        return self.cache_limit is not None
 
     @property
     def single(self) -> bool:
@@ -92,7 +100,8 @@ class Options:
         features = {f"{self.shards} shards": self.cluster, "IPv6": self.ipv6, "names": self.names, "TLS": self.tls, "ACL": self.acl,
                     self.persistence: self.persistent, "io-threads": self.io_threads > 1, " and ".join(self.levels): self.levels,
                     f"{self.snapshot_method} snapshots": self.snapshot_method != "fork", f"{self.tier} tier": self.tier != "off",
-                    "lease reads": self.lease_reads, f"control {self.control}": self.control}
+                    "lease reads": self.lease_reads, f"control {self.control}": self.control,
+                    f"{self.cache_limit} cache limit": self.cache_limit}
         return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled] + [str(self.timing)])
 
 
@@ -122,3 +131,12 @@ def choose_consistency_options(seed: int, fixed: dict[str, str], control: str | 
     value = _draw(seed, CONSISTENCY_CHOICES) | fixed
     levels = {"strong": ("STRONG",), "mixed": ("QUORUM", "STRONG")}[value["level"]] if options.has_aof else ("QUORUM",)
     return dataclasses.replace(options, levels=levels, lease_reads=value["lease-reads"] == "yes")
+
+
+def choose_namespace_options(seed: int, fixed: dict[str, str]) -> Options:
+    persistence = random.Random(f"{seed}/persistence").choice(["aof", "aof-always"])
+    fixed = {"topology": NAMESPACE_TOPOLOGIES[seed % len(NAMESPACE_TOPOLOGIES)], "persistence": persistence, "tier": "off"} | fixed
+    options = choose_options(seed, fixed)
+    if options.topology not in NAMESPACE_TOPOLOGIES or not options.has_aof or options.tier != "off":
+        raise ValueError(f"--namespaces needs three voters, an AOF and no tier; seed {seed} has {options}")
+    return dataclasses.replace(options, migrations=options.cluster, cache_limit=(_draw(seed, NAMESPACE_CHOICES) | fixed)["cache-limit"])

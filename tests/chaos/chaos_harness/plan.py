@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The options and the sequence of actions that a seed selects."""
 import dataclasses
+import itertools
 import random
 
 from .actions import ACTIONS, crashes, migration
 from .actions.registry import Action
-from .options import TOPOLOGIES, Options, choose_consistency_options, choose_options
+from .options import TOPOLOGIES, Options, choose_consistency_options, choose_namespace_options, choose_options
 from .timing import at_default
 
 UPGRADE = ["upgrade_some", "kill_primary", "upgrade_rest"]
 SINGLE_SERVER = ["kill_group", "brief_primary_outage", "kill_group"]
 RESYNC_FAULTS = ["replica_fails_in_resync"] + ["primary_fails_in_resync"] * 3
+FAILOVERS = ["kill_primary", "pause_primary", "partition_primary", "planned_failover", "restart_primary", "kill_primary_of_slow_replica",
+             "power_loss"]
 CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
@@ -60,6 +63,16 @@ def make_migration_plan(seed: int, fixed: dict[str, str], names: list[str], step
     candidates = [name for name in migration.NAMES if ACTIONS[name].applies(options)]
     random.Random(f"{seed}/migrations").shuffle(candidates)
     return _plan(seed, options, names or [candidates[step % len(candidates)] for step in range(steps)])
+
+
+def make_namespace_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int) -> Plan:
+    """Each step is a failover. In a cluster, every second one is a migration instead, and the first of those has no fault."""
+    options = choose_namespace_options(seed, fixed)
+    rng = random.Random(f"{seed}/namespaces")
+    kinds = [[name for name in rng.sample(kind, len(kind)) if ACTIONS[name].applies(options)] for kind in (FAILOVERS, migration.NAMES)]
+    kinds[1].sort(key=lambda name: name != "migrate_slots")
+    cycles = itertools.cycle([itertools.cycle(kind) for kind in kinds if kind])
+    return _plan(seed, options, names or [next(next(cycles)) for _ in range(steps)])
 
 
 def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[str]:

@@ -19,6 +19,7 @@ from .ioredis_client import IoredisClient
 from .ledger import Ledger, Promise
 from .migration import jobs_of
 from .migration_counts import count_migrations, describe_migrations
+from .namespaces.suite import NamespaceSuite
 from .node import Node, NodeSettings
 from .options import Options
 from .pace import Pace
@@ -66,30 +67,38 @@ class Run:
         self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory, self._pace)
         self._replies = ReplyWatch(self._deployment)
         self._ledger = Ledger()
-        client_count = 1 if plan.options.consistency else 4 if plan.options.migrations else 2
+        client_count = 1 if plan.options.consistency or plan.options.namespaces else 4 if plan.options.migrations else 2
         clients = [new_redis_py_client(self._deployment) for _ in range(client_count)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
         confirm = plan.options.voters and not plan.options.levels  # with a level, the reply is the confirmation
         writers = [LedgerWriter(number, client, self._ledger, plan.seed, confirm) for number, client in enumerate(clients)]
         self._consistency = ConsistencySuite(self._deployment, plan.seed) if plan.options.consistency else None
-        self._workload = Workload([*writers, *(self._consistency.drivers if self._consistency else [])], self._pace)
+        self._namespaces = NamespaceSuite(self._deployment, plan.seed) if plan.options.namespaces else None
+        suite = self._consistency or self._namespaces
+        self._workload = Workload([*writers, *(suite.drivers if suite else [])], self._pace)
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
+        suite = self._consistency or self._namespaces
         try:
             self._deployment.create()
             self._snapshots.fill()
+            if self._namespaces:
+                self._namespaces.fill_cache()
             self._warm_up()
             for number, action in enumerate(self._plan.actions, 1):
                 self._stage = f"step {number}, {action.name}"
                 self._step(action, random.Random(f"{self._plan.seed}/step{number}"))
             self._stage = "the final restart"
             self._note(self._stage)
+            if self._namespaces:
+                self._namespaces.empty_cache()
+                checks.check_replicas(self._deployment)
             checks.check_restart(self._deployment)
             self._verify(Promise.CHECKED if self._plan.options.persistent else Promise.NOTHING)
             self._ledger.check_coverage()
-            if self._consistency:
-                self._consistency.check_coverage()
+            if suite:
+                suite.check_coverage()
         except CommandFailed as error:
             return self._fail(str(self._exit_of_a_server() or Violation(Check.COMMAND, str(error))))
         except Violation as violation:
@@ -106,7 +115,7 @@ class Run:
             summary += f"; {self._tiers.summary()}"
         if self._plan.options.migrations:
             summary += f"; {describe_migrations(count_migrations(self._directory))}"
-        print(f"{summary}; {self._consistency.summary()}" if self._consistency else summary, flush=True)
+        print(f"{summary}; {suite.summary()}" if suite else summary, flush=True)
         return True
 
     def _resume_clients(self) -> None:
@@ -144,6 +153,8 @@ class Run:
         self._workload.check_errors()
         if self._consistency and promise is not Promise.NOTHING:
             self._consistency.verify()
+        if self._namespaces:
+            self._namespaces.verify()
         checks.check_replicas(self._deployment)
         self._ledger.verify(checks.read_data(self._deployment), promise)
         self._tiers.check(self._deployment.servers)
