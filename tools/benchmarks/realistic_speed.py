@@ -37,8 +37,9 @@ from dataclasses import dataclass
 from typing import Any, Callable, Dict, List
 
 from .checks import RowFailed, require
+from .closed_loop import build_generator
 from .machine import CORES, data_file_system, output_of
-from .options import KEEL_SERVER, PEERS, RELEASE
+from .options import KEEL_SERVER, PEERS
 from .realistic_workloads import Programs, install_node_modules, measure_cache, measure_queue, measure_sessions
 from .results import Metrics, print_markdown_table
 
@@ -100,10 +101,9 @@ def find_servers(options: argparse.Namespace) -> Dict[str, str]:
 
 
 def prepare_programs(options: argparse.Namespace) -> Programs:
-    programs = Programs(options.generator or os.path.join(RELEASE, "tools", "keel_bench_closed_loop"))
-    if not options.generator and options.only != ["queue"]:
-        done = subprocess.run(["cmake", "--build", RELEASE, "--target", "keel_bench_closed_loop"], stdout=sys.stderr)
-        require(done.returncode == 0, "the load generator could not be built; run tools/start --build-only first")
+    programs = Programs()
+    if options.only != ["queue"]:
+        programs.generator = options.generator or build_generator()
     if "queue" in options.only:
         programs.node_modules = install_node_modules()
     return programs

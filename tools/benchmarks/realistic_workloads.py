@@ -2,23 +2,22 @@
 """One measurement of each workload of realistic_speed.py, on newly started servers, with the checks of its results."""
 import fcntl
 import hashlib
-import json
 import os
 import shutil
 import subprocess
 from contextlib import ExitStack
 from dataclasses import dataclass
-from typing import Dict, Optional, Sequence
+from typing import Dict
 
 from . import launcher
-from .checks import RowFailed, require
+from .checks import require
+from .closed_loop import run_load
 from .cpu_time import children_seconds, coarse_seconds
-from .machine import LOAD_CORE, REPLICA_CORE, SERVER_CORE, on_core
+from .machine import REPLICA_CORE, SERVER_CORE, on_core
 from .options import ROOT
 from .resp import call, expect, parse_info
 from .results import Metrics
 
-LOAD_TIMEOUT_SECONDS = 600
 CACHE_WARM_UP_REQUESTS = 40_000
 SESSIONS = 100_000
 
@@ -81,16 +80,6 @@ class Meter:
 
     def check_no_errors(self) -> None:
         require(self.count("total_error_replies") == 0, "error replies: " + call(self.server.port, "INFO", "errorstats"))
-
-
-def run_load(command: Sequence[object], environment: Optional[Dict[str, str]] = None) -> Metrics:
-    try:
-        done = subprocess.run([*on_core(LOAD_CORE), *map(str, command)], capture_output=True, text=True,
-                              env={**os.environ, **(environment or {})}, timeout=LOAD_TIMEOUT_SECONDS)
-    except subprocess.TimeoutExpired:
-        raise RowFailed("%s did not finish within %d s" % (command[0], LOAD_TIMEOUT_SECONDS)) from None
-    require(done.returncode == 0, "%s exited with %d: %s" % (command[0], done.returncode, done.stderr.strip()))
-    return dict(json.loads(done.stdout))
 
 
 # --- cache ---
