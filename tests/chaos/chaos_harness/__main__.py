@@ -165,7 +165,7 @@ def main() -> int:
     logs = (arguments.logs or Path(tempfile.mkdtemp(prefix="keel-chaos-"))).absolute()
     launcher = Launcher(per_seed_arguments(arguments), logs, arguments.keep)
     failed = launcher.run(plans, arguments.parallel)
-    if arguments.migrations or arguments.namespaces:
+    if arguments.migrations or launcher.migrations:
         print(describe_migrations(launcher.migrations))
     print(f"{len(plans) - len(failed)} of {len(plans)} seeds passed" + (f"; failed: {','.join(map(str, failed))}" if failed else ""))
     if not arguments.logs and not any(logs.iterdir()):

@@ -61,8 +61,9 @@ def _consistency(options: Options) -> list[str]:
 
 
 def _namespaces(options: Options) -> list[str]:
-    """The backlog counts against maxmemory, and the AOF must fit on the volume."""
-    return ["maxmemory 16mb", "repl-backlog-size 1mb", "auto-aof-rewrite-min-size 4mb", f"user plain on >{PASSWORD} {USERS['app']}",
+    """The backlog counts against maxmemory, and the AOF must fit on the volume. Every target of a migration is full."""
+    return ["maxmemory 16mb", "repl-backlog-size 1mb", "auto-aof-rewrite-min-size 4mb", "cluster-slot-import-evicts yes",
+            f"user plain on >{PASSWORD} {USERS['app']}",
             f"namespace cache cache: policy allkeys-lru maxmemory {'4mb' if options.cache_limit == 'own' else 0}",
             "namespace orders order: consistency strong ordered yes feed changes feed-group billing feed-values 4kb",
             "namespace locks lock: consistency strong"]

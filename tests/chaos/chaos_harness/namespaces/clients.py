@@ -21,6 +21,7 @@ from ..violation import Check, Violation
 Value = str | dict[str, str] | None  # a string, a hash, or no key
 PAGE_BYTES = 16_000
 PAGES_PER_REQUEST = 12
+PAGES_PER_MOVING_TAG = 100
 DAY_SECONDS = 86_400  # outlasts the run
 OPEN_KEYS_PER_TAG = 3
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
@@ -63,10 +64,19 @@ class PlainDriver(Driver):
 
 
 class CacheWriter(PlainDriver):
+    """Floods a slot of each shard that never moves. The other slots get few pages: a target refuses over half of its maxmemory."""
+
+    def __init__(self, deployment: Deployment, seed: int) -> None:
+        super().__init__("cache", deployment, seed, seconds_between=0.04)
+        self._deployment = deployment
+
     def request(self, tags: list[str]) -> None:
-        tag = self.rng.choice(tags)
-        keys = [f"cache:{{{tag}}}:{next(self.numbers)}" for _ in range(PAGES_PER_REQUEST)]
-        self.send(tag, [command for key in keys for command in cache_page(key)])
+        if self.rng.random() < 0.7:
+            tag = self._deployment.probe_key(self.rng.choice(self._deployment.shards))
+            numbers = list(itertools.islice(self.numbers, PAGES_PER_REQUEST))
+        else:
+            tag, numbers = self.rng.choice(tags), self.rng.sample(range(PAGES_PER_MOVING_TAG), PAGES_PER_REQUEST)
+        self.send(tag, [command for number in numbers for command in cache_page(f"cache:{{{tag}}}:{number}")])
 
     def handle_unexpected(self, error: ServerError) -> None:
         if error.code != "OOM":  # only the orders and locks must never get it

@@ -30,7 +30,7 @@ def _read_values(node: Node, prefix: str) -> dict[str, Value]:
 class NamespaceSuite:
     def __init__(self, deployment: Deployment, seed: int) -> None:
         self._deployment = deployment
-        self._cache = CacheWriter("cache", deployment, seed, seconds_between=0.05)
+        self._cache = CacheWriter(deployment, seed)
         self._writers: list[DurableWriter] = [OrderWriter("orders1", deployment, seed), OrderWriter("orders2", deployment, seed),
                                               LockWriter("locks", deployment, seed)]
         self._consumer = FeedConsumer(deployment, seed)
@@ -46,7 +46,7 @@ class NamespaceSuite:
         numbers = itertools.count()
 
         def problem(shard: Shard) -> str | None:
-            keys = [f"cache:{{{self._deployment.probe_key(shard)}}}:{next(numbers)}" for _ in range(FILL_PAGES)]
+            keys = [f"cache:{{{self._deployment.probe_key(shard)}}}:fill-{next(numbers)}" for _ in range(FILL_PAGES)]
             shard.primary.pipeline([command for key in keys for command in cache_page(key)])
             return None if _evicted_from_cache(shard.primary) else f"the cache of {shard.primary} does not evict"
         for shard in self._deployment.shards:
