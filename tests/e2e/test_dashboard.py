@@ -260,6 +260,8 @@ def test_namespaces(page, start):
         wait_rows(page, "namespace-list", lambda found: [row[:3] + row[5:] for row in found] == expected)
         size, limit = rows(page, "namespace-list")[1][3:5]
         assert re.fullmatch(r"[45]\d\d KiB", size) and re.fullmatch(r"[45][\d.]+%\sof 1 MiB", limit)
+        assert c("NAMESPACE", "SET", "orders", "feed", "changes") == "OK" and c("EXPIRE", "order:1", 1000) == 1
+        wait_rows(page, "namespace-list", lambda found: found[1][2].endswith("1 in its feed"))
         assert c("NAMESPACE", "SET", "orders", "maxmemory", "100kb") == "OK"
         assert c("SET", "order:2", 1).code == "OOM"
         wait_rows(page, "namespace-list", lambda found: found[1][-1] == "1")

@@ -9,6 +9,8 @@ import {Table} from "./table.js";
 const NONE = "–";
 
 const hitRate = ({hits, misses}) => hits + misses > 0 ? shareBar(hits / (hits + misses)) : NONE;
+const keyCount = row =>
+    [format.integer(row.keys), ...row.feed_length > 0 ? [detail(`${format.integer(row.feed_length)} in its feed`)] : []];
 const size = row => row.scanning ? badge("Scanning") : format.bytes(row.bytes);
 const limitUsed = ({bytes, maxmemory}) =>
     maxmemory > 0 ? [...shareBar(bytes / maxmemory), detail(`of ${format.bytes(maxmemory)}`)] : NONE;
@@ -20,7 +22,7 @@ const NAMESPACES = {
     columns: [
         {label: "Name", cell: row => [name(row.name), detail(row.policy)]},
         {label: "Consistency", cell: row => format.capitalize(row.consistency)},
-        {label: "Keys", class: "number", cell: row => format.integer(row.keys)},
+        {label: "Keys", class: "number", cell: keyCount},
         {label: "Size", class: "number", cell: size},
         {label: "Limit used", class: "number", cell: limitUsed},
         {label: "Hit rate", class: "number", cell: hitRate},
