@@ -98,7 +98,7 @@ def test_no_job_is_lost_beside_a_full_cache(start):
     """maxmemory-policy stays noeviction, which BullMQ checks. The cache's user cannot run FLUSHDB, which would delete the jobs."""
     server = start_with(start, "cache site: policy allkeys-lru ordered yes", QUEUE)
     with server.client() as c:
-        assert c("ACL", "SETUSER", "site", "on", ">secret", "~site:*", "+@all", "-@dangerous") == "OK"
+        assert c("ACL", "SETUSER", "site", "on", ">secret", "~site:*", "+@all", "-flushdb", "-flushall") == "OK"
         site = Site(server, c, login="site:secret@")
         site.flood(2 * MEMORY)
         full = usage(c)["cache"]
