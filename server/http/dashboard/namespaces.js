@@ -9,8 +9,8 @@ import {Table} from "./table.js";
 const NONE = "–";
 
 const hitRate = ({hits, misses}) => hits + misses > 0 ? shareBar(hits / (hits + misses)) : NONE;
-const keyCount = row =>
-    [format.integer(row.keys), ...row.feed_length > 0 ? [detail(`${format.integer(row.feed_length)} in its feed`)] : []];
+const keyCount = ({keys, feed_length: entries}) =>
+    [format.integer(keys), ...entries > 0 ? [detail(`${format.integer(entries)} in its feed`)] : []];
 const size = row => row.scanning ? badge("Scanning") : format.bytes(row.bytes);
 const limitUsed = ({bytes, maxmemory}) =>
     maxmemory > 0 ? [...shareBar(bytes / maxmemory), detail(`of ${format.bytes(maxmemory)}`)] : NONE;
