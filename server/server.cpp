@@ -25,6 +25,7 @@
 #include "server/compared_settings.h"
 #include "server/debug/key_digests.h"
 #include "server/http/metrics_port.h"
+#include "server/namespaces/change_feeds.h"
 #include "server/namespaces/namespace_limits.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
@@ -111,6 +112,35 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                              .primary_profile = server.settings_exchange.primary_profile(),
                              .cluster = node,
                              .admit_write = admit_write});
+}
+
+std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
+    const auto owns_slot = [&server](unsigned slot) {
+        const cluster::Nodes& nodes = server.cluster->rules().nodes();
+        return nodes.owner(slot) == &nodes.leader();
+    };
+    return std::make_unique<ChangeFeeds>(FeedDependencies{.settings = server.settings,
+                                                          .clock = server.clock,
+                                                          .keyspace = server.keyspace,
+                                                          .effects = server.effects,
+                                                          .role = server.role,
+                                                          .loading = server.loading,
+                                                          .stream = server.stream,
+                                                          .owns_slot = owns_slot});
+}
+
+void apply_feed_settings(Server& server) {
+    if (std::ranges::none_of(server.settings.namespaces.all, &NamespaceSettings::has_feed)) {
+        server.after_command.set_stream(&server.stream);
+        server.removals.set_last_value_reader(nullptr);
+        return server.feeds.reset();
+    }
+    if (!server.feeds) server.feeds = make_feeds(server);
+    FeedWriter& writer = server.feeds->writer();
+    server.after_command.set_stream(&server.stream, &writer);
+    server.removals.set_last_value_reader(
+        [&writer](const Database& db, const Entry& entry) { writer.keep_last_value(db, entry); });
+    server.feeds->directory().configure();
 }
 
 }  // namespace
@@ -410,6 +440,7 @@ void Server::apply_namespace_settings() {
     namespace_limits.reset();
     keyspace.configure_namespaces(settings);
     namespace_levels.update();
+    apply_feed_settings(*this);
     clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
     if (Namespaces* const namespaces = keyspace.namespaces())
         namespace_limits = std::make_unique<NamespaceLimits>(*namespaces, evictor, reclaimer, settings, clock);

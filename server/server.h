@@ -103,6 +103,7 @@ struct ProcessFacts {
 };
 
 class BackingStores;
+class ChangeFeeds;
 class ClusterNode;
 class CommandFamilies;
 class KeyDigests;
@@ -185,6 +186,7 @@ struct Server {
     const StorageDependencies storage_deps;
     Snapshots snapshots;
     CommandStream stream;
+    std::unique_ptr<ChangeFeeds> feeds;  // null while no namespace has one
     AppendLog append_log;
     VoterQuorum voter_quorum;
     Migrations migrations;

@@ -13,6 +13,7 @@
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -194,7 +195,22 @@ void follow_clients(Server& server) {
 // Only checks: Server::apply_store_settings() follows once every hook has agreed.
 Status check_store_settings(Server& server) {
     KEEL_TRY(BackingStores::check_settings(server.settings));
+    KEEL_TRY(check_feed_keys(server.settings));
     return server.stores ? server.stores->check_removals() : Status{};
+}
+
+// MIGRATE could take the new feed's key away, and an open slot would get a stream on both of its nodes.
+Status check_new_feeds(const Server& server) {
+    const cluster::Nodes* const nodes = server.cluster ? &server.cluster->rules().nodes() : nullptr;
+    const bool has_open_slots = nodes != nullptr && (!nodes->leaving().empty() || !nodes->arriving().empty());
+    if (!has_open_slots && !server.migrations.has_locks()) return {};
+    const Namespaces* const present = server.keyspace.namespaces();
+    for (const NamespaceSettings& space : server.settings.namespaces.all) {
+        const Namespace* const old = present == nullptr ? nullptr : present->find(space.name);
+        if (space.has_feed() && (old == nullptr || old->settings().feed_key != space.feed_key))
+            return Error{"a feed cannot be added while MIGRATE runs, or a slot is MIGRATING or IMPORTING"};
+    }
+    return {};
 }
 
 }  // namespace
@@ -212,6 +228,7 @@ void follow_settings(Server& server) {
     server.config.on_change({"namespace"}, [&server]() -> Status {
         // The other commands of the transaction were admitted for the old namespaces.
         if (server.dispatcher.is_nested()) return Error{"namespaces cannot change inside a transaction"};
+        KEEL_TRY(check_new_feeds(server));
         return check_namespace_settings(server.settings, server.role.is_replica);
     });
     server.config.on_change({"appendonly"}, [&server]() -> Status {

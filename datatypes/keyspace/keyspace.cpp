@@ -6,6 +6,7 @@
 
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/keyspace/key_index.h"
 #include "datatypes/keyspace/namespaces.h"
@@ -390,6 +391,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
             ++removed;
             continue;
         }
+        if (hooks_.views() != nullptr && !prepare_feed_for_expiry(*this, entry->key())) break;
         ++home_.counters.expired_actively;
         remove_due_entry(Key{entry->key()}, entry, now);
         ++removed;
@@ -479,6 +481,7 @@ std::size_t Database::remove_due_members(UnixMs now, std::size_t most) {
             continue;
         }
         if (hooks_.views() != nullptr && !prepare_expiry(Key{entry->key()}, *entry)) break;
+        if (hooks_.views() != nullptr && !prepare_feed_for_expiry(*this, entry->key())) break;
         const std::size_t members = remove_due_members(entry, now, most - removed, gone);
         home_.counters.expired_members_actively += members;
         removed += members;
@@ -588,7 +591,7 @@ bool Keyspace::remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us
             in_batch = 0;
         }
         std::size_t removed = remove_batch(db(index), kBatch - in_batch);
-        // The earliest field is in a pinned hash, which must not hold up the other databases.
+        // The earliest one is in a pinned hash or has a pinned feed, which must not hold up the other databases.
         for (int i = 0; removed == 0 && i < count(); ++i) removed = remove_batch(db(i), kBatch - in_batch);
         views.delays_expiry = removed == 0;
         if (removed == 0) break;

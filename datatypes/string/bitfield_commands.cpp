@@ -207,7 +207,10 @@ Status write_all(Context& cx, const Key& key, const std::vector<Step>& steps) {
         const Written written = run_step(cx, key, step);
         changes += written == Written::other || (grew && written == Written::the_same) ? 1 : 0;
     }
-    if (changes != 0) cx.changed(key.text, events::kSetBit);
+    if (changes != 0)
+        cx.changed(key.text, events::kSetBit);
+    else if (grew)  // without a class, only a change feed gets it
+        cx.effects.happened(cx.db().index(), key.text, Event{NotifyFlag{}, events::kSetBit.name});
     cx.effects.count(changes != 0 ? changes - 1 : grew ? 1 : 0);
     return {};
 }

@@ -11,6 +11,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/extension/module_format.h"
+#include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "persistence/rdb/value_loader.h"
 #include "protocol/base/number.h"
@@ -268,7 +269,9 @@ Status SnapshotLoader::read_key(RdbTag tag) {
         forget_prefixes();
         return {};
     }
-    if (options_.drop_due && !has_place_ && deadline_ != kNoDeadline && deadline_ <= keyspace_.now()) {
+    const bool is_due = deadline_ != kNoDeadline && deadline_ <= keyspace_.now();
+    // A feed needs the `expired` event.
+    if (options_.drop_due && !has_place_ && is_due && namespace_with_feed(*db_, key_) == nullptr) {
         drop(*value);
         ++figures_.expired;
     } else {

@@ -4,13 +4,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <optional>
 #include <vector>
 
 #include "datatypes/command/scan_args.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/slot_tags.h"
 #include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
@@ -28,22 +28,6 @@ struct ClusterCursor {
     unsigned slot = 0;  // kSlotCount: the end
     std::uint64_t position = 0;
 };
-
-// A hash tag of three letters or digits for each slot.
-Bytes tag_of_slot(unsigned slot) {
-    using Tag = std::array<char, 3>;
-    static const std::vector<Tag> kTags = [] {
-        constexpr Bytes kChars{"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"};
-        constexpr std::size_t kBase = kChars.size();
-        std::vector<Tag> tags(kSlotCount);
-        for (std::size_t i = kBase * kBase * kBase; i-- > 0;) {
-            const Tag tag{kChars[i / kBase / kBase], kChars[i / kBase % kBase], kChars[i % kBase]};
-            tags[crc16({tag.data(), tag.size()}) % kSlotCount] = tag;
-        }
-        return tags;
-    }();
-    return {kTags[slot].data(), kTags[slot].size()};
-}
 
 std::string cursor_text(ClusterCursor cursor, Bytes fingerprint) {
     if (cursor.slot == kSlotCount) return "0";

@@ -13,6 +13,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
+#include "server/namespaces/change_feeds.h"
 #include "server/server.h"
 
 namespace keel {
@@ -81,9 +82,22 @@ Status NamespaceCommands::remove(Context& cx) {
     return change(cx, "remove " + space.name);
 }
 
+// NAMESPACE FEEDS name group
+Status NamespaceCommands::feeds(Context& cx) {
+    KEEL_TRY(const NamespaceSettings space, configured_namespace(server_.settings.namespaces, cx.args.next<Bytes>()));
+    if (!space.has_feed()) return Error{fmt::format("ERR namespace '{}' has no feed", space.name)};
+    const KeyAccess access = cx.key_access(space.db);
+    const auto is_permitted = [&access](Bytes key) { return access.allows(key, Use::read); };
+    const std::vector<std::string> keys = server_.feeds->directory().list(space, cx.args.next<Bytes>(), is_permitted);
+    cx.reply().array(keys.size());
+    for (const Bytes key : keys) cx.reply().bulk(key);
+    return {};
+}
+
 std::span<const CommandSpec> NamespaceCommands::rows() {
     static constexpr Flag kFlags = Flag::admin | Flag::noscript | Flag::stale;
     static constexpr Bytes kTips[] = {"request_policy:all_nodes", "response_policy:all_succeeded"};
+    static constexpr Bytes kFeedTips[] = {"nondeterministic_output", "request_policy:all_shards"};
     static constexpr Bytes kScanComplexity = "O(N) in the background, where N is the number of keys in the database";
     static constexpr CommandSpec kSubcommands[] = {
         {.name = "list",
@@ -124,6 +138,17 @@ std::span<const CommandSpec> NamespaceCommands::rows() {
          .summary = "Removes a namespace on this node. Its keys stay, and follow the server's settings.",
          .syntax = "name",
          .tips = kTips},
+        {.name = "feeds",
+         .run = method<&NamespaceCommands::feeds>,
+         .arity = exactly(4),
+         .flags = Flag::readonly,
+         .categories = Category::stream,
+         .group = Group::server,
+         .since = "0.1.0",
+         .complexity = "O(N) where N is the number of the feed's streams that have entries",
+         .summary = "Returns up to 100 streams of a change feed on this node that have entries for a consumer group.",
+         .syntax = "name group",
+         .tips = kFeedTips},
         help_row(Group::server, "0.1.0"),
     };
     static constexpr CommandSpec kRows[] = {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// NAMESPACE: lists, adds, changes and removes namespaces. A change is a CONFIG SET of `namespace`.
+// NAMESPACE: lists, adds, changes and removes namespaces, and lists their feeds. A change is a CONFIG SET of `namespace`.
 #pragma once
 
 #include "datatypes/command/context.h"
@@ -18,6 +18,7 @@ class NamespaceCommands {
     Status add(Context& cx);
     Status set(Context& cx);
     Status remove(Context& cx);
+    Status feeds(Context& cx);
 
   private:
     Status change(Context& cx, Bytes value);

@@ -4,6 +4,7 @@
 #include "conf/eviction_policies.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "server/info/sections.h"
+#include "server/namespaces/change_feeds.h"
 #include "server/server.h"
 
 namespace keel::info {
@@ -11,7 +12,7 @@ namespace keel::info {
 namespace {
 
 void write_namespace(const NamespaceSettings& settings, EvictionPolicy policy, const Namespaces::Totals& totals,
-                     MetricSink& out) {
+                     std::uint64_t feed_length, MetricSink& out) {
     const Labels labels{{"name", settings.name}};
     std::string line;
     const auto add = [&](Bytes name, MetricId id, std::uint64_t value) {
@@ -26,6 +27,7 @@ void write_namespace(const NamespaceSettings& settings, EvictionPolicy policy, c
     add("expired", "keel_namespace_expired_keys_total", totals.counters.expired);
     add("evicted", "keel_namespace_evicted_keys_total", totals.counters.evicted);
     add("refused", "keel_namespace_refused_requests_total", totals.counters.refused);
+    add("feed_length", "keel_namespace_feed_length", feed_length);
     add("scanning", "keel_namespace_scanning", totals.is_pending ? 1 : 0);
     const Bytes policy_name = keel::eviction_policy_name(policy);
     const Bytes level = level_name(settings.level);
@@ -40,9 +42,11 @@ void namespaces(const Server& server, MetricSink& out) {
     if (all == nullptr) return;
     for (const auto& space : all->named()) {
         const Namespaces::Totals totals{space->keys(), space->bytes(), space->counters, space->is_pending()};
-        write_namespace(space->settings(), space->policy(), totals, out);
+        const NamespaceSettings& settings = space->settings();
+        const std::uint64_t feed_length = settings.has_feed() ? server.feeds->directory().length(settings) : 0;
+        write_namespace(settings, space->policy(), totals, feed_length, out);
     }
-    write_namespace({.name = std::string{kDefaultNamespace}}, server.settings.memory.policy, all->default_totals(),
+    write_namespace({.name = std::string{kDefaultNamespace}}, server.settings.memory.policy, all->default_totals(), 0,
                     out);
 }
 

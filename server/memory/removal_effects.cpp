@@ -17,6 +17,8 @@ void RemovalEffects::on_removed() { latency_.note(removing_, started_, settings_
 void RemovalEffects::on_expired(Database& db, const Entry& entry) {
     const Bytes key = effects_.keep(entry.key());
     effects_.changed(db.index(), key, events::kExpired);
+    if (last_value_reader_) [[unlikely]]
+        last_value_reader_(db, entry);
     effects_.before(db.index(), {"DEL", key});
     begins("expire-del");
 }

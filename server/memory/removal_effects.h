@@ -3,6 +3,9 @@
 // Turns expiry and eviction into effects: keyspace events, and a DEL for the AOF and the replicas.
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "conf/settings/observation.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -21,6 +24,10 @@ class RemovalEffects final : public KeyspaceListener {
     void on_evicted(Database& db, const Entry& entry) override;
     void on_removed() override;
 
+    // Gets an expired entry right after its event was added to the effects. May be null.
+    using LastValueReader = std::function<void(const Database&, const Entry&)>;
+    void set_last_value_reader(LastValueReader reader) { last_value_reader_ = std::move(reader); }
+
   private:
     void begins(Bytes event);
 
@@ -28,6 +35,7 @@ class RemovalEffects final : public KeyspaceListener {
     LatencyMonitor& latency_;
     const Latency& settings_;
     const Clock& clock_;
+    LastValueReader last_value_reader_;
     Bytes removing_;             // the event that is under way
     std::uint64_t started_ = 0;  // since then
 };

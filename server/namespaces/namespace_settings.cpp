@@ -8,10 +8,25 @@
 #include "conf/settings/namespaces.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
+#include "conf/settings/stores.h"
 
 namespace keel {
 
+Status check_feed_keys(const SettingsView& settings) {
+    for (const NamespaceSettings& space : settings.namespaces.all) {
+        const std::string streams = space.slot_feed_prefix();
+        for (const StoreSettings& store : settings.stores.all) {
+            if (!space.has_feed() || store.db != space.db) continue;
+            if (streams.starts_with(store.prefix) || store.prefix.starts_with(streams))
+                return Error{
+                    fmt::format("The feed of namespace '{}' has a key of backing store '{}'", space.name, store.name)};
+        }
+    }
+    return {};
+}
+
 Status check_namespace_settings(const SettingsView& settings, bool is_replica) {
+    KEEL_TRY(check_feed_keys(settings));
     const int databases = settings.cluster_enabled ? settings.cluster.databases : settings.process.databases;
     const bool is_voter = settings.replication.consistency_voters > 0;
     for (const NamespaceSettings& space : settings.namespaces.all) {

@@ -10,5 +10,7 @@ namespace keel {
 
 // `is_replica`: a replica that is no voter has the same lines as its primary, but provides no level.
 [[nodiscard]] Status check_namespace_settings(const SettingsView& settings, bool is_replica);
+// The part of that which depends on the backing stores.
+[[nodiscard]] Status check_feed_keys(const SettingsView& settings);
 
 }  // namespace keel

@@ -4,6 +4,7 @@
 #include "server/acl/access.h"
 #include "server/acl/replication_access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/namespaces/change_feeds.h"
 #include "server/request/admission_table.h"
 #include "server/request/audit_hooks.h"
 #include "server/script/scripting.h"

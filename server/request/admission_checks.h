@@ -392,6 +392,19 @@ struct NamespaceMemory {
     }
 };
 
+struct NamespaceFeeds {
+    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static bool is_active(const auto& server, const Session& /*session*/) { return server.feeds != nullptr; }
+    static bool passes_simple(auto& server, const Session& session, const Call& call) {
+        return server.feeds->guard().admits_at_once(session.db_index, call);
+    }
+    template <Origin kOrigin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        return request.verdict_of(server.feeds->guard().check(request.footprint));
+    }
+};
+
 // The last snapshot or the AOF could not be written.
 struct FailedPersistence {
     static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;

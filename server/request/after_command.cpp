@@ -4,6 +4,7 @@
 #include "conf/settings/notifications.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/namespaces/feed_writer.h"
 #include "server/observers/blocking.h"
 #include "server/observers/key_events.h"
 #include "server/observers/tracking.h"
@@ -21,6 +22,7 @@ namespace {
 
 }  // namespace
 
+// A feed has a namespace, which counts as an observer of the keys.
 bool AfterCommand::has_observers() const {
     return effects_.heard() || role_.is_replica || settings_.notifications.keyspace_events != 0 || blocking_->any() ||
            watches_->any() || tracking_->any() || tracking_->key_count() != 0 || keyspace_->changes.has_observers();
@@ -32,7 +34,11 @@ bool AfterCommand::drain_all(const Call* call, int db) {
     if (role_.is_replica) [[unlikely]] {
         if (!role_.is_applying && effects.dirty() != 0) replicator_->note_own_change(effects);
     }
-    if (stream_ != nullptr && effects.heard()) stream_->note(effects, call, db);
+    if (stream_ != nullptr) [[likely]] {
+        if (effects.heard()) stream_->note(effects, call, db);
+    } else if (feeds_ != nullptr) {
+        feeds_->drain(call, db);
+    }
     if (snapshots_ != nullptr && !effects.flushed_databases().empty()) [[unlikely]]
         snapshots_->note(effects);
     const std::uint32_t wanted = events_ == nullptr ? 0 : settings_.notifications.keyspace_events;

@@ -15,6 +15,7 @@ namespace keel {
 class Blocking;
 class CommandStream;
 struct Call;
+class FeedWriter;
 class KeyEventSink;
 class Keyspace;
 class Replicator;
@@ -29,7 +30,11 @@ class AfterCommand {
 
     void set_snapshots(Snapshots* snapshots) { snapshots_ = snapshots; }
     void set_replicator(Replicator* replicator) { replicator_ = replicator; }
-    void set_stream(CommandStream* stream) { stream_ = stream; }
+    // While there are `feeds`, they write to the stream.
+    void set_stream(CommandStream* stream, FeedWriter* feeds = nullptr) {
+        stream_ = feeds == nullptr ? stream : nullptr;
+        feeds_ = feeds;
+    }
     void set_events(KeyEventSink* sink) { events_ = sink; }
     // Its hidden keys cause no keyspace notifications.
     void set_keyspace(const Keyspace* keyspace) { keyspace_ = keyspace; }
@@ -59,6 +64,7 @@ class AfterCommand {
     Snapshots* snapshots_ = nullptr;
     Replicator* replicator_ = nullptr;
     CommandStream* stream_ = nullptr;
+    FeedWriter* feeds_ = nullptr;
     KeyEventSink* events_ = nullptr;
     const Keyspace* keyspace_ = nullptr;
     Blocking* blocking_ = nullptr;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/keyspace/feed_keys.h"
 #include "server/server.h"
 
 namespace keel {
@@ -23,7 +24,8 @@ bool WriteGate::must_wait(Footprint& footprint) {
 
 bool WriteGate::prepare_keys(Footprint& footprint) {
     return std::ranges::all_of(footprint.written_keys(), [this](const Footprint::WrittenKey& key) {
-        return server_.keyspace.db(key.db).prepare_write(key.name);
+        Database& db = server_.keyspace.db(key.db);
+        return db.prepare_write(key.name) && prepare_feed_for_write(db, key.name);
     });
 }
 

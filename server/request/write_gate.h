@@ -5,6 +5,8 @@
 //     its key has a large value that a snapshot or a sliced command is reading
 //     the snapshot's buffer is full, and its key is not saved yet (or it is a script, or would evict keys)
 //
+// The change feed of a key counts like the key.
+//
 // The request has not started, and passes all checks again when it is resumed. A write that gets past this gate, such as that
 // of a script to an undeclared key, is still correct: see datatypes/keyspace/read_views.h.
 #pragma once

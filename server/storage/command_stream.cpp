@@ -137,6 +137,12 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     for (const auto& [owner, tap] : taps_) tap(db, deps_.has_renames ? std::span<const Bytes>{words_} : call->words);
 }
 
+void CommandStream::write_own(int db, std::span<const Bytes> words) {
+    write(db, words, Propagation::all);
+    last_write_position_ = position();
+    for (const auto& [owner, tap] : taps_) tap(db, words);
+}
+
 // In the client's words.
 void CommandStream::add(const Call& call, int db) {
     if (deps_.has_renames) {

@@ -54,6 +54,11 @@ class CommandStream {
     void end(Session& session, std::uint64_t reply_at);
     // What was done by `call` in the database `db`; null: by itself.
     void note(const Effects& effects, const Call* call, int db);
+    // Around work that may run outside a command, but must be one unit.
+    void begin_own() { stream_.begin(); }
+    void end_own() { stream_.end(); }
+    // A write of the server itself, which all readers get.
+    void write_own(int db, std::span<const Bytes> words);
     // The unit that is under way is not written: the process ends in the middle of it.
     void discard_unit() { discard_ = depth_ > 0; }
     // Where the following commands go. Expired and evicted keys are always propagated, and taps get everything.

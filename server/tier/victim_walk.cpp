@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/keyspace/feed_keys.h"
 #include "protocol/base/check.h"
 
 namespace keel::tier {
@@ -38,7 +39,8 @@ bool VictimWalk::collect_candidates() {
         segment_ = table.empty() ? KeyTable::kNoSegment : table.segment_from(segment_);
         if (segment_ == KeyTable::kNoSegment) continue;
         table.each_of(segment_++, [this](Entry* entry) {
-            if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(shared_.keyspace.db(db_), *entry)) return;
+            const Database& db = shared_.keyspace.db(db_);
+            if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(db, *entry) || is_feed_value(db, *entry)) return;
             if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
         });
         return true;

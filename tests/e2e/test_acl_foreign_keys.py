@@ -104,8 +104,8 @@ SAMPLES = {
     "zremrangebylex": ["@sorted-set - +"],
     "zrevrangebylex": ["@sorted-set + -"],
 }
-# These need a busy script, a Sentinel, or a filter that Valkey has encoded.
-ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load"}
+# These need a busy script, a Sentinel, a filter that Valkey has encoded, or a feed (test_namespace_feed.py).
+ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds"}
 # Their replies vary although they lack the tip nondeterministic_output. Only the structure is compared.
 VARYING = {"hello", "client|id", "acl|genpass", "lolwut", "role", "memory|usage", "memory|prefixes", "ts.incrby", "ts.decrby"}
 BAD_COUNTS = ["0", "-1", "2", "9", "x", "+1", "01", "1.0", " 1", str(2**32 + 1), str(2**64 + 1)]

@@ -37,6 +37,8 @@ Result<std::int64_t> delete_matches(Context& cx, const Key& key, Entry& entry, c
     const bool emptied = update.document.root().size() == 0;
     if (deletes_root || (emptied && !follows_valkey(cx))) {
         cx.changed(key.text, Event{kNotifyModule, "json.del"});
+        // Without a class, only a change feed gets it.
+        cx.effects.happened(cx.db().index(), key.text, Event{NotifyFlag{}, events::kDel.name});
         cx.db().erase(key, &entry, true);
         if (!deletes_root || needs_static_paths(cx, path))
             cx.effects.replicate_as(cx.db().index(), {Bytes{"DEL"}, key.text});

@@ -20,6 +20,8 @@ inline constexpr Metric kNamespaces[] = {
     series(MetricKind::counter, "keel_namespace_expired_keys_total", "name"),
     series(MetricKind::counter, "keel_namespace_evicted_keys_total", "name"),
     series(MetricKind::counter, "keel_namespace_refused_requests_total", "name"),
+    describe("`feed_length`: the entries of its change feed on this node. It grows if the consumers stop"),
+    series(MetricKind::gauge, "keel_namespace_feed_length", "name"),
     describe("`scanning`: 1 while its keys are being counted or indexed, after a change of the settings"),
     series(MetricKind::gauge, "keel_namespace_scanning", "name"),
     describe("`policy`, `consistency`: the eviction policy and the level that apply. Always 1"),

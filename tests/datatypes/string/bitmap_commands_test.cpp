@@ -258,7 +258,9 @@ TEST_CASE("bitfield: what fails makes the string longer all the same, unheard bu
     CHECK(keel("BITFIELD k OVERFLOW FAIL SET u8 16 256") == "*1\r\n$-1\r\n");
     CHECK(keel("STRLEN k") == ":3\r\n");
     CHECK(keel("BITFIELD k OVERFLOW FAIL SET u8 32 256") == "*1\r\n$-1\r\n");
-    CHECK(keel.events().empty());
+    REQUIRE(keel.effects.changes().size() == 1);
+    CHECK(keel.effects.changes()[0].event.kind == NotifyFlag{});  // only for a change feed
+    CHECK(keel.touched().empty());
     CHECK(keel.dirty() == 1);
     keel("BITFIELD k OVERFLOW FAIL SET u8 16 256");
     CHECK(keel.dirty() == 0);

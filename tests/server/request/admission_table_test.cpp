@@ -66,6 +66,7 @@ struct FakeParts {
     static Status raise(auto&&... /*request*/) { return {}; }
     static Status admit_from_script(Footprint& /*footprint*/) { return {}; }
     FakeParts& gate() { return *this; }
+    FakeParts& guard() { return *this; }
     FakeParts& router() { return *this; }
 
     bool is_on = false;
@@ -84,6 +85,7 @@ struct FakeServer {
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
     FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels;
     FakeParts* namespace_limits = nullptr;
+    FakeParts* feeds = nullptr;
     FakeParts* tier = nullptr;
     FakeParts* stores = nullptr;
     FakeParts* cluster = nullptr;
