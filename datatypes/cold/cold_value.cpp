@@ -155,7 +155,7 @@ const TypeOps kOps{
     .clone = nullptr,
     .destroy = Ref::destroy_value,
     .memory = memory,
-    .free_effort = [](const ValueRef& value) { return 1 + (memory(value, 0) >> 16); },
+    .free_effort = [](const ValueRef& value) { return 1 + (memory(value) >> 16); },
     .digest = nullptr,
     .compact = defragment,
     .tag = nullptr,
