@@ -111,7 +111,10 @@ struct Replicator::Parts final : repl::Node::Host {
     void send_to_voter(const repl::Voter& voter, const std::string& question) override { voters.ask(voter, question); }
     void switch_primary(const repl::Address& primary) override;
     [[nodiscard]] repl::Address own_address() const override;
-    void request_fsync() override { deps.append_log.request_fsync(); }
+    void request_fsync() override {
+        durable.note_sync_request();
+        deps.append_log.request_fsync();
+    }
     [[nodiscard]] bool is_stream_frozen() const override { return owner.is_offset_frozen(); }
     [[nodiscard]] std::optional<repl::Address> assigned_primary() const override { return cluster_primary; }
     [[nodiscard]] repl::VoterGroup::ClusterFailover cluster_failover() const override;
