@@ -97,8 +97,10 @@ def test_a_node_that_refuses_the_login_is_not_removed_as_dead(start):
     assert name in view(primary)
 
 
-def test_a_full_cache_shrinks_only_if_imports_may_evict(start):
-    staying, leaving = cluster(start, 2, config={"maxmemory-policy": "allkeys-lru"})
+@pytest.mark.parametrize("config", [{"maxmemory-policy": "allkeys-lru"}, {"namespace": "cache { policy allkeys-lru"}],
+                         ids=["server", "namespace"])
+def test_a_full_cache_shrinks_only_if_imports_may_evict(start, config):
+    staying, leaving = cluster(start, 2, config=config)
     put_keys(staying, 10_000, "v" * 1000)
     put_keys(leaving, 2000, "v" * 1000, prefix="{a}")
     configure(staying, "maxmemory", int(staying.info("memory")["used_memory"]))

@@ -34,9 +34,20 @@ Result<std::string> reason_down(Peer& peer) {
     return cluster_info.text("cluster_state") == "ok" ? "" : fmt::format("{} has cluster_state:fail", peer.name());
 }
 
+Result<bool> has_evicting_policy(Peer& peer, const client::InfoFields& info) {
+    if (info.text("maxmemory_policy") != "noeviction") return true;
+    KEEL_TRY(const client::InfoFields namespaces, peer.info("namespaces"));
+    return std::ranges::any_of(namespaces.values, [](const auto& space) {
+        const std::string policy = client::InfoFields{space.second, ",", '='}.text("policy");
+        return !policy.empty() && policy != "noeviction";
+    });
+}
+
 // Such a node checks each migration itself. A user who may not read the setting gets the stricter check.
 Result<bool> evicts_for_imports(Peer& peer, const client::InfoFields& info) {
-    if (info.number("maxmemory") == 0 || info.text("maxmemory_policy") == "noeviction") return false;
+    if (info.number("maxmemory") == 0) return false;
+    KEEL_TRY(const bool evicts, has_evicting_policy(peer, info));
+    if (!evicts) return false;
     KEEL_TRY(const ReplyValue reply, peer.send({"CONFIG", "GET", "cluster-slot-import-evicts"}));
     return reply.elements.size() == 2 && reply.elements[1].text == "yes";
 }
