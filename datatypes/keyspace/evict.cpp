@@ -122,6 +122,8 @@ bool Evictor::evict_from_largest() {
         const bool has_evicted = largest.may_evict_own() && largest.evict_own(*this);
         walked_ = std::exchange(largest.walked_, false) || walked_;
         if (has_evicted) return true;
+        // The scan will find its victims. Until then, the smaller namespaces would lose all their keys.
+        if (!largest.volatile_only() && largest.awaits_candidates()) break;
         std::rotate(rivals_.begin(), rivals_.begin() + 1, rivals_.end());
     }
     evictions_until_ranking_ = 0;

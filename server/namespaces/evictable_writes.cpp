@@ -23,9 +23,20 @@ void EvictableWrites::note(const Session& session, Footprint& footprint) {
     keys_.clear();
     if (settings_.max_bytes == 0 && keyspace_.namespaces() == nullptr) return;
     session_id_ = session.id;
-    for (const Footprint::WrittenKey& key : footprint.written_keys()) {
-        if (keys_.size() == kMaxKeys) break;
-        if (evictable_among(key.db, key.name) != EvictableKeys::none) keys_.emplace_back(key.db, key.name);
+    // A request that updates a cache along with an order has the order's level, but nobody expects the cache to last.
+    const bool has_namespace_level = session.consistency.min_level >= session.consistency.request_level;
+    const auto add = [&](int db, Bytes key) {
+        if (keys_.size() == kMaxKeys || evictable_among(db, key) == EvictableKeys::none) return;
+        if (!has_namespace_level || keyspace_.named_namespace(db, key) == nullptr) keys_.emplace_back(db, key);
+    };
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!step.has_valid_keys || !has(step.flags, Flag::write | Flag::may_replicate)) continue;
+        const std::int64_t target_db = step.call->command->target_database(step.call->words, step.db);
+        for (const KeyPosition& key : step.keys) {
+            const bool is_target = &key == &step.keys.back() && target_db >= 0 && target_db < keyspace_.count();
+            if (!has(key.use, Use::ro | Use::not_key))
+                add(is_target ? static_cast<int>(target_db) : step.db, step.call->words[key.index]);
+        }
     }
 }
 

@@ -79,7 +79,8 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
             const Namespace& space =
                 namespaces_.in(is_target ? static_cast<int>(target_db) : step.db).of(call.words[key.index]);
             // RENAME, MOVE and SMOVE add nothing to the server, but can add to another namespace.
-            if (space.settings().max_bytes == 0 || (!adds && !is_script && &space == &source)) continue;
+            const bool moves_in = &space != &source && (target_db != step.db || has(step.keys.front().use, Use::erase));
+            if (space.settings().max_bytes == 0 || (!adds && !is_script && !moves_in)) continue;
             const bool is_oversized = adds && !is_script && step.keys.size() == 1 && exceeds_namespace(space, call);
             if (!is_oversized && !space.is_over_limit()) continue;
             if (!visit({*all_.at(&space), adds || !is_script, is_oversized})) return;
@@ -91,30 +92,43 @@ Result<Ran> NamespaceLimits::admit(Session& session, Footprint& footprint, bool 
     if (!is_enforced() || !has(footprint.flags(), Flag::write | Flag::may_replicate)) return Ran::done;
     if (!footprint.runs() && !footprint.is_queued()) return Ran::done;
     Result<Ran> admitted = Ran::done;
+    Limit* awaited = nullptr;
     each_growth(footprint, [&](const Growth& growth) {
         const Room room = reclaimer_.make_room(growth.limit.limit, growth.is_oversized);
         if (room == Room::none && growth.is_certain) {
             admitted = refuse_in_namespace(growth.limit.space, growth.is_oversized);
             return false;
         }
-        if (room != Room::coming || !may_wait) return true;
-        growth.limit.limit.wait(session.id);
-        session.parked = Parked::room;
-        admitted = Ran::parked;
-        return false;
+        if (room == Room::coming && may_wait) awaited = &growth.limit;
+        return awaited == nullptr;
     });
-    return admitted;
+    if (!admitted) return admitted;
+    if (awaited == nullptr && has(footprint.flags(), Flag::runs_script)) awaited = evict_for_scripts(session);
+    if (awaited == nullptr || !may_wait) return Ran::done;
+    awaited->limit.wait(session.id);
+    session.parked = Parked::room;
+    return Ran::parked;
 }
 
-Status NamespaceLimits::admit_from_script(Footprint& footprint) {
+NamespaceLimits::Limit* NamespaceLimits::evict_for_scripts(const Session& session) {
+    for (Limit* const limit : limited_) {
+        if (limit->script_writers.contains(session.id) && reclaimer_.make_room(limit->limit, false) == Room::coming)
+            return limit;
+    }
+    return nullptr;
+}
+
+Status NamespaceLimits::admit_from_script(const Session& session, Footprint& footprint, bool may_refuse) {
     Status admitted;
     if (!is_enforced() || !reclaimer_.may_evict()) return admitted;
-    each_growth(footprint, [&admitted](const Growth& growth) {
+    each_growth(footprint, [&](const Growth& growth) {
         Namespace& space = growth.limit.space;
         const bool has_victims = !space.candidates().empty() || space.is_pending(Namespace::kCandidates);
-        if (growth.limit.evictor.may_evict() && has_victims) return true;
-        admitted = refuse_in_namespace(space, false);
-        return false;
+        if (growth.limit.evictor.may_evict() && has_victims)
+            growth.limit.script_writers.insert(session.id);
+        else if (may_refuse)
+            admitted = refuse_in_namespace(space, false);
+        return static_cast<bool>(admitted);
     });
     return admitted;
 }
@@ -127,7 +141,10 @@ bool NamespaceLimits::work() {
     std::optional<std::int64_t> end_us;
     for (std::size_t left = limited_.size(); left > 0; --left) {
         next_limited_ = (next_limited_ + 1) % limited_.size();
-        if (!reclaimer_.evict(limited_[next_limited_]->limit)) continue;
+        Limit& next = *limited_[next_limited_];
+        const bool has_worked = reclaimer_.evict(next.limit);
+        if (!next.limit.is_evicting() && !next.script_writers.empty()) next.script_writers.clear();
+        if (!has_worked) continue;
         if (!end_us) end_us = clock_.steady_us() + kNamespaceSliceUs;
         if (clock_.steady_us() >= *end_us) break;  // the next call continues here
     }

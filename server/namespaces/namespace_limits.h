@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "conf/settings_view.h"
@@ -36,8 +37,9 @@ class NamespaceLimits {
     [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
     // Evicts for the request. Ran::parked: the session waits for memory, which requires `may_wait`.
     [[nodiscard]] Result<Ran> admit(Session& session, Footprint& footprint, bool may_wait);
-    // For a command of a script, which must not evict. It is refused only if eviction cannot help.
-    [[nodiscard]] Status admit_from_script(Footprint& footprint);
+    // For a command of a script, which must not evict. It is refused only if eviction cannot help. Otherwise the
+    // session's next script waits for that eviction, even if it declares no key of the namespace.
+    [[nodiscard]] Status admit_from_script(const Session& session, Footprint& footprint, bool may_refuse);
 
     // A background task (server/core/scheduler.h), which also runs the namespaces' scan.
     bool work();
@@ -50,6 +52,7 @@ class NamespaceLimits {
         Namespace& space;
         Evictor evictor;
         MemoryLimit limit;
+        std::unordered_set<std::uint64_t> script_writers;  // sessions whose scripts added to the present excess
     };
     struct Growth {
         Limit& limit;
@@ -60,6 +63,8 @@ class NamespaceLimits {
     // Until `visit` returns false.
     void each_growth(Footprint& footprint, absl::FunctionRef<bool(const Growth&)> visit) const;
     [[nodiscard]] bool is_enforced() const;
+    // Evicts for the session's earlier scripts. Returns a limit that needs more time, or null.
+    [[nodiscard]] Limit* evict_for_scripts(const Session& session);
 
     Namespaces& namespaces_;
     Evictor& server_evictor_;

@@ -335,7 +335,7 @@ struct MaxMemory {
         if (!request.command().is(Flag::runs_script)) return Verdict::pass;
         if (!server.evictor.may_evict())
             request.is_out_of_memory = server.reclaimer.make_room(&request.call()) == Room::none;
-        else if (server.settings.memory.policy == EvictionPolicy::noeviction)  // the transaction needs its cached rows
+        else if (server.stores && server.settings.memory.policy == EvictionPolicy::noeviction)  // it needs its rows
             request.is_out_of_memory = server.evictor.excess_bytes() > max_promotion_excess(server.settings);
         else
             return Verdict::pass;
@@ -379,11 +379,11 @@ struct NamespaceMemory {
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         if (!has(request.footprint.flags(), Flag::write | Flag::may_replicate)) return Verdict::pass;
-        if (session.is_obeyed || must_finish_script<kOrigin>(request) || belongs_on_other_voter(server))
-            return Verdict::pass;
+        if (session.is_obeyed || belongs_on_other_voter(server)) return Verdict::pass;
         if (kOrigin == Origin::script) {
-            if (request.script->allows_oom) return Verdict::pass;
-            return request.verdict_of(server.namespace_limits->admit_from_script(request.footprint));
+            const bool may_refuse = !must_finish_script<kOrigin>(request) && !request.script->allows_oom;
+            return request.verdict_of(
+                server.namespace_limits->admit_from_script(session, request.footprint, may_refuse));
         }
         // A resumed request does not wait: other clients would take its element meanwhile.
         Result<Ran> admitted = server.namespace_limits->admit(session, request.footprint, kOrigin == Origin::client);

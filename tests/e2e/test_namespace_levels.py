@@ -4,7 +4,7 @@ import pytest
 
 from group import together
 from keel import info_of, keel_only, wait_for
-from levels import AOF, LONG_MS, call, code, single_voter, stats, voter_group, wait_until_ready
+from levels import AOF, LONG_MS, call, code, single_voter, stalled_fsync, stats, voter_group, wait_until_ready
 from namespaces import MB
 from test_consistency_group import unconfirmed
 
@@ -74,6 +74,23 @@ def test_a_blocked_write_gets_the_level_of_a_new_namespace(start):
         assert stats(server)["strong"]["requests"] == "2"
 
 
+@pytest.mark.parametrize("voters", [1, 3])
+def test_one_fsync_confirms_an_order_among_many_other_writes(start, voters):
+    """Under `appendfsync no`, no second one would follow."""
+    servers = [single_voter(start, ORDERS)] if voters == 1 else voter_group(start, ORDERS)
+    wait_until_ready(servers)
+    with servers[0].client() as c, servers[0].client() as order:
+        def write_in_separate_iterations(count):
+            for _ in range(count):
+                assert c.pipeline([["INCR", "other"], ["WAIT", voters - 1, 0]])[1] == voters - 1
+        write_in_separate_iterations(100)
+        with stalled_fsync(*servers):
+            order.send("SET", "order:1", 1)
+            wait_for(lambda: all(server.info("persistence")["aof_pending_bio_fsync"] == "1" for server in servers))
+            write_in_separate_iterations(5)
+        assert order.read() == "OK"
+
+
 def test_settings_that_its_level_needs_cannot_be_turned_off(start):
     with single_voter(start, ORDERS).client() as c:
         assert c("SET", "order:1", 1) == "OK"
@@ -93,3 +110,13 @@ def test_durable_writes_to_evictable_keys_are_reported(start):
         assert c("SET", "lock:3", 1, "EX", 100) == "OK"
     assert stats(server)["evictable_writes"] == 2
     assert server.log().count("the eviction policy can delete that key") == 1
+
+
+def test_sources_and_the_cache_of_an_order_are_not_reported(start):
+    server = single_voter(start, {**AOF, "maxmemory": 1000 * MB, "maxmemory-policy": "allkeys-lru",
+                                  "namespace": [ORDERS["namespace"], "cache cache:"]})
+    with server.client() as c:
+        assert c.pipeline([["SET", "draft", 1], ["COPY", "draft", "order:1"], ["MSET", "order:2", 1, "cache:2", 1]]) == ["OK", 1, "OK"]
+        assert stats(server)["evictable_writes"] == 0
+        assert c.pipeline([["CONSISTENCY", "STRONG", "SET", "cache:3", 1], ["MSET", "order:4", 1, "lock:4", 1]]) == ["OK", "OK"]
+        assert stats(server)["evictable_writes"] == 2

@@ -282,6 +282,22 @@ def test_a_full_namespace_refuses_only_what_adds_to_it(start):
         assert c("SET", "order:imported", 1) == "OK"
 
 
+def test_a_rule_into_a_full_namespace_can_be_deleted(start):
+    with start_with(start, ORDERS).client() as c:
+        c.pipeline([["TS.CREATE", "raw"], ["TS.CREATE", "order:sums"], ["TS.CREATERULE", "raw", "order:sums", "AGGREGATION", "sum", 1]])
+        fill_orders(c)
+        assert c("TS.DELETERULE", "raw", "order:sums") == "OK"
+
+
+@pytest.mark.parametrize("first", ["", "redis.call('SET', 'other', 1)"], ids=["only", "after_a_write"])
+def test_scripts_wait_for_the_eviction_of_their_undeclared_keys(start, first):
+    script = first + " for i = 1, 5 do redis.call('SET', 'cache:' .. ARGV[1] .. ':' .. i, string.rep('x', 10000)) end"
+    with start_with(start, CACHE).client() as c:
+        *replies, info = c.pipeline([*(["EVAL", script, 0, i] for i in range(100)), ["INFO", "namespaces"]])
+        assert replies == [None] * 100
+        assert int(info.split(b"bytes=")[1].split(b",")[0]) < 1.2 * MB
+
+
 def test_the_limit_applies_to_what_was_queued_or_blocked_before(start):
     server = start_with(start, ORDERS)
     with server.client() as c, server.client() as queued, server.client() as blocked:
@@ -343,6 +359,25 @@ def test_the_largest_namespace_evicts(start):
         assert found["small"]["evicted"] == 0 and found["default"]["evicted"] > 4000
         c("SELECT", 2)
         assert existing(c, "rest:", range(3000)) < 3000
+
+
+def test_a_small_namespace_is_spared_while_the_largest_is_scanned(start):
+    with start_with(start, "small small: policy allkeys-lru", "large large: db 1 policy allkeys-lru").client() as c:
+        c.pipeline([["DEBUG", "POPULATE", 50_000], ["DEBUG", "POPULATE", 500, "small"], ["SELECT", 1],
+                    ["DEBUG", "POPULATE", 5000, "large", 1000]])
+        limit_server(c, -MB)
+        assert c("SET", "other", 1) == "OK"
+        found = usage(c)
+        assert found["small"]["evicted"] == 0 < found["large"]["evicted"]
+
+
+def test_a_script_in_a_transaction_gets_no_oom_beside_a_cache(start):
+    with start_with(start, "cache cache: policy allkeys-lru", ORDERS).client() as c:
+        limit_server(c, 8 * MB)
+        assert c.pipeline([["SETRANGE", "cache:%d" % i, 100_000, "x"] for i in range(80)]) == [100_001] * 80
+        replies = c.pipeline([["MULTI"], ["SETRANGE", "cache:large", 6 * MB, "x"], ["EVAL", "return redis.call('SET', 'order:1', 1)", 0],
+                              ["EXEC"]])
+        assert replies[-1] == [6 * MB + 1, "OK"]
 
 
 def test_a_new_namespace_protects_its_keys_at_once(start):

@@ -64,7 +64,7 @@ struct FakeParts {
     [[nodiscard]] static bool is_eventual(auto&&... /*request*/) { return true; }
     [[nodiscard]] static ConsistencyLevel required(auto&&... /*request*/) { return ConsistencyLevel::eventual; }
     static Status raise(auto&&... /*request*/) { return {}; }
-    static Status admit_from_script(Footprint& /*footprint*/) { return {}; }
+    static Status admit_from_script(auto&&... /*request*/) { return {}; }
     FakeParts& gate() { return *this; }
     FakeParts& guard() { return *this; }
     FakeParts& router() { return *this; }
