@@ -300,6 +300,10 @@ void Evictor::keep_worst(std::vector<Sample>& samples) {
     std::partial_sort(samples.begin(), end, samples.end(), better);
     for (auto sample = std::make_reverse_iterator(end); sample != samples.rend(); ++sample)
         candidates_.push_back({sample->score, sample->db, sample->entry, {}});
+    if (keyspace_.namespaces() == nullptr) return;
+    // The walk has read the table of candidates, but the removals also need the database's.
+    for (auto sample = samples.begin(); sample != end; ++sample)
+        keyspace_.db(sample->db).table().prefetch_line(EntryTraits::hash(sample->entry));
 }
 
 // Pointers are good for one call only.

@@ -61,6 +61,7 @@ bool NamespaceLimits::admits_at_once(int db, const Call& call) const {
     if (!call.command->is(Flag::write) || limited_.empty()) return true;
     if (!uses_only_first_key(call)) return false;
     const Namespace& space = namespaces_.in(db).of(call.words[call.first_key_at]);
+    space.candidates().prefetch_line(call.first_key_hash);  // for the insertion of a new key
     return space.settings().max_bytes == 0 || (!space.is_over_limit() && !exceeds_namespace(space, call));
 }
 
