@@ -121,8 +121,6 @@ class ValuePin {
 };
 
 // The memory of a value, without its entry.
-[[nodiscard]] inline std::size_t estimated_bytes(const ValueRef& value) {
-    return type_ops(value.type).memory(value);
-}
+[[nodiscard]] inline std::size_t estimated_bytes(const ValueRef& value) { return type_ops(value.type).memory(value); }
 
 }  // namespace keel

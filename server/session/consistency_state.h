@@ -46,7 +46,7 @@ struct ConsistencyState {
     std::int32_t timeout_ms = 0;
 
     // Of the request that is running or blocked.
-    const ConsistencyPrefix* prefix = nullptr;  // only while it is dispatched
+    const ConsistencyPrefix* prefix = nullptr;                // only while it is dispatched
     ConsistencyLevel min_level = ConsistencyLevel::eventual;  // that its namespaces require
     ConsistencyLevel request_level = ConsistencyLevel::eventual;
     std::int32_t request_timeout_ms = 0;

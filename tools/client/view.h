@@ -26,7 +26,7 @@ struct NodeLine {
     bool is_suspected = false;  // PFAIL
     bool is_connected = false;
     Slots slots;
-    Slots open_slots;  // in a key-by-key migration; only on the node's own line
+    Slots open_slots;                            // in a key-by-key migration; only on the node's own line
     std::vector<std::string> migration_targets;  // for each of those that is MIGRATING, the other node's ID
 };
 
