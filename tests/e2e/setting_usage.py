@@ -19,6 +19,7 @@ Read = collections.namedtuple("Read", "path copied_to")
 # Settings with their own parser (conf/special_kinds.cpp), whose definitions do not name a field.
 SPECIAL = {
     "backing-store": ("BackingStoreSettings", "all"),
+    "namespace": ("NamespaceList", "all"),
     "bind": ("Network", "bind"),
     "client-output-buffer-limit": ("Clients", "normal_output"),
     "consistency-user": ("Replication", "user_levels"),

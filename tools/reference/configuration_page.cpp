@@ -28,6 +28,7 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Memory and encodings", add_data_rows},
     {"Compression and the disk tier", add_tier_rows},
     {"Backing stores", add_store_rows},
+    {"Namespaces", add_namespace_rows},
     {"Bloom and cuckoo filters", add_filter_rows},
     {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},
