@@ -108,7 +108,7 @@ void Printer::escaped(Bytes text) {
 
 void Printer::quoted(Bytes text) {
     out_.push_back('"');
-    escaped(text);
+    escaped(text.substr(0, max_bytes_));  // with its quotes, a text that is cut overflows
     out_.push_back('"');
 }
 
@@ -171,6 +171,7 @@ void Printer::container(Node node) {
             member(child.name);
         }
         value(child.value);
+        if (overflowed()) break;
     }
     close(node.kind());
 }

@@ -57,7 +57,7 @@ void FeedValue::assign(const Keyspace& keyspace, const Entry& entry, std::uint64
     if (type == Type::hash) {
         add_hash(value, max_bytes);
     } else if (type == Type::json) {
-        // The printer would copy a long string before it notices the overflow.
+        // Too large for certain, so that not even its start needs printing.
         constexpr std::size_t kMaxMemoryPerByte = 64;
         if (estimated_bytes(value) / kMaxMemoryPerByte > max_bytes) return;
         json::Printer printer{{}, max_bytes};
