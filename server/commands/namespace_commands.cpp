@@ -86,6 +86,8 @@ Status NamespaceCommands::remove(Context& cx) {
 Status NamespaceCommands::feeds(Context& cx) {
     KEEL_TRY(const NamespaceSettings space, configured_namespace(server_.settings.namespaces, cx.args.next<Bytes>()));
     if (!space.has_feed()) return Error{fmt::format("ERR namespace '{}' has no feed", space.name)};
+    if (space.db != cx.db().index())
+        return Error{fmt::format("ERR namespace '{}' is in database {}. SELECT it first", space.name, space.db)};
     const KeyAccess access = cx.key_access(space.db);
     const auto is_permitted = [&access](Bytes key) { return access.allows(key, Use::read); };
     const std::vector<std::string> keys = server_.feeds->directory().list(space, cx.args.next<Bytes>(), is_permitted);

@@ -4,6 +4,7 @@
 #include <absl/container/btree_map.h>
 
 #include <algorithm>
+#include <bitset>
 #include <utility>
 
 #include "datatypes/keyspace/feed_keys.h"
@@ -27,6 +28,12 @@ const stream::Stream* find_feed_stream(const Database& db, const Key& key) {
 bool is_drained_feed(const stream::Stream& feed) {
     return feed.length() == 0 &&
            std::ranges::all_of(feed.groups(), [](const auto& named) { return named.second->pending().empty(); });
+}
+
+// False if it has certainly no work. Reads no entry.
+bool is_group_behind(const stream::Stream& feed, Bytes name) {
+    const stream::Group* const group = feed.group(name);
+    return group == nullptr || !group->pending().empty() || group->last_id < feed.last_id;
 }
 
 // A group that does not exist yet has read nothing.
@@ -56,41 +63,59 @@ class FeedDirectory::SlotStreams final : private KeyObserver {
     SlotStreams& operator=(const SlotStreams&) = delete;
 
     [[nodiscard]] bool is_feed_of(const NamespaceSettings& space) const {
-        return space.db == space_.db && space.feed_key == space_.feed_key;
+        return space.db == space_.db && space.feed_key == space_.feed_key && space.feed_groups == space_.feed_groups;
     }
     [[nodiscard]] std::uint64_t length() const { return length_; }
 
-    // Visits each slot at most once, until `visit` returns false. The next walk of the same `walker` continues there.
-    void walk(Bytes walker, absl::FunctionRef<bool(unsigned slot)> visit) {
-        unsigned& next_slot = next_slots_[std::string{walker}];
-        auto at = lengths_.lower_bound(next_slot);
-        for (std::size_t left = lengths_.size(); left > 0; --left, ++at) {
-            if (at == lengths_.end()) at = lengths_.begin();
+    // Visits each slot that may have work for the group at most once, until `visit` returns false. The group's next walk
+    // continues there.
+    void walk(Bytes group, absl::FunctionRef<bool(unsigned slot)> visit) {
+        // The groups that are not configured share the last position, so that made-up names take no memory.
+        const auto index =
+            static_cast<std::size_t>(std::ranges::find(space_.feed_groups, group) - space_.feed_groups.begin());
+        const bool has_bit = index < std::min(space_.feed_groups.size(), kTrackedGroups);
+        unsigned& next_slot = next_slots_[index];
+        auto at = backlogs_.lower_bound(next_slot);
+        for (std::size_t left = backlogs_.size(); left > 0; --left, ++at) {
+            if (at == backlogs_.end()) at = backlogs_.begin();
+            if (has_bit && !at->second.is_behind[index]) continue;
             next_slot = at->first + 1;
             if (!visit(at->first)) return;
         }
     }
 
   private:
+    static constexpr std::size_t kTrackedGroups = 64;
+    // One stopped group keeps entries in every stream. The bits spare the other groups a lookup of each.
+    struct Backlog {
+        std::uint64_t length = 0;
+        std::bitset<kTrackedGroups> is_behind;  // by index in `feed-group`
+    };
+
     void update(unsigned slot, const stream::Stream* feed) {
-        std::uint64_t& known = lengths_[slot];
-        length_ -= std::exchange(known, feed == nullptr ? 0 : feed->length());
-        length_ += known;
-        if (feed == nullptr || is_drained_feed(*feed)) lengths_.erase(slot);
+        Backlog& known = backlogs_[slot];
+        length_ -= std::exchange(known.length, feed == nullptr ? 0 : feed->length());
+        length_ += known.length;
+        if (feed == nullptr || is_drained_feed(*feed)) {
+            backlogs_.erase(slot);
+            return;
+        }
+        for (std::size_t i = 0; i < std::min(space_.feed_groups.size(), kTrackedGroups); ++i)
+            known.is_behind[i] = is_group_behind(*feed, space_.feed_groups[i]);
     }
     void after_change(const Database& /*db*/, const Key& key, const Entry* now, ChangeCause /*cause*/) override {
         if (is_feed_key(space_, key.text)) update(slot_of_hash(key.hash), as_feed_stream(now));
     }
     void on_reset(const Database& /*db*/) override {
-        lengths_.clear();
+        backlogs_.clear();
         length_ = 0;
     }
 
     Keyspace& keyspace_;
     const NamespaceSettings space_;
-    absl::btree_map<unsigned, std::uint64_t> lengths_;  // by slot
-    std::uint64_t length_ = 0;                          // their sum
-    std::map<std::string, unsigned> next_slots_;
+    absl::btree_map<unsigned, Backlog> backlogs_;  // by slot
+    std::uint64_t length_ = 0;                     // of all streams
+    std::map<std::size_t, unsigned> next_slots_;   // by index in `feed-group`
 };
 
 FeedDirectory::FeedDirectory(const FeedDependencies& deps) : deps_(deps) {}
@@ -126,11 +151,9 @@ std::vector<std::string> FeedDirectory::list(const NamespaceSettings& space, Byt
         consider(Key{Bytes{space.feed_key}});
         return keys;
     }
-    // The other groups share a position, so that made-up names take no memory.
-    const bool is_configured = std::ranges::count(space.feed_groups, group) != 0;
     const SlotFilter* const hidden = deps_.keyspace.hidden_slots();
     std::string name;
-    by_name_.at(space.name)->walk(is_configured ? group : Bytes{}, [&](unsigned slot) {
+    by_name_.at(space.name)->walk(group, [&](unsigned slot) {
         if (deps_.owns_slot(slot) && (hidden == nullptr || !(*hidden)[slot])) consider(feed_of_slot(space, slot, name));
         return keys.size() < kMaxListed;
     });
