@@ -5,7 +5,12 @@
 
 Run one consumer for each group, so that the changes of a key are handled in order. A change is acknowledged after its
 handler has returned. It can come again after a crash, a failover or a slot migration, so handlers must be idempotent.
+
+Pass `username`, `password`, `ssl` and the namespace's `db` to connect(). To follow failovers outside a cluster, give
+poll() the client of `Sentinel.master_for()` instead.
 """
+import logging
+import random
 import sys
 import time
 from typing import Any, Callable, NamedTuple, Optional, Union
@@ -16,12 +21,11 @@ from redis import exceptions
 CONSUMER = "main"  # the same after a restart, which then gets the entries that it had not acknowledged
 BATCH = 100
 REMOVALS = ("del", "expired", "evicted", "rename_from", "move_from")
+# It depends on the version of redis-py whether an error has a class, or keeps its code in the text.
 TRANSIENT_TYPES = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ReadOnlyError,
-                   exceptions.AskError, exceptions.TryAgainError, exceptions.ClusterError,
-                   exceptions.RedisClusterException)  # AskError includes MOVED
-TRANSIENT_CODES = ("UNCERTAIN", "UNBLOCKED", "MISCONF", "NOREPLICAS", "TRYAGAIN")
-
-Client = Union[redis.Redis, redis.RedisCluster]  # without decode_responses
+                   exceptions.AskError, exceptions.TryAgainError, exceptions.ClusterError)  # AskError includes MOVED
+TRANSIENT_CODES = ("UNCERTAIN", "UNBLOCKED", "MISCONF", "NOREPLICAS", "TRYAGAIN", "MOVED", "CLUSTERDOWN", "MASTERDOWN",
+                   "BUSY ")
 
 
 class Change(NamedTuple):
@@ -77,27 +81,45 @@ def consume(node: redis.Redis, stream: bytes, group: str, handle: Handler, block
     return len(entries)
 
 
-def primaries(client: Client) -> list[redis.Redis]:
-    if not isinstance(client, redis.RedisCluster):
-        return [client]
-    client.nodes_manager.initialize()  # for failovers and new shards
-    return [client.get_redis_connection(node) for node in client.get_primaries()]
-
-
 def skip_if_transient(step: Callable[..., Any], *arguments: Any) -> Any:
     """Returns None after an error that a later round recovers from. Pending entries move with their slot."""
     try:
         return step(*arguments)
-    except (redis.RedisError, exceptions.RedisClusterException) as error:
+    except redis.RedisError as error:
         if isinstance(error, TRANSIENT_TYPES) or str(error).startswith(TRANSIENT_CODES):
+            logging.warning("Trying again after %r", error)
             return None
         raise
+
+
+class Cluster:
+    """Finds the primaries. RedisCluster is not used, because in redis-py 4.3 it keeps the roles from before a failover."""
+
+    def __init__(self, host: str, port: int, options: dict[str, Any]) -> None:
+        self.options = options
+        self.nodes = {(host, port): redis.Redis(host, port, **options)}
+        self.primaries()  # learns the other nodes while this one is up
+
+    def primaries(self) -> list[redis.Redis]:
+        # In random order, since a node that is cut off has an old map.
+        for (asked_host, _), node in random.sample(list(self.nodes.items()), len(self.nodes)):
+            ranges = skip_if_transient(node.execute_command, "CLUSTER", "SLOTS")
+            if not ranges:
+                continue
+            shards = [[(host.decode() if host else asked_host, port) for host, port, *_ in one[2:]] for one in ranges]
+            self.nodes = {address: self.nodes.get(address) or redis.Redis(*address, **self.options)
+                          for address in set().union(*shards)}
+            return [self.nodes[address] for address in {shard[0] for shard in shards}]
+        return []
+
+
+Client = Union[redis.Redis, Cluster]  # without decode_responses
 
 
 def poll(client: Client, namespace: str, group: str, handle: Handler) -> int:
     """Handles one batch of up to 100 streams on each primary, and returns the number of changes."""
     handled = 0
-    for node in skip_if_transient(primaries, client) or []:
+    for node in client.primaries() if isinstance(client, Cluster) else [client]:
         for stream in skip_if_transient(node.execute_command, "NAMESPACE", "FEEDS", namespace, group) or []:
             handled += skip_if_transient(consume, node, stream, group, handle) or 0
     return handled
@@ -108,7 +130,7 @@ def connect(host: str, port: int, **options: Any) -> Client:
     if not single.info("cluster")["cluster_enabled"]:
         return single
     single.connection_pool.disconnect()
-    return redis.RedisCluster(host, port, **options)
+    return Cluster(host, port, options)
 
 
 def main(host: str, port: str, namespace: str, group: str) -> None:

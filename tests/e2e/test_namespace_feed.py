@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import re
 import runpy
 import shutil
 
@@ -96,6 +97,8 @@ def c(shared):
     ([["HSET", "order:1", "a", "x" * 99], "HSET order:1 b 1"], ["hset order:1 .a " + "x" * 99, "hset order:1"]),
     (['JSON.SET order:1 $ {"a":1}', ["JSON.SET", "order:1", "$.b", '"%s"' % ("x" * 100)], "JSON.DEL order:1"],
      ['json.set order:1 value {"a":1}', "json.set order:1", "json.del order:1", "del order:1"]),
+    ([["JSON.SET", "order:1", "$", text] for text in ('"%s"' % ("x" * 98), '"%s"' % ("x" * 200), str([1] * 200))],
+     ['json.set order:1 value "%s"' % ("x" * 98), "json.set order:1", "json.set order:1"]),
     (["RPUSH order:1 a", "LMOVE order:1 other LEFT LEFT"], ["rpush order:1", "lpop order:1", "del order:1"]),
     (["SET other a", "RENAME other order:1", "COPY order:1 order:2", "COPY order:1 order:3 DB 1", "RENAME order:1 other", "MOVE order:2 1",
       "SELECT 1", "MOVE order:3 0", "COPY order:2 order:4 DB 0", "SELECT 0"],
@@ -107,7 +110,8 @@ def c(shared):
     (["MULTI", "SET order:1 a", ["EVAL", "redis.call('APPEND', 'order:1', 'b')", 0], "EXEC"],
      ["set order:1 value a", "append order:1 value ab"]),
     (["NAMESPACE SET orders feed-values 0", ["SET", "order:1", ""]], ["set order:1"]),
-], ids=["set", "ttl", "limit", "hash", "hash limit", "json", "list", "moves", "bitfield", "linked series", "nested", "no values"])
+], ids=["set", "ttl", "limit", "hash", "hash limit", "json", "json limit", "list", "moves", "bitfield", "linked series", "nested",
+        "no values"])
 def test_entries(c, requests, expected):
     run(c, *requests)
     assert events(c) == expected
@@ -181,6 +185,12 @@ def test_length_and_listing(shared, c):
     assert run(c, "NAMESPACE FEEDS orders billing", "NAMESPACE FEEDS orders new") == [[], [b"changes"]]
     assert "has no feed" in c("NAMESPACE", "FEEDS", "plain", "g") and "no namespace" in c("NAMESPACE", "FEEDS", "none", "g")
     run(c, "NAMESPACE REMOVE plain")
+
+
+def test_the_listing_needs_the_database_of_the_feed(c):
+    """A consumer would otherwise create an empty stream of that name in its own database, and wait there."""
+    run(c, "SET order:1 a", "SELECT 1")
+    assert "is in database 0" in c("NAMESPACE", "FEEDS", "orders", "billing")
 
 
 def test_writers_need_no_permission_for_the_feed(shared, c):
@@ -512,15 +522,15 @@ def nodes(start_for_file):
 
 
 @contextlib.contextmanager
-def consumer(server):
+def consumer(server, **options):
     """The example's functions, and a client for them."""
     pytest.importorskip("redis")
     example = runpy.run_path(os.path.join(ROOT, "docs", "examples", "change_feed.py"))
-    client = example["connect"]("127.0.0.1", server.port)
+    client = example["connect"]("127.0.0.1", server.port, **options)
     try:
         yield example, client
     finally:
-        for node in example["primaries"](client):
+        for node in client.nodes.values() if isinstance(client, example["Cluster"]) else [client]:
             node.connection_pool.disconnect()
 
 
@@ -549,6 +559,18 @@ def test_the_example_on_one_server(shared, c):
     assert [change.is_removal for change in changes] == [False, False, False, True]
 
 
+def test_the_example_follows_a_failover_with_the_documented_permissions(start):
+    with open(os.path.join(ROOT, "docs", "guides", "change-feed.md")) as guide:
+        rules = " ".join(re.findall(r"`((?:~changes\*|\+info) [^`]*)`", guide.read()))
+    old, new = clusters.cluster(start, 1, 1, config={**FEED, "user": "consumer on >secret " + rules})
+    changes = []
+    with consumer(old, username="consumer", password="secret") as (example, client):
+        clusters.order(new, "FAILOVER", "TAKEOVER")
+        wait_for(lambda: call(new, "SET", "order:1", "a") == "OK", 30)
+        wait_for(lambda: example["poll"](client, "orders", "billing", changes.append), 30)
+    assert changes == [("set", b"order:1", b"a")]
+
+
 def test_each_slot_has_a_stream(nodes):
     keys = [b"order:%d" % i for i in range(300)]
     with clusters.Router(nodes) as router:
@@ -566,6 +588,23 @@ def test_each_slot_has_a_stream(nodes):
         assert "feed" in c("XADD", first[0], "*", "a", "b")
         check(c)
     assert sorted(drain(*nodes)) == sorted(("set", key, key) for key in keys)
+
+
+def test_the_listing_follows_each_group(start):
+    node, = clusters.cluster(start, 1, config={"namespace": ORDERS + " feed-group stopped"})
+    with node.client() as c:
+        run(c, "SET order:1 a")
+        feed, = (key.decode() for key in c("NAMESPACE", "FEEDS", "orders", "stopped"))
+        (id_, _), = c("XRANGE", feed, "-", "+")
+        ack = ["XACKDEL", feed, "billing", "ACKED", "IDS", 1, id_]
+        for request, has_work in [
+                (f"XREADGROUP GROUP billing main STREAMS {feed} >", True), (ack, False),
+                (["XCLAIM", feed, "billing", "main", 0, id_, "FORCE"], True), (ack, False),
+                (f"XGROUP SETID {feed} billing 0", True), (f"XGROUP SETID {feed} billing $", False),
+                ("NAMESPACE SET orders feed-group stopped feed-group billing", False), ("DEBUG RELOAD", False),
+                (f"XGROUP DESTROY {feed} billing", True), (f"XGROUP CREATE {feed} billing $", False), ("DEL order:1", True)]:
+            listed = run(c, request, "NAMESPACE FEEDS orders billing", "NAMESPACE FEEDS orders stopped")[1:]
+            assert list(map(len, listed)) == [has_work, 1], request
 
 
 @pytest.mark.parametrize("kind", ["keel", "redis88", "valkey"])
