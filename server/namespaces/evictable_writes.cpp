@@ -23,7 +23,7 @@ void EvictableWrites::note(const Session& session, Footprint& footprint) {
     keys_.clear();
     if (settings_.max_bytes == 0 && keyspace_.namespaces() == nullptr) return;
     session_id_ = session.id;
-    // A request that updates a cache along with an order has the order's level, but nobody expects the cache to last.
+    // A request that updates a cache along with an order has the order's level, but its cache key may be evicted.
     const bool has_namespace_level = session.consistency.min_level >= session.consistency.request_level;
     const auto add = [&](int db, Bytes key) {
         if (keys_.size() == kMaxKeys || evictable_among(db, key) == EvictableKeys::none) return;
