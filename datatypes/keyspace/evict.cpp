@@ -76,6 +76,16 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
     constexpr int kBetweenClockReadings = 16;
     const std::int64_t start = clock_.steady_us();
     const std::uint64_t used_before = used_();
+    // A namespace's bytes are exact, so in a full one every write would evict. It takes the candidates that it has
+    // already found a little early, and the next writes find room.
+    const auto may_take_next_early = [this] {
+        constexpr std::uint64_t kMaxSpareBytes = 16 * 1024;
+        constexpr std::uint64_t kSpareShare = 4096;
+        if (space_ == nullptr || candidates_.empty() || candidates_.back().entry == nullptr) return false;
+        const Entry& next = *candidates_.back().entry;
+        return free_bytes() + charge_of(next) <= std::min(max_bytes_ / kSpareShare, kMaxSpareBytes) &&
+               !cold::is_on_disk(&next);
+    };
     Room room = Room::coming;
     for (int evicted = 1;; ++evicted) {
         // Large values are freed by the background thread: no further key goes for memory that is coming back.
@@ -85,6 +95,8 @@ Room Evictor::make_room(std::int64_t budget_us, int untimed) {
             break;
         }
         if (!over_limit()) {
+            while (may_take_next_early() && evict_one()) {
+            }
             room = Room::enough;
             break;
         }

@@ -250,6 +250,20 @@ def test_a_namespace_has_its_own_ages(start, policy):
         assert c("OBJECT", "FREQ", hot) > 5
 
 
+def test_a_full_namespace_evicts_in_small_batches(start):
+    limit = 8 * MB
+    with start_with(start, "cache cache: maxmemory %d policy allkeys-lru" % limit).client() as c:
+        for at in range(0, 70_000, 5000):
+            c.pipeline([["SET", "cache:s%d" % i, "v" * 100] for i in range(at, at + 5000)])
+        evicted = []
+        for i in range(200):
+            assert c("SET", "cache:t%d" % i, "v" * 100) == "OK"
+            space = usage(c)["cache"]
+            assert space["bytes"] >= limit - limit // 4096
+            evicted.append(space["evicted"])
+        assert evicted[-1] - evicted[0] > 100 and len(set(evicted)) < 100
+
+
 def test_volatile_ttl_evicts_the_earliest_keys(start):
     with start_with(start, "cache cache: maxmemory 1mb policy volatile-ttl").client() as c:
         write(c, "cache:late", range(300), "EX", 100_000)
