@@ -17,10 +17,12 @@ namespace keel::bench {
 
 using SteadyClock = std::chrono::steady_clock;
 
-// Random keys from key:000000000000 to key:<keys - 1>, and one value.
+// Random keys from key:000000000000 to key:<keys - 1>, and one value of random bytes, which no server can compress.
 class Workload {
   public:
-    Workload(std::uint64_t keys, std::size_t value_bytes) : index_(0, keys - 1), value_(value_bytes, 'x') {}
+    Workload(std::uint64_t keys, std::size_t value_bytes) : index_(0, keys - 1), value_(value_bytes, '\0') {
+        for (char& byte : value_) byte = static_cast<char>(random_() >> 8);
+    }
 
     // Valid until the next call.
     std::string_view next_key() {
@@ -32,11 +34,20 @@ class Workload {
     }
     std::string_view value() const { return value_; }
 
+    // All clients together send at most this many requests.
+    void limit_requests(std::uint64_t count) { requests_left_ = count; }
+    bool take_request() {
+        if (requests_left_ == 0) return false;
+        --requests_left_;
+        return true;
+    }
+
   private:
     std::minstd_rand random_{std::random_device{}()};
     std::uniform_int_distribution<std::uint64_t> index_;
     std::string key_ = "key:000000000000";
     std::string value_;
+    std::uint64_t requests_left_ = UINT64_MAX;
 };
 
 // Invariant: a request is recorded once, either as a success with its latency or as an error.

@@ -38,6 +38,7 @@ namespace {
 constexpr const char* kUsage =
     "usage: --port PORT --request get|set|set-then-wait|set-with-wait|etcd-put [--level LEVEL]\n"
     "       [--milliseconds N] [--connections N] [--pipeline N] [--keys N] [--size BYTES]\n"
+    "   or: --port PORT --request get|set --count N, and the same options without --milliseconds\n"
     "   or: --port PORT --request cache --count N [--connections N] [--keys N] [--seed N]\n"
     "   or: --port PORT --request create-sessions [--connections N] [--pipeline N] [--keys N] [--seed N]\n"
     "   or: --port PORT --request sessions --count N, and the other options of the preceding create-sessions\n"
@@ -102,7 +103,8 @@ Options parse_options(int argc, char** argv) {
         else
             fail(kUsage);
     }
-    if (options.needs_count() != (options.count > 0)) fail(kUsage);
+    const bool may_count = options.needs_count() || options.request == "get" || options.request == "set";
+    if (options.count > 0 ? !may_count : options.needs_count()) fail(kUsage);
     if (argc % 2 == 0 || options.port == 0 || options.port > 65535) fail(kUsage);
     return options;
 }
@@ -228,6 +230,7 @@ class EventLoop {
 
 void run(const Options& options) {
     Workload workload(options.keys, options.size);
+    if (options.count > 0) workload.limit_requests(options.count);
     Results results;
     ApplicationFactory applications(options);
     EventLoop loop;
@@ -240,8 +243,8 @@ void run(const Options& options) {
 
     const std::clock_t cpu_start = std::clock();
     const auto start = SteadyClock::now();
-    loop.run_until(options.is_application() ? SteadyClock::time_point::max()
-                                            : start + std::chrono::milliseconds(options.milliseconds));
+    const bool is_timed = options.count == 0 && !options.is_application();
+    loop.run_until(is_timed ? start + std::chrono::milliseconds(options.milliseconds) : SteadyClock::time_point::max());
     const std::chrono::duration<double> elapsed = SteadyClock::now() - start;
     std::printf(
         "{\"successes\": %s, \"errors\": %s, \"seconds\": %.6f, \"cpu_seconds\": %.6f, \"p50_us\": %.1f, "

@@ -36,7 +36,7 @@ class RespClient final : public ClosedLoopClient {
 
     void send_requests(std::string& out) override {
         if (awaits_reply()) return;
-        for (; outstanding_ < pipeline_; ++outstanding_) {
+        for (; outstanding_ < pipeline_ && workload_.take_request(); ++outstanding_) {
             if (request_ == RespRequest::get) {
                 append_command(out, {"GET", workload_.next_key()});
             } else {

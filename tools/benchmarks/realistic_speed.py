@@ -27,8 +27,6 @@ ends the run with the exit status 1. A missed goal does not.
 import argparse
 import json
 import math
-import os
-import shutil
 import statistics
 import subprocess
 import sys
@@ -38,8 +36,7 @@ from typing import Any, Callable, Dict, List
 
 from .checks import RowFailed, require
 from .closed_loop import build_generator
-from .machine import CORES, data_file_system, output_of
-from .options import KEEL_SERVER, PEERS
+from .options import add_server_options, find_servers
 from .realistic_workloads import Programs, install_node_modules, measure_cache, measure_queue, measure_sessions
 from .results import Metrics, print_markdown_table
 
@@ -68,10 +65,7 @@ WORKLOADS = {
 
 def parse_options(arguments: List[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/bench realistic", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--server", metavar="BINARY", default=KEEL_SERVER, help="keel")
-    for peer in ("redis88", "valkey"):
-        parser.add_argument("--" + peer, metavar="BINARY", default=os.path.join(PEERS, peer + "-server"),
-                            help="default: build/peers/%s-server, from tools/newest_peers; '' for none" % peer)
+    add_server_options(parser)
     parser.add_argument("--generator", metavar="BINARY", help="keel_bench_closed_loop; by default it is built in build/release")
     parser.add_argument("--only", metavar="A,B", default=",".join(WORKLOADS), help="default: %(default)s")
     parser.add_argument("--rounds", metavar="N", type=int, default=3, help="default: %(default)s")
@@ -84,20 +78,6 @@ def parse_options(arguments: List[str]) -> argparse.Namespace:
     if options.rounds < 1 or not 0 < options.scale < math.inf:
         parser.error("--rounds and --scale must be positive")
     return options
-
-
-def find_servers(options: argparse.Namespace) -> Dict[str, str]:
-    """Also prints their versions and the environment."""
-    servers = {}
-    for name, binary in (("keel", options.server), ("Redis", options.redis88), ("Valkey", options.valkey)):
-        if binary or name == "keel":
-            path = shutil.which(binary)
-            if not path:
-                raise RowFailed("%s was not found at %s; see --help" % (name, binary))
-            servers[name] = os.path.abspath(path)
-            print("- %s: %s" % (name, output_of(path, "--version")))
-    print("- %d cores, load average %.1f, data on %s; %d rounds" % (len(CORES), os.getloadavg()[0], data_file_system(), options.rounds))
-    return servers
 
 
 def prepare_programs(options: argparse.Namespace) -> Programs:

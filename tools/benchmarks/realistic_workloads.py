@@ -7,15 +7,13 @@ import shutil
 import subprocess
 from contextlib import ExitStack
 from dataclasses import dataclass
-from typing import Dict
 
-from . import launcher
 from .checks import require
 from .closed_loop import run_load
-from .cpu_time import children_seconds, coarse_seconds
-from .machine import REPLICA_CORE, SERVER_CORE, on_core
+from .machine import REPLICA_CORE
 from .options import ROOT
-from .resp import call, expect, parse_info
+from .pinned_server import PinnedServer, check_aof, rewrite_aofs, wait_for_replica
+from .resp import call, expect
 from .results import Metrics
 
 CACHE_WARM_UP_REQUESTS = 40_000
@@ -28,35 +26,10 @@ class Programs:
     node_modules: str = ""
 
 
-class Server(launcher.Server):
-    """One server, whose threads and children all run on one core."""
-
-    poll_s = 0.02
-
-    def __init__(self, stack: ExitStack, binary: str, *settings: str, core: int = SERVER_CORE) -> None:
-        super().__init__(stack, binary, prefix=on_core(core))
-        self.start(*settings)
-
-    def cpu_seconds(self) -> float:
-        """Of all threads, and of child processes that have exited."""
-        return coarse_seconds(self.pid) + children_seconds(self.pid)
-
-    def info(self) -> Dict[str, str]:
-        """Only some sections, because others make keel scan the keyspace in the background."""
-        return parse_info(call(self.port, "INFO", "memory", "persistence", "stats", "replication"))
-
-    def wait_for_children(self) -> None:
-        """A child's CPU time is added to the server's when it has exited."""
-        def is_idle() -> bool:
-            info = self.info()
-            return info["aof_rewrite_in_progress"] == info["aof_rewrite_scheduled"] == info["rdb_bgsave_in_progress"] == "0"
-        self.wait_until("the end of an AOF rewrite or a snapshot", is_idle)
-
-
 class Meter:
     """The CPU time and the INFO counters of a server since the meter was created."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: PinnedServer) -> None:
         self.server = server
         self.info_before = server.info()
         self.cpu_before = server.cpu_seconds()
@@ -84,7 +57,7 @@ class Meter:
 
 # --- cache ---
 def measure_cache(stack: ExitStack, binary: str, programs: Programs, requests: int) -> Metrics:
-    server = Server(stack, binary, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
+    server = PinnedServer(stack, binary, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
     command = [programs.generator, "--port", server.port, "--request", "cache", "--connections", 50, "--keys", 1_000_000]
     run_load([*command, "--count", CACHE_WARM_UP_REQUESTS, "--seed", 1])
     require(server.info()["evicted_keys"] != "0", "the warm-up did not fill the cache")
@@ -119,7 +92,7 @@ def install_node_modules() -> str:
 
 
 def measure_queue(stack: ExitStack, binary: str, programs: Programs, jobs: int) -> Metrics:
-    server = Server(stack, binary)
+    server = PinnedServer(stack, binary)
     meter = Meter(server)
     script = os.path.join(os.path.dirname(__file__), "realistic_queue.js")
     load = run_load(["node", script, server.port, jobs], {"NODE_PATH": programs.node_modules})
@@ -129,39 +102,23 @@ def measure_queue(stack: ExitStack, binary: str, programs: Programs, jobs: int) 
 
 
 # --- session store ---
-def wait_for_replica(primary: Server, replica: Server) -> None:
-    offset = int(primary.info()["master_repl_offset"])
-
-    def is_in_sync() -> bool:
-        info = replica.info()
-        return (info["master_link_status"] == "up" and int(info["master_repl_offset"]) >= offset
-                and "state=online" in primary.info().get("slave0", ""))
-    replica.wait_until("the replica to sync", is_in_sync)
-
-
-def check_sessions(primary: Server, replica: Server) -> None:
+def check_sessions(primary: PinnedServer, replica: PinnedServer) -> None:
     for server in (primary, replica):
         expect(":%d" % SESSIONS, server.port, "DBSIZE")
-        info = server.info()
-        require(info["aof_enabled"] == "1" and info["aof_last_write_status"] == info["aof_last_bgrewrite_status"] == "ok",
-                "the AOF could not be written; check the free space in %s" % server.directory)
+        check_aof(server)
     digests = {call(server.port, "DEBUG", "DIGEST") for server in (primary, replica)}
     require(len(digests) == 1 and min(digests).startswith("+"), "DEBUG DIGEST of primary and replica: " + ", ".join(digests))
 
 
 def measure_sessions(stack: ExitStack, binary: str, programs: Programs, requests: int) -> Metrics:
     settings = ("--appendonly", "yes", "--appendfsync", "everysec", "--repl-diskless-sync-delay", "0", "--enable-debug-command", "local")
-    primary = Server(stack, binary, *settings)
-    replica = Server(stack, binary, *settings, "--replicaof", "127.0.0.1", str(primary.port), core=REPLICA_CORE)
+    primary = PinnedServer(stack, binary, *settings)
+    replica = PinnedServer(stack, binary, *settings, "--replicaof", "127.0.0.1", str(primary.port), core=REPLICA_CORE)
     wait_for_replica(primary, replica)
     command = [programs.generator, "--port", primary.port, "--connections", 8, "--pipeline", 16, "--keys", SESSIONS]
     run_load([*command, "--request", "create-sessions"])
     wait_for_replica(primary, replica)
-    for server in (primary, replica):  # so that every run starts at the same distance from the next automatic rewrite
-        server.wait_for_children()
-        require(call(server.port, "BGREWRITEAOF").startswith("+"), "BGREWRITEAOF was refused")
-    for server in (primary, replica):
-        server.wait_for_children()
+    rewrite_aofs(primary, replica)
 
     meters = Meter(primary), Meter(replica)
     load = run_load([*command, "--request", "sessions", "--count", requests])

@@ -25,6 +25,7 @@ from typing import Callable, Dict, Iterator, List, Optional, Sequence, Tuple
 from . import launcher
 from .cpu_time import thread_ns
 from .results import Comparison
+from .tls import ENVIRONMENT as TLS_ENVIRONMENT, Certificate
 
 KINDS = ["get", "set", "tls_get", "busy_get", "quota_get"]
 QUOTA_US, PERIOD_US = 50_000, 100_000
@@ -32,19 +33,16 @@ QUOTA_US, PERIOD_US = 50_000, 100_000
 
 class Server(launcher.Server):
     def __init__(self, stack: contextlib.ExitStack, binary: str, threads: int, tls: bool) -> None:
-        super().__init__(stack, binary)
+        super().__init__(stack, binary, environment=TLS_ENVIRONMENT)
         self.tls = tls
         settings = ["--save", "", "--dir", str(self.directory)]
         self.client: List[str] = []
         if threads > 1:
             settings += ["--io-threads", str(threads)]
         if tls:
-            certificate, key = (os.path.join(self.directory, name) for name in ("crt", "key"))
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-days",
-                            "2", "-subj", "/CN=localhost"], check=True, capture_output=True)
-            settings += ["--tls-cert-file", certificate, "--tls-key-file", key, "--tls-ca-cert-file", certificate,
-                         "--tls-auth-clients", "no"]
-            self.client = ["--tls", "--cacert", certificate]
+            certificate = Certificate(self.directory)
+            settings += certificate.server_settings
+            self.client = certificate.client_options
         self.start(*settings)
 
     def address_options(self) -> Sequence[object]:
@@ -70,7 +68,8 @@ class Server(launcher.Server):
                 str(requests), "-q", *self.client]
 
     def load(self, command: str, requests: int) -> None:
-        subprocess.run(self.benchmark(command, requests), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        subprocess.run(self.benchmark(command, requests), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                       env={**os.environ, **TLS_ENVIRONMENT})
 
 
 @contextlib.contextmanager
