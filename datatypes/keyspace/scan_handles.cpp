@@ -21,6 +21,7 @@ void ScanHandles::fit_into(std::uint64_t max_memory) {
 
 std::uint64_t ScanHandles::add(const Request& request, OrderedWalk walk, Random& random) {
     constexpr std::size_t kMaxBoundBytes = std::size_t{16} << 10;
+    static_assert((kUnknown | kRandomBits) < 100'000'000'000'000);
     if (walk.bound_bytes() > kMaxBoundBytes) return kUnknown;
     std::uint64_t handle = kUnknown;
     while (handle == kUnknown || positions_.contains(handle)) handle = kUnknown | (random.next() & kRandomBits);

@@ -3,8 +3,8 @@
 // The cursors of SCANs that use an ordered index. Such a position is a key, which does not fit in a cursor, so the cursor is
 // a random handle for a stored OrderedWalk. Handles are reusable, and belong to no connection. The oldest make room.
 //
-//     bit   | 52 | 51 ... 20 | 19 ... 14 | 13 ... 0 |
-//           | 1  | random    | all set   | random   |      below 2^53, because some clients keep a cursor in a double
+//     bit   | 46 | 45 44 | 43 ... 20 | 19 ... 14 | 13 ... 0 |
+//           | 1  | 0     | random    | all set   | random   |      below 10^14, because Lua prints 14 digits of a number
 //
 // Invariants:
 //   1. No cursor of a KeyTable is a handle. It is below 2^46, or in cluster mode has a table's level in bits 14 to 19.
@@ -31,7 +31,7 @@ class ScanHandles {
     };
 
     // A handle that is never known.
-    static constexpr std::uint64_t kUnknown = std::uint64_t{1} << 52 | std::uint64_t{63} << 14;
+    static constexpr std::uint64_t kUnknown = std::uint64_t{1} << 46 | std::uint64_t{63} << 14;
     [[nodiscard]] static constexpr bool is_handle(std::uint64_t cursor) { return (cursor & ~kRandomBits) == kUnknown; }
 
     // `max_memory` is the server's limit, or 0.
@@ -42,7 +42,7 @@ class ScanHandles {
     [[nodiscard]] const OrderedWalk* find(const Request& request, std::uint64_t handle) const;
 
   private:
-    static constexpr std::uint64_t kRandomBits = ((std::uint64_t{1} << 52) - 1) & ~kUnknown;
+    static constexpr std::uint64_t kRandomBits = ((std::uint64_t{1} << 44) - 1) & ~kUnknown;
     static constexpr std::size_t kMaxBytes = std::size_t{4} << 20;
 
     struct Position {

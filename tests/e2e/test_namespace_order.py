@@ -39,7 +39,7 @@ def c(server):
 
 
 def is_handle(cursor):
-    return 2**52 <= int(cursor) < 2**53
+    return 2**46 <= int(cursor) < 10**14
 
 
 def scan(c, pattern, *options, cursor=0, between=lambda keys: None, max_calls=5000):
@@ -206,6 +206,17 @@ def test_a_handle_works_again_on_any_connection_and_in_a_script(server, c):
     with server.client() as other:
         assert other("SCAN", cursor, "MATCH", "o:*")[1] == at_once(c, "SCAN", cursor, "MATCH", "o:*")[1] == keys[10:20]
     assert c("EVAL", "return redis.call('SCAN', tonumber(ARGV[1]), 'MATCH', 'o:*')[2]", 0, cursor) == keys[10:20]
+
+
+def test_a_script_can_print_its_cursor_as_a_number(c):
+    populate(c, "o", 500)
+    script = """local cursor, calls = 0, 0
+                repeat
+                    cursor = tonumber(redis.call('SCAN', tostring(cursor), 'MATCH', 'o:*')[1])
+                    calls = calls + 1
+                until cursor == 0
+                return calls"""
+    assert c("EVAL", script, 0) == 50
 
 
 def test_a_handle_that_does_not_fit_starts_an_ordinary_scan(start, c):
