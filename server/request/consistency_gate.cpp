@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/namespace.h"
 #include "replication/node.h"
 #include "server/request/consistency_prefix.h"
 #include "server/server.h"
@@ -32,6 +34,17 @@ bool has_level(const Command& command) {
     if (command.is(Flag::write) || command.is(Flag::readonly)) return true;
     if (command.spec().group == Group::scripting) return command.is(Flag::movablekeys);
     return is_named(command, "exec");
+}
+
+// The highest level among their namespaces. EXEC reads these keys, unless the client has chosen the level of its reads.
+ConsistencyLevel level_of_watched_keys(const Keyspace& keyspace, const Session& session) {
+    ConsistencyLevel level = ConsistencyLevel::eventual;
+    if (NamespaceLevels::keys_for(session) == NamespaceLevels::Keys::written) return level;
+    for (const WatchedKey& key : session.transaction->watched) {
+        if (const Namespace* const space = keyspace.named_namespace(key.spot.db, key.spot.key))
+            level = std::max(level, space->settings().level);
+    }
+    return level;
 }
 
 repl::Watermarks& watermarks_of(Server& server) { return server.replicator.node().consistency().watermarks(); }
@@ -140,12 +153,16 @@ Result<Ran> ConsistencyGate::admit(Session& session, Footprint& footprint) {
     ConsistencyState& state = session.consistency;
     session.holds_reply = false;
     resume(session);  // for raise()
-    if (state.prefix == nullptr && !session.in_transaction() &&
+    // WATCH of a key with a level clears is_eventual, which must stay clear until EXEC.
+    const bool may_watch_levels = session.transaction != nullptr && server_.namespace_levels.any();
+    if (state.prefix == nullptr && !session.in_transaction() && !may_watch_levels &&
         std::max(default_level(session), state.min_level) == ConsistencyLevel::eventual) {
         session.is_eventual = true;
         return Ran::done;
     }
     if (!has_level(*call.command)) return Ran::done;
+    if (may_watch_levels && is_named(*call.command, "exec"))
+        state.min_level = std::max(state.min_level, level_of_watched_keys(server_.keyspace, session));
     ConsistencyDemand demand = demand_of(session, call);
     Result<Ran> admitted = check_demand(session, call, demand);
     if (!admitted || *admitted == Ran::parked) return admitted;

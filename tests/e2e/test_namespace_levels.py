@@ -50,6 +50,22 @@ def test_replies_about_its_keys_wait_for_the_voters(servers):
     assert int(stats(primary)["strong"]["uncertain"]) >= expected.count("UNCERTAIN")
 
 
+def test_exec_has_the_level_of_its_watched_keys(servers):
+    def transaction(expected, *commands):
+        return [(["MULTI"], "OK"), *((command, "QUEUED") for command in commands), (["EXEC"], expected)]
+    watch, write = (["WATCH", "order:1"], "OK"), ["SET", "other", 1]
+    cases = [watch, *transaction("UNCERTAIN"), *transaction(["OK"], write),
+             watch, (write, "OK"), (["WATCH", "another"], "OK"), (["SELECT", 1], "OK"), *transaction("UNCERTAIN", write),
+             watch, *transaction(["OK"], write), (["SELECT", 0], "OK"),
+             watch, (["UNWATCH"], "OK"), *transaction(["OK"], write),
+             (["CONSISTENCY", "EVENTUAL"], "OK"), watch, *transaction(["OK"], write)]
+    requests, expected = zip(*cases, strict=True)
+    assert call(servers[0], "CONFIG", "SET", "consistency-timeout", 50) == "OK"
+    with servers[0].client() as pipelined, servers[0].client() as single, unconfirmed(*servers):
+        assert tuple(map(code, pipelined.pipeline(requests))) == expected
+        assert tuple(code(single(*request)) for request in requests) == expected
+
+
 def test_a_replica_serves_its_keys_only_on_request(servers):
     assert call(servers[0], "MSET", "order:1", 1, "other", 2) == "OK"
     together(*servers)
