@@ -5,7 +5,8 @@
 
 #include <fmt/core.h>
 
-#include <set>
+#include <string>
+#include <vector>
 
 #include "conf/config.h"
 #include "conf/settings/aof.h"
@@ -61,21 +62,29 @@ profile::Setting compared_stores(const BackingStoreSettings& settings) {
     return profile::with_members(profile::Kind::essential, std::move(members));
 }
 
-// Limits may differ, and so may the order of eviction.
-profile::Setting compared_namespaces(const SettingsView& settings) {
+// What a namespace provides to its clients. Each is a member of its own, so that a replica that already has one more than
+// its primary can be promoted.
+std::vector<std::string> compared_guarantees(const NamespaceSettings& space) {
+    std::vector<std::string> names;
+    if (space.is_durable() || space.policy == EvictionPolicy::noeviction) names.emplace_back("noeviction");
+    if (space.level >= ConsistencyLevel::quorum) names.emplace_back("quorum");
+    if (space.level == ConsistencyLevel::strong) names.emplace_back("strong");
+    if (space.is_ordered) names.emplace_back("ordered");
+    if (space.has_feed()) names.push_back("feed:" + profile::escape(space.feed_key));
+    if (space.feed_value_bytes != 0) names.push_back(fmt::format("feed-values:{}", space.feed_value_bytes));
+    for (const std::string& group : space.feed_groups) names.push_back("feed-group:" + profile::escape(group));
+    return names;
+}
+
+// Limits may differ, and so may the order of eviction. A difference in maxmemory-policy is reported by itself.
+profile::Setting compared_namespaces(const NamespaceList& settings) {
     profile::Members members;
-    for (const NamespaceSettings& space : settings.namespaces.all) {
-        // A difference in maxmemory-policy is reported by itself.
-        const bool has_own_policy = space.policy || space.is_durable();
-        const std::string scope =
-            has_own_policy ? compared_eviction_scope(space.policy_under(settings.memory)).text : "default";
+    for (const NamespaceSettings& space : settings.all) {
         std::string& text = members[space.name].text;
-        text = fmt::format("{}/db{}/{}/{}", profile::escape(space.prefix), space.db, scope, level_name(space.level));
-        if (space.is_ordered) text += "/ordered";
-        if (space.has_feed())
-            text += fmt::format("/feed:{}:{}", profile::escape(space.feed_key), space.feed_value_bytes);
-        for (const std::string& group : std::set(space.feed_groups.begin(), space.feed_groups.end()))
-            text += ":" + profile::escape(group);
+        text = fmt::format("{}/db{}", profile::escape(space.prefix), space.db);
+        if (space.policy && *space.policy != EvictionPolicy::noeviction)
+            text += "/" + compared_eviction_scope(*space.policy).text;
+        for (const std::string& name : compared_guarantees(space)) members[space.name + "/" + name].text = "yes";
     }
     return profile::with_members(profile::Kind::essential, std::move(members));
 }
@@ -97,7 +106,7 @@ void register_compared_settings(SettingsComparison& comparison, const Config& co
     comparison.add("consistency-user",
                    [&settings, &users] { return compared_user_levels(settings.replication, users); });
     comparison.add("backing-store", [&settings] { return compared_stores(settings.stores); });
-    comparison.add("namespace", [&settings] { return compared_namespaces(settings); });
+    comparison.add("namespace", [&settings] { return compared_namespaces(settings.namespaces); });
 }
 
 }  // namespace keel

@@ -9,9 +9,9 @@ import extension_commands
 import tiers
 import value_types
 from clusters import agreed, cluster
-from group import together
+from group import QUICK, together
 from keel import BINARY, SANITIZED, SEED, config_get, info_of, keel_only, wait_for
-from levels import code
+from levels import AOF, call, code
 from namespaces import MB, VALUE, check, existing, limit_server, start_with, usage, wait_until_scanned, write
 from slot_migrations import TAG, migrate, put_all_types, stored
 from test_snapshot_model import FAMILIES, commands, take
@@ -95,6 +95,27 @@ def test_nodes_report_different_namespaces(start):
         wait_for(lambda: "namespace" in c("FAILOVER", "TO", "127.0.0.1", replica.port), 20)
         assert r("NAMESPACE", "ADD", "orders", "order:", "policy", "noeviction", "maxmemory", "1gb") == "OK"
         wait_for(lambda: info_of(c, "settings")["settings_mismatches"] == "0", 20)
+
+
+@pytest.mark.parametrize("fewer, more", [
+    ("", "policy noeviction"), ("", "ordered yes"), ("", "feed none"), ("feed f", "feed f feed-values 1kb"),
+    ("feed f feed-group a", "feed f feed-group a feed-group b"), ("", "consistency quorum"),
+    ("consistency quorum", "consistency strong")])
+def test_a_replica_with_one_more_option_can_be_promoted(start, fewer, more):
+    """So an option can be added node by node, without a time in which no failover is possible."""
+    config = {**QUICK, **AOF, "consistency-voters": 1, "shutdown-timeout": 0}
+    for on_primary, on_replica, is_refused in ((more, fewer, True), (fewer, more, False)):
+        primary = start_with(start, "o o: " + on_primary, config=config)
+        replica = start_with(start, "o o: " + on_replica, config={**config, "replicaof": "127.0.0.1 %d" % primary.port})
+        replica.wait_log("Settings mismatch", 20)
+        assert ("cannot be promoted" in replica.log()) == is_refused
+        assert ("Settings mismatch" in call(replica, "REPLICAOF", "NO", "ONE")) == is_refused
+
+
+def test_a_replica_that_evicts_more_is_not_promoted(start):
+    primary = start_with(start, "o o:", config=QUICK)
+    replica = start_with(start, "o o: policy volatile-lru", config={"replicaof": "127.0.0.1 %d" % primary.port})
+    replica.wait_log("This replica cannot be promoted", 20)
 
 
 # ---- Counts
