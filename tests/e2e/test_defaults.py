@@ -16,6 +16,7 @@ import backups
 import clusters
 import group
 import model_store
+import namespaces
 import sentinels
 import tiers
 from keel import free_node_port, free_port, hang_timeout, keel_only, plain_only, stopped, wait_for
@@ -147,6 +148,28 @@ def test_a_tier_holds_more_than_maxmemory(start, config):
         tiers.check(c, range(0, 6000, 7), tiers.document)
         tiers.wait_until_settled(c)
         assert stat(c, "tier_cooled_values") > 0
+
+
+def test_namespaces_keep_orders_beside_a_full_cache(start):
+    """The README's example with a smaller limit, an index and a feed."""
+    lines = ["cache cache: policy allkeys-lru", "orders order: consistency strong ordered yes feed changes feed-group billing"]
+    server = start({"port": free_port(), "bind": "127.0.0.1", "maxmemory": "4gb", "appendonly": "yes", "consistency-voters": 1,
+                    "namespace": lines}, base=False)
+    orders = [b"order:%02d" % i for i in range(20)]
+    with server.client() as c:
+        namespaces.limit_server(c, 2 * tiers.MB)
+        for i, order in enumerate(orders):
+            assert namespaces.write(c, "cache:%d:" % i, range(300)) == []
+            assert code(c("SET", order, 1, "EX", 3600)) in ("OK", "UNCERTAIN")  # a loaded machine's fsync can take a second
+        assert namespaces.usage(c)["cache"]["evicted"] > 0
+        wait_for(lambda: c("EXISTS", *orders) == len(orders))
+    with group.restarted(server, signal.SIGKILL).client() as c:
+        wait_for(lambda: c("KEYRANGE", "orders", "-", "+") == orders)
+        assert c("SCAN", 0, "MATCH", "order:1*") == [b"0", orders[10:]]
+        assert c("CONSISTENCY", "EVENTUAL") == "OK"
+        assert c("NAMESPACE", "FEEDS", "orders", "billing") == [b"changes"]
+        entries = c("XRANGE", "changes", "-", "+")
+        assert [fields[1::2] for _, fields in entries] == [[event, order] for order in orders for event in (b"set", b"expire")]
 
 
 # ---- Replication
