@@ -41,7 +41,6 @@ class Namespaces {
     [[nodiscard]] std::span<const std::unique_ptr<Namespace>> named() const { return named_; }
     [[nodiscard]] Namespace* find(Bytes name) const;
     [[nodiscard]] DatabaseNamespaces& in(int db) const { return *databases_[static_cast<std::size_t>(db)]; }
-    [[nodiscard]] int databases() const { return static_cast<int>(databases_.size()); }
     [[nodiscard]] ScanHandles& scan_handles() { return scan_handles_; }
 
     // O(databases)

@@ -43,7 +43,9 @@ bool Footprint::all_have(Flag flag) const {
 void Footprint::add_step(const Call& call, int db) {
     const bool has_valid_keys = static_cast<bool>(call.command->find_keys(call.words, found_));
     positions_.insert(positions_.end(), found_.all().begin(), found_.all().end());
-    steps_.push_back({&call, db, flags_of(call), has_valid_keys, found_.all()});
+    const std::int64_t target = has_valid_keys ? call.command->target_database(call.words, db) : db;
+    const int target_db = target >= 0 && target < keyspace_.count() ? static_cast<int>(target) : db;
+    steps_.push_back({&call, db, target_db, flags_of(call), has_valid_keys, found_.all()});
 }
 
 std::span<const Footprint::Step> Footprint::steps() {
@@ -81,9 +83,7 @@ void Footprint::add_written_keys(const Step& step) {
             add_linked(*call.command, db, *entry, linked);
     }
     for (const Bytes name : linked) written_keys_.push_back({step.db, name, true});
-    const std::int64_t target = call.command->target_database(call.words, step.db);
-    if (target != step.db && target >= 0 && target < keyspace_.count())
-        written_keys_.push_back({static_cast<int>(target), call.words[step.keys.back().index], false});
+    if (step.target_db != step.db) written_keys_.push_back({step.target_db, call.words[step.keys.back().index], false});
 }
 
 std::span<const Footprint::WrittenKey> Footprint::written_keys() {

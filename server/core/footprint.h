@@ -31,9 +31,13 @@ class Footprint {
     struct Step {
         const Call* call;
         int db;
+        int target_db;  // where MOVE and COPY write their last key, if that database exists; otherwise `db`
         Flag flags;
         bool has_valid_keys;  // false: a syntax error, before which the handler may still look at `keys`
         std::span<const KeyPosition> keys;
+
+        // The database that an element of `keys` is written to.
+        [[nodiscard]] int written_db(const KeyPosition& key) const { return &key == &keys.back() ? target_db : db; }
     };
     struct WrittenKey {
         int db;

@@ -31,11 +31,8 @@ void EvictableWrites::note(const Session& session, Footprint& footprint) {
     };
     for (const Footprint::Step& step : footprint.steps()) {
         if (!step.has_valid_keys || !has(step.flags, Flag::write | Flag::may_replicate)) continue;
-        const std::int64_t target_db = step.call->command->target_database(step.call->words, step.db);
         for (const KeyPosition& key : step.keys) {
-            const bool is_target = &key == &step.keys.back() && target_db >= 0 && target_db < keyspace_.count();
-            if (!has(key.use, Use::ro | Use::not_key))
-                add(is_target ? static_cast<int>(target_db) : step.db, step.call->words[key.index]);
+            if (!has(key.use, Use::ro | Use::not_key)) add(step.written_db(key), step.call->words[key.index]);
         }
     }
 }

@@ -88,16 +88,11 @@ Status FeedGuard::check_administration(const Footprint::Step& step) const {
 Status FeedGuard::check_keys(const Footprint::Step& step) const {
     if (!has(step.flags, Flag::write) || !step.has_valid_keys) return {};
     const Call& call = *step.call;
-    const std::int64_t target = call.command->target_database(call.words, step.db);
-    const bool has_other_target = target != step.db && target >= 0 && target < deps_.keyspace.count();
     for (const KeyPosition& key : step.keys) {
         if (has(key.use, Use::ro | Use::not_key)) continue;
-        const bool is_in_target = has_other_target && &key == &step.keys.back();
-        if (is_in_target) {
-            KEEL_TRY(check_key(*call.command, static_cast<int>(target), call.words[key.index]));
-        }
+        KEEL_TRY(check_key(*call.command, step.written_db(key), call.words[key.index]));
         // MOVE has one name for both of its keys.
-        if (!is_in_target || step.keys.size() == 1) {
+        if (step.target_db != step.db && step.keys.size() == 1) {
             KEEL_TRY(check_key(*call.command, step.db, call.words[key.index]));
         }
     }

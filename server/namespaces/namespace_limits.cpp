@@ -72,15 +72,13 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
         const bool adds = has(step.flags, Flag::denyoom);
         const bool is_script = has(step.flags, Flag::runs_script);
         const Namespace& source = namespaces_.in(step.db).of(call.words[step.keys.front().index]);
-        const std::int64_t target_db = call.command->target_database(call.words, step.db);
         for (const KeyPosition& key : step.keys) {
             const bool is_written = has(key.use, Use::insert | Use::update);
             if (!is_written && (!adds || has(key.use, Use::ro | Use::erase))) continue;
-            const bool is_target = &key == &step.keys.back() && target_db >= 0 && target_db < namespaces_.databases();
-            const Namespace& space =
-                namespaces_.in(is_target ? static_cast<int>(target_db) : step.db).of(call.words[key.index]);
+            const Namespace& space = namespaces_.in(step.written_db(key)).of(call.words[key.index]);
             // RENAME, MOVE and SMOVE add nothing to the server, but can add to another namespace.
-            const bool moves_in = &space != &source && (target_db != step.db || has(step.keys.front().use, Use::erase));
+            const bool moves_in =
+                &space != &source && (step.target_db != step.db || has(step.keys.front().use, Use::erase));
             if (space.settings().max_bytes == 0 || (!adds && !is_script && !moves_in)) continue;
             const bool is_oversized = adds && !is_script && step.keys.size() == 1 && exceeds_namespace(space, call);
             if (!is_oversized && !space.is_over_limit()) continue;
