@@ -11,6 +11,20 @@
 
 namespace keel {
 
+namespace {
+
+// Unlike a session's `min_level`, this includes the reads that a transaction has queued.
+bool uses_namespace_with(const Keyspace& keyspace, Footprint& footprint, ConsistencyLevel level) {
+    return std::ranges::any_of(footprint.steps(), [&](const Footprint::Step& step) {
+        return std::ranges::any_of(step.keys, [&](const KeyPosition& key) {
+            const Namespace* const space = keyspace.named_namespace(step.db, step.call->words[key.index]);
+            return space != nullptr && space->settings().level >= level;
+        });
+    });
+}
+
+}  // namespace
+
 EvictableKeys EvictableWrites::evictable_among(int db, Bytes key) const {
     const Namespaces* const namespaces = keyspace_.namespaces();
     const Namespace* const space = namespaces != nullptr ? &namespaces->in(db).of(key) : nullptr;
@@ -24,7 +38,9 @@ void EvictableWrites::note(const Session& session, Footprint& footprint) {
     if (settings_.max_bytes == 0 && keyspace_.namespaces() == nullptr) return;
     session_id_ = session.id;
     // A request that updates a cache along with an order has the order's level, but its cache key may be evicted.
-    const bool has_namespace_level = session.consistency.min_level >= session.consistency.request_level;
+    const ConsistencyLevel level = session.consistency.request_level;
+    const bool has_namespace_level =
+        session.consistency.min_level >= level || uses_namespace_with(keyspace_, footprint, level);
     const auto add = [&](int db, Bytes key) {
         if (keys_.size() == kMaxKeys || evictable_among(db, key) == EvictableKeys::none) return;
         if (!has_namespace_level || keyspace_.named_namespace(db, key) == nullptr) keys_.emplace_back(db, key);

@@ -133,6 +133,7 @@ def test_sources_and_the_cache_of_an_order_are_not_reported(start):
                                   "namespace": [ORDERS["namespace"], "cache cache:"]})
     with server.client() as c:
         assert c.pipeline([["SET", "draft", 1], ["COPY", "draft", "order:1"], ["MSET", "order:2", 1, "cache:2", 1]]) == ["OK", 1, "OK"]
+        assert c.pipeline([["MULTI"], ["GET", "order:1"], ["SET", "cache:1", 1], ["EXEC"]])[3] == [b"1", "OK"]
         assert stats(server)["evictable_writes"] == 0
         assert c.pipeline([["CONSISTENCY", "STRONG", "SET", "cache:3", 1], ["MSET", "order:4", 1, "lock:4", 1]]) == ["OK", "OK"]
         assert stats(server)["evictable_writes"] == 2
