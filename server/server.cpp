@@ -442,8 +442,8 @@ void Server::apply_namespace_settings() {
     namespace_levels.update();
     apply_feed_settings(*this);
     clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
-    if (Namespaces* const namespaces = keyspace.namespaces())
-        namespace_limits = std::make_unique<NamespaceLimits>(*namespaces, evictor, reclaimer, settings, clock);
+    if (keyspace.namespaces() != nullptr)
+        namespace_limits = std::make_unique<NamespaceLimits>(keyspace, evictor, reclaimer, settings, clock);
 }
 
 Status Server::rename_commands() {

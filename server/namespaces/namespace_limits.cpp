@@ -9,6 +9,7 @@
 
 #include "conf/settings/process.h"
 #include "datatypes/keyspace/namespaces.h"
+#include "datatypes/timeseries/rules/linked_keys.h"
 #include "server/core/scheduler.h"
 #include "server/namespaces/namespace_levels.h"
 
@@ -30,17 +31,30 @@ bool exceeds_namespace(const Namespace& space, const Call& call) {
     return call.request_bytes > space.settings().max_bytes;
 }
 
+// The namespaces above their limit that the compaction rules of the step's series write to.
+std::vector<const Namespace*> full_destinations(const Database& db, const Footprint::Step& step) {
+    std::vector<const Namespace*> full;
+    for (const KeyPosition& key : step.keys) {
+        for (const Bytes destination : timeseries::destination_keys(db, step.call->words[key.index])) {
+            const Namespace& space = db.namespaces()->of(destination);
+            if (space.is_over_limit()) full.push_back(&space);
+        }
+    }
+    return full;
+}
+
 }  // namespace
 
-NamespaceLimits::NamespaceLimits(Namespaces& namespaces, Evictor& server_evictor, Reclaimer& reclaimer,
+NamespaceLimits::NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer,
                                  const SettingsView& settings, const Clock& clock)
-    : namespaces_(namespaces),
+    : keyspace_(keyspace),
+      namespaces_(*keyspace.namespaces()),
       server_evictor_(server_evictor),
       reclaimer_(reclaimer),
       settings_(settings),
       clock_(clock) {
     std::vector<Evictor*> evictors;
-    for (const auto& space : namespaces.named()) {
+    for (const auto& space : namespaces_.named()) {
         Limit& limit = *(all_[space.get()] = std::make_unique<Limit>(*space, server_evictor, clock));
         if (space->has_candidate_index()) evictors.push_back(&limit.evictor);
         if (space->settings().max_bytes != 0) limited_.push_back(&limit);
@@ -83,6 +97,10 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
             const bool is_oversized = adds && !is_script && step.keys.size() == 1 && exceeds_namespace(space, call);
             if (!is_oversized && !space.is_over_limit()) continue;
             if (!visit({*all_.at(&space), adds || !is_script, is_oversized})) return;
+        }
+        if (!adds || call.command->spec().group != Group::timeseries) continue;
+        for (const Namespace* const space : full_destinations(keyspace_.db(step.db), step)) {
+            if (!visit({*all_.at(space), true, false})) return;
         }
     }
 }

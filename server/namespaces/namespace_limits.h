@@ -26,8 +26,8 @@ namespace keel {
 
 class NamespaceLimits {
   public:
-    // For the namespaces as they are now: create another one after they change.
-    NamespaceLimits(Namespaces& namespaces, Evictor& server_evictor, Reclaimer& reclaimer, const SettingsView& settings,
+    // For the namespaces that the keyspace has now: create another one after they change.
+    NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, const SettingsView& settings,
                     const Clock& clock);
     ~NamespaceLimits();
     NamespaceLimits(const NamespaceLimits&) = delete;
@@ -66,6 +66,7 @@ class NamespaceLimits {
     // Evicts for the session's earlier scripts. Returns a limit that needs more time, or null.
     [[nodiscard]] Limit* evict_for_scripts(const Session& session);
 
+    const Keyspace& keyspace_;
     Namespaces& namespaces_;
     Evictor& server_evictor_;
     Reclaimer& reclaimer_;

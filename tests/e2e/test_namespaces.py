@@ -317,11 +317,20 @@ def test_a_full_namespace_refuses_only_what_adds_to_it(start):
         assert c("SET", "order:imported", 1) == "OK"
 
 
-def test_a_rule_into_a_full_namespace_can_be_deleted(start):
+def test_a_rule_into_a_full_namespace_refuses_samples_until_it_is_deleted(start):
     with start_with(start, ORDERS).client() as c:
         c.pipeline([["TS.CREATE", "raw"], ["TS.CREATE", "order:sums"], ["TS.CREATERULE", "raw", "order:sums", "AGGREGATION", "sum", 1]])
         fill_orders(c)
+        assert [str(c(command, "raw", 1, 1)) for command in ("TS.ADD", "TS.MADD")] == [FULL] * 2
         assert c("TS.DELETERULE", "raw", "order:sums") == "OK"
+        assert c("TS.ADD", "raw", 1, 1) == 1
+
+
+def test_a_source_in_a_full_namespace_does_not_refuse_its_destination(start):
+    with start_with(start, ORDERS).client() as c:
+        c.pipeline([["TS.CREATE", "order:raw"], ["TS.CREATE", "sums"], ["TS.CREATERULE", "order:raw", "sums", "AGGREGATION", "sum", 1]])
+        fill_orders(c)
+        assert c("TS.ADD", "sums", 1, 1) == 1
 
 
 @pytest.mark.parametrize("first", ["", "redis.call('SET', 'other', 1)"], ids=["only", "after_a_write"])

@@ -39,4 +39,10 @@ void add_linked_keys(const Command& command, const Database& db, const Entry& en
     add_destination_keys(db, *series, 0, keys);
 }
 
+std::vector<Bytes> destination_keys(const Database& db, Bytes key) {
+    std::vector<Bytes> keys;
+    if (const Series* const series = peek_linked(db, key)) add_destination_keys(db, *series, 0, keys);
+    return keys;
+}
+
 }  // namespace keel::timeseries
