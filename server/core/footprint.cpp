@@ -45,7 +45,7 @@ void Footprint::add_step(const Call& call, int db) {
     positions_.insert(positions_.end(), found_.all().begin(), found_.all().end());
     const std::int64_t target = has_valid_keys ? call.command->target_database(call.words, db) : db;
     const int target_db = target >= 0 && target < keyspace_.count() ? static_cast<int>(target) : db;
-    steps_.push_back({&call, db, target_db, flags_of(call), has_valid_keys, found_.all()});
+    steps_.push_back({&call, db, flags_of(call), has_valid_keys, found_.all(), target_db});
 }
 
 std::span<const Footprint::Step> Footprint::steps() {

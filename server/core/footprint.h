@@ -31,10 +31,10 @@ class Footprint {
     struct Step {
         const Call* call;
         int db;
-        int target_db;  // where MOVE and COPY write their last key, if that database exists; otherwise `db`
         Flag flags;
         bool has_valid_keys;  // false: a syntax error, before which the handler may still look at `keys`
         std::span<const KeyPosition> keys;
+        int target_db = db;  // where MOVE and COPY write their last key, if that database exists
 
         // The database that an element of `keys` is written to.
         [[nodiscard]] int written_db(const KeyPosition& key) const { return &key == &keys.back() ? target_db : db; }
