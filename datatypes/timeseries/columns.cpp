@@ -2,9 +2,10 @@
 #include "datatypes/timeseries/columns.h"
 
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <cmath>
+
+#include "datatypes/timeseries/decimals.h"
 
 namespace keel::timeseries {
 
@@ -16,37 +17,6 @@ constexpr unsigned kWidthUnit = 16;
 constexpr unsigned kXorFieldBits = 6;
 // In binary mode, the encoder looks for a decimal scale once in this many values.
 constexpr unsigned kDecimalRetry = 32;
-constexpr std::array kScales{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9};
-// Beyond this, most doubles pass for decimals by accident.
-constexpr double kMaxScaled = 1e15;
-
-unsigned width_of(std::uint64_t value) { return kWordBits - static_cast<unsigned>(std::countl_zero(value)); }
-std::uint64_t zigzag_of(std::uint64_t value) { return (value << 1U) ^ (0 - (value >> (kWordBits - 1))); }
-
-double unscaled(std::uint64_t integer, unsigned scale) {
-    return static_cast<double>(static_cast<std::int64_t>(integer)) / kScales[scale];
-}
-
-// Null unless unscaled() gives the same bits back.
-std::optional<std::uint64_t> scaled(double value, unsigned scale) {
-    const double product = value * kScales[scale];
-    if (!(std::abs(product) < kMaxScaled)) return std::nullopt;
-    const auto integer = static_cast<std::uint64_t>(static_cast<std::int64_t>(std::nearbyint(product)));
-    if (std::bit_cast<std::uint64_t>(unscaled(integer, scale)) != std::bit_cast<std::uint64_t>(value))
-        return std::nullopt;
-    return integer;
-}
-
-struct ScaledValue {
-    std::uint64_t integer;
-    std::uint8_t scale;
-};
-
-std::optional<ScaledValue> shortest_decimal(double value) {
-    for (unsigned scale = 0; scale < kScales.size(); ++scale)
-        if (const auto integer = scaled(value, scale)) return ScaledValue{*integer, static_cast<std::uint8_t>(scale)};
-    return std::nullopt;
-}
 
 }  // namespace
 
@@ -60,26 +30,43 @@ void DifferenceCode::escaped(std::uint64_t difference) { adapt(zigzag_of(differe
 
 bool DifferenceCode::put(BitWriter& out, std::uint64_t difference) {
     const std::uint64_t zigzag = zigzag_of(difference);
+    // Regular timestamps and constant values.
+    if ((zigzag | mean_width_) == 0) {
+        out.put(1, 1);
+        return true;
+    }
     const unsigned zeros = width_of(zigzag >> order());
     if (zeros >= kEscapeZeros) return false;
-    out.put(std::uint64_t{1} << zeros, zeros + 1);
     // The zeros imply the highest bit.
-    out.put(zigzag, order() + std::max(zeros, 1U) - 1);
+    const unsigned width = order() + zeros - unsigned{zeros != 0};
+    if (zeros + width < kWordBits) {
+        out.put((zigzag << 1U | 1U) << zeros, zeros + 1 + width);
+    } else {
+        out.put(std::uint64_t{1} << zeros, zeros + 1);
+        out.put(zigzag, width);
+    }
     adapt(zigzag);
     return true;
 }
 
 std::optional<std::uint64_t> DifferenceCode::take(BitReader& in) {
-    const auto zeros = static_cast<unsigned>(std::countr_zero(in.peek()));
-    if (zeros >= kEscapeZeros) {
+    const std::uint64_t code = in.peek();
+    if (mean_width_ == 0 && (code & 1U) != 0) {
+        ++in.position;
+        return 0;
+    }
+    if (low_bits(code, kEscapeZeros) == 0) {
         in.position += kEscapeZeros;
         return std::nullopt;
     }
+    const auto zeros = static_cast<unsigned>(std::countr_zero(code));
+    const unsigned width = order() + zeros - unsigned{zeros != 0};
     in.position += zeros + 1;
-    const unsigned width = order() + std::max(zeros, 1U) - 1;
-    const std::uint64_t zigzag = in.take(width) | (std::uint64_t{zeros != 0} << width);
+    const std::uint64_t rest = zeros + width < kWordBits ? code >> (zeros + 1) : in.peek();
+    const std::uint64_t zigzag = low_bits(rest, width) | (std::uint64_t{zeros != 0} << width);
+    in.position += width;
     adapt(zigzag);
-    return (zigzag >> 1U) ^ (0 - (zigzag & 1U));
+    return from_zigzag(zigzag);
 }
 
 void TimeColumn::put(BitWriter out, std::int64_t time) {
@@ -103,17 +90,19 @@ std::int64_t TimeColumn::take(BitReader& in) {
 }
 
 void ValueColumn::restart_from(double literal) {
-    const auto decimal = shortest_decimal(literal);
-    if (decimal && !is_binary_ && decimal->scale == scale_) code_.escaped(decimal->integer - previous_);
-    is_binary_ = !decimal;
-    scale_ = decimal ? decimal->scale : std::uint8_t{0};
-    previous_ = decimal ? decimal->integer : std::bit_cast<std::uint64_t>(literal);
+    const unsigned scale = shortest_scale(literal);
+    const bool is_decimal = scale != kNoScale;
+    const std::uint64_t next = is_decimal ? scaled(literal, scale).integer : std::bit_cast<std::uint64_t>(literal);
+    if (!is_binary_ && scale == scale_) code_.escaped(next - previous_);
+    is_binary_ = !is_decimal;
+    scale_ = static_cast<std::uint8_t>(is_decimal ? scale : 0);
+    previous_ = next;
 }
 
 void ValueColumn::put(BitWriter out, double value) {
     if (is_binary_) return put_binary(out, value);
-    if (const auto integer = scaled(value, scale_); integer && code_.put(out, *integer - previous_)) {
-        previous_ = *integer;
+    if (const auto [integer, error] = scaled(value, scale_); error == 0 && code_.put(out, integer - previous_)) {
+        previous_ = integer;
         return;
     }
     out.put(0, kEscapeZeros);
@@ -126,7 +115,7 @@ void ValueColumn::put_binary(BitWriter& out, double value) {
     const std::uint64_t changed = bits ^ previous_;
     if (changed == 0) return out.put(0, 1);
     const bool retries = ++binary_run_ % kDecimalRetry == 0 || std::isnan(std::bit_cast<double>(previous_));
-    if (retries && shortest_decimal(value)) {
+    if (retries && shortest_scale(value) != kNoScale) {
         out.put(0b11, 2);
         out.put(bits, kWordBits);
         return restart_from(value);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The lossless codes of the two columns of a compressed chunk. An object is the state of an encoder or a decoder.
-// These bits stay in memory, so the codes may change between releases.
+// The lossless codes of the two columns in the tail of a compressed chunk, and in uneven segments. An object is the
+// state of an encoder or a decoder. These bits stay in memory, so the codes may change between releases.
 //
 //     difference   n zeros, a one, then the bits of the zigzag value: an exponential Golomb code whose order follows
 //                  the recent differences. 16 zeros are an escape, and 64 literal bits follow.

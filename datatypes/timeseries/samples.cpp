@@ -8,26 +8,33 @@
 namespace keel::timeseries {
 
 bool Samples::Cursor::refill() {
-    const Chunks& chunks = samples_->chunks_;
-    decoded_.clear();
     at_ = 0;
-    if (from_ > to_) return false;
-    if (direction_ == Direction::forward) {
-        const auto chunk = samples_->chunk_reaching(from_);
-        if (chunk == chunks.end()) return false;
-        chunk->second.decode(from_, to_, decoded_);
-        if (chunk->second.last().time >= to_)
-            to_ = -1;
-        else
-            from_ = chunk->second.last().time + 1;
-    } else {
-        auto chunk = chunks.upper_bound(to_);
-        if (chunk == chunks.begin()) return false;
-        (--chunk)->second.decode(from_, to_, decoded_);
-        std::reverse(decoded_.begin(), decoded_.end());
-        to_ = chunk->first - 1;
-    }
+    do {
+        samples_->decode_next(rest_, direction_, decoded_);
+    } while (decoded_.empty() && !rest_.is_empty());
+    if (direction_ == Direction::reverse) std::ranges::reverse(decoded_);
     return !decoded_.empty();
+}
+
+std::size_t Samples::decode_next(TimeRange& range, Direction direction, std::vector<Sample>& out) const {
+    const TimeRange wanted{std::max(range.from, trimmed_before_), range.to};
+    const bool is_forward = direction == Direction::forward;
+    range = {};
+    auto chunk = is_forward ? chunk_reaching(wanted.from) : chunks_.upper_bound(wanted.to);
+    if (!is_forward) chunk = chunk == chunks_.begin() ? chunks_.end() : std::prev(chunk);
+    if (wanted.is_empty() || chunk == chunks_.end() || chunk->first > wanted.to ||
+        chunk->second.last().time < wanted.from) {
+        out.clear();
+        return 0;
+    }
+    const TimeRange part = chunk->second.decode_part(is_forward ? wanted.from : wanted.to, wanted.to, out);
+    if (!is_forward)
+        range = {wanted.from, part.from - 1};
+    else if (part.to < wanted.to)
+        range = {part.to + 1, wanted.to};
+    const std::size_t decoded = out.size();
+    keep_within(wanted, out);
+    return decoded;
 }
 
 Samples::Chunks::const_iterator Samples::chunk_reaching(Timestamp time) const {
@@ -36,7 +43,7 @@ Samples::Chunks::const_iterator Samples::chunk_reaching(Timestamp time) const {
 }
 
 Samples::Cursor Samples::range(Timestamp from, Timestamp to, Direction direction) const {
-    return {*this, std::max(from, trimmed_before_), to, direction};
+    return {*this, from, to, direction};
 }
 
 std::optional<Sample> Samples::first_in(Timestamp from, Timestamp to, Direction direction) const {
@@ -65,14 +72,14 @@ std::size_t Samples::memory() const { return buffer_memory_ + chunks_.size() * m
 
 void Samples::put(Sample sample, ChunkFormat format) {
     if (sample.time < trimmed_before_) purge_trimmed(format);
-    if (chunks_.empty()) return add_chunk({&sample, 1}, format);
+    if (chunks_.empty()) return add_chunks({&sample, 1}, format);
     Chunk& tail = chunks_.rbegin()->second;
     if (sample.time < tail.last().time) return put_late(sample, format);
-    if (sample.time == tail.last().time) return tail.set_last_value(sample.value);
+    if (sample.time == tail.last().time) return tail.put(sample);
     const std::size_t before = tail.buffer_bytes();
     if (tail.is_full(format.max_bytes)) {
-        tail.shrink_to_fit();
-        add_chunk({&sample, 1}, format);
+        tail.seal();
+        add_chunks({&sample, 1}, format);
     } else {
         tail.append(sample);
         ++stored_count_;
@@ -82,20 +89,26 @@ void Samples::put(Sample sample, ChunkFormat format) {
 }
 
 void Samples::put_late(Sample sample, ChunkFormat format) {
-    const auto chunk = chunk_reaching(sample.time);
-    std::vector<Sample> all;
-    chunk->second.decode(trimmed_before_, kMaxTimestamp, all);
-    const auto at = std::ranges::lower_bound(all, sample.time, {}, &Sample::time);
-    std::size_t split = 0;
-    if (at->time == sample.time) {
-        *at = sample;
-    } else {
-        all.insert(at, sample);
-        if (chunk->second.is_full(format.max_bytes)) split = all.size() / 2;
+    const auto found = chunk_reaching(sample.time);
+    const auto next = std::next(found);
+    auto node = chunks_.extract(found);
+    Chunk& chunk = node.mapped();
+    const std::size_t old_size = chunk.size();
+    const bool was_full = chunk.is_full(format.max_bytes);
+    stored_count_ -= old_size;
+    buffer_memory_ -= Chunk::buffer_memory(chunk.buffer_bytes());
+    chunk.put(sample);
+    if (was_full && chunk.size() > old_size) {
+        std::vector<Sample> all;
+        chunk.decode(trimmed_before_, kMaxTimestamp, all);
+        add_rebuilt_chunk(std::span{all}.first(all.size() / 2), format);
+        add_rebuilt_chunk(std::span{all}.subspan(all.size() / 2), format);
+        return;
     }
-    remove_chunk(chunk);
-    add_chunk(std::span{all}.first(split), format);
-    add_chunk(std::span{all}.subspan(split), format);
+    stored_count_ += chunk.size();
+    buffer_memory_ += Chunk::buffer_memory(chunk.buffer_bytes());
+    node.key() = std::min(node.key(), sample.time);
+    chunks_.insert(next, std::move(node));
 }
 
 std::size_t Samples::erase(Timestamp from, Timestamp to, ChunkFormat format) {
@@ -112,7 +125,7 @@ void Samples::erase_stored(Timestamp from, Timestamp to, ChunkFormat format) {
         if (chunk->first < from) chunk->second.decode(0, from - 1, kept);
         if (chunk->second.last().time > to) chunk->second.decode(to + 1, kMaxTimestamp, kept);
         chunk = remove_chunk(chunk);
-        add_chunk(kept, format);
+        add_rebuilt_chunk(kept, format);
     }
 }
 
@@ -127,14 +140,17 @@ void Samples::trim_before(Timestamp time) {
     while (!chunks_.empty() && chunks_.begin()->second.last().time < time) remove_chunk(chunks_.begin());
 }
 
-void Samples::add_chunk(std::span<const Sample> samples, ChunkFormat format) {
-    if (samples.empty()) return;
-    Chunk chunk{samples.front(), format.is_compressed};
-    for (const Sample& sample : samples.subspan(1)) chunk.append(sample);
-    chunk.shrink_to_fit();
-    stored_count_ += chunk.size();
-    buffer_memory_ += Chunk::buffer_memory(chunk.buffer_bytes());
-    chunks_.emplace_hint(chunks_.end(), samples.front().time, std::move(chunk));
+void Samples::add_chunks(std::span<const Sample> samples, ChunkFormat format) {
+    while (!samples.empty()) {
+        const Chunk& chunk = chunks_.try_emplace(chunks_.end(), samples.front().time, samples, format)->second;
+        stored_count_ += chunk.size();
+        buffer_memory_ += Chunk::buffer_memory(chunk.buffer_bytes());
+        samples = samples.subspan(chunk.size());
+    }
+}
+
+void Samples::add_rebuilt_chunk(std::span<const Sample> samples, ChunkFormat format) {
+    add_chunks(samples, {std::numeric_limits<std::uint32_t>::max(), format.is_compressed});
 }
 
 Samples::Chunks::const_iterator Samples::remove_chunk(Chunks::const_iterator chunk) {

@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "datatypes/timeseries/chunk.h"
@@ -28,16 +29,20 @@ class Samples {
       public:
         // Null at the end. Valid until the next call.
         const Sample* next() { return at_ < decoded_.size() || refill() ? &decoded_[at_++] : nullptr; }
+        // The same for several samples. Empty at the end.
+        std::span<const Sample> next_run() {
+            if (at_ == decoded_.size()) refill();
+            return std::span{decoded_}.subspan(std::exchange(at_, decoded_.size()));
+        }
 
       private:
         friend class Samples;
         Cursor(const Samples& samples, Timestamp from, Timestamp to, Direction direction)
-            : samples_(&samples), from_(from), to_(to), direction_(direction) {}
+            : samples_(&samples), rest_{from, to}, direction_(direction) {}
         bool refill();
 
         const Samples* samples_;
-        Timestamp from_;  // the range that is not yet decoded
-        Timestamp to_;
+        TimeRange rest_;  // not yet decoded
         Direction direction_;
         std::vector<Sample> decoded_;
         std::size_t at_ = 0;
@@ -45,6 +50,9 @@ class Samples {
 
     // All ranges are inclusive.
     [[nodiscard]] Cursor range(Timestamp from, Timestamp to, Direction direction = Direction::forward) const;
+    // Removes the span of at most one segment from `range`, at the end where `direction` starts, and replaces `out`
+    // with the samples of that span in ascending order. There may be none. Returns how many samples it has decoded.
+    std::size_t decode_next(TimeRange& range, Direction direction, std::vector<Sample>& out) const;
     [[nodiscard]] std::optional<Sample> first_in(Timestamp from, Timestamp to,
                                                  Direction direction = Direction::forward) const;
     [[nodiscard]] std::optional<double> find(Timestamp time) const;
@@ -59,6 +67,8 @@ class Samples {
 
     // Inserts or replaces.
     void put(Sample sample, ChunkFormat format);
+    // Adds new chunks. The samples must be in ascending order, and no chunk may overlap their range.
+    void add_chunks(std::span<const Sample> samples, ChunkFormat format);
     std::size_t erase(Timestamp from, Timestamp to, ChunkFormat format);
     // Removes all earlier samples without encoding anything.
     void trim_before(Timestamp time);
@@ -69,7 +79,8 @@ class Samples {
     void put_late(Sample sample, ChunkFormat format);
     void purge_trimmed(ChunkFormat format);
     void erase_stored(Timestamp from, Timestamp to, ChunkFormat format);
-    void add_chunk(std::span<const Sample> samples, ChunkFormat format);
+    // Encodes a chunk again, which may then exceed the format's size a little, instead of leaving a small rest.
+    void add_rebuilt_chunk(std::span<const Sample> samples, ChunkFormat format);
     Chunks::const_iterator remove_chunk(Chunks::const_iterator chunk);
 
     Chunks chunks_;

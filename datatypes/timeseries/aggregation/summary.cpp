@@ -57,6 +57,39 @@ double average_of(const Summary& summary) {
     return std::isfinite(summary.sum) ? summary.sum / count : summary.scaled_sum / count / Summary::kSumScale;
 }
 
+bool needs_area_or_variance(Aggregator aggregator) {
+    return aggregator >= Aggregator::std_p && aggregator <= Aggregator::twa;
+}
+
+// Leaves out the area and the variance. The summary must have a sample that is not NaN.
+void add_totals(Summary& summary, std::span<const Sample> run) {
+    double min = summary.min;
+    double max = summary.max;
+    double sum = summary.sum;
+    double scaled_sum = summary.scaled_sum;
+    std::size_t nans = 0;
+#pragma GCC unroll 4
+    for (const Sample& sample : run) {
+        const double value = sample.value;
+        if (std::isnan(value)) [[unlikely]] {
+            ++nans;
+            continue;
+        }
+        min = std::min(min, value);
+        max = std::max(max, value);
+        sum += value;
+        scaled_sum += value * Summary::kSumScale;
+    }
+    summary.min = min;
+    summary.max = max;
+    summary.sum = sum;
+    summary.scaled_sum = scaled_sum;
+    summary.count += run.size() - nans;
+    summary.nan_count += nans;
+    const auto outermost = std::find_if(run.rbegin(), run.rend(), [](Sample each) { return !std::isnan(each.value); });
+    if (outermost != run.rend()) (outermost->time >= summary.last.time ? summary.last : summary.first) = *outermost;
+}
+
 }  // namespace
 
 std::optional<Aggregator> parse_aggregator(Bytes name) {
@@ -90,6 +123,17 @@ void Summary::add(Sample sample) {
     const double distance = sample.value - shift;
     shifted_sum += distance;
     shifted_squares += distance * distance;
+}
+
+[[gnu::flatten]] void Summary::add_run(std::span<const Sample> run, std::span<const Aggregator> aggregators) {
+    if (std::ranges::any_of(aggregators, needs_area_or_variance)) {
+        Summary local = *this;  // cannot alias the samples, so it stays in registers
+        for (const Sample& sample : run) local.add(sample);
+        *this = local;
+        return;
+    }
+    for (; count == 0 && !run.empty(); run = run.subspan(1)) add(run.front());
+    add_totals(*this, run);
 }
 
 void Summary::merge(const Summary& later) {

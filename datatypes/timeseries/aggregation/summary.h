@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "datatypes/timeseries/sample.h"
 #include "protocol/base/bytes.h"
@@ -68,6 +69,8 @@ struct Summary {
 
     // The sample must be later than all others, or earlier than all others.
     void add(Sample sample);
+    // Gives the same values as add() for each sample, but only for `aggregators`. The samples are sorted either way.
+    void add_run(std::span<const Sample> run, std::span<const Aggregator> aggregators);
     void merge(const Summary& later);
 
     // False if the aggregator ignores all the samples: the bucket is then empty.

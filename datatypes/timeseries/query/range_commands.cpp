@@ -14,7 +14,7 @@ namespace keel::timeseries {
 
 namespace {
 
-// Each key holds a decoded chunk during the query.
+// Each key holds a decoded segment during the query.
 constexpr std::int64_t kMaxJoinedKeys = 4096;
 constexpr ErrorText kBadJoinedKeyCount{"ERR TSDB: numkeys must be an integer from 1 to 4096"};
 constexpr ErrorText kBadGetOption{"ERR TSDB: wrong 3rd argument"};

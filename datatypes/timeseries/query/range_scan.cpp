@@ -111,10 +111,14 @@ Steps narrow_to_filled_span(Query& query, SeriesId id, Bucket& span) {
 }
 
 // False: call it again in the next step.
-bool summarize_bucket(SampleStream& samples, Bucket bucket, Summary& summary) {
-    for (; samples.prepare(); samples.pop()) {
-        if (samples.head() == nullptr || !bucket.contains(samples.head()->time)) return true;
-        summary.add(*samples.head());
+bool summarize_bucket(SampleStream& samples, Bucket bucket, std::span<const Aggregator> aggregators, Summary& summary) {
+    const auto is_inside = [bucket](const Sample& sample) { return bucket.contains(sample.time); };
+    while (samples.prepare()) {
+        std::span<const Sample> run = samples.run();
+        if (run.empty() || !is_inside(run.front())) return true;
+        if (!is_inside(run.back())) run = {run.begin(), std::ranges::find_if_not(run, is_inside)};
+        summary.add_run(run, aggregators);
+        samples.pop(run.size());
     }
     return false;
 }
@@ -151,7 +155,7 @@ Steps scan_buckets(Query& query, SeriesId id, RowSink sink, std::span<const Aggr
         }
         const Bucket bucket = options.bucketing.bucket_of(position);
         Summary summary;
-        while (!summarize_bucket(samples, bucket, summary)) co_await kEndOfStep;
+        while (!summarize_bucket(samples, bucket, aggregators, summary)) co_await kEndOfStep;
         while (neighbours && !neighbours->prepare(bucket)) co_await kEndOfStep;
         const TwaEdges edges = neighbours ? neighbours->take_edges(bucket, summary) : TwaEdges{};
         if (admit_bucket(query, summary, aggregators)) {

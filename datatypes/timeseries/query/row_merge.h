@@ -2,8 +2,8 @@
 //
 // REDUCE: merges the rows of several series by timestamp, and reduces the values of each timestamp to one.
 //
-// An open scan holds a decoded chunk, so a pass merges only as many series as fit in a few megabytes. Most groups need
-// one pass, and no memory per timestamp. Otherwise each pass leaves a run of partial results for the next:
+// An open scan holds a decoded segment, so a pass merges only as many series as fit in a few megabytes. Most groups
+// need one pass, and no memory per timestamp. Otherwise each pass leaves a run of partial results for the next:
 //
 //     series 1..400 ─> run ─┐
 //            series 401..800 ┴─> run ─┐

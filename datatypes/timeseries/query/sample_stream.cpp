@@ -8,66 +8,43 @@ namespace keel::timeseries {
 SampleStream::SampleStream(Query& query, SeriesId id, Timestamp from, Timestamp to, Direction direction)
     : query_(query),
       id_(id),
-      from_(std::max(from, query.view.series(id).retained_from())),
-      to_(to),
+      rest_{std::max(from, query.view.series(id).retained_from()), to},
       direction_(direction),
       latest_(query.view.latest_sample(id)) {}
 
+// The batch keeps its size until it is overwritten, because a vector that grows again would clear its elements first.
 bool SampleStream::refill() {
-    batch_.clear();
-    next_ = 0;
-    while (batch_.empty()) {
+    do {
         if (!query_.options.timestamps.empty()) narrow_to_timestamps();
-        if (from_ > to_) return true;
+        if (rest_.is_empty()) return true;
         if (query_.spend(0)) return false;
-        decode_chunk();
-    }
+        decode_batch();
+    } while (batch_.empty());
     return true;
 }
 
-// Skips the chunks that hold no timestamp of FILTER_BY_TS.
+// Skips the segments that hold no timestamp of FILTER_BY_TS.
 void SampleStream::narrow_to_timestamps() {
-    const auto first = std::ranges::lower_bound(query_.options.timestamps, from_);
-    const auto end = std::ranges::upper_bound(query_.options.timestamps, to_);
-    if (first >= end) return set_exhausted();
-    from_ = *first;
-    to_ = *std::prev(end);
+    const auto first = std::ranges::lower_bound(query_.options.timestamps, rest_.from);
+    const auto end = std::ranges::upper_bound(query_.options.timestamps, rest_.to);
+    rest_ = first < end ? TimeRange{*first, *std::prev(end)} : TimeRange{};
 }
 
-void SampleStream::decode_chunk() {
-    const Series& series = query_.view.series(id_);
-    const Samples::Chunks& chunks = series.samples.chunks();
-    const bool is_forward = direction_ == Direction::forward;
-    Timestamp from = from_;
-    Timestamp to = to_;
-    auto next_chunk = chunks.upper_bound(is_forward ? from : to);
-    if (next_chunk == chunks.begin() && !chunks.empty()) ++next_chunk;
-    if (next_chunk != chunks.end()) to = std::min(to, next_chunk->first - 1);
-    if (!chunks.empty()) {
-        const auto chunk = std::prev(next_chunk);
-        if (chunk != chunks.begin()) from = std::max(from, chunk->first);
-        query_.spend(kSeriesCost + chunk->second.size());
-    }
-
-    Samples::Cursor cursor = series.range(from, to);
-    while (const Sample* const sample = cursor.next()) add_if_accepted(*sample);
-    if (latest_ && from <= latest_->time && latest_->time <= to) add_if_accepted(*latest_);
-
-    if (!is_forward) {
-        std::ranges::reverse(batch_);
-        to_ = from - 1;
-    } else if (to == to_) {
-        set_exhausted();
-    } else {
-        from_ = to + 1;
-    }
+void SampleStream::decode_batch() {
+    const TimeRange before = rest_;
+    next_ = 0;
+    query_.spend(kSeriesCost + query_.view.series(id_).samples.decode_next(rest_, direction_, batch_));
+    if (latest_ && before.contains(latest_->time) && !rest_.contains(latest_->time)) batch_.push_back(*latest_);
+    if (query_.options.value_bounds || !query_.options.timestamps.empty())
+        std::erase_if(batch_, [this](Sample sample) { return !is_accepted(sample); });
+    if (direction_ == Direction::reverse) std::ranges::reverse(batch_);
 }
 
-void SampleStream::add_if_accepted(Sample sample) {
+bool SampleStream::is_accepted(Sample sample) const {
     const auto& bounds = query_.options.value_bounds;
     const auto& timestamps = query_.options.timestamps;
-    if (bounds && !(bounds->min <= sample.value && sample.value <= bounds->max)) return;
-    if (timestamps.empty() || std::ranges::binary_search(timestamps, sample.time)) batch_.push_back(sample);
+    if (bounds && !(bounds->min <= sample.value && sample.value <= bounds->max)) return false;
+    return timestamps.empty() || std::ranges::binary_search(timestamps, sample.time);
 }
 
 }  // namespace keel::timeseries

@@ -11,20 +11,43 @@
 // 1 1, 5 bits of leading zeros, 6 bits of length - 1, and the bits.
 #pragma once
 
+#include <vector>
+
 #include "datatypes/extension/module_format.h"
 #include "datatypes/timeseries/samples.h"
 
 namespace keel::timeseries {
 
+// The last sample of a compressed chunk so far, and what the next one is encoded against.
+struct GorillaState {
+    std::uint64_t time = 0;
+    std::uint64_t interval = 0;
+    std::uint64_t value = 0;
+    unsigned leading = kWordBits / 2;
+    unsigned trailing = kWordBits / 2;
+
+    [[nodiscard]] unsigned window() const { return kWordBits - leading - trailing; }
+};
+
+struct RedisChunk {
+    GorillaState first;
+    GorillaState last;
+    std::size_t count = 0;
+    std::size_t bits = 0;
+    std::vector<char> data;
+};
+
 // What the format needs before the first chunk.
 struct ChunkSurvey {
     std::uint64_t chunks = 0;
     bool has_nan = false;
+    std::vector<RedisChunk> kept;  // the first chunks, which need not be encoded again
 };
 
 Steps survey_chunks(const Samples& samples, ChunkFormat format, ChunkSurvey& survey);
-// Writes the number of chunks, then the chunks.
-Steps save_chunks(const Samples& samples, ChunkFormat format, ChunkSurvey survey, ModuleSaver& out);
+// Writes the number of chunks, then the chunks. Frees those that the survey has kept.
+Steps save_chunks(const Samples& samples, ChunkFormat format, ChunkSurvey& survey, ModuleSaver& out);
+// `samples` must be empty.
 Status load_chunks(ModuleLoader& in, ChunkFormat format, Samples& samples);
 
 }  // namespace keel::timeseries
