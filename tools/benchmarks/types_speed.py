@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures JSON, time series and Bloom filters: memory, CPU time and stalls.
 
-    tools/bench types [--server BINARY] [--requests N]
+    tools/bench types [--server BINARY] [--requests N] [--only timeseries] [--older BINARY]
 
 Memory is the growth of used_memory, including keys and indexes. CPU time is that of the main thread, with 50 clients and
 pipelines of 16; the best of three runs counts. A stall is the CPU time between two polls for requests (slice_timer.py).
@@ -20,6 +20,7 @@ from .checks import wait_until
 from .options import KEEL_SERVER
 from .redis_py import main_thread_seconds, started
 from .slice_timer import SliceTimer, compile_library
+from .timeseries_speed import measure_timeseries
 
 Request = Sequence[Any]
 START_MS = 1_700_000_000_000
@@ -131,8 +132,13 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench types")
     parser.add_argument("--server", default=KEEL_SERVER)
     parser.add_argument("--requests", type=int, default=1_000_000)
+    parser.add_argument("--only", choices=["timeseries"], help="measure only the tables of timeseries_speed.py")
+    parser.add_argument("--older", help="another keel-server, which those tables compare with")
     options = parser.parse_args(arguments)
     random.seed(1)
+    measure_timeseries(options.server, options.older)
+    if options.only:
+        return 0
     measure_memory(options.server)
     with started(options.server) as client:
         measure_cpu(client, options.requests)
