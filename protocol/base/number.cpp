@@ -11,6 +11,7 @@
 #include <limits>
 
 #include "protocol/base/check.h"
+#include "protocol/base/decimal.h"
 
 namespace keel {
 
@@ -37,15 +38,6 @@ constexpr std::array<char, 200> kDigitPairs = [] {
     else
         *out = static_cast<char>('0' + value);
     return size;
-}
-
-// Exactly 8 digits. One word is divided in 2, 4 and 8 lanes; the multipliers are exact for the lanes' ranges.
-[[gnu::always_inline]] inline void write_eight(char* out, std::uint64_t value) noexcept {
-    const std::uint64_t fours = value / 10'000 | value % 10'000 << 32;
-    const std::uint64_t hundreds = (fours * 10'486 >> 20) & 0x0000007f0000007fULL;
-    const std::uint64_t pairs = hundreds | (fours - 100 * hundreds) << 16;
-    const std::uint64_t tens = (pairs * 103 >> 10) & 0x000f000f000f000fULL;
-    store_le<std::uint64_t>(out, (tens | (pairs - 10 * tens) << 8) + 0x3030303030303030ULL);
 }
 
 constexpr bool is_digit(char c) noexcept { return c >= '0' && c <= '9'; }
@@ -260,6 +252,11 @@ std::size_t write_double(char* out, double value) noexcept {
         return 1 + write_double(out + 1, -value);
     }
     if (std::isinf(value)) return Bytes{"inf"}.copy(out, 3);
+    if (auto decimal = shortest_decimal(value)) {
+        for (; decimal->digits % 10 == 0; --decimal->scale) decimal->digits /= 10;
+        char digits[kIntegerChars];
+        return lay_out(out, {digits, write_unsigned(digits, decimal->digits)}, -static_cast<int>(decimal->scale));
+    }
     char text[kDoubleChars];  // 1.2345e-07
     const auto [end, error] = std::to_chars(text, text + kDoubleChars, value, std::chars_format::scientific);
     KEEL_DCHECK(error == std::errc{});
