@@ -17,6 +17,7 @@
 // Invariant: a packed container holds no external value, so it is copied and discarded as plain bytes.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -100,6 +101,30 @@ T field_of(const char* value) {
     T field;
     std::memcpy(&field, value + 1, sizeof field);
     return field;
+}
+
+// Reads the little-endian number of `width` bytes that follows a tag.
+inline std::int64_t signed_field(const char* value, unsigned width) {
+    std::uint64_t bits = 0;
+    for (unsigned i = 1; i <= width; ++i) bits = bits >> 8 | std::uint64_t{static_cast<std::uint8_t>(value[i])} << 56;
+    return static_cast<std::int64_t>(bits) >> (64 - 8 * width);
+}
+
+struct StoredDecimal {
+    std::int64_t mantissa;
+    unsigned scale;
+};
+
+// Reads four bytes without a loop, whose length would be unpredictable in an array. It repeats the last byte of a
+// narrower mantissa, and then drops the copies.
+inline StoredDecimal decimal_of(const char* value) {
+    const unsigned variant = tag_of(value) - kDecimal;
+    const unsigned width = variant % kDecimalWidths + 1;
+    std::uint64_t bits = 0;
+    for (unsigned i = 0; i < kDecimalWidths; ++i)
+        bits |= std::uint64_t{tag_of(value + std::min(i + 1, width))} << 8 * i;
+    const unsigned unused = 64 - 8 * width;
+    return {static_cast<std::int64_t>(bits << unused) >> unused, variant / kDecimalWidths};
 }
 
 // Returns the end of a value.

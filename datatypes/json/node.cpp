@@ -9,13 +9,6 @@ namespace keel::json {
 
 namespace {
 
-// Reads the little-endian number of `width` bytes that follows a tag.
-std::int64_t signed_field(const char* value, unsigned width) {
-    std::uint64_t bits = 0;
-    for (unsigned i = 1; i <= width; ++i) bits = bits >> 8 | std::uint64_t{static_cast<std::uint8_t>(value[i])} << 56;
-    return static_cast<std::int64_t>(bits) >> (64 - 8 * width);
-}
-
 long double exact_value(Node number) {
     if (number.kind() == Kind::integer) return static_cast<long double>(number.integer());
     if (const auto large = number.large_unsigned()) return static_cast<long double>(*large);
@@ -43,7 +36,7 @@ bool equal_children(Node a, Node b, NumberEquality numbers) {
 
 std::int64_t Node::integer() const {
     if (tag() < encoding::kDecimal) return tag() - encoding::kSmallInteger;
-    return signed_field(at_, tag() - encoding::kInteger + 1);
+    return encoding::signed_field(at_, tag() - encoding::kInteger + 1);
 }
 
 double Node::number() const {
@@ -51,9 +44,8 @@ double Node::number() const {
     if (tag() == encoding::kDouble) return encoding::field_of<double>(at_);
     if (tag() == encoding::kFloat) return encoding::field_of<float>(at_);
     if (const auto large = large_unsigned()) return static_cast<double>(*large);
-    const unsigned variant = tag() - encoding::kDecimal;
-    const std::int64_t mantissa = signed_field(at_, variant % encoding::kDecimalWidths + 1);
-    return static_cast<double>(mantissa) / encoding::kDecimalScales[variant / encoding::kDecimalWidths];
+    const auto [mantissa, scale] = encoding::decimal_of(at_);
+    return static_cast<double>(mantissa) / encoding::kDecimalScales[scale];
 }
 
 std::optional<std::uint64_t> Node::large_unsigned() const {

@@ -1,44 +1,19 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/printer.h"
 
-#include <algorithm>
-#include <charconv>
-#include <cmath>
+#include <utility>
+
+#include "datatypes/json/compact_text.h"
+#include "datatypes/json/paged_container.h"
 
 namespace keel::json {
 
-namespace {
-
-// Doubles in this range are written without an exponent.
-constexpr double kMinFixedNotation = 1e-5;
-constexpr double kMaxFixedNotation = 1e16;
-constexpr std::size_t kMaxNumberChars = 32;
-
-// For each byte, the character after the backslash; 0 if it needs no escape.
-constexpr auto kEscapeLetters = [] {
-    std::array<char, 256> letters{};
-    std::fill_n(letters.begin(), ' ', 'u');
-    for (const Bytes pair : {"\bb", "\ff", "\nn", "\rr", "\tt", "\"\"", "\\\\"}) {
-        letters[static_cast<unsigned char>(pair[0])] = pair[1];
-    }
-    return letters;
-}();
-
-char escape_letter(char c) { return kEscapeLetters[static_cast<unsigned char>(c)]; }
-
-}  // namespace
-
 void Printer::value(Node node) {
     if (overflowed()) return;
-    switch (node.kind()) {
-        case Kind::null: return put("null");
-        case Kind::boolean: return put(node.boolean() ? "true" : "false");
-        case Kind::integer:
-        case Kind::number: return number(node);
-        case Kind::string: return quoted(node.string());
-        case Kind::array:
-        case Kind::object: return container(node);
-    }
+    const bool is_external = encoding::is_external(node.address());
+    if (node.is_container() && (is_external || !is_compact())) return container(node);
+    if (is_external) return quoted(node.string());
+    commit(write_compact(reserve(node.encoded().size()), node));
 }
 
 Steps Printer::value_in_steps(Node node) {
@@ -76,6 +51,14 @@ void Printer::consume(std::size_t bytes) {
     out_.resize(out_.size() - bytes);
 }
 
+// Space for the text of this many encoded bytes.
+char* Printer::reserve(std::size_t encoded_bytes) {
+    out_.reserve(out_.size() + max_text_bytes(encoded_bytes));
+    return out_.end();
+}
+
+void Printer::commit(const char* end) { out_.resize(static_cast<std::size_t>(end - out_.data())); }
+
 void Printer::put(Bytes bytes) {
     const std::size_t offset = out_.size();
     out_.resize(offset + bytes.size());
@@ -94,15 +77,9 @@ void Printer::colon() {
 }
 
 void Printer::escaped(Bytes text) {
-    constexpr Bytes kHexDigits = "0123456789abcdef";
-    while (true) {
-        const auto special = std::find_if(text.begin(), text.end(), [](char c) { return escape_letter(c) != 0; });
-        put({text.begin(), special});
-        if (special == text.end()) return;
-        const auto byte = static_cast<unsigned char>(*special);
-        const char escape[] = {'\\', escape_letter(*special), '0', '0', kHexDigits[byte / 16], kHexDigits[byte % 16]};
-        put({escape, escape[1] == 'u' ? sizeof escape : 2});
-        text = {special + 1, text.end()};
+    for (std::size_t offset = 0; offset < text.size(); offset += kStepBytes) {
+        const Bytes part = text.substr(offset, kStepBytes);
+        commit(write_escaped(reserve(part.size()), part));
     }
 }
 
@@ -121,57 +98,53 @@ Steps Printer::quoted_in_steps(Bytes text) {
     out_.push_back('"');
 }
 
+// If `child` is the first of a page, prints that page up to its first external value, and advances `child`. Returns
+// false if it has printed nothing.
+bool Printer::compact_page(Node container, ChildIterator& child) {
+    if (!is_compact() || container.paged() == nullptr) return false;
+    const PageView page = container.paged()->page_of(child->index);
+    if (page.first != child->index) return false;
+    char* out = reserve(page.entries.bytes.size());
+    if (!is_empty_) *out++ = ',';
+    const WrittenEntries written = write_compact_entries(out, container.kind(), page.entries);
+    if (written.count == 0) return false;
+    commit(written.end - 1);
+    is_empty_ = false;
+    child = {container, page.first + written.count};
+    return true;
+}
+
 Steps Printer::children_in_steps(Node node) {
     open(node.kind());
-    for (const Child& child : node) {
+    for (ChildIterator child = node.begin(); child != Node::end();) {
+        if (out_.size() >= kStepBytes) co_await kEndOfStep;
+        if (compact_page(node, child)) continue;
         if (node.kind() == Kind::array) {
             element();
-        } else if (child.name.size() <= kStepBytes) {
-            member(child.name);
+        } else if (child->name.size() <= kStepBytes) {
+            member(child->name);
         } else {
             element();
-            for (Steps name = quoted_in_steps(child.name); name.step();) co_await kEndOfStep;
+            for (Steps name = quoted_in_steps(child->name); name.step();) co_await kEndOfStep;
             colon();
         }
-        for (Steps inner = value_in_steps(child.value); inner.step();) co_await kEndOfStep;
-        if (out_.size() >= kStepBytes) co_await kEndOfStep;
+        for (Steps inner = value_in_steps(child->value); inner.step();) co_await kEndOfStep;
+        ++child;
     }
     close(node.kind());
 }
 
-void Printer::number(Node node) {
-    const auto large = node.large_unsigned();
-    if (node.kind() == Kind::number && !large) return real(node.number());
-    const fmt::format_int digits = large ? fmt::format_int{*large} : fmt::format_int{node.integer()};
-    put({digits.data(), digits.size()});
-}
-
-// The shortest digits that identify the double: 100.0, 0.00001, 1e-6, 1.5e16.
-void Printer::real(double value) {
-    const bool fixed = value == 0 || (std::abs(value) >= kMinFixedNotation && std::abs(value) < kMaxFixedNotation);
-    char buffer[kMaxNumberChars];
-    const auto format = fixed ? std::chars_format::fixed : std::chars_format::scientific;
-    const Bytes digits{buffer, std::to_chars(buffer, std::end(buffer), value, format).ptr};
-    if (fixed) {
-        put(digits);
-        if (std::trunc(value) == value) put(".0");
-        return;
-    }
-    const std::size_t sign = digits.find('e') + 1;
-    put(digits.substr(0, digits[sign] == '-' ? sign + 1 : sign));
-    put(digits.substr(digits.find_first_not_of('0', sign + 1)));
-}
-
 void Printer::container(Node node) {
     open(node.kind());
-    for (const Child& child : node) {
+    for (ChildIterator child = node.begin(); child != Node::end() && !overflowed();) {
+        if (compact_page(node, child)) continue;
         if (node.kind() == Kind::array) {
             element();
         } else {
-            member(child.name);
+            member(child->name);
         }
-        value(child.value);
-        if (overflowed()) break;
+        value(child->value);
+        ++child;
     }
     close(node.kind());
 }

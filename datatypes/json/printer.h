@@ -43,6 +43,11 @@ class Printer {
     void consume(std::size_t bytes);
 
   private:
+    [[nodiscard]] bool is_compact() const {
+        return layout_.indent.empty() && layout_.newline.empty() && layout_.space.empty();
+    }
+    char* reserve(std::size_t encoded_bytes);
+    void commit(const char* end);
     void put(Bytes bytes);
     void line_break();
     void colon();
@@ -50,15 +55,16 @@ class Printer {
     void quoted(Bytes text);
     Steps quoted_in_steps(Bytes text);
     Steps children_in_steps(Node node);
-    void number(Node node);
-    void real(double value);
+    bool compact_page(Node container, ChildIterator& child);
     void container(Node node);
+
+    static constexpr std::size_t kInlineBytes = 2048;  // a document of 300 bytes needs no allocation
 
     Layout layout_;
     std::size_t max_bytes_;
     std::size_t depth_ = 0;
     bool is_empty_ = false;  // the innermost open container has no child yet
-    fmt::memory_buffer out_;
+    fmt::basic_memory_buffer<char, kInlineBytes> out_;
 };
 
 [[nodiscard]] std::string to_text(Node node);
