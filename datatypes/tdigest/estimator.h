@@ -15,7 +15,7 @@
 
 namespace keel::tdigest {
 
-// Construction takes one addition per centroid, and a query is a binary search. Queries need a non-empty digest.
+// Construction takes one addition per page, and a query reads one page. Queries need a non-empty digest.
 class Estimator {
   public:
     explicit Estimator(const TDigest& digest);
@@ -32,14 +32,19 @@ class Estimator {
         double value;
     };
 
-    [[nodiscard]] std::size_t point_count() const { return 2 * digest_.count() + 2; }
-    [[nodiscard]] Point point(std::size_t index) const;
-    // The index of the first point that satisfies a monotonic predicate, or point_count().
-    [[nodiscard]] std::size_t find_point(absl::FunctionRef<bool(Point)> predicate) const;
+    struct Segment {
+        Point left;
+        Point right;
+    };
+
+    // Both points of the centroid that starts at this rank.
+    [[nodiscard]] static Segment points_of(const Centroid& centroid, std::uint64_t start);
+    // The first point that satisfies a monotonic predicate, and the one before it. Past the ends, the end points repeat.
+    template <typename Predicate>
+    [[nodiscard]] Segment find_segment(Predicate predicate) const;
 
     const TDigest& digest_;
-    // The rank at which each centroid starts. Empty for an exact digest, where it equals the index.
-    absl::InlinedVector<std::uint64_t, 2 * kDefaultCompression> starts_;
+    absl::InlinedVector<std::uint64_t, 16> page_starts_;  // ranks
 };
 
 // The mean of the observations that lie at least partly between two quantiles. The digest must not be empty.

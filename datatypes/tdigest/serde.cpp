@@ -37,9 +37,11 @@ constinit const TypeOps kOps = extension::default_ops<TDigest>(kModuleNames);
 Steps TDigest::hash_content(HashChain& chain) const {
     chain.add(compression_).add(std::bit_cast<std::uint64_t>(min_)).add(std::bit_cast<std::uint64_t>(max_));
     StepMeter meter;
-    for (const Centroid& centroid : centroids_) {
-        chain.add(std::bit_cast<std::uint64_t>(centroid.mean)).add(centroid.weight);
-        if (meter.add(sizeof(centroid))) co_await kEndOfStep;
+    for (const CentroidList::Page& page : centroids_.pages()) {
+        for (const Centroid& centroid : page.centroids) {
+            chain.add(std::bit_cast<std::uint64_t>(centroid.mean)).add(centroid.weight);
+            if (meter.add(sizeof(centroid))) co_await kEndOfStep;
+        }
     }
 }
 
@@ -52,12 +54,16 @@ Steps TDigest::save(Saver& saver) const {
     out.number(count());
     out.number(0);
     out.number(is_exact() && !empty() ? 1 : compressions_);  // Redis counts the one before saving
-    out.real(static_cast<double>(weight_));
+    out.real(static_cast<double>(weight()));
     out.real(0);
     StepMeter meter;
-    for (std::size_t i = 0; i < 2 * count(); ++i) {
-        out.real(i < count() ? centroids_[i].mean : static_cast<double>(centroids_[i - count()].weight));
-        if (meter.add(sizeof(double))) co_await kEndOfStep;
+    for (int column = 0; column < 2; ++column) {
+        for (const CentroidList::Page& page : centroids_.pages()) {
+            for (const Centroid& centroid : page.centroids) {
+                out.real(column == 0 ? centroid.mean : static_cast<double>(centroid.weight));
+                if (meter.add(sizeof(double))) co_await kEndOfStep;
+            }
+        }
     }
     out.end();
 }
@@ -73,7 +79,9 @@ Result<std::unique_ptr<TDigest>> TDigest::load(ModuleLoader& in) {
     KEEL_TRY(const std::uint64_t compressions, in.number());
     KEEL_TRY(const std::uint64_t weight, load_whole_double(in));
     KEEL_TRY(const std::uint64_t unmerged_weight, load_whole_double(in));
-    if (compression == 0 || count > std::min(capacity, capacity_for(compression))) return kCorrupt;
+    if (compression == 0 ||
+        count > std::min<std::uint64_t>({capacity, capacity_for(compression), CentroidList::kMaxSize}))
+        return kCorrupt;
     if ((unmerged_count == 0) != (unmerged_weight == 0)) return kCorrupt;
     const std::uint64_t total = weight + unmerged_weight;
     if (total > kMaxWeight) return kTooLarge;
@@ -87,26 +95,28 @@ Result<std::unique_ptr<TDigest>> TDigest::load(ModuleLoader& in) {
         KEEL_TRY(digest->load_centroids(in, count));
     }
     // A server that has loaded a single observation may keep counting it without having a centroid for it.
-    if (digest->weight_ != weight && digest->weight_ + 1 != weight) return kCorrupt;
-    digest->restore_omitted(total - digest->weight_);
+    if (digest->weight() != weight && digest->weight() + 1 != weight) return kCorrupt;
+    digest->restore_omitted(total - digest->weight());
     if (!digest->is_exact()) digest->compressions_ = compressions;
     return digest;
 }
 
 // Another server's rounding or overflow may leave a mean out of order, out of range or NaN. That is repaired.
 Status TDigest::load_centroids(ModuleLoader& in, std::uint64_t count) {
+    std::vector<Centroid> centroids;
     for (std::uint64_t i = 0; i < count; ++i) {
         KEEL_TRY(const double mean, in.real());
-        const double previous = centroids_.empty() ? min_ : centroids_.back().mean;
-        centroids_.push_back({std::isnan(mean) ? previous : std::clamp(mean, min_, max_), 0});
+        const double previous = centroids.empty() ? min_ : centroids.back().mean;
+        centroids.push_back({std::isnan(mean) ? previous : std::clamp(mean, min_, max_), 0});
     }
-    for (Centroid& centroid : centroids_) {
+    std::uint64_t total = 0;
+    for (Centroid& centroid : centroids) {
         KEEL_TRY(centroid.weight, load_whole_double(in));
-        weight_ += centroid.weight;
-        if (weight_ > kMaxWeight) return kCorrupt;
+        total += centroid.weight;
+        if (total > kMaxWeight) return kCorrupt;
     }
-    std::erase_if(centroids_, [](const Centroid& centroid) { return centroid.weight == 0; });
-    sort_centroids();
+    std::erase_if(centroids, [](const Centroid& centroid) { return centroid.weight == 0; });
+    sort_and_assign(std::move(centroids));
     return {};
 }
 
@@ -114,14 +124,17 @@ Status TDigest::load_centroids(ModuleLoader& in, std::uint64_t count) {
 // are unknown: they join the middle centroid.
 void TDigest::restore_omitted(std::uint64_t weight) {
     for (const double extreme : {min_, max_}) {
-        const bool is_stored = !empty() && centroids_.front().mean <= extreme && extreme <= centroids_.back().mean;
+        const auto pages = centroids_.pages();
+        const bool is_stored = !empty() && pages.front().centroids.front().mean <= extreme &&
+                               extreme <= pages.back().centroids.back().mean;
         if (weight == 0 || is_stored || count() == capacity()) continue;
-        insert({&extreme, 1});
+        centroids_.insert({&extreme, 1});
         --weight;
     }
     if (weight == 0) return;
-    centroids_[count() / 2].weight += weight;
-    weight_ += weight;
+    std::vector<Centroid> centroids = centroids_.to_vector();
+    centroids[count() / 2].weight += weight;
+    centroids_ = CentroidList{centroids};
 }
 
 }  // namespace keel::tdigest

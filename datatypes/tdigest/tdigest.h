@@ -9,7 +9,7 @@
 //   3. There are at most capacity() centroids, which is what Redis allocates when it loads the value.
 //   4. Nothing is buffered between calls, so the RDB format holds the whole state.
 //
-// Not here: quantiles and ranks (estimator.h).
+// Not here: the merging of centroids (centroid_list.h); quantiles and ranks (estimator.h).
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "datatypes/core/type.h"
+#include "datatypes/tdigest/centroid_list.h"
 #include "protocol/base/size_class.h"
 
 namespace keel::tdigest {
@@ -30,14 +31,6 @@ inline constexpr std::uint64_t kMaxCompression = 100'000;
 inline constexpr std::uint64_t kMaxStoredInteger = std::uint64_t{1} << std::numeric_limits<double>::digits;
 inline constexpr std::uint64_t kMaxWeight = kMaxStoredInteger;
 
-struct Centroid {
-    double mean;
-    std::uint64_t weight;
-};
-
-// The point at `part` / `whole` of the way from `from` to `to`. Does not overflow.
-[[nodiscard]] double interpolate(double from, double to, double part, double whole);
-
 class TDigest {
   public:
     static constexpr Type kType = Type::tdigest;
@@ -48,12 +41,12 @@ class TDigest {
     void add(std::span<double> values);
     [[nodiscard]] static TDigest merge(std::span<const TDigest* const> sources, std::uint64_t compression);
 
-    [[nodiscard]] std::span<const Centroid> centroids() const { return centroids_; }
+    [[nodiscard]] const CentroidList& centroids() const { return centroids_; }
     [[nodiscard]] std::uint64_t compression() const { return compression_; }
     [[nodiscard]] std::uint64_t capacity() const { return capacity_for(compression_); }
-    [[nodiscard]] std::uint64_t weight() const { return weight_; }
+    [[nodiscard]] std::uint64_t weight() const { return centroids_.weight(); }
     [[nodiscard]] std::uint64_t compressions() const { return compressions_; }
-    [[nodiscard]] bool empty() const { return weight_ == 0; }
+    [[nodiscard]] bool empty() const { return weight() == 0; }
     // Meaningless if empty().
     [[nodiscard]] double min() const { return min_; }
     [[nodiscard]] double max() const { return max_; }
@@ -61,10 +54,8 @@ class TDigest {
     [[nodiscard]] bool is_exact() const;
 
     // See datatypes/extension/extension.h.
-    [[nodiscard]] std::size_t memory() const {
-        return allocation_size(sizeof(*this)) + vector_allocation_size(centroids_);
-    }
-    [[nodiscard]] static std::size_t allocations() { return 2; }
+    [[nodiscard]] std::size_t memory() const { return allocation_size(sizeof(*this)) + centroids_.memory(); }
+    [[nodiscard]] std::size_t allocations() const { return 2 + centroids_.pages().size(); }
     [[nodiscard]] std::size_t count() const { return centroids_.size(); }
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
@@ -73,16 +64,14 @@ class TDigest {
   private:
     static constexpr std::uint64_t capacity_for(std::uint64_t compression) { return 6 * compression + 10; }
 
-    std::span<double> absorb_into_nearest(std::span<double> sorted);
-    void insert(std::span<const double> sorted);
-    void sort_centroids();
+    [[nodiscard]] std::uint64_t effective_compression() const { return std::min(compression_, kMaxCompression); }
+    void sort_and_assign(std::vector<Centroid> centroids);
     void compress();
     Status load_centroids(ModuleLoader& in, std::uint64_t count);
     void restore_omitted(std::uint64_t weight);
 
-    std::vector<Centroid> centroids_;
+    CentroidList centroids_;
     std::uint64_t compression_;
-    std::uint64_t weight_ = 0;
     std::uint64_t compressions_ = 0;
     double min_ = std::numeric_limits<double>::max();
     double max_ = std::numeric_limits<double>::lowest();

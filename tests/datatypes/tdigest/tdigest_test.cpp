@@ -45,14 +45,15 @@ TDigest summarize(std::vector<double> values, std::uint64_t compression, std::si
 }
 
 void check_digest_invariants(const TDigest& digest, std::span<const double> sorted) {
+    const std::vector<Centroid> centroids = digest.centroids().to_vector();
     std::uint64_t weight = 0;
-    for (const Centroid& centroid : digest.centroids()) weight += centroid.weight;
+    for (const Centroid& centroid : centroids) weight += centroid.weight;
     CHECK(weight == sorted.size());
     CHECK(digest.weight() == sorted.size());
     CHECK(digest.count() <= 2 * digest.compression() + 4);
-    CHECK(std::ranges::is_sorted(digest.centroids(), {}, &Centroid::mean));
-    CHECK(digest.centroids().front().mean == sorted.front());
-    CHECK(digest.centroids().back().mean == sorted.back());
+    CHECK(std::ranges::is_sorted(centroids, {}, &Centroid::mean));
+    CHECK(centroids.front().mean == sorted.front());
+    CHECK(centroids.back().mean == sorted.back());
 }
 
 }  // namespace
@@ -80,6 +81,20 @@ TEST_CASE("t-digest: rank errors are small, and smallest in the tails") {
     double mean = 0;
     for (std::size_t i = kCount / 10; i < kCount * 9 / 10; ++i) mean += values[i] / (0.8 * kCount);
     CHECK(exact_rank(trimmed_mean(digest, 0.1, 0.9)) == Approx(exact_rank(mean)).margin(0.005 * kCount));
+}
+
+TEST_CASE("t-digest: an exact digest of many pages finds every observation") {
+    std::vector<double> values = observations(Shape::uniform, 1000);
+    for (double& value : values) value = std::floor(std::pow(300, value * value));  // equal values span pages
+    const TDigest digest = summarize(values, 1000, 1, 1);
+    std::sort(values.begin(), values.end());
+    const Estimator estimator{digest};
+    for (std::size_t rank = 0; rank < values.size(); ++rank) {
+        REQUIRE(estimator.value_at(static_cast<double>(rank) + 0.5) == values[rank]);
+        const auto [first, last] = std::equal_range(values.begin(), values.end(), values[rank]);
+        REQUIRE(2 * estimator.rank_of(values[rank]) ==
+                static_cast<double>((first - values.begin()) + (last - values.begin())));
+    }
 }
 
 TEST_CASE("t-digest: the invariants hold at the lowest compressions") {
